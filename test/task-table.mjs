@@ -32,6 +32,7 @@ export const TASKS = {
     needsBuild: true,
     names: {
       all: ['test/bench/all.ts', 'every command of the benchmarks page'],
+      backup: ['test/bench/backup.ts', 'how long calls wait during a backup'],
       cluster: ['test/bench/cluster.ts', 'the overhead of daemons'],
       compiled: ['test/bench/compiled.ts', 'the CPU time of cold starts from compiled code'],
       consensus: ['test/bench/consensus.ts', 'commits, beside etcd'],

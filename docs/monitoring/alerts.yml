@@ -60,6 +60,13 @@ groups:
         annotations:
           summary: 'Workers of type {{ $labels.type }} of {{ $labels.function }} are missing'
           description: '`fsched status` says why.'
+      - alert: FschedBackupFailing
+        expr: fsched_backup_failing == 1
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: 'A scheduled backup has failed or is overdue'
+          description: '`fsched backups` says why.'
       - alert: FschedRunsLost
         expr: sum(increase(fsched_runs_ended_total{state="lost"}[15m])) > 0
         labels: { severity: critical }

@@ -50,6 +50,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
     moreTests: ['node/cluster/state/volumes', 'node/master/runs/scheduling-volumes'],
   },
+  backups: {
+    sources: ['cli/repository.ts', 'node/cluster/recovery/repository/catalog.ts', 'node/master/backups/*.ts'],
+    moreTests: ['node/master/backups/*'],
+  },
   observation: {
     sources: [
       'node/base/lib/peak-size.ts',
