@@ -4,14 +4,22 @@ export const DOCKERFILES = ['Dockerfile', 'Containerfile'];
 
 type Derived = readonly { readonly setting: string; readonly value: string; readonly source: string }[];
 
+/** Returns each instruction's name in lower case, with its text. */
+export const instructionsOf = (dockerfile: string): [name: string, text: string][] =>
+  dockerfile
+    .replace(/\\\r?\n/g, ' ')
+    .split('\n')
+    .map((line) => line.trim())
+    .map((line) => [line.split(/\s/, 1)[0]?.toLowerCase() ?? '', line.replace(/^\S*\s*/, '')]);
+
 /** Returns the NODE_ENV that the file gives its last stage. */
 function modeOf(dockerfile: string): string | undefined {
   const stages = new Map<string, string | undefined>();
   let stage = '';
   let argument: string | undefined;
-  for (const line of dockerfile.replace(/\\\r?\n/g, ' ').split('\n')) {
-    const [instruction, ...words] = line.trim().toLowerCase().split(/\s+/);
-    const value = /\sNODE_ENV[= ]["']?([\w${}]*)/.exec(line)?.[1];
+  for (const [instruction, text] of instructionsOf(dockerfile)) {
+    const words = text.toLowerCase().split(/\s+/);
+    const value = /(?:^|\s)NODE_ENV[= ]["']?([\w${}]*)/.exec(text)?.[1];
     if (instruction === 'from') {
       stage = words.at(-2) === 'as' ? String(words.at(-1)) : '';
       stages.set(stage, stages.get(words.find((word) => !word.startsWith('--')) ?? ''));

@@ -143,7 +143,10 @@ async function findPrevious(
   const declared = declarationOver(kind, candidates, earlier, siteOf(stored));
   // A conventional handler still outranks it.
   if (declared !== undefined) return kind === 'handler' ? undefined : declared;
-  const origin = sameIn(earlier.candidates);
+  // A server that was only offered is the user's own choice, which does not follow its source.
+  const origin = sameIn(
+    earlier.candidates.filter((each) => each.kind !== 'server' || each.doubt === undefined),
+  );
   // Removing the start from fsched.json is a change of that declaration.
   if (origin?.evidence === 'given') return undefined;
   const { runtime } = task.deployment?.handler ?? {};

@@ -162,3 +162,9 @@ test('a derived command follows the new code, although another candidate leads',
   assert.equal(start, 'npm start');
   assert.equal(settings.build, undefined);
 });
+
+test("a command that was copied from the Dockerfile's does not change with that file", async (t) => {
+  const running = (argument: string) => ({ ...MAIN, Dockerfile: `FROM a\nCMD node server.js ${argument}` });
+  const { start } = await after(t, [[running('a'), { serve: 'node server.js a' }], [running('b')]]);
+  assert.equal(start, 'node server.js a');
+});
