@@ -8,6 +8,8 @@ import { embeddedBuilds, isLibrary, isProgram, programName } from './go-packages
 import type { Choice, Finding, Project } from './project.ts';
 
 const MAX_GO_FILES = 1000;
+/** Following a program's imports reads many files. */
+const MAX_WITH_ASSETS = 3;
 const MAX_POM_BYTES = 1024 ** 2;
 const INVOKER = 'java-function-invoker';
 const INVOKER_VERSION = '1.3.1';
@@ -59,18 +61,18 @@ export async function go(project: Project): Promise<readonly Finding[]> {
     if (isProgram(text)) mains.set(dirname(path), path);
   }
   if (hasLambda && !listens) return asLambda('go.mod', 'go build -o bootstrap');
-  const [first = '.'] = mains.keys();
-  const assets = mains.size === 1 ? await embeddedBuilds(project, nearest, first) : [];
   // Of several programs, the one that is named after the module is the likeliest server.
   const module = basename(modulePath(manifest).replace(/\/v\d+$/, '')).toLowerCase();
   const isNamed = (source: string): number => Number(basename(dirname(source)).toLowerCase() === module);
-  return [...mains.values()]
-    .sort((a, b) => isNamed(b) - isNamed(a))
-    .map((source) => ({
-      assets,
+  const findings: Finding[] = [];
+  for (const source of [...mains.values()].sort((a, b) => isNamed(b) - isNamed(a)))
+    findings.push({
+      assets:
+        findings.length < MAX_WITH_ASSETS ? await embeddedBuilds(project, nearest, dirname(source)) : [],
       ...(hasLambda && { isSecondary: true }),
       ...goCommands(project, manifest, source),
-    }));
+    });
+  return findings;
 }
 
 export async function rust(project: Project): Promise<readonly Finding[]> {

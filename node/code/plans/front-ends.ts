@@ -1,9 +1,10 @@
 /** Finds front ends: Node projects in subdirectories, which build the pages of a project's server. */
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { orNull } from '../../base/lib/or-null.ts';
 import { singleQuoted } from '../../base/lib/shell-quote.ts';
 import { pnpmVersionOf } from '../environments/npm/manager.ts';
-import type { Table } from '../manifests/inputs.ts';
+import { type Table, tableAt } from '../manifests/inputs.ts';
+import { wordsOf } from '../runtimes/http/start-file.ts';
 import { buildScriptOf, managerOf } from './node.ts';
 import type { Choice, Project } from './project.ts';
 import { packagesOf, scriptOf } from './scripts.ts';
@@ -12,10 +13,13 @@ const MAX_FRONT_ENDS = 8;
 const MANIFEST = /^(?:[^/]+\/){1,3}package\.json$/;
 const SKIPPED = /(?:^|\/)(?:node_modules|vendor|docs?|website|examples?|tests?|e2e)\//;
 const BUNDLERS = ['vite', 'webpack', 'parcel', 'react-scripts', '@angular/cli', '@vue/cli-service'];
+const CONFIGS = ['vite.config.ts', 'vite.config.js', 'vite.config.mjs', 'webpack.config.js', 'vue.config.js'];
 
 export interface FrontEnd {
   readonly directory: string;
   readonly build: Choice;
+  /** Returns the build that writes to a path of the project, if the front end has one. */
+  buildOf(path: string): Promise<Choice | undefined>;
 }
 
 /** The command that installs a directory's packages, including those for development, or null if none is known. */
@@ -43,8 +47,24 @@ export async function frontEnds(project: Project): Promise<FrontEnd[]> {
     const json = await project.table(file);
     const install = scriptOf(json, 'build') && (await installOf(project, directory, json));
     if (!install) continue;
-    const command = `(cd ${directory} && ${install} && npm run build && rm -rf node_modules)`;
-    found.push({ directory, build: { command, source: `scripts.build in ${file}` } });
+    const running = (script: string): Choice => ({
+      command: `(cd ${directory} && ${install} && npm run ${script} && rm -rf node_modules)`,
+      source: `scripts.${script} in ${file}`,
+    });
+    const buildOf = async (path: string): Promise<Choice | undefined> => {
+      const output = relative(directory, path);
+      if (!output.startsWith('../')) return output === '' ? undefined : running('build');
+      const scripts = [
+        'build',
+        ...Object.keys(tableAt(json, 'scripts')).filter((name) => /^[\w:-]+$/.test(name)),
+      ];
+      const writer = scripts.find((name) => scriptOf(json, name).includes(output));
+      if (writer !== undefined) return running(writer);
+      for (const config of CONFIGS)
+        if ((await project.text(join(directory, config))).includes(output)) return running('build');
+      return undefined;
+    };
+    found.push({ directory, build: running('build'), buildOf });
   }
   return found;
 }
@@ -61,7 +81,7 @@ export async function frontEndNotes(project: Project, builds: readonly string[])
     const file = join(directory, 'package.json');
     const hasBundler = packagesOf(await project.table(file)).some((name) => BUNDLERS.includes(name));
     const isBuilt = ['dist', 'build'].some((name) => project.has(join(directory, name, 'index.html')));
-    if (!hasBundler || isBuilt || builds.includes(build.command)) continue;
+    if (!hasBundler || isBuilt || builds.some((each) => wordsOf(each).includes(directory))) continue;
     const command = singleQuoted([build.command, ...builds].join(' && '));
     notes.push(`the "build" script of ${file} is not run: if pages are missing, add --build ${command}`);
   }

@@ -1,5 +1,6 @@
 /** The packages of a Go module, and the front ends without which its programs do not compile. */
 import { basename, dirname, join } from 'node:path';
+import { singleQuoted } from '../../base/lib/shell-quote.ts';
 import { modulePath } from '../manifests/go-mod.ts';
 import { type GoSource, parseGoSource } from '../manifests/go-source.ts';
 import { frontEnds } from './front-ends.ts';
@@ -8,6 +9,7 @@ import type { Choice, Project } from './project.ts';
 const MAX_PATTERNS = 64;
 /** Imports and directives are near the start of a file. */
 const HEAD_BYTES = 16 * 1024;
+const OUTPUT = /(?:^|\/)(?:dist|build)$/;
 const LEFT_OUT = /^[_.]|_(?:windows|darwin|android|ios|js|wasm|[a-z]{3,4}bsd)[_.]/;
 
 /** Reads those of the files that are compiled whatever the build tags are. */
@@ -60,7 +62,10 @@ async function embeddedBy(project: Project, sources: readonly string[], main: st
   return paths;
 }
 
-/** The builds of the front ends in whose directories the program embeds files that do not exist yet. */
+/**
+ * The builds of the front ends whose results the program embeds, and that do not exist yet. An output directory
+ * without scripts holds a placeholder. The program then compiles anyway, so that build may fail.
+ */
 export async function embeddedBuilds(
   project: Project,
   sources: readonly string[],
@@ -70,8 +75,19 @@ export async function embeddedBuilds(
   const candidates = project.has('package.json') ? [] : await frontEnds(project);
   if (candidates.length === 0) return [];
   const embedded = await embeddedBy(project, sources, main);
+  const isPlaceholder = (path: string): boolean =>
+    OUTPUT.test(path) &&
+    !project.paths.some((each) => each.startsWith(`${path}/`) && /\.m?js(?:\.\w+)?$/.test(each));
   const missing = embedded.filter((path) => !project.has(path) && !project.hasDirectory(path));
-  return candidates
-    .filter(({ directory }) => missing.some((path) => path.startsWith(`${directory}/`)))
-    .map(({ build }) => build);
+  const builds: Choice[] = [];
+  for (const { directory, buildOf } of candidates)
+    for (const path of [...missing, ...embedded.filter(isPlaceholder)]) {
+      const build = await buildOf(path);
+      if (build === undefined) continue;
+      const warning = `warning: the front end in ${directory} was not built, so pages may be missing`;
+      const optional = { ...build, command: `{ ${build.command} || echo ${singleQuoted(warning)}; }` };
+      builds.push(missing.includes(path) ? build : optional);
+      break;
+    }
+  return builds;
 }

@@ -37,7 +37,8 @@ test('a front end is built first if a Go program embeds its missing output', asy
 
 test('a Go program that may compile without its front end is built alone', async () => {
   const changes: Files[] = [
-    { 'ui/dist/.gitkeep': '' },
+    { 'ui/dist/assets/a.js': '' },
+    { 'ui/a.go': embedding('static'), 'ui/static/a.png': '' },
     { 'ui/a.go': embedding('*.json all:a.go "a.go"\r') },
     { 'ui/a.go': `//go:build release\n\n${embedding('dist')}` },
     { 'ui/a.go': '', 'ui/a_windows.go': embedding('dist') },
@@ -48,6 +49,24 @@ test('a Go program that may compile without its front end is built alone', async
   ];
   for (const change of changes)
     assert.deepEqual((await planOf({ ...SHOP, ...change })).builds, [GO_BUILD], JSON.stringify(change));
+});
+
+test('a front end replaces the placeholder that a Go program embeds, but its build may fail', async () => {
+  const optional = (script: string) =>
+    new RegExp(`^\\{ \\(cd ui .* npm run ${script} .*\\) \\|\\| echo .*; \\},go build`);
+  const buildsOf = async (files: Files) => (await planOf({ ...SHOP, ...files })).builds.join();
+  assert.match(await buildsOf({ 'ui/dist/.gitkeep': '' }), optional('build'));
+  const outside = { 'ui/a.go': '', 'routes/b.go': embedding('dist/*'), 'routes/dist/index.html': '' };
+  const scripts = { ...UI.scripts, release: 'vite build --outDir=../routes/dist' };
+  assert.match(
+    await buildsOf({ ...outside, 'ui/package.json': JSON.stringify({ scripts }) }),
+    optional('release'),
+  );
+  assert.match(
+    await buildsOf({ ...outside, 'ui/vite.config.ts': "outDir: '../routes/dist'" }),
+    optional('build'),
+  );
+  assert.equal(await buildsOf(outside), GO_BUILD);
 });
 
 test("a front end is installed by its lock file's package manager", async () => {
