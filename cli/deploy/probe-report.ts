@@ -2,7 +2,11 @@
 import type { Deployment } from '../../client/index.ts';
 import { shellLine } from '../../node/base/lib/shell-quote.ts';
 import type { Environment } from '../../node/daemon/config/config.ts';
-import { describeCandidates, type OfferedCandidate } from '../../protocols/schema/candidates.ts';
+import {
+  describeCandidates,
+  NORMAL_FOR_API,
+  type OfferedCandidate,
+} from '../../protocols/schema/candidates.ts';
 import { CliError } from '../exit-codes.ts';
 import { noteCommands, noteLines, type OfferedCommand } from '../output.ts';
 
@@ -81,7 +85,7 @@ const withoutFlags = (message: string, candidates: readonly OfferedCandidate[]):
 export function noteProbe({ probe }: Pick<Deployment, 'probe'>): void {
   if (!probe?.warning) return;
   const report = withoutFlags(probe.warning, probe.candidates);
-  const isNormal = probe.status === 404;
+  const isNormal = probe.answered && report.endsWith(NORMAL_FOR_API);
   if (!isNormal) noteLines(`warning: ${report}`);
   noteCommands(commandsFor(probe.candidates), isNormal ? `${report}; ` : '');
 }

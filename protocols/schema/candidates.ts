@@ -13,3 +13,6 @@ export const isCandidate = (
 /** Returns the end of a message, for clients that show only text. The CLI replaces it with whole commands. */
 export const describeCandidates = (candidates: readonly OfferedCandidate[]): string =>
   candidates.map(({ flags, source }) => `\nor deploy with ${flags}    (from ${source})`).join('');
+
+/** Ends the one report of a first request that is no warning. */
+export const NORMAL_FOR_API = 'which is normal for an API';

@@ -4,7 +4,7 @@
  * the application's templates and database.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { describeCandidates } from '../../../protocols/schema/candidates.ts';
+import { describeCandidates, NORMAL_FOR_API } from '../../../protocols/schema/candidates.ts';
 import { isServer, lacksWebProcess } from '../../../protocols/schema/function.ts';
 import { isBuiltArchive } from '../../../protocols/schema/oci-image.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -73,7 +73,7 @@ async function askPrevious(task: Task, deps: Prober): Promise<Previous> {
  */
 export async function beginProbe(
   task: Task,
-  { isDeclared, isGiven, others }: Guess,
+  { isDeclared, isGiven, hasPages, others }: Guess,
   { previous, secrets }: Pick<Pending, 'previous' | 'secrets'>,
   deps: Prober,
 ): Promise<FinishProbe> {
@@ -92,11 +92,13 @@ export async function beginProbe(
       return refuse(`the new version of ${task.name} does not answer (${problem})`, details);
     if (status === 404 && old.status !== null && old.status < 400)
       return refuse(`the start command of ${task.name} has changed, and GET / now returns 404`, []);
-    const complaint = problem === null ? flaw?.summary : `does not answer: ${problem}`;
+    const lacksPage =
+      status === 404 && hasPages ? 'GET / returned 404, although the project has pages' : undefined;
+    const complaint = problem === null ? (flaw?.summary ?? lacksPage) : `does not answer: ${problem}`;
     const candidates = complaint !== undefined || status === 404 ? others : [];
     const report =
       complaint === undefined
-        ? `GET / of ${task.name} returned 404, which is normal for an API`
+        ? `GET / of ${task.name} returned 404, ${NORMAL_FOR_API}`
         : [`${task.name} is live, but ${complaint}`, ...details].join('\n');
     const hasReport = complaint !== undefined || candidates.length > 0;
     return succeed({

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { type TestContext, test } from 'node:test';
 import { registerDeploy } from '../../../cli/commands/deploy.ts';
 import { commandsFor, offerCommands } from '../../../cli/deploy/probe-report.ts';
-import { describeCandidates, isCandidate } from '../../../protocols/schema/candidates.ts';
+import { describeCandidates, isCandidate, NORMAL_FOR_API } from '../../../protocols/schema/candidates.ts';
 import { scratch } from '../../support/builders/directories.ts';
 import type { FakeAnswer } from '../../support/fake-node.ts';
 import { runCommand } from './run-command.ts';
@@ -91,14 +91,22 @@ test('a deploy without an answer says so first, and ends with the traceback and 
 });
 
 test('a 404 gets one line before its commands, and no warning', async (t) => {
-  const probe = { status: 404, answered: true, warning: `404${describeCandidates(candidates)}`, candidates };
+  const probe = {
+    status: 404,
+    answered: true,
+    warning: `404, ${NORMAL_FOR_API}${describeCandidates(candidates)}`,
+    candidates,
+  };
   const { stderr } = await deploy(t, [200, { ...UNANSWERED, warnings: [probe.warning], probe }]);
-  assert.ok(stderr.endsWith(`fsched: 404; other candidates:\n  # b.js\n  ${COMMAND}\n`), stderr);
+  assert.ok(
+    stderr.endsWith(`fsched: 404, ${NORMAL_FOR_API}; other candidates:\n  # b.js\n  ${COMMAND}\n`),
+    stderr,
+  );
   assert.doesNotMatch(stderr, /warning/);
 });
 
 test('a flaw of a server that answers is a warning, also without candidates', async (t) => {
-  const probe = { status: 200, answered: true, warning: 'app lacks scripts', candidates: [] };
+  const probe = { status: 404, answered: true, warning: 'app lacks scripts', candidates: [] };
   const { stderr } = await deploy(t, [200, { ...UNANSWERED, warnings: [probe.warning], probe }]);
   assert.ok(stderr.endsWith('fsched: warning: app lacks scripts\n'), stderr);
 });

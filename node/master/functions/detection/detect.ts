@@ -4,6 +4,7 @@ import { CONFIG_FILE, type FunctionConfig, PROCFILE } from '../../../../protocol
 import { type ApiFailure, fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import { revisionHas } from '../../../../protocols/schema/runtime-revision.ts';
 import type { BundleFiles } from '../../../code/bundle/types.ts';
+import { frontEndNotes } from '../../../code/plans/front-ends.ts';
 import { Project } from '../../../code/plans/project.ts';
 import type { Derived } from '../deploy-types.ts';
 import {
@@ -99,7 +100,17 @@ export async function detect(
   if (given !== undefined) {
     const others = stage === 'source' ? (await gather(subject, false)).candidates : [];
     const read = bytes === null ? plain : besideProcfile(config, bytes);
-    return succeed({ ...read, chosen: given, candidates: [given, ...others] });
+    // A candidate's command was probably copied, and lacks the same pages as that candidate.
+    const isCopied = others.some(
+      ({ kind, settings }) => kind === 'server' && settings.serve === config.serve,
+    );
+    const notes = isCopied ? await frontEndNotes(subject.project, [config.build ?? []].flat()) : [];
+    return succeed({
+      ...read,
+      warnings: [...read.warnings, ...notes],
+      chosen: given,
+      candidates: [given, ...others],
+    });
   }
   const found = await gather({ ...subject, formerCode: formerCodeIn(files, previous) }, stage === 'stored');
   const candidates = previous

@@ -4,14 +4,15 @@ import { readJson } from '../../../../protocols/input/text.ts';
 import { describeCandidates, type OfferedCandidate } from '../../../../protocols/schema/candidates.ts';
 import type { ApiFailure } from '../../../../protocols/schema/outcome.ts';
 import type { Project } from '../../../code/plans/project.ts';
-import { isForBrowser } from '../../../code/runtimes/handler-evidence.ts';
 import type { Guess, ListedCandidate } from '../deploy-types.ts';
 import { unusedBuilds, withAdvice } from '../unused-builds.ts';
 import { type Candidate, EVIDENCE, flagsOf } from './candidate.ts';
-import type { Found } from './handler-candidates.ts';
+import { type Found, ONE_OF_SEVERAL } from './handler-candidates.ts';
 
 const MAX_LISTED = 12;
 const MAX_NOTED = 3;
+/** An API may have templates too, for its mail. */
+const PAGE_TEMPLATE = /(?:^|\/)(?:templates|views)\/(?:[\w-]+\/)?(?:index|home|login)\.\w+$/;
 const MAX_MANIFEST_BYTES = 256 * 1024;
 
 const offered = (candidate: Candidate): OfferedCandidate => ({
@@ -50,14 +51,15 @@ export async function refusalOf(
   leaders: readonly Candidate[],
   warnings: readonly string[],
 ): Promise<ApiFailure> {
-  const listed = found.candidates.filter(({ kind }) => kind !== 'workers').slice(0, MAX_LISTED);
+  const listed = found.candidates.filter(({ kind }) => kind !== 'workers');
   const sites = listed.filter(({ kind }) => kind === 'site').slice(0, 1);
-  // Beside a site, a doubtful handler is one of its scripts.
+  // A function that is evidently something else would go live, and fail every call.
   const candidates = listed
     .filter(
-      ({ kind, doubt }) =>
-        kind !== 'site' && !(kind === 'handler' && isForBrowser(doubt) && sites.length > 0),
+      ({ kind, doubt = ONE_OF_SEVERAL }) =>
+        kind !== 'site' && (kind !== 'handler' || doubt === ONE_OF_SEVERAL),
     )
+    .slice(0, MAX_LISTED)
     .map(offered);
   const isBuilt = listed.some(({ builds }) => builds?.length);
   const unused = isBuilt ? [] : await unusedBuilds(project.files, undefined);
@@ -118,7 +120,11 @@ export const listCandidates = (
   }));
 
 /** A given command that is also a candidate's was probably copied from an earlier deploy, and is checked too. */
-export function guessOf(candidates: readonly Candidate[], chosen: Candidate | undefined): Guess | undefined {
+export function guessOf(
+  candidates: readonly Candidate[],
+  chosen: Candidate | undefined,
+  paths: readonly string[] = [],
+): Guess | undefined {
   if (chosen === undefined) return undefined;
   const isGiven = chosen.evidence === 'given';
   const hasSameCommand = (each: Candidate): boolean =>
@@ -134,6 +140,7 @@ export function guessOf(candidates: readonly Candidate[], chosen: Candidate | un
   return {
     isDeclared: chosen.evidence === 'procfile',
     ...(isGiven && { isGiven }),
+    ...(paths.some((path) => PAGE_TEMPLATE.test(path)) && { hasPages: true }),
     others: candidates.filter(isOffered).slice(0, MAX_LISTED).map(offered),
   };
 }

@@ -7,6 +7,7 @@ import {
   guessedServer,
   withCandidates,
 } from '../../../../../node/master/functions/deploy-probe.ts';
+import type { Guess } from '../../../../../node/master/functions/deploy-types.ts';
 import { verifyVersion } from '../../../../../node/master/functions/deploy-verification.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
@@ -142,7 +143,7 @@ test('a previous version with a volume is asked before the release command', asy
 });
 
 test('candidates are offered after 404 and 5xx, and a 404 without any is not reported', async () => {
-  const findings = async (status: number, guess = GUESS) => {
+  const findings = async (status: number, guess: Guess = GUESS) => {
     const problem = status < 500 ? null : 'p';
     const probe = async () => ({ status, problem, wasSent: true, body: '', output: '' });
     const deps = { load: () => assert.fail(), probe, stopped };
@@ -154,6 +155,9 @@ test('candidates are offered after 404 and 5xx, and a 404 without any is not rep
   assert.deepEqual(await findings(404), { candidates: GUESS.others, warns: true });
   assert.deepEqual(await findings(500), { candidates: GUESS.others, warns: true });
   assert.deepEqual(await findings(404, { ...GUESS, others: [] }), { candidates: [], warns: null });
+  const withPages = { ...GUESS, others: [], hasPages: true };
+  assert.equal((await findings(404, withPages)).warns, false, 'a warning without candidates');
+  assert.equal((await findings(200, withPages)).warns, null);
 });
 
 test('a page that lacks its scripts goes live with a warning, without secrets, and with the candidates', async () => {

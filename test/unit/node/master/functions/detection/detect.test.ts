@@ -231,6 +231,31 @@ test('a guess names the other candidates, but none that would publish the source
   );
 });
 
+test("a guess knows whether the project has a front page's template", async () => {
+  const { candidates, chosen } = await detected(FLASK);
+  const hasPages = (path: string) => guessOf(candidates, chosen, [path])?.hasPages;
+  assert.equal(hasPages('shop/templates/auth/login.html'), true);
+  assert.equal(hasPages('templates/welcome-mail.html'), undefined);
+});
+
+test('a copied command is told of a front end that its build leaves out', async () => {
+  const files = {
+    ...GO,
+    'web/package.json': '{"scripts": {"build": "vite"}, "devDependencies": {"vite": "7"}}',
+  };
+  const warnings = async (serve: string, build: string) =>
+    (await detected(files, { serve, build })).warnings.join();
+  assert.match(await warnings('bin/server', 'go build'), /web\/package\.json is not run.* && go build'$/);
+  assert.equal(await warnings('bin/server', 'make -C web && go build'), '');
+  assert.equal(await warnings('./shop', 'go build'), '');
+});
+
+test("a server's routes are not offered as handlers, but real handlers are", async () => {
+  const twice = (code: string) => choiceOf({ 'a/x.js': code, 'a/y.js': code });
+  assert.doesNotMatch(await twice('exports.handler = function (request, response) {}'), /or deploy with/);
+  assert.match(await twice('exports.handler = async (event) => 1'), /or deploy with --handler a\/y\.js/);
+});
+
 test('a handler that is chosen beside a web application says how to start that instead', async () => {
   const { warnings } = await detected({ ...NODE, 'index.js': 'exports.handler = () => 1;' });
   assert.match(warnings.join(), /--serve 'npm start'/);
