@@ -7,6 +7,8 @@ export interface SystemCall {
   readonly number: number;
   readonly architecture: number;
   readonly first: number;
+  /** Other words, by offset. */
+  readonly words?: Readonly<Record<number, number>>;
 }
 
 export function judge(program: Uint8Array, call: SystemCall): number {
@@ -31,8 +33,8 @@ export function judge(program: Uint8Array, call: SystemCall): number {
   throw new Error('the program has no end');
 }
 
-function load({ number, architecture, first }: SystemCall, offset: number): number {
-  const word = { 0: number, 4: architecture, 16: first }[offset];
+function load({ number, architecture, first, words }: SystemCall, offset: number): number {
+  const word = { 0: number, 4: architecture, 16: first }[offset] ?? words?.[offset];
   if (word === undefined) throw new Error(`nothing is at ${offset}`);
   return word >>> 0;
 }

@@ -199,7 +199,7 @@ export class Isolator implements AsyncDisposable {
       user: this.ownerOf(lease),
       limits: await this.#limits(lease, access),
       view,
-      filter: sandbox?.filterOf(access) ?? null,
+      filter: sandbox?.filterOf(access, access.allowsSparseFiles ? this.#maxFileBytes(access) : null) ?? null,
       ...(access.privatePort !== undefined && { privatePort: access.privatePort }),
     };
   }
@@ -346,18 +346,23 @@ export class Isolator implements AsyncDisposable {
     return [...become, ...drop, '--pdeathsig', 'KILL', '--'];
   }
 
+  #maxFileBytes(access: RunAccess): number | null {
+    const { fileBytes } = this.#options.limits;
+    return access.fileBytes === 0 ? 0 : fileBytes && Math.max(fileBytes, access.fileBytes ?? 0);
+  }
+
   /**
    * The per-process and per-user resource limits (getrlimit(2)), named as in prlimit(1). Cgroups enforce the remaining
    * limits. Core dumps are disabled, because they would contain the program's memory and fill the disk.
    */
   async #limits(lease: UidLease, access: RunAccess): Promise<ReadonlyMap<string, number>> {
-    const { openFiles, processes, fileBytes } = this.#options.limits;
+    const { openFiles, processes } = this.#options.limits;
     const limits: [string, number | null][] = [
       ['core', 0],
       // With higher limits inherited from the daemon, a program could raise its own CPU priority.
       ['nice', 0],
       ['rtprio', 0],
-      ['fsize', access.fileBytes === 0 ? 0 : fileBytes && Math.max(fileBytes, access.fileBytes ?? 0)],
+      ['fsize', access.allowsSparseFiles ? null : this.#maxFileBytes(access)],
       ['nofile', openFiles && Math.min(Math.max(openFiles, access.openFiles ?? 0), this.#openFilesCeiling)],
     ];
     if (this.#parts.cgroups?.limits !== true) {

@@ -119,9 +119,10 @@ export class Sandbox {
   }
 
   /** The filter of one program. In a writable image it lets entrypoints believe that they change owners and users. */
-  filterOf({ image, layers }: RunAccess): Uint8Array | null {
-    if (this.#filter === null || image === undefined || layers === undefined) return this.filter;
-    return filterFor(process.arch, { ignoresOwnership: true });
+  filterOf({ image, layers }: RunAccess, maxAllocationBytes: number | null = null): Uint8Array | null {
+    const ignoresOwnership = image !== undefined && layers !== undefined;
+    if (this.#filter === null || (!ignoresOwnership && maxAllocationBytes === null)) return this.filter;
+    return filterFor(process.arch, { ignoresOwnership, maxAllocationBytes });
   }
 
   close(): void {
@@ -197,6 +198,7 @@ export class Sandbox {
           source,
           target,
         ]),
+        ...(access.ignoresOwnModes ? ['--ignore-own-modes'] : []),
         ...['--chdir', cwd],
       ],
       mountParents: scratch.mountParents,

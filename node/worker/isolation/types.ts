@@ -93,6 +93,10 @@ export interface RunAccess {
   network?: boolean;
   /** Raises the node's limit on the size of one file. With 0, no file can be written. */
   fileBytes?: number;
+  /** Lets sparse files have any length. The limit on the size of a file then applies to each fallocate(2) instead. */
+  allowsSparseFiles?: boolean;
+  /** Lets the program read and write its own files whatever their modes. Only the launcher can do this. */
+  ignoresOwnModes?: boolean;
   /** Raises the node's limit on open files. */
   openFiles?: number;
   /**

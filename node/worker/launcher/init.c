@@ -125,6 +125,25 @@ static void drop_privileges(const char *user, int drops_capabilities) {
   if (drops_capabilities) keep_capabilities(0);
 }
 
+/* A user namespace for `drop_to_owner`, or -1 if the sandbox has one already. */
+static int owner_namespace = -1;
+
+/*
+ * Like `drop_privileges`, but the program keeps CAP_DAC_OVERRIDE in a user namespace that maps only its own ids. There
+ * the capability applies only to files that the program owns (user_namespaces(7)), whose modes it could change anyway.
+ */
+static void drop_to_owner(const char *user) {
+  if (owner_namespace >= 0) MUST(setns(owner_namespace, CLONE_NEWUSER));
+  for (unsigned long capability = 0; prctl(PR_CAPBSET_READ, capability, 0, 0, 0) >= 0; capability++)
+    if (capability != CAP_DAC_OVERRIDE) MUST(prctl(PR_CAPBSET_DROP, capability, 0, 0, 0));
+  become(user);
+  struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+  const uint32_t kept = 1U << CAP_DAC_OVERRIDE;
+  struct __user_cap_data_struct sets[2] = {{.effective = kept, .permitted = kept, .inheritable = kept}};
+  MUST(syscall(SYS_capset, &header, sets));
+  MUST(prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, CAP_DAC_OVERRIDE, 0, 0));
+}
+
 static int group_fd = -1;
 
 /*
@@ -149,8 +168,10 @@ static int start_program(void *argument) {
   step = LIMITS;
   if (spec->limits != NULL) set_limits(spec->limits);
   step = USER;
-  drop_privileges(spec->user,
-                  spec->user != NULL || has_word(spec->view, "--cap-drop") || has_word(spec->view, "--unshare-user"));
+  if (has_word(spec->view, "--ignore-own-modes")) drop_to_owner(spec->user);
+  else
+    drop_privileges(spec->user,
+                    spec->user != NULL || has_word(spec->view, "--cap-drop") || has_word(spec->view, "--unshare-user"));
   MUST(prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0));
   MUST(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0));
   const char *cwd = spec->cwd != NULL ? spec->cwd : spec->directory;
@@ -246,6 +267,10 @@ _Noreturn void run_init(struct spec *spec, int namespaces, uid_t uid, gid_t gid)
   if (spec->group != NULL) MUST_AT(spec->group, group_fd = open(spec->group, O_WRONLY | O_CLOEXEC));
   step = NAMESPACES;
   if (namespaces & CLONE_NEWUSER) map_user(uid, gid);
+  else if (has_word(spec->view, "--ignore-own-modes")) {
+    if (spec->user != NULL) parse_user(spec->user, &uid, &gid);
+    owner_namespace = open_id_map(uid, gid, uid, gid);
+  }
   /* Open the run directory before the mounts change. The descriptor is used to empty the directory at the end. */
   step = DIRECTORY;
   int directory = open(spec->directory, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);

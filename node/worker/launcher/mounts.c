@@ -4,6 +4,7 @@
  *
  *     --layer SOURCE DIRECTORY   mounts a writable layer (layers.c), which a later --bind shows
  *     --volume SOURCE PATH       mounts a volume (volumes.c) after all else, and --ro-volume does so read-only
+ *     --ignore-own-modes         lets the program read and write its own files whatever their modes (init.c)
  *     --writable-root            completes the root like --remount-ro /, but leaves it writable
  */
 #include "launcher.h"

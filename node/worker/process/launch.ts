@@ -39,7 +39,7 @@ export interface LaunchSpec<Own extends Job = Job>
   readonly resident?: ResidentHooks;
   readonly volumeUser?: VolumeUser | undefined;
   /** The access of a tool that the node itself runs on volumes. */
-  readonly access?: Pick<RunAccess, 'volumes' | 'fileBytes'>;
+  readonly access?: Pick<RunAccess, 'volumes' | 'fileBytes' | 'allowsSparseFiles' | 'ignoresOwnModes'>;
 }
 
 /** How a driver connects a resident process to the daemon. */

@@ -9,6 +9,7 @@ import { constants, setPriority } from 'node:os';
 import { setImmediate } from 'node:timers/promises';
 import { Mutex } from '../../base/lib/mutex.ts';
 import { orNull } from '../../base/lib/or-null.ts';
+import { asOwner } from '../../base/os/as-owner.ts';
 import { USUAL_PATH } from '../../base/os/search-path.ts';
 import { startProcess } from '../../base/os/start-process.ts';
 
@@ -51,46 +52,36 @@ const spawning = new Mutex();
 export async function canMeasure(): Promise<boolean> {
   let lines = 0;
   const args = ['/', '-maxdepth', '0', '-printf', '%b %i %D %U\\n'];
-  return (await find('/', args, () => ++lines <= 1, TRIAL_MS)) === 'whole' && lines === 1;
+  return (await scan('/', ['find', ...args], () => ++lines <= 1, TRIAL_MS)) === 'whole' && lines === 1;
 }
 
-/** Measures the directory `name` in `root`. Null if `find` could not be run. */
-export async function measureTree(root: string, name: string, bounds: Bounds): Promise<Count | null> {
+/** Where `asOwner` has no effect, a daemon without root can still restore the permissions of directories. */
+const REOPEN = '-type d ! ( -readable -executable ) -execdir chmod u+rwx {} ; ,'.split(' ');
+
+/**
+ * Measures the directory `name` in `root`. Null if `find` could not be run.
+ * @param mayReopen whether the mode of a directory may be changed if it cannot be read otherwise
+ */
+export async function measureTree(
+  root: string,
+  name: string,
+  bounds: Bounds,
+  mayReopen: boolean = process.geteuid?.() !== 0,
+): Promise<Count | null> {
   const sum = new Sum();
-  // Root can read everything. An unprivileged daemon has the same user as the program, so it can restore any
-  // permissions that the program removed.
-  const reopen =
-    process.geteuid?.() === 0
-      ? []
-      : [
-          '-type',
-          'd',
-          '!',
-          '(',
-          '-readable',
-          '-executable',
-          ')',
-          '-execdir',
-          'chmod',
-          'u+rwx',
-          '{}',
-          ';',
-          ',',
-        ];
   const single = ['(', '-type', 'd', '-o', '-links', '1', ')'];
   const print = [...single, '-printf', '%b\\n', '-o', '-printf', '%b %i\\n'];
-  return sum.end(
-    await find(
-      root,
-      [`./${name}`, '-xdev', ...reopen, ...print],
-      (line) => {
-        const [blocks, inode] = line.split(' ');
-        sum.add(Number(blocks), inode);
-        return isWithin(sum.files, bounds);
-      },
-      bounds.ms,
-    ),
-  );
+  const plain = ['find', `./${name}`, '-xdev', ...(mayReopen ? REOPEN : []), ...print] as const;
+  const add = (line: string): boolean => {
+    const [blocks, inode] = line.split(' ');
+    sum.add(Number(blocks), inode);
+    return isWithin(sum.files, bounds);
+  };
+  const words = await asOwner(plain);
+  const ending = await scan(root, words, add, bounds.ms);
+  // If the machine has run out of user namespaces, the directory must not count as empty.
+  const isUnread = words !== plain && ending !== 'cut' && sum.files === 0;
+  return sum.end(isUnread ? await scan(root, plain, add, bounds.ms) : ending);
 }
 
 /**
@@ -109,9 +100,9 @@ export async function measureUnlinked(
   // One file may be open or mapped any number of times.
   let lines = 0;
   return sum.end(
-    await find(
+    await scan(
       '/',
-      ['-L', ...places, ...what],
+      ['find', '-L', ...places, ...what],
       (line) => {
         const [blocks, inode = '', device] = line.split(' ');
         if (devices.has(Number(device)) && !sum.knows(`${device} ${inode}`))
@@ -132,9 +123,9 @@ export async function measureShared(
   const sums = new Map(owners.map(({ uid }) => [String(uid), new Sum()]));
   const theirs = owners.flatMap(({ uid }, index) => [...(index === 0 ? [] : ['-o']), '-uid', String(uid)]);
   const args = [place, '-xdev', '(', ...theirs, ')', '-printf', '%U %b %i\\n'];
-  const ending = await find(
+  const ending = await scan(
     '/',
-    args,
+    ['find', ...args],
     (line) => {
       const [uid = '', blocks, inode] = line.split(' ');
       const sum = sums.get(uid);
@@ -173,7 +164,14 @@ export async function findOwners(
   };
   // Use normal priority. With many short runs these scans run back to back, and at a higher priority they would delay
   // the node's heartbeats. Only the reuse of uids waits for them.
-  const ending = await find('/', args, note, OWNERS_LIMIT_MS, constants.priority.PRIORITY_NORMAL, signal);
+  const ending = await scan(
+    '/',
+    ['find', ...args],
+    note,
+    OWNERS_LIMIT_MS,
+    constants.priority.PRIORITY_NORMAL,
+    signal,
+  );
   return ending === 'whole' && owners.size > 0 ? owners : null;
 }
 
@@ -213,9 +211,9 @@ type Ending = 'whole' | 'cut' | 'failed';
  * Runs `find`. Files that vanish during the walk are not an error.
  * @param onLine returns false to stop the walk
  */
-async function find(
+async function scan(
   cwd: string,
-  args: readonly string[],
+  [program, ...args]: readonly [string, ...string[]],
   onLine: (line: string) => boolean,
   limitMs: number,
   priority: number = constants.priority.PRIORITY_HIGHEST,
@@ -223,7 +221,7 @@ async function find(
 ): Promise<Ending> {
   await spawning.take(() => setImmediate());
   const started = await startProcess(() =>
-    spawn('find', args, {
+    spawn(program, args, {
       cwd,
       env: { PATH: USUAL_PATH, LC_ALL: 'C' },
       stdio: ['ignore', 'pipe', 'ignore'],

@@ -4,8 +4,8 @@
  * No quota mechanism works on every file system without native code, so this module polls. It reads the free space
  * several times a second, which is cheap. It scans each run's disk usage when enough space has been consumed or enough
  * time has passed. A run can exceed its limit by what it writes during one poll and one scan. The kernel limits the
- * size of a single file (RLIMIT_FSIZE). Runs are scanned separately. A run whose scan keeps timing out is killed,
- * because it would otherwise be unchecked.
+ * size of a single file (RLIMIT_FSIZE) or, for a run with volumes, of one allocation. Runs are scanned separately. A
+ * run whose scan keeps timing out is killed, because it would otherwise be unchecked.
  *
  * When free space falls below the node's reserve, runs that are still growing are killed, largest first, based on
  * their latest scans. If the disk keeps filling although no run is seen to grow, runs are killed one at a time anyway.

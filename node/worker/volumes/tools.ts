@@ -1,36 +1,15 @@
 /**
- * Copies, packs and unpacks volumes with cp, rsync and GNU tar. Their input is untrusted, so they run as a tenant's programs
- * do: in the sandbox, within its CPU share, and with access only to /from and /to.
+ * Runs the tools that copy, pack and unpack volumes. Their input is untrusted, so they run as a tenant's programs do:
+ * in the sandbox, within its CPU share, and with access only to /from and /to. There they ignore the modes of files.
  */
 import { DEFAULT_SCALING } from '../../../protocols/schema/function.ts';
 import type { Volume } from '../../../protocols/schema/volume.ts';
 import type { Random } from '../../base/lib/ports.ts';
 import type { Topology } from '../../llc/types.ts';
 import type { Executor } from '../process/executor.ts';
+import { SCRIPTS } from './tool-scripts.ts';
 
-export const ARCHIVE = 'archive';
 const MAX_MESSAGE_BYTES = 600;
-const XATTRS = "--xattrs --xattrs-include='user.*'";
-
-/** rsync trusts sizes and times, which writes to mapped pages leave alone. So files changed since $1 are removed first. */
-const MIRROR = `command -v rsync >/dev/null || { echo the node lacks rsync: install it >&2; exit 1; }
-forget() { [ -z "$1" ] || { (cd /from && find . -type f -newerct "@$1" -print0) >/tmp/changed; found=$?
-  (cd /to && xargs -0r rm -rf </tmp/changed) && [ $found = 0 ]; }; }
-mirror() { rsync -rlptHX --specials --sparse --delete --modify-window=-1 --filter='-x! user.*' /from/ /to; }`;
-
-const SCRIPTS = {
-  // Files vanish during this pass, and the next one repairs whatever it misses. A page that has been written back
-  // stamps its file again at the next write.
-  mirrorRunning: `${MIRROR}\nsync -f /from || exit; forget "$1"; mirror; exit 0`,
-  mirrorFrozen: `${MIRROR}\nforget "$1" && mirror`,
-  copy: 'cp -a /from/. /to && sync -f /to',
-  seed: 'cp -Rf /from/. /to && chmod -R u+w /to && sync -f /to',
-  pack: `tar --create ${XATTRS} --format=posix --pax-option=delete=atime,delete=ctime --sparse --owner=0 --group=0 --file /to/${ARCHIVE} -C /from .`,
-  // tar accepts an archive that was cut off between two members, so its end marker is checked too.
-  unpack: `umask 0 && cd /from && tar --extract ${XATTRS} --ignore-zeros --no-same-owner --no-same-permissions --file ${ARCHIVE} -C /to || exit
-tar --list --block-number --file ${ARCHIVE} | tail -n 1 | grep -q 'Block of NULs' || { echo it is truncated >&2; exit 1; }
-chmod u+rwx /to && sync -f /to`,
-};
 
 /** An archive has up to 2 KiB of headers for each file. */
 export const maxArchiveBytes = ({ sizeBytes }: Pick<Volume, 'sizeBytes'>): number =>
@@ -81,7 +60,12 @@ export const sandboxedTools =
         user: user.value,
         filePath: null,
         outputLimitBytes: MAX_MESSAGE_BYTES,
-        access: { volumes, fileBytes: maxArchiveBytes(volume) },
+        access: {
+          volumes,
+          fileBytes: maxArchiveBytes(volume),
+          allowsSparseFiles: tool !== 'pack',
+          ignoresOwnModes: true,
+        },
         process: {
           fileName: tool,
           sha256: '',

@@ -18,7 +18,8 @@ import { removeTree } from '../../base/os/remove-tree.ts';
 import { copyLive } from './live-copy.ts';
 import type { NodeVolumes } from './node-volumes.ts';
 import { fileOwner } from './storage.ts';
-import { ARCHIVE, maxArchiveBytes, type RunTool } from './tools.ts';
+import { ARCHIVE, MIRRORED } from './tool-scripts.ts';
+import { maxArchiveBytes, type RunTool } from './tools.ts';
 import type { VolumeStore } from './volume-store.ts';
 
 const ANSWER_WITHIN_MS = 2000;
@@ -219,7 +220,14 @@ export class VolumeJobs {
       fileTimeMs: Date.now,
       clock,
     });
-    await runTool('pack', { volume, from: to, to: directoryOf(job), kill, isBackground: true });
+    await runTool('pack', {
+      volume,
+      from: to,
+      to: directoryOf(job),
+      kill,
+      argument: MIRRORED,
+      isBackground: true,
+    });
     const { size } = await stat(join(directoryOf(job), ARCHIVE));
     return { archiveBytes: size, frozenMs: Math.round(frozenMs) };
   }

@@ -87,9 +87,11 @@ export const volumesStep: StepFactory = (run, { isolator, acquireVolume }) => {
         const { source, access: allowed } = lease.value;
         access.volumes = [...(access.volumes ?? []), { source, target, isReadOnly: allowed === 'read' }];
       }
-      access.fileBytes = leases.some((each) => each.access === 'delete')
-        ? 0
-        : Math.max(access.fileBytes ?? 0, ...leases.map(({ sizeBytes }) => sizeBytes));
+      const mayWrite = leases.every((each) => each.access !== 'delete');
+      access.allowsSparseFiles = mayWrite;
+      access.fileBytes = mayWrite
+        ? Math.max(access.fileBytes ?? 0, ...leases.map(({ sizeBytes }) => sizeBytes))
+        : 0;
       plan.overflows = leases.map(({ overflow }) => overflow);
       plan.onStarted = (pid) => {
         for (const lease of leases) lease.started(pid);

@@ -92,6 +92,18 @@ for (const command of [[], AS_USER]) {
       assert.equal(await python('os.getxattr("sub/sparse", "user.type").decode()'), 'text\n');
     });
 
+    await t.test('only the used blocks of a sparse file count', async () => {
+      assert.equal(await sh('truncate -s 2G var/db/sparse && echo end >> var/db/sparse'), '');
+      await user.ok('volume', 'export', 'inner', 'inner.tar');
+      await user.ok('volume', 'import', 'inner', 'inner.tar', '--force');
+      assert.equal(await sh('stat -c %s var/db/sparse; tail -c 4 var/db/sparse'), `${2 ** 31 + 4}\nend\n`);
+    });
+
+    await t.test('one allocation cannot take more than the disk limit', async () => {
+      assert.match(await sh('fallocate -l 1025M /tmp/large'), /No space left/);
+      assert.equal(await sh('fallocate -l 1M /tmp/small && fallocate -p -l 2G var/db/sparse'), '');
+    });
+
     await t.test('concatenated archives are imported completely', async () => {
       execFileSync('sh', ['-c', 'touch a b; { tar -c a; tar -c b; } > both.tar'], { cwd: user.directory });
       await user.ok('volume', 'import', 'inner', 'both.tar', '--force');

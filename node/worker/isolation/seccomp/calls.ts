@@ -97,6 +97,8 @@ export const CONDITIONAL_CALLS = {
   personality: call(135, 92),
 } as const satisfies Readonly<Record<string, Numbers<number>>>;
 
+export const FALLOCATE: Numbers<number> = call(285, 47);
+
 /** The calls with which a container's entrypoint gives away files and drops privileges. */
 export const OWNERSHIP_CALLS: Readonly<Record<string, Numbers>> = {
   chown: call(92, null),

@@ -3,7 +3,14 @@
  * newer than the list fail with ENOSYS, as on an older kernel. Pure.
  */
 import { assemble, type Statement } from './bpf.ts';
-import { type Architecture, CONDITIONAL_CALLS, LAST_CALL, OWNERSHIP_CALLS, REFUSED_CALLS } from './calls.ts';
+import {
+  type Architecture,
+  CONDITIONAL_CALLS,
+  FALLOCATE,
+  LAST_CALL,
+  OWNERSHIP_CALLS,
+  REFUSED_CALLS,
+} from './calls.ts';
 
 /**
  * The descriptor from which bubblewrap reads the filter. Descriptor 3 belongs to the shell that delays the program's
@@ -15,6 +22,9 @@ export const FILTER_DESCRIPTOR = 4;
 const NUMBER = 0;
 const ARCHITECTURE = 4;
 const FIRST_ARGUMENT = 16;
+/** The mode of fallocate(2), and both halves of its length. */
+const ALLOCATION = { mode: 24, lowLength: 40, highLength: 44 };
+const FALLOC_FL_PUNCH_HOLE = 2;
 
 /** AUDIT_ARCH_* (linux/audit.h). */
 const AUDIT: Readonly<Record<Architecture, number>> = { x64: 0xc000_003e, arm64: 0xc000_00b7 };
@@ -23,6 +33,7 @@ const ALLOW = 0x7fff_0000;
 const KILL_PROCESS = 0x8000_0000;
 const errno = (code: number): number => 0x0005_0000 | code;
 const EPERM = errno(1);
+const ENOSPC = errno(28);
 const ENOSYS = errno(38);
 const EAFNOSUPPORT = errno(97);
 
@@ -38,16 +49,45 @@ const FAMILIES = [1, 2, 10, 16];
 /** PER_LINUX, and the value that queries the current personality (personality(2)). */
 const PERSONALITIES = [0, 0xffff_ffff];
 
-/**
- * Returns the filter for a value of `process.arch`, or null if that architecture is unsupported.
- * @param ignoresOwnership whether calls that change a file's owner or the process's user succeed without being executed
- */
-export function filterFor(architecture: string, { ignoresOwnership = false } = {}): Uint8Array | null {
-  const isSupported = architecture === 'x64' || architecture === 'arm64';
-  return isSupported ? assemble(filterOf(architecture, ignoresOwnership)) : null;
+export interface FilterOptions {
+  /** Whether calls that change a file's owner or the process's user succeed without being executed. */
+  readonly ignoresOwnership?: boolean;
+  /** The most that one fallocate(2) may take. Unlike writes, it can fill a disk between two polls. */
+  readonly maxAllocationBytes?: number | null;
 }
 
-function filterOf(architecture: Architecture, ignoresOwnership: boolean): Statement[] {
+/** Returns the filter for a value of `process.arch`, or null if that architecture is unsupported. */
+export function filterFor(architecture: string, options: FilterOptions = {}): Uint8Array | null {
+  const isSupported = architecture === 'x64' || architecture === 'arm64';
+  return isSupported ? assemble(filterOf(architecture, options)) : null;
+}
+
+function limitAllocation(architecture: Architecture, maxBytes: number): Statement[] {
+  const high = Math.floor(maxBytes / 2 ** 32);
+  return [
+    when('equal', FALLOCATE[architecture], 'fallocate'),
+    jump('not fallocate'),
+    label('fallocate'),
+    load(ALLOCATION.mode),
+    when('anyBit', FALLOC_FL_PUNCH_HOLE, 'allowed'),
+    load(ALLOCATION.highLength),
+    when('above', high, 'too long'),
+    when('equal', high, 'low length'),
+    jump('allowed'),
+    label('low length'),
+    load(ALLOCATION.lowLength),
+    when('above', maxBytes % 2 ** 32, 'too long'),
+    jump('allowed'),
+    label('too long'),
+    decide(ENOSPC),
+    label('not fallocate'),
+  ];
+}
+
+function filterOf(
+  architecture: Architecture,
+  { ignoresOwnership = false, maxAllocationBytes = null }: FilterOptions,
+): Statement[] {
   const toAll = (calls: typeof REFUSED_CALLS, label: string): Statement[] =>
     Object.values(calls)
       .flatMap((call) => call[architecture] ?? [])
@@ -65,6 +105,7 @@ function filterOf(architecture: Architecture, ignoresOwnership: boolean): Statem
     when('above', LAST_CALL, 'missing'),
     ...toAll(REFUSED_CALLS, 'refused'),
     ...(ignoresOwnership ? toAll(OWNERSHIP_CALLS, 'ignored') : []),
+    ...(maxAllocationBytes === null ? [] : limitAllocation(architecture, maxAllocationBytes)),
     // The flags of clone3 are in memory, which a filter cannot read. Libraries fall back to clone.
     to('clone3', 'missing'),
     to('clone', 'clone'),

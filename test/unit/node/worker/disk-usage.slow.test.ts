@@ -85,6 +85,7 @@ describe('the disk use of a run', {
       chmodSync(join(root, 'r-1/closed'), 0);
       near((await measureTree(root, 'r-1', BOUNDS))?.bytes, 2 * MIB);
       chmodSync(join(root, 'r-1/closed'), 0o700);
+      chmodSync(join(root, 'r-1/closed/inside'), 0o700);
     }));
 
   test('a disk usage scan counts a deleted file that is still open exactly once', () =>

@@ -164,3 +164,18 @@ for (const [architecture, path] of [
     assert.ok(compared > 50);
   });
 }
+
+test('a limit on allocations refuses longer ones, except those that punch holes', () => {
+  const limit = 5 * 2 ** 30;
+  const filter = filterFor('x64', { maxAllocationBytes: limit }) ?? assert.fail();
+  const verdict = (length: number, mode = 0, number = 285): number => {
+    const words = { 24: mode, 40: length % 2 ** 32, 44: Math.floor(length / 2 ** 32) };
+    return judge(filter, { number, architecture: 0xc000_003e, first: 0, words });
+  };
+  const allowed = 0x7fff_0000;
+  for (const length of [1, 3 * 2 ** 30, limit]) assert.equal(verdict(length), allowed, `${length}`);
+  for (const length of [limit + 1, 2 ** 33]) assert.equal(verdict(length), 0x0005_001c, `${length}`);
+  assert.equal(verdict(2 ** 33, 3), allowed, 'a hole');
+  assert.equal(verdict(2 ** 33, 0, 77), allowed, 'ftruncate');
+  assert.equal(verdict(0, 0, CONDITIONAL_CALLS.clone3.x64), 0x0005_0026, 'the other rules still apply');
+});
