@@ -35,7 +35,8 @@ type RequestFor<M extends Method, P extends keyof Paths> =
 export type RequestArgs<M extends Method, P extends PathOf<M>> =
   object extends RequestFor<M, P> ? [asked?: RequestFor<M, P>] : [asked: RequestFor<M, P>];
 
-type Streamed = Pick<Blob, 'size' | 'stream'>;
+/** A body of unknown size is sent in chunks. */
+type Streamed = Pick<Blob, 'stream'> & { readonly size?: number };
 
 /** A body that is sent as it is. */
 export class Encoded {
@@ -47,7 +48,7 @@ export class Encoded {
     this.type = type;
   }
 
-  get size(): number {
+  get size(): number | undefined {
     return Buffer.isBuffer(this.content) ? this.content.length : this.content.size;
   }
 }

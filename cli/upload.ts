@@ -34,6 +34,35 @@ export async function sendFile<T>(path: string, send: (body: Encoded) => Promise
   ).finally(done);
 }
 
+/** Like `sendFile`, for content of unknown size. If reading it fails, the request is broken off. */
+export async function sendStream<T>(
+  name: string,
+  content: AsyncIterable<Buffer<ArrayBuffer>>,
+  send: (body: Encoded) => Promise<T>,
+): Promise<T> {
+  let sentBytes = 0;
+  let isStarted = false;
+  let failure: unknown;
+  async function* read(): AsyncGenerator<Buffer<ArrayBuffer>> {
+    try {
+      if (isStarted)
+        throw new CliError(EXIT.REFUSED, `the node is busy, and ${name} cannot be sent twice; try again`);
+      isStarted = true;
+      for await (const chunk of content) {
+        sentBytes += chunk.length;
+        yield chunk;
+      }
+    } catch (error) {
+      failure = error;
+      throw error;
+    }
+  }
+  const done = showProgress(() => `uploading ${name} (${formatBytes(sentBytes)})`);
+  return send(new Encoded({ stream: () => ReadableStream.from(read()) }, 'application/octet-stream'))
+    .catch((error: unknown) => Promise.reject(failure instanceof CliError ? failure : error))
+    .finally(done);
+}
+
 export const uploadFile = (client: ApiClient, path: string): Promise<UploadedFile> =>
   sendFile(path, (body) => throughElections(() => client.post('/files', { body })));
 

@@ -738,7 +738,7 @@ export type Deployment = Task & {
   /** The result of `GET /`, which a web server gets if its command was not given. */
   probe?: {
     status: number | null;
-    /** Whether the status is 501, or below 500. */
+    /** Whether the status, after any redirects within the server, is 501 or below 500. */
     answered: boolean;
     warning: string | null;
     /** Other ways to start the deployed project, best first. */
@@ -2381,7 +2381,7 @@ export type ProjectDeployment = {
     /** The result of `GET /`, which a web server gets if its command was not given. */
     probe?: {
       status: number | null;
-      /** Whether the status is 501, or below 500. */
+      /** Whether the status, after any redirects within the server, is 501 or below 500. */
       answered: boolean;
       warning: string | null;
       /** Other ways to start the deployed project, best first. */
@@ -3909,6 +3909,8 @@ export type UploadedFileList = {
 };
 
 export type Volume = {
+  /** The name of its directory in the node's `volumes/`. An import changes it. */
+  id: string;
   /** The name of a volume. */
   name: string;
   /** The tenant that owns it. */

@@ -4,22 +4,31 @@ import type { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { Command } from 'commander';
 import { formatBytes } from '../../node/base/lib/format.ts';
-import { type ApiFlags, makeClient, sizeBytes, withApiOptions } from '../api-command.ts';
+import { DEFAULT_TENANT } from '../../protocols/schema/tenant.ts';
+import { type ApiFlags, flagOf, makeClient, sizeBytes, withApiOptions } from '../api-command.ts';
+import type { Encoded } from '../api-request.ts';
 import { confirm } from '../confirm.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { show, showProgress } from '../output.ts';
 import { checkOutput, saveCompletely } from '../save-file.ts';
 import { type Column, formatTable, wrap } from '../table.ts';
-import { sendFile } from '../upload.ts';
+import { sendFile, sendStream } from '../upload.ts';
+import { openSource, sizeFor } from '../volume-files.ts';
 import { type ListedVolume, listVolumes } from '../volume-notes.ts';
+import { checkOutside, checkTenant, findSource, isSource, type VolumeSource } from '../volume-source.ts';
 
 const EXPORT = `
 The volume's function stops, and its calls wait, while the node writes the
-archive. FILE appears only when it is complete. Use - for standard output.`;
+archive. FILE appears only when it is complete. Use - for standard output.
+
+Instead of a name, give a path with a slash to read a volume from this
+machine's disk, as "volume import" does. That needs no cluster.`;
 
 const IMPORT = `
-FILE is a tar archive, which may be gzipped. After a failure, the volume is
-unchanged.
+PATH is a tar archive, which may be gzipped, - for standard input, or a
+directory. To adopt the files that a node has left, give its data directory,
+volumes/ID in it, or that volume's disk.img, which needs root. PATH is never
+changed. After a failure, the volume is unchanged.
 
 Example, which moves a volume without losing a write:
   fsched drain n1
@@ -37,10 +46,10 @@ export function registerVolume(program: Command): void {
     .description('save a consistent copy as a tar archive')
     .addHelpText('after', EXPORT)
     .action(exportVolume);
-  withApiOptions(volume.command('import <name> <file>'), { patient: true })
-    .description('create, restore or move a volume from a tar archive')
+  withApiOptions(volume.command('import <name> <path>'), { patient: true })
+    .description('create, restore or move a volume from an archive or files')
     .option('--node <node>', 'the node that gets it (default: unchanged if that is up)')
-    .option('--size <size>', 'its size limit (default: unchanged, or 1GiB)')
+    .option('--size <size>', 'its size limit (default: unchanged, or what the files need, or 1GiB)')
     .option('--force', 'replace all files of an existing volume')
     .addHelpText('after', IMPORT)
     .action(importVolume);
@@ -102,17 +111,43 @@ async function download(
   }
 }
 
+/** Like `download`, from this machine's disk. */
+async function packLocally(
+  source: VolumeSource,
+  open: () => Writable,
+  flags: ApiFlags,
+  signal?: AbortSignal,
+): Promise<number> {
+  await using files = await openSource(source, () => listVolumes(makeClient(flags)));
+  let size = 0;
+  await pipeline(
+    async function* () {
+      for await (const chunk of files.pack()) {
+        size += chunk.length;
+        yield chunk;
+      }
+    },
+    open(),
+    { signal },
+  );
+  return size;
+}
+
 async function exportVolume(name: string, file: string, flags: ApiFlags): Promise<void> {
+  const source = /[/.]/.test(name) ? await findSource(name, { tenant: flags.tenant }) : undefined;
+  const write = (open: () => Writable, signal?: AbortSignal): Promise<number> =>
+    source ? packLocally(source, open, flags, signal) : download(name, open, flags, signal);
   if (file === '-') {
     checkOutput(flags);
     // Assume failure until everything is written, because the reader may close the pipe.
     process.exitCode = EXIT.FAILED;
-    await download(name, () => process.stdout, flags);
+    await write(() => process.stdout);
     process.exitCode = 0;
     return;
   }
+  if (source) await checkOutside(file, source);
   const size = await saveCompletely(file, (draft, signal) =>
-    download(name, () => createWriteStream(draft, { mode: 0o600, flags: 'wx', flush: true }), flags, signal),
+    write(() => createWriteStream(draft, { mode: 0o600, flags: 'wx', flush: true }), signal),
   );
   show(flags, { file, size }, () => wrap(`wrote ${file} (${formatBytes(size)})`));
 }
@@ -123,16 +158,34 @@ interface ImportFlags extends ApiFlags {
   readonly force?: true;
 }
 
-async function importVolume(name: string, file: string, flags: ImportFlags): Promise<void> {
-  const { node, size, force = false } = flags;
-  const query = {
-    force,
-    ...(node !== undefined && { node }),
-    ...(size !== undefined && { size_bytes: sizeBytes('--size', size) }),
+async function importVolume(name: string, path: string, flags: ImportFlags): Promise<void> {
+  const { node, force = false } = flags;
+  const size = flagOf('--size', flags.size, sizeBytes);
+  const client = makeClient(flags);
+  const put = (body: Encoded, bytes = size): Promise<ListedVolume> => {
+    const query = {
+      force,
+      ...(node !== undefined && { node }),
+      ...(bytes !== undefined && { size_bytes: bytes }),
+    };
+    return client.put('/volumes/{name}', { path: { name }, query, body });
   };
-  const volume = await sendFile(file, (body) =>
-    makeClient(flags).put('/volumes/{name}', { path: { name }, query, body }),
-  );
+  const sendInput = async (): Promise<ListedVolume> => {
+    if (process.stdin.isTTY)
+      throw new CliError(EXIT.USAGE, 'standard input is a terminal: pipe an archive into it');
+    return sendStream('standard input', process.stdin, put).finally(() => process.stdin.destroy());
+  };
+  const adopt = async (): Promise<ListedVolume> => {
+    const tenant = client.tenant ?? (await client.get('/whoami')).tenant ?? DEFAULT_TENANT;
+    const source = await findSource(path, { name, tenant });
+    checkTenant(source, tenant);
+    const volumes = await listVolumes(client);
+    await using files = await openSource(source, async () => volumes);
+    const replaced = volumes.find((each) => each.name === name && each.tenant === tenant);
+    const bytes = size ?? sizeFor(await files.measure(), replaced?.size_bytes);
+    return await sendStream(path, files.pack(), (body) => put(body, bytes));
+  };
+  const volume = await (path === '-' ? sendInput() : (await isSource(path)) ? adopt() : sendFile(path, put));
   show(flags, volume, () => wrap(`imported ${name} on node ${volume.node_name}`));
 }
 

@@ -38,6 +38,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   volumes: {
     sources: [
+      'cli/volume-source.ts',
       'node/calls/routing/successor.ts',
       'node/cluster/state/{,apply/}volumes.ts',
       'node/master/functions/deploy-volumes.ts',

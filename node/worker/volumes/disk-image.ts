@@ -3,20 +3,25 @@
  * The files are in `data/`, so that programs see no `lost+found`.
  */
 import { execFile } from 'node:child_process';
-import { type FileHandle, mkdir, open, realpath, statfs, writeFile } from 'node:fs/promises';
+import { type FileHandle, mkdir, open, realpath, stat, statfs, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { BYTES_PER_FILE, type VolumeUsage } from '../../../protocols/schema/volume.ts';
+import { succeeds } from '../../base/lib/or-null.ts';
 import { syncDirectory } from '../../base/os/durable-file.ts';
 import { USUAL_PATH } from '../../base/os/search-path.ts';
 import { makeDataDirectory, type VolumeStorage } from './storage.ts';
 
 const FULL_BYTES = 2 ** 20;
+const E2FSCK_CORRECTED = 1;
 
 async function run(program: string, ...words: string[]): Promise<string> {
   const { stdout } = await promisify(execFile)(program, words, { env: { PATH: USUAL_PATH, LC_ALL: 'C' } });
   return stdout.trim();
 }
+
+const needsRecovery = async (path: string): Promise<boolean> =>
+  /^Filesystem features:.* needs_recovery/m.test(await run('dumpe2fs', '-h', path).catch(() => ''));
 
 export class DiskImage implements VolumeStorage {
   readonly source: string;
@@ -58,6 +63,39 @@ export class DiskImage implements VolumeStorage {
     await run('umount', '--lazy', point).catch(() => null);
     // Initializing the inode tables would punch holes into the image.
     await run('mount', '-t', 'ext4', '-o', 'loop,nosuid,nodev,noinit_itable,errors=remount-ro', path, point);
+    return DiskImage.#detach(point);
+  }
+
+  /**
+   * Opens an image that no node uses, for reading. The kernel sees only a file system that e2fsck accepts. One that
+   * needs its journal replayed or a repair is copied to `scratch` first, so the image itself never changes.
+   * @param scratch an empty directory, which the caller may remove once this has returned
+   */
+  static async inspect(path: string, scratch: string): Promise<DiskImage> {
+    const isClean = !(await needsRecovery(path)) && (await succeeds(run('e2fsck', '-fn', path)));
+    const image = isClean ? path : join(scratch, 'disk.img');
+    if (!isClean) {
+      await run('cp', '--reflink=auto', '--sparse=auto', path, image);
+      await run('e2fsck', '-fp', image).catch((cause: { readonly code?: unknown }) => {
+        if (cause.code === E2FSCK_CORRECTED) return;
+        if (typeof cause.code !== 'number') throw cause;
+        throw new Error('it is damaged, or no ext4 image: repair a copy of it with e2fsck', { cause });
+      });
+    }
+    const point = join(scratch, 'mount');
+    await mkdir(point);
+    // With a size limit, a node that starts meanwhile does not reuse this read-only loop device.
+    const options = `loop,sizelimit=${(await stat(image)).size},ro,noload,nosuid,nodev,noexec`;
+    await run('mount', '-t', 'ext4', '-o', options, image, point);
+    return DiskImage.#detach(point);
+  }
+
+  /** Whether a node, or a process that it left behind, has the image mounted. */
+  static async isAttached(path: string): Promise<boolean> {
+    return (await run('losetup', '--noheadings', '--output', 'RO', '--associated', path)).includes('0');
+  }
+
+  static async #detach(point: string): Promise<DiskImage> {
     try {
       const device = await realpath(`/sys/dev/block/${await run('mountpoint', '--fs-devno', point)}`);
       return new DiskImage(join('/dev', basename(device)), await open(point));
@@ -67,10 +105,10 @@ export class DiskImage implements VolumeStorage {
   }
 
   get #path(): string {
-    return `/proc/self/fd/${this.#root.fd}`;
+    return `/proc/${process.pid}/fd/${this.#root.fd}`;
   }
 
-  /** Where this process sees the files. */
+  /** Where this process and its children see the files. */
   get directory(): string {
     return join(this.#path, 'data');
   }

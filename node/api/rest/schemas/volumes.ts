@@ -23,6 +23,7 @@ export const ImportQuery = Type.Object({
 });
 
 const EXAMPLE = {
+  id: 'afd08828a41c8ab4df304ea29fb619c9',
   name: 'shop-data',
   tenant: 'default',
   function_name: 'shop',
@@ -37,6 +38,7 @@ const EXAMPLE = {
 
 export const VolumeAnswer = Type.Object(
   {
+    id: text("The name of its directory in the node's `volumes/`. An import changes it."),
     name: VolumeName,
     tenant: text('The tenant that owns it.'),
     function_name: nullable(text('The function that mounts it.')),
@@ -65,6 +67,7 @@ export const presentVolume = ({
   usage,
   problem,
 }: VolumeView): Static<typeof VolumeAnswer> => ({
+  id: volume.id,
   name: volume.name,
   tenant: volume.tenant,
   function_name: functionName,
