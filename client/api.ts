@@ -3964,6 +3964,8 @@ export type UploadedFileList = {
 };
 
 export type Volume = {
+  /** The name of its directory in the node's `volumes/`. An import changes it. */
+  id: string;
   /** The name of a volume. */
   name: string;
   /** The tenant that owns it. */
