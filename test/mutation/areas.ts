@@ -279,7 +279,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'cli/deploy/probe-report.ts',
       'node/calls/entries/urls/{front-page,probe}.ts',
       'node/calls/routing/unanswered.ts',
-      'node/master/functions/{deploy-probe,probe-report}.ts',
+      'node/master/functions/{deploy-probe,probe-report,wanted-runtime}.ts',
       'protocols/schema/candidates.ts',
     ],
   },

@@ -13,6 +13,7 @@ import { readCode } from './deploy-code.ts';
 import { draftVersion } from './deploy-draft.ts';
 import type { Prepared, VersionRequest } from './deploy-types.ts';
 import type { Draft, DraftDependencies } from './draft-types.ts';
+import { withWantedRuntime } from './wanted-runtime.ts';
 
 /** Builds, releases and loads a draft. */
 type Attempt = (draft: Draft) => Promise<Answer<Prepared>>;
@@ -52,6 +53,7 @@ export async function prepareVersion(
   if (!['UNPROCESSABLE', 'BAD_REQUEST'].includes(result.error.code)) return result;
   // The CLI of release 0.5.0 builds the Dockerfile after any failure that has a reason.
   const { reason, ...unexplained } = result.error;
+  if (reason === 'BUILD_FAILED') return withHeadline(withWantedRuntime(result.error), advice);
   const unused = reason === 'START_FAILED' ? await dockerfileAdvice(draft, deps) : null;
   return unused === null ? withHeadline(result.error, advice) : withHeadline(unexplained, [unused]);
 }
