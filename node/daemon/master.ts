@@ -84,6 +84,7 @@ export function createMasterRole(
   health.add(() => masterLifecycle.master?.triggers.healthWarning());
   health.add(() => masterLifecycle.master?.sources.healthWarning());
   health.add(() => masterLifecycle.master?.asyncEvents.deliveries.healthWarning());
+  health.add(() => masterLifecycle.master?.aliases.healthWarning());
   health.add(() => masterLifecycle.master?.blobs.healthWarning);
   return { masterLifecycle, master, loop };
 }

@@ -1,6 +1,7 @@
 /** Builds this node's volumes, and connects them to its copy of the state. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { supports } from '../../protocols/schema/features.ts';
 import { lineageOf, tenantOf } from '../../protocols/schema/tenant.ts';
 import { readSpace } from '../base/os/disk-space.ts';
 import type { Topology } from '../llc/types.ts';
@@ -41,6 +42,7 @@ export function openVolumes(context: Context, parts: StorageParts & ClusterParts
     store,
     named: (name) => stateStore.volumes.named(name),
     standingOf,
+    refusesReplaced: () => supports(stateStore.featureLevel, 'currentEvents'),
     runTool,
     whileFrozen: freezeWith(() => executor.launcherPath),
     clock,

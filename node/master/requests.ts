@@ -84,7 +84,7 @@ export interface SubmitRequest
   /** Run this version of the function instead of resolving its name. */
   readonly taskId?: string;
   /** The run id and position of an array item. */
-  readonly item?: Required<Pick<RunSpec, 'id' | 'array'>>;
+  readonly item?: Required<Pick<RunSpec, 'id' | 'array'>> & Pick<RunSpec, 'isExact'>;
   /** The function's tenant. If absent, it is the default tenant. */
   readonly tenant?: string;
   /** Parent runs must belong to this tenant or one of its sub-tenants. If absent, any tenant is allowed. */

@@ -34,7 +34,7 @@ const PARTS = {
     'pressure',
     'bandwidthBytesPerSecond',
   ],
-  attempt: ['runId', 'attempt', 'term', 'lane', 'finishWithinMs', 'reuseProcess'],
+  attempt: ['runId', 'attempt', 'term', 'lane', 'finishWithinMs', 'reuseProcess', 'mayUseReplaced'],
   input: ['inputSize', 'parameters', 'eventBlob', 'qualifier', 'traceparent'],
 } as const;
 

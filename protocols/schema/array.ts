@@ -63,6 +63,8 @@ export const ArraySpec = Type.Object({
    */
   alias: Type.Optional(AliasName),
   taskId: TaskId,
+  /** The submission named the version by its number. Needs the feature `currentEvents`. */
+  isExact: Type.Optional(Type.Literal(true)),
   size: Position,
   /** The number range from which the items are generated. Null if the items are uploaded in chunks. */
   range: nullable(Type.Object({ first: whole(), step: whole(), parameters: Parameters })),

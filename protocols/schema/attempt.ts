@@ -71,6 +71,8 @@ export const Dispatch = Type.Object({
   graceMs: FunctionSettings.properties.graceMs,
   healthPath: FunctionSettings.properties.healthPath,
   volumes: FunctionSettings.properties.volumes,
+  /** See `RunSpec.mayUseReplaced`. */
+  mayUseReplaced: Type.Optional(Type.Literal(true)),
   alwaysOn: FunctionSettings.properties.alwaysOn,
   /** The function's scaling settings. If absent, DEFAULT_SCALING applies. */
   scaling: FunctionSettings.properties.scaling,
@@ -183,6 +185,9 @@ const AttemptResult = Type.Object({
 });
 /** An attempt's result. It is like `RunResult`, but has the output as raw bytes. */
 export type AttemptResult = Value<typeof AttemptResult>;
+
+/** The error of an attempt that did not start, because another version got the volume while it waited. */
+export const VERSION_REPLACED = 'its version was replaced while it waited for the volume';
 
 export const AttemptReport = Type.Object({
   ...fence,

@@ -40,7 +40,7 @@ import { Architectures } from './oci-image.ts';
 import { PROJECT_COMMANDS } from './project.ts';
 import { LOGIN_COMMANDS } from './registry-login.ts';
 import { ROUTE_COMMANDS } from './route-set.ts';
-import { Assignment, KeptRun, ReportedState, RunResult, RunSpec } from './run.ts';
+import { Assignment, KeptRun, ReportedState, RunResult, RunSpec, VersionFields } from './run.ts';
 import { Schedule, ScheduleId } from './schedule.ts';
 import { KeyId, SealedSecrets } from './secret.ts';
 import { MaxRunning, Profile, Task } from './task.ts';
@@ -194,9 +194,12 @@ export const Command = Type.Union([
   variant('run-expire', {
     runId: RunId,
     reason: sentence(),
-    state: oneOf(['timed_out', 'cancelled']),
+    /** `failed` needs the feature `currentEvents`. */
+    state: oneOf(['timed_out', 'cancelled', 'failed']),
     atMs: moment(),
   }),
+  /** Gives a queued run to another version. Fails with `STALE` if it has been placed. Needs the feature `currentEvents`. */
+  variant('run-move', { runId: RunId, fields: VersionFields }),
   /**
    * Deletes the finished runs that ended before `endedBeforeMs`, and then the oldest until at most `keep` remain.
    * Older builds reject this command as malformed and retain the runs, so upgrade all nodes before shortening the

@@ -377,6 +377,10 @@ export const RunSpec = Type.Object({
   sizeGuess: Type.Optional(Type.Object({ field: nullable(name(255)) })),
   /** The alias or version that the submission named, for the invoked ARN. Needs the feature `aliases`. */
   qualifier: Type.Optional(Qualifier),
+  /** The request named the version by its id, or its array by number. Needs the feature `currentEvents`. */
+  isExact: Type.Optional(Type.Literal(true)),
+  /** A one-off command for a version that had lost its volume already. Needs the feature `currentEvents`. */
+  mayUseReplaced: Type.Optional(Type.Literal(true)),
   /** Present if the run builds its task's dependencies or code instead of executing the task. */
   build: Type.Optional(BuildStep),
   /**
@@ -398,8 +402,21 @@ export const RunSpec = Type.Object({
   traceparent: Type.Optional(TraceParent),
   createdAtMs: moment(),
 });
-/** A run's requirements, which are fixed when it is accepted. */
+/** A run's requirements. Except for `VersionFields`, they are fixed when it is accepted. */
 export type RunSpec = Value<typeof RunSpec>;
+
+const { taskId, command, timeLimitMs, outputs, needs, concurrency, asyncEvent } = RunSpec.properties;
+/** The part of a run's requirements that follows from its version. */
+export const VersionFields = Type.Object({
+  taskId,
+  command,
+  timeLimitMs,
+  outputs,
+  needs,
+  concurrency,
+  asyncEvent,
+});
+export type VersionFields = Value<typeof VersionFields>;
 
 /** The start deadline that makes a run urgent. An event's maximum age only expires it. */
 export const urgentByMs = ({ startByMs, asyncEvent }: RunSpec): number | undefined =>

@@ -33,6 +33,8 @@ export interface HealthSources {
   readonly workers: readonly WorkerGroup[];
   /** The newest crash of a worker. Its request id is the process type. */
   readonly crash: LoggedError | undefined;
+  /** Why aliases of the function get no calls. */
+  readonly aliases?: readonly string[];
   readonly nowMs: number;
 }
 
@@ -54,7 +56,7 @@ export const countRejected = (stats: Stats): number => stats.total.rejected + co
 
 /** Refusals with a status below 500 do not count against the function, because any client can cause them. */
 export function healthOf(sources: HealthSources): Health {
-  const { stats, deploys, events, runs, workers, crash, nowMs } = sources;
+  const { stats, deploys, events, runs, workers, crash, aliases = [], nowMs } = sources;
   const { calls = 0, errors = 0, rejected = 0 } = stats?.total ?? {};
   const unserved = stats === null ? 0 : rejected + countRefused(stats, 500);
   const bad = stats === null ? 0 : countBadResponses(stats);
@@ -63,6 +65,7 @@ export function healthOf(sources: HealthSources): Health {
   const hasCrashed = crash !== undefined && nowMs - Date.parse(crash.at) < RECENT_CRASH_MS;
   const candidates: readonly (readonly [applies: boolean, text: string, tab: Tab])[] = [
     [isUnanswered, `no answer since its deploy: ${stats?.unanswered}`, 'logs'],
+    ...aliases.map((text) => [true, text, 'versions'] as const),
     [errors > 0, `${errors} of ${plural(calls, 'call')} failed`, 'logs'],
     [bad > 0, `${bad} of ${plural(calls, 'call')} returned a 5xx status`, 'logs'],
     [unserved > 0, `${plural(unserved, 'call')} could not be served`, 'instances'],

@@ -7,6 +7,8 @@ import type { Run } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { functionKey, refersTo } from '../../base/lib/function-reference.ts';
 import { unwrap } from '../../calls/http/errors.ts';
+import { shutOutAdvice } from '../../calls/routing/successor.ts';
+import { isRefused } from '../../master/functions/pinned-aliases.ts';
 import { isBad } from '../health/run-state.ts';
 import { countBadResponses, type Health, healthOf } from '../health/verdict.ts';
 import { hasOnlyWorkers } from '../health/workers.ts';
@@ -70,6 +72,12 @@ export async function summarize(
       workers: workers.get(stored.id) ?? [],
       // Finding a crash would take a search of every node's log. A crash loop is noticed without it.
       crash: undefined,
+      aliases: backend
+        .aliases({ tenant, name })
+        .filter(({ alias }) =>
+          isRefused(alias, { task: (id) => backend.task(id)?.task, taskNamed: () => stored }),
+        )
+        .map(({ alias }) => shutOutAdvice(alias)),
       nowMs: clock.nowMs(),
     });
     const hasWorkers = Object.values(task.settings?.scale ?? {}).some(Boolean);

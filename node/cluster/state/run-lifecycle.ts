@@ -139,6 +139,12 @@ export function attachCancelledResult(run: Run, { term, attempt, result }: Step<
   return { ...run, startedAtMs: result.startedAtMs, result };
 }
 
+export function moveRun(run: Run, { fields }: Step<'run-move'>): Run | null {
+  if (run.state !== 'queued') return null;
+  const { outputs: _outputs, needs: _needs, concurrency: _concurrency, ...kept } = run.spec;
+  return { ...run, spec: { ...kept, ...fields } };
+}
+
 export function expireRun(run: Run, step: Step<'run-expire'>): Run | null {
   if (run.state !== 'queued') return null;
   return { ...run, state: step.state, finishedAtMs: step.atMs, error: step.reason };

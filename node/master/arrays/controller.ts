@@ -119,7 +119,11 @@ export class ArrayController {
         const answer = await runs.submit({
           ...submissionOf(spec, parametersOf(array, index)),
           secrets: secrets.value,
-          item: { id: runIdOf(array, index), array: { id: spec.id, index } },
+          item: {
+            id: runIdOf(array, index),
+            array: { id: spec.id, index },
+            ...(spec.isExact && { isExact: true }),
+          },
         });
         if (answer.ok || TRANSIENT.has(answer.error.code)) return answer.ok;
         refused.push(index);

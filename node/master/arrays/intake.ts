@@ -10,6 +10,7 @@ import {
   MAX_ARRAY_BYTES,
   MAX_CHUNK_BYTES,
 } from '../../../protocols/schema/array.ts';
+import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import { Mutex } from '../../base/lib/mutex.ts';
@@ -86,6 +87,7 @@ export class ArrayIntake {
     const task = resolveFunction(stateStore, { tenant, name: functionName });
     if (!task.ok) return task;
     const alias = stateStore.aliasNamed(functionName, tenant);
+    const isNumbered = alias === undefined && functionName !== task.value.name;
     const id = random.id();
     const sealed = await secretService.seal(`array ${id}`, secrets);
     if (!sealed.ok) return sealed;
@@ -100,6 +102,7 @@ export class ArrayIntake {
       functionName: task.value.name,
       ...(alias && { alias: alias.name }),
       taskId: task.value.id,
+      ...(isNumbered && supports(stateStore.featureLevel, 'currentEvents') && { isExact: true }),
       secrets: sealed.value,
       createdAtMs: clock.nowMs(),
     };

@@ -14,13 +14,14 @@ import {
 import { isHostLabel } from '../../../protocols/schema/function-url.ts';
 import { type Answer, badRequest, conflict, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
-import { superseded } from '../../calls/routing/successor.ts';
+import { isShutOut, reaches } from '../../calls/routing/successor.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { LoadOptions } from '../budgets/version-loader.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { type HostState, requireFreeHost } from './host-names.ts';
+import { aliasWarning } from './pinned-aliases.ts';
 
 /**
  * How long moving an alias to another version waits for that version's handler to load. The wait is short, because an
@@ -52,7 +53,9 @@ export interface AliasView {
 }
 
 export interface AliasServiceDependencies extends ClusterState {
-  readonly stateStore: ClusterState['stateStore'] & HostState & Pick<StateStore, 'versionsOf'>;
+  readonly stateStore: ClusterState['stateStore'] &
+    HostState &
+    Pick<StateStore, 'versionsOf' | 'task' | 'taskNamed' | 'aliases'>;
   readonly propose: Propose;
   readonly load: (taskId: string, options: LoadOptions) => Promise<unknown>;
   readonly clock: Pick<Clock, 'nowMs' | 'after'>;
@@ -71,12 +74,6 @@ export function viewAlias(stateStore: Pick<StateStore, 'versionsOf'>, alias: Ali
   };
 }
 
-/** Whether an alias names the version, as its main one or its canary. */
-export const reaches = (
-  { taskId, canary }: Pick<Alias, 'taskId' | 'canary'>,
-  { id }: { readonly id: string },
-): boolean => id === taskId || id === canary?.taskId;
-
 export const unknownAlias = (key: AliasKey): Answer<never> =>
   unknownName('alias', { tenant: key.tenant, name: referenceOf(key) });
 
@@ -85,6 +82,10 @@ export class AliasService {
 
   constructor(dependencies: AliasServiceDependencies) {
     this.#deps = dependencies;
+  }
+
+  healthWarning(within?: string): string | null {
+    return aliasWarning(this.#deps.stateStore, within);
   }
 
   async put(key: AliasKey, change: AliasChange): Promise<Answer<AliasView>> {
@@ -153,11 +154,11 @@ export class AliasService {
     const target = this.#target(key, stored, change);
     if (!target.ok) return target;
     const versions = stateStore.versionsOf(functionName, tenant);
-    const closed = versions.find((task) => reaches(target.value, task) && superseded(task, versions.at(-1)));
+    const closed = versions.find((task) => reaches(target.value, task) && isShutOut(task, versions.at(-1)));
     const movesTraffic = change.version !== undefined || Boolean(change.canary);
     if (closed !== undefined && movesTraffic)
       return conflict(
-        `${functionName}@${closed.version} takes no calls, because only the newest version can use a volume; choose latest without a canary, or roll back`,
+        `${functionName}@${closed.version} takes no calls, because only the newest version can use a volume; choose latest without a canary, after "fsched rollback ${functionName} ${closed.version}" if you want that code`,
       );
     const { description = stored?.description ?? '', url = stored?.url } = change;
     if (url !== 'none' && (stored === undefined || stored.url === 'none')) {

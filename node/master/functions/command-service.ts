@@ -2,6 +2,7 @@
  * Runs release commands and one-off commands. Each is a run that executes an argument vector in the environment of a
  * version. Unlike other runs, it is never started twice: if its node fails, it ends as `lost`.
  */
+import { supports } from '../../../protocols/schema/features.ts';
 import { MAX_COMMAND_BYTES } from '../../../protocols/schema/fields.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
@@ -10,6 +11,8 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { printable } from '../../../protocols/schema/text.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import { shellLine } from '../../base/lib/shell-quote.ts';
+import { isShutOut } from '../../calls/routing/successor.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { asUnavailable } from '../../cluster/store/history/lookup.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
@@ -19,6 +22,7 @@ import { stageSpec } from './stage-spec.ts';
 export const DEFAULT_EXEC_TIME_LIMIT_MS = 3_600_000;
 
 export interface CommandServiceDependencies extends ClusterState {
+  readonly stateStore: ClusterState['stateStore'] & Pick<StateStore, 'taskNamed'>;
   readonly history: Pick<RunHistory, 'withKeys'>;
   readonly admit: (spec: RunSpec) => Promise<Answer<Run>>;
   readonly clock: Clock;
@@ -32,7 +36,7 @@ export interface ExecRequest {
   readonly idempotencyKey: string;
 }
 
-interface CommandOrder extends Pick<RunSpec, 'timeLimitMs'> {
+interface CommandOrder extends Pick<RunSpec, 'timeLimitMs' | 'mayUseReplaced'> {
   readonly purpose: 'release' | 'exec';
   readonly argv: readonly string[];
   /** The text that listings show. */
@@ -67,7 +71,18 @@ export class CommandService {
     const known = await this.find(idempotencyKey);
     if (!known.ok) return known;
     const limitMs = timeLimitMs ?? DEFAULT_EXEC_TIME_LIMIT_MS;
-    const order = { argv, command: describeCommand(argv), timeLimitMs: limitMs, idempotencyKey };
+    const { stateStore } = this.#deps;
+    // Someone who names an earlier version wants its code, as to undo its migration after a rollback.
+    const isReplaced =
+      supports(stateStore.featureLevel, 'currentEvents') &&
+      isShutOut(task, stateStore.taskNamed(task.name, tenantOf(task)));
+    const order = {
+      argv,
+      command: describeCommand(argv),
+      timeLimitMs: limitMs,
+      idempotencyKey,
+      ...(isReplaced && ({ mayUseReplaced: true } as const)),
+    };
     const run = known.value ? succeed(known.value) : await this.submit(task, { ...order, purpose: 'exec' });
     if (!run.ok || hashOf(run.value.spec.argv) === hashOf(argv)) return run;
     return fail({

@@ -8,7 +8,7 @@ import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/
 import type { Task } from '../../../protocols/schema/task.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { Mutex } from '../../base/lib/mutex.ts';
-import { superseded } from '../../calls/routing/successor.ts';
+import type { Clock, Random } from '../../base/lib/ports.ts';
 import { dependencyBlobs } from '../../cluster/state/blobs.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type FunctionKey, keyOfFunction, withEnvironment } from '../../cluster/state/task-versions.ts';
@@ -18,10 +18,10 @@ import { destinationWarnings } from '../async-events/check-destinations.ts';
 import { carryProfiles } from '../profiling/carry-over.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { missingForGuarantee } from '../sizing/guarantee-needs.ts';
-import { reaches } from './alias-service.ts';
 import { dropProducts } from './build-products.ts';
 import { lacksRevision } from './deploy-revision.ts';
 import type { Deployed, Pending, Prepared, WriteVersions } from './deploy-types.ts';
+import { aliasesOfOriginal, pinnedAliases } from './pinned-aliases.ts';
 import { sandboxWarnings } from './sandbox-warnings.ts';
 import { isSameVersion, type TaskService } from './task-service.ts';
 import { missingUrlAlias } from './url-alias.ts';
@@ -40,6 +40,8 @@ export interface CommitDependencies {
   readonly tasks: Pick<TaskService, 'limit'>;
   readonly secretService: Pick<SecretService, 'seal' | 'open'>;
   readonly propose: Propose;
+  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly random: Pick<Random, 'id'>;
 }
 
 /**
@@ -56,24 +58,6 @@ export function isUnchanged(
     return false;
   const opened = secretService.open(`task ${newest.id}`, newest.secrets);
   return opened.ok && isDeepStrictEqual(opened.value, secrets);
-}
-
-/** Warns of aliases that point to other versions: an update does not reach their callers, and a volume shuts them out. */
-function pinnedAliases(stateStore: StateStore, task: Task, isUpdate: boolean): string[] {
-  const pinned = stateStore.aliases
-    .ofFunction(task.name, tenantOf(task))
-    .filter(({ taskId }) => taskId !== null && taskId !== task.id);
-  const closed = stateStore.versionsOf(task.name, tenantOf(task)).filter((each) => superseded(each, task));
-  const refused = pinned.filter((alias) => closed.some((each) => reaches(alias, each))).map(referenceOf);
-  const kept = isUpdate ? pinned.map(referenceOf).filter((name) => !refused.includes(name)) : [];
-  const warn = (names: string[], fate: string, target: string): string[] =>
-    names.length === 0
-      ? []
-      : [`callers of ${names.join(', ')} ${fate}; "fsched alias set ${names[0]} ${target}" moves it`];
-  return [
-    ...warn(refused, 'now get 503, because only the newest version can use a volume', 'latest'),
-    ...warn(kept, 'keep an earlier version', String(task.version)),
-  ];
 }
 
 export class VersionCommitter {
@@ -185,6 +169,19 @@ export class VersionCommitter {
     return succeed(undefined);
   }
 
+  /** A rollback makes a copy, and only that can use the volume. An alias of the original would be left with 503. */
+  async #moveAliases(copy: Task): Promise<string[]> {
+    const { stateStore, propose, clock, random } = this.#deps;
+    const notes: string[] = [];
+    for (const stored of aliasesOfOriginal(stateStore, copy)) {
+      const alias = { ...stored, taskId: copy.id, revision: random.id(), updatedAtMs: clock.nowMs() };
+      const outcome = await propose({ type: 'alias-put', alias, replaces: stored.revision });
+      if (outcome.ok && outcome.value.ok)
+        notes.push(`${referenceOf(alias)} now points to this copy of its version, which has the volume`);
+    }
+    return notes;
+  }
+
   /**
    * Applies the concurrency limit, environments and profiles of a committed version. If the master fails first,
    * repeating the deployment completes these steps.
@@ -192,6 +189,7 @@ export class VersionCommitter {
   async #finish({ task: draft, isNew, pending, ...findings }: Prepared): Promise<Answer<Deployed>> {
     const { stateStore, tasks, nodes, propose } = this.#deps;
     const { id, name } = draft;
+    const moved = 'from' in pending.request ? await this.#moveAliases(stateStore.task(id) ?? draft) : [];
     const { sha256 } = draft.deployment?.built?.source ?? draft;
     const tenant = tenantOf(draft);
     const limit = this.#limitOf(draft, pending.request);
@@ -226,7 +224,7 @@ export class VersionCommitter {
       stateStore.aliases.get({ tenant, functionName: name, name: alias }) !== undefined;
     warnings.push(...missingUrlAlias(task, hasAlias));
     warnings.push(...destinationWarnings(task, (other) => stateStore.taskNamed(other, tenant) !== undefined));
-    warnings.push(...pinnedAliases(stateStore, task, 'changes' in pending.request));
+    warnings.push(...moved, ...pinnedAliases(stateStore, task, 'changes' in pending.request));
     if (probe?.warning) warnings.push(probe.warning);
     return succeed({ task, isNew, carryOver, build, commandRuns, verification, probe, dropped, warnings });
   }

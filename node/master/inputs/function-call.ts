@@ -67,6 +67,24 @@ export function prepareCall(
   return problem === null ? succeed(call) : fail({ code: 'BAD_REQUEST', message: problem });
 }
 
+/** Returns the command and outputs of a queued run for another version, or why that version would refuse the run. */
+export function adaptCall(
+  spec: RunSpec,
+  from: Task,
+  to: Task,
+): Outcome<Pick<FunctionCall, 'command' | 'outputs'>, string> {
+  if (lacksWebProcess(to)) return fail(onlyWorkers(to).message);
+  if (from.deployment?.handler && !to.deployment?.handler) return fail(`${to.name} is now a plain program`);
+  const command = commandOf(to, spec.command === from.command ? to.command : spec.command);
+  if (!command.ok) return command;
+  const declared = outputsOf(from, {});
+  const outputs = outputsOf(to, { outputs: (spec.outputs ?? []).filter((path) => !declared.includes(path)) });
+  const problem = whyInvalid(to, { ...spec, outputs }, true);
+  return problem === null
+    ? succeed({ command: command.value, ...(outputs.length > 0 && { outputs }) })
+    : fail(problem);
+}
+
 /** The output paths of the function and of the request, except paths that lie inside another output path. */
 export function outputsOf(
   { settings }: Pick<Task, 'settings'>,
@@ -150,6 +168,7 @@ type FunctionFields = Pick<
   | 'graceMs'
   | 'healthPath'
   | 'volumes'
+  | 'mayUseReplaced'
   | 'alwaysOn'
   | 'scaling'
   | 'reuseProcess'
@@ -193,6 +212,7 @@ export function dispatchFields(
     ...(settings.graceMs !== undefined && { graceMs: settings.graceMs }),
     ...(settings.healthPath !== undefined && { healthPath: settings.healthPath }),
     ...(settings.volumes !== undefined && { volumes: settings.volumes }),
+    ...(spec.mayUseReplaced && { mayUseReplaced: true }),
     ...(settings.alwaysOn && { alwaysOn: true }),
     ...(settings.scaling !== undefined && { scaling: settings.scaling }),
     ...(deployment?.handler != null &&

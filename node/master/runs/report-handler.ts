@@ -1,11 +1,12 @@
 /** Commits nodes' reports of their attempts, and acknowledges a report only once it is durable. */
 
 import type { WritableBlobStore } from '../../../protocols/blob/index.ts';
-import type {
-  AttemptReport,
-  AttemptResult,
-  Fence,
-  StartedNotice,
+import {
+  type AttemptReport,
+  type AttemptResult,
+  type Fence,
+  type StartedNotice,
+  VERSION_REPLACED,
 } from '../../../protocols/schema/attempt.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { supports } from '../../../protocols/schema/features.ts';
@@ -129,7 +130,8 @@ export class ReportHandler {
     const { runId, attempt, term, state, error } = report;
     const current = this.#currentRun(from, report);
     if (current === null) return STALE;
-    if (report.elsewhere === true && isPlaced(current) && this.#deps.mayMove(current, from)) {
+    const isReplaced = error === VERSION_REPLACED;
+    if (report.elsewhere === true && isPlaced(current) && (isReplaced || this.#deps.mayMove(current, from))) {
       const reason = error ?? 'its node could not start it';
       const atMs = this.#deps.clock.nowMs();
       return this.#propose({
@@ -139,7 +141,7 @@ export class ReportHandler {
         reason,
         atMs,
         excused: true,
-        unfit: true,
+        ...(!isReplaced && { unfit: true }),
       });
     }
     const files = this.#filesOf(from, report);

@@ -36,6 +36,7 @@ import { resolveKey, resolveTenantKey } from './idempotency-keys.ts';
 import { afterDigestOf, comparedOptions, requireOptions } from './option-checks.ts';
 import { type Compare, comparedInput, firstDifference, sameOrConflict } from './run-comparison.ts';
 import type { SchedulingLoop } from './scheduling-loop.ts';
+import { redirectionOf } from './serving-version.ts';
 
 export interface RunServiceOptions {
   readonly timeLimitMs: number;
@@ -124,7 +125,13 @@ export class RunService {
     const plan = this.#plan(task, call.value, slowdownLimit(task, request));
     if (plan.mode === 'INOP' && request.unmeasured !== true) return succeed(null);
     const spec = this.#spec(task, call.value, { ...request, idempotencyKey: key }, plan);
-    return await this.#admit({ ...spec, ...(request.race && { race: true }) }, task, request, changed);
+    const isMarked = supports(this.#deps.stateStore.featureLevel, 'currentEvents');
+    const exact: RunSpec = {
+      ...spec,
+      ...(isMarked && { isExact: true }),
+      ...(request.race && { race: true }),
+    };
+    return await this.#admit(exact, task, request, changed);
   }
 
   /** Like `run`, but a function that was never benchmarked also runs, with an equal share of a domain's cache ways. */
@@ -171,7 +178,9 @@ export class RunService {
     using _parents = held.value;
     if (!isTenant(stateStore, tenant)) return unknownTenant(tenant);
     if (!resolved.ok) return resolved;
-    const task = resolved.value;
+    const serving = servingTask(resolved.value, request, stateStore);
+    if (!serving.ok) return serving;
+    const task = serving.value;
     const supported = requireOptions(request, this.#deps);
     if (!supported.ok) return supported;
     const missing = runsBefore(request.after).find((id) => {
@@ -305,6 +314,20 @@ export class RunService {
 function pinnedTask(stateStore: Pick<StateStore, 'task'>, id: string): Answer<Task> {
   const task = stateStore.task(id);
   return task ? succeed(task) : unknownTask(id);
+}
+
+/**
+ * An array keeps the version that it was submitted to, which may have been replaced. Only an event can wait for its
+ * alias to move. A trigger keeps its message after `UNAVAILABLE`, and an array fails its items after `CONFLICT`.
+ */
+function servingTask(task: Task, request: SubmitRequest, stateStore: StateStore): Answer<Task> {
+  const { item, asyncEvent, functionName } = request;
+  const qualifier = qualifierOf(task, functionName, stateStore.featureLevel);
+  const redirection = redirectionOf({ taskId: task.id, purpose: 'run', ...qualifier, ...item }, stateStore);
+  if (redirection?.type === 'move') return succeed(redirection.to);
+  if (redirection === null || (redirection.type === 'wait' && asyncEvent !== undefined)) return succeed(task);
+  const code = redirection.type === 'fail' && item !== undefined ? 'CONFLICT' : 'UNAVAILABLE';
+  return fail({ code, message: redirection.reason });
 }
 
 function qualifierOf(task: Task, reference: string, featureLevel: number): Pick<RunSpec, 'qualifier'> {

@@ -21,6 +21,7 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
+import { changesFunctions } from '../../cluster/state/references.ts';
 import { createRun } from '../../cluster/state/run-lifecycle.ts';
 import { keyOfFunction } from '../../cluster/state/task-versions.ts';
 import type { ApplyResult } from '../../cluster/state/types.ts';
@@ -38,6 +39,7 @@ import type { SchedulerOptions } from '../scheduler/scheduler.ts';
 import { Admission, type AdmissionOptions } from './admission.ts';
 import type { Demands } from './demands.ts';
 import type { MeasuredUse } from './measured-use.ts';
+import type { ReplacedRunsOptions } from './replaced-runs.ts';
 import { SchedulingState, type SchedulingStateDependencies } from './scheduling-state.ts';
 
 /** The queue is checked this often even without an event, because backoffs and other conditions expire with time. */
@@ -71,7 +73,10 @@ export class SchedulingLoop {
   #pumpDue = false;
   #running = false;
 
-  constructor(options: AdmissionOptions & SchedulerOptions, dependencies: SchedulingLoopDependencies) {
+  constructor(
+    options: AdmissionOptions & SchedulerOptions & ReplacedRunsOptions,
+    dependencies: SchedulingLoopDependencies,
+  ) {
     const state = new SchedulingState(options, dependencies, {
       pump: () => this.pump(),
       pumpSoon: () => this.#pumpSoon(),
@@ -166,8 +171,8 @@ export class SchedulingLoop {
     const refusal = this.#deps.backpressure?.();
     if (refusal) return fail({ code: 'UNAVAILABLE', message: refusal, retryAfterSeconds: 5 });
     const candidate = createRun(spec, null);
-    const assignment =
-      spec.after === undefined && !this.#deps.awaitsBuild?.(spec) ? this.#placeNow(candidate) : null;
+    const isHeld = spec.after ?? this.#state.replaced.holds(spec) ?? this.#deps.awaitsBuild?.(spec);
+    const assignment = isHeld ? null : this.#placeNow(candidate);
     const full = assignment ? null : this.#admission.refusal(tenantOf(spec));
     const retryAfterSeconds = this.#dequeueRate.retryAfterSeconds(this.#options.queueLimit);
     if (full !== null) return fail({ code: 'QUEUE_FULL', message: full, retryAfterSeconds });
@@ -312,6 +317,7 @@ export class SchedulingLoop {
     if (command.type === 'member-remove') this.#state.health.remove(command.id);
     if (command.type === 'task-delete') this.#state.pipeline.forgetTask(command.taskId);
     if (command.type === 'task-limit') this.#limitsChanged(command.taskId);
+    if (changesFunctions(command.type)) this.#state.followVersions();
     const runId = command.type === 'run-create' ? command.spec.id : 'runId' in command ? command.runId : null;
     if (runId === null) return;
     const run = this.#deps.stateStore.run(runId);

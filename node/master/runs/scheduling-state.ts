@@ -23,6 +23,7 @@ import { Demands } from './demands.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import { MeasuredUse } from './measured-use.ts';
 import { Pipeline } from './pipeline.ts';
+import { ReplacedRuns, type ReplacedRunsOptions } from './replaced-runs.ts';
 
 export interface SchedulingStateDependencies extends ProposerDependencies {
   readonly self: NodeId;
@@ -55,6 +56,7 @@ export class SchedulingState {
   readonly limits: ConcurrencyLimits;
   readonly queue: RunQueue;
   readonly blocked: BlockedRuns;
+  readonly replaced: ReplacedRuns;
   readonly offers: OfferCache;
   readonly scheduler: Scheduler;
   readonly pipeline: Pipeline;
@@ -68,7 +70,7 @@ export class SchedulingState {
   isSettled = false;
 
   constructor(
-    options: SchedulerOptions,
+    options: SchedulerOptions & ReplacedRunsOptions,
     dependencies: SchedulingStateDependencies,
     triggers: PlacementTriggers,
   ) {
@@ -87,8 +89,9 @@ export class SchedulingState {
       hasOther: (run, than) => this.scheduler.feasible(demandOf(run), than) !== null,
     });
     this.poison = poison;
+    this.replaced = new ReplacedRuns(options, dependencies);
     const blockReason = (run: Run): string | null =>
-      poison.holds(run) ?? dependencies.awaitsBuild?.(run.spec) ?? null;
+      this.replaced.holds(run.spec) ?? poison.holds(run) ?? dependencies.awaitsBuild?.(run.spec) ?? null;
     this.blocked = new BlockedRuns({ ...dependencies, blockReason, onReady: (run) => this.track(run) });
     const measured = new MeasuredUse({
       ...dependencies,
@@ -178,6 +181,13 @@ export class SchedulingState {
     if (isWaiting) this.queue.put(run);
     else this.queue.leave(spec.id);
     this.isSettled = false;
+  }
+
+  /** Takes the runs of replaced versions out of the queue. Call this when a version or an alias has changed. */
+  followVersions(): void {
+    for (const run of this.#deps.stateStore.activeRuns())
+      if (run.state === 'queued' && this.replaced.holds(run.spec) && this.blocked.reasonFor(run) === null)
+        this.track(run);
   }
 
   /** Counts a placed run against its node, its tenant and its function. */

@@ -4,7 +4,7 @@
  *
  * Claims are granted in order, and resident processes give way to the first that waits. Once a staged version has had
  * the volume, it keeps it until its deploy ends, so that the previous version cannot run between a migration and the
- * new server. A replaced version gets it only for durable runs, which were accepted for that version.
+ * new server. The runs of a replaced version are refused, so that the master can give them to the newest one.
  */
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { VolumeUser } from '../process/volumes.ts';
@@ -21,17 +21,21 @@ export interface Claim {
   readonly instances?: number | undefined;
   /** Absent if the holder ends by itself. */
   readonly user?: VolumeUser | undefined;
+  /** See `RunSpec.mayUseReplaced`. */
+  readonly mayUseReplaced?: boolean | undefined;
 }
 
 export interface AccessQueueDependencies {
   readonly standingOf: (taskId: string) => Standing;
+  /** False while the master cannot move runs. Those of a replaced version then get the volume. */
+  readonly refusesReplaced?: () => boolean;
   readonly clock: Clock;
 }
 
 export class AccessQueue {
   readonly #deps: AccessQueueDependencies;
   readonly #holders = new Set<Claim>();
-  readonly #waiting = new Map<Claim, () => void>();
+  readonly #waiting = new Map<Claim, (isGranted: boolean) => void>();
   #reservedFor: string | null = null;
   #timer: Cancel | null = null;
 
@@ -39,7 +43,7 @@ export class AccessQueue {
     this.#deps = dependencies;
   }
 
-  /** Resolves with the function that releases the volume, or with null if `signal` aborts first. */
+  /** Resolves with the function that releases the volume, or with null if the claim is refused or `signal` aborts. */
   take(claim: Claim, signal: AbortSignal): Promise<Cancel | null> {
     const { promise, resolve } = Promise.withResolvers<Cancel | null>();
     const leave = (): void => {
@@ -50,9 +54,10 @@ export class AccessQueue {
     };
     if (signal.aborted) return Promise.resolve(null);
     signal.addEventListener('abort', leave, { once: true });
-    this.#waiting.set(claim, () => {
+    this.#waiting.set(claim, (isGranted) => {
+      this.#waiting.delete(claim);
       signal.removeEventListener('abort', leave);
-      resolve(leave);
+      resolve(isGranted ? leave : null);
     });
     this.#review();
     return promise;
@@ -61,15 +66,18 @@ export class AccessQueue {
   #review(): void {
     if (!this.#isStaged(this.#reservedFor)) this.#reservedFor = null;
     let mayPass: ((claim: Claim) => boolean) | null = null;
-    for (const [claim, grant] of this.#waiting) {
+    for (const [claim, answer] of this.#waiting) {
       if (!this.#isEligible(claim)) continue;
+      if (this.#isRefused(claim)) {
+        answer(false);
+        continue;
+      }
       const rivals = this.#rivalsOf(claim);
       if (rivals.length > 0) mayPass ??= this.#makeRoom(claim, rivals);
       if (rivals.length > 0 || mayPass?.(claim) === false) continue;
       if (this.#isStaged(claim.taskId)) this.#reservedFor = claim.taskId;
-      this.#waiting.delete(claim);
       this.#holders.add(claim);
-      grant();
+      answer(true);
     }
     for (const { user } of this.#holders) user?.setShared(this.#holders.size > 1);
     this.#timer?.();
@@ -84,6 +92,13 @@ export class AccessQueue {
     if (this.#reservedFor !== null) return taskId === this.#reservedFor;
     const standing = taskId && this.#deps.standingOf(taskId);
     return standing === 'replaced' ? user?.hasRun !== false : standing !== 'unknown';
+  }
+
+  #isRefused({ taskId, mayUseReplaced }: Claim): boolean {
+    const { standingOf, refusesReplaced } = this.#deps;
+    return (
+      taskId !== null && !mayUseReplaced && standingOf(taskId) === 'replaced' && refusesReplaced?.() === true
+    );
   }
 
   #rivalsOf({ taskId, instances = Number.POSITIVE_INFINITY }: Claim): Claim[] {

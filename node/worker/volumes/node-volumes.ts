@@ -1,4 +1,5 @@
 /** Gives this node's volumes to the processes that may use them. */
+import { VERSION_REPLACED } from '../../../protocols/schema/attempt.ts';
 import { fail, messageOf, succeed } from '../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import type { Volume } from '../../../protocols/schema/volume.ts';
@@ -52,7 +53,9 @@ export class NodeVolumes {
     const wanted = { tenant: policy.tenant?.name ?? DEFAULT_TENANT, name };
     const instances =
       job.kind === 'worker' || job.kind === 'command' ? undefined : policy.scaling.maxInstances;
-    const leaveQueue = await this.#queueOf(wanted).take({ taskId, instances, user }, kill);
+    const mayUseReplaced = job.kind === 'command' && job.mayUseReplaced;
+    const leaveQueue = await this.#queueOf(wanted).take({ taskId, instances, user, mayUseReplaced }, kill);
+    if (leaveQueue === null && !kill.aborted) return fail(VERSION_REPLACED);
     if (leaveQueue === null) return fail(`it was stopped while it waited for the volume ${name}`);
     const writer: Writer = { key: keyOf(wanted), pid: null };
     await this.#freezing.take(writer.key, async () => this.#writers.add(writer));

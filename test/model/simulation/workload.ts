@@ -177,6 +177,12 @@ function drawCommand(random: Prng, atMs: number): Command {
   if (dice < 0.95) return { type: 'model-drop', model: drawModel(random, atMs) };
   if (dice < 0.96) return { type: 'model-select', version: random.between(0, 8) };
   if (dice < 0.985) {
+    if (atMs % 9 === 0)
+      return {
+        type: 'run-move',
+        runId,
+        fields: { taskId: `task${atMs % 2}`, command: 'sh', timeLimitMs: 1000 },
+      };
     if (atMs % 3 === 0) return { type: 'run-expire', runId, atMs, state: 'timed_out', reason: 'too late' };
     // The result is drawn from a separate generator, so that the other random draws stay the same.
     if (atMs % 3 === 1)

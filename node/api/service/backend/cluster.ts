@@ -21,6 +21,7 @@ export function clusterBackend(deps: BackendDependencies, access: MasterAccess):
         master?.sources,
         master?.asyncEvents.deliveries,
         master?.budgets.workers,
+        master?.aliases,
       ].flatMap((each) => each?.healthWarning(tenant) ?? []);
       return viewCluster(deps, { tenant, warnings });
     },

@@ -17,6 +17,7 @@ import {
   createRun,
   expireRun,
   finishRun,
+  moveRun,
   requeueRun,
   startRun,
 } from '../run-lifecycle.ts';
@@ -40,6 +41,10 @@ export const RUN_HANDLERS = {
     stepRun(state, command.runId, (run) => cancelRun(run, command), !command.forDeletion),
   'run-expire': (state, command) =>
     stepRun(state, command.runId, (run) => expireRun(run, command), command.state === 'cancelled'),
+  'run-move': (state, command) =>
+    state.tasks.get(command.fields.taskId)
+      ? stepRun(state, command.runId, (run) => moveRun(run, command))
+      : NOT_FOUND,
   'run-finish': finish,
   'run-result': recordCancelledResult,
 } satisfies Partial<Handlers>;

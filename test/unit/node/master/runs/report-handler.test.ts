@@ -5,7 +5,7 @@ import {
   ReportHandler,
   type ReportHandlerDependencies,
 } from '../../../../../node/master/runs/report-handler.ts';
-import type { AttemptReport } from '../../../../../protocols/schema/attempt.ts';
+import { type AttemptReport, VERSION_REPLACED } from '../../../../../protocols/schema/attempt.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { RunResult } from '../../../../../protocols/schema/run.ts';
@@ -271,4 +271,17 @@ test("a run's logs are pushed within its tenant's share", async () => {
   apply({ type: 'run-create', spec: spec('theirs', { tenant: 'acme' }), assignment });
   await handler.report(WORKER, largeReport(1, { ...FENCE, runId: 'theirs' }));
   assert.deepEqual(charges, Array(2).fill({ tenant: 'acme', size: 100_000 }));
+});
+
+test('a run whose version was replaced on its node returns to the queue, and may use that node again', async () => {
+  const { handler, stateStore } = handlerWith(async () => succeed(undefined));
+  await handler.report(WORKER, { ...REPORT, state: 'failed', error: VERSION_REPLACED, elsewhere: true });
+  const { state, excused, unfit } = stateStore.run(runId) ?? assert.fail();
+  assert.deepEqual({ state, excused, unfit }, { state: 'queued', excused: 1, unfit: undefined });
+});
+
+test('a program cannot have itself repeated by claiming that its version was replaced', async () => {
+  const { handler, stateStore } = handlerWith(async () => succeed(undefined));
+  await handler.report(WORKER, { ...REPORT, state: 'failed', error: VERSION_REPLACED });
+  assert.equal(stateStore.run(runId)?.state, 'failed');
 });

@@ -1,13 +1,16 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { keyIdOf, seal } from '../../../../../node/base/secrets/sealing.ts';
+import type { SubmitRequest } from '../../../../../node/master/requests.ts';
 import { RunService } from '../../../../../node/master/runs/run-service.ts';
 import { WayPlanner } from '../../../../../node/master/sizing/way-planner.ts';
+import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../../../protocols/schema/secret.ts';
 import type { ProfilerName } from '../../../../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { aliasOf, profileOf } from '../../../../support/builders/entities.ts';
+import { mounting } from '../../../../support/builders/volumes.ts';
 import { CurveFitHost } from '../../../../support/curve-fit-host.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { memoryArchive } from '../../../../support/memory-archive.ts';
@@ -392,4 +395,31 @@ test('each run of an alias picks a version by weight, and a retry finds its run 
   assert.ok(apply({ type: 'alias-delete', key: alias, revision: 'r1' }).ok);
   assert.equal(await submit(0, 'a'), 'run-1 v2 live');
   assert.deepEqual([await submit(0, 'd'), await submit(0, 'a', 'other@live')], ['NOT_FOUND', 'CONFLICT']);
+});
+
+test('new work for a version that has lost its volume is redirected or refused, unless an event can wait', async () => {
+  const { apply, service } = setUp();
+  apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: [] });
+  for (const id of ['v1', 'v2']) apply({ type: 'task-create', task: mounting({ id }) });
+  apply({ type: 'alias-put', alias: aliasOf('f', 'v1'), replaces: null });
+  const common = { parameters: null, secrets: [], maxSlowdown: null, idempotencyKey: null };
+  const codeOf = async (functionName: string, more: Partial<SubmitRequest> = {}) => {
+    const answer = await service.validate({ ...common, functionName, ...more });
+    return answer.ok ? 'accepted' : answer.error.code;
+  };
+  const item = { id: 'item', array: { id: 'array', index: 0 } };
+  assert.equal(await codeOf('f@1', { asyncEvent: {} }), 'UNAVAILABLE');
+  assert.equal(await codeOf('f@live'), 'UNAVAILABLE');
+  assert.equal(await codeOf('f@live', { asyncEvent: {} }), 'accepted');
+  assert.equal(await codeOf('f', { taskId: 'v1', item }), 'accepted');
+  assert.equal(await codeOf('f', { taskId: 'v1', item: { ...item, isExact: true } }), 'CONFLICT');
+  const byId = await service.run({
+    ...common,
+    timeLimitMs: null,
+    taskId: 'v2',
+    command: null,
+    inputSize: 1,
+    unmeasured: true,
+  });
+  assert.equal(byId.ok && byId.value?.spec.isExact, true);
 });

@@ -26,10 +26,10 @@ class User {
   }
 }
 
-function setUp() {
+function setUp(refusesReplaced = () => false) {
   const clock = new FakeClock();
   const standings: Record<string, Standing> = { old: 'replaced', live: 'newest', next: 'staged' };
-  const queue = new AccessQueue({ clock, standingOf: (id) => standings[id] ?? 'unknown' });
+  const queue = new AccessQueue({ clock, refusesReplaced, standingOf: (id) => standings[id] ?? 'unknown' });
   const take = async (taskId: string | null, more: Partial<Claim> = {}) => {
     const stop = new AbortController();
     const claim = { taskId, ...more, stop, state: 'waits', end: () => stop.abort() };
@@ -97,7 +97,7 @@ test('at the limit of instances, one resident process gives way', async () => {
   );
 });
 
-test('a replaced version gets the volume only for a run, after the instance has had its turn', async () => {
+test('before runs can move, a replaced version gets the volume only for a run, after the instance has had its turn', async () => {
   const { take, instance, review } = setUp();
   assert.deepEqual([(await instance('old')).state, (await take('gone')).state], ['waits', 'waits']);
   const { user } = await instance('live', { isStarting: true, hasRun: true });
@@ -152,4 +152,24 @@ test('in random histories, versions never overlap, the limit holds, and every cl
     }
     assert.deepEqual(inState('waits'), [], `seed ${seed}`);
   }
+});
+
+test('the runs that waited for a deploy are refused once it is live, and proceed if it fails', async () => {
+  for (const outcome of ['live', 'failed']) {
+    const { take, instance, review, standings } = setUp(() => true);
+    const release = await take('next');
+    const runs = [await take('live'), await instance('live', { hasRun: true }, 2)];
+    const forCalls = await instance('live', {}, 2);
+    release.end();
+    if (outcome === 'live') Object.assign(standings, { live: 'replaced', next: 'newest' });
+    else delete standings.next;
+    await review();
+    for (const { state } of runs) assert.equal(state, outcome === 'live' ? 'left' : 'holds');
+    assert.equal(forCalls.state, outcome === 'live' ? 'waits' : 'holds');
+  }
+});
+
+test('a command that was meant for a replaced version gets the volume', async () => {
+  const { take } = setUp(() => true);
+  assert.equal((await take('old', { mayUseReplaced: true })).state, 'holds');
 });

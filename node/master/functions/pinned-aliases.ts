@@ -1,0 +1,61 @@
+/** What a new version means for the aliases that point to earlier ones. Pure. */
+import { type Alias, referenceOf } from '../../../protocols/schema/alias.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { isShutOut, shutOutAdvice } from '../../calls/routing/successor.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { isSameVersion } from './task-service.ts';
+
+/** Whether an alias sends calls to a version that has lost its volume to the newest one. */
+export function isRefused(
+  { taskId, canary, functionName, tenant }: Alias,
+  functions: {
+    task(id: string): Task | undefined;
+    taskNamed(name: string, tenant: string): Task | undefined;
+  },
+): boolean {
+  const newest = functions.taskNamed(functionName, tenant);
+  const targets = [taskId, canary?.taskId].flatMap((id) => (id && functions.task(id)) || []);
+  return targets.some((task) => isShutOut(task, newest));
+}
+
+/** A health warning, or null. With `within`, it covers only that tenant and its sub-tenants. */
+export function aliasWarning(
+  stateStore: Pick<StateStore, 'task' | 'taskNamed' | 'aliases'>,
+  within?: string,
+): string | null {
+  const [first, ...others] = stateStore.aliases
+    .all()
+    .filter((alias) => isWithin(alias.tenant, within ?? alias.tenant) && isRefused(alias, stateStore));
+  if (first === undefined) return null;
+  return `${shutOutAdvice(first)}${others.length > 0 ? `; "fsched function list" shows ${others.length} more` : ''}`;
+}
+
+/** Warns of aliases that point to other versions: an update does not reach their callers, and a volume shuts them out. */
+export function pinnedAliases(stateStore: StateStore, task: Task, isUpdate: boolean): string[] {
+  const pinned = stateStore.aliases
+    .ofFunction(task.name, tenantOf(task))
+    .filter(({ taskId, canary }) => taskId !== null && (taskId !== task.id || canary !== undefined));
+  const refused = pinned.filter((alias) => isRefused(alias, stateStore));
+  const kept = pinned
+    .filter((alias) => isUpdate && alias.taskId !== task.id && !refused.includes(alias))
+    .map(referenceOf);
+  const advice = `callers of ${kept.join(', ')} keep an earlier version; "fsched alias set ${kept[0]} ${task.version}" moves it`;
+  return [...refused.map(shutOutAdvice), ...(kept.length > 0 ? [advice] : [])];
+}
+
+const secretsOriginOf = ({ secrets, secretsFrom, id }: Task): string | null =>
+  secrets.length === 0 ? null : (secretsFrom ?? id);
+
+/** The aliases whose version cannot use its volume any more, and of which a rollback has made `copy`. */
+export function aliasesOfOriginal(stateStore: Pick<StateStore, 'task' | 'aliases'>, copy: Task): Alias[] {
+  return stateStore.aliases.ofFunction(copy.name, tenantOf(copy)).filter(({ taskId, canary }) => {
+    const own = taskId === null || canary !== undefined ? undefined : stateStore.task(taskId);
+    return (
+      own !== undefined &&
+      isShutOut(own, copy) &&
+      isSameVersion(own, copy) &&
+      secretsOriginOf(own) === secretsOriginOf(copy)
+    );
+  });
+}

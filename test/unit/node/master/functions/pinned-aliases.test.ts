@@ -1,0 +1,44 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { aliasesOfOriginal, aliasWarning } from '../../../../../node/master/functions/pinned-aliases.ts';
+import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
+import type { Task } from '../../../../../protocols/schema/task.ts';
+import { aliasOf } from '../../../../support/builders/entities.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { mounting } from '../../../../support/builders/volumes.ts';
+import { stateWithTask } from '../../cluster/state/fixtures.ts';
+
+function stateOf(versions: readonly Task[], ...alias: Parameters<typeof aliasOf>) {
+  const { stateStore, apply } = stateWithTask();
+  apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: [] });
+  for (const task of versions) apply({ type: 'task-create', task });
+  assert.ok(apply({ type: 'alias-put', alias: aliasOf(...alias), replaces: null }).ok);
+  return stateStore;
+}
+
+const VERSIONS = [handlerTask('f'), mounting({ id: 'v2' }), mounting({ id: 'v3' })];
+const canary = { taskId: 'v2', weight: 0.1 };
+
+test('health names an alias whose main version or canary has lost its volume', () => {
+  for (const taskId of [null, 'f', 'v3']) assert.equal(aliasWarning(stateOf(VERSIONS, 'f', taskId)), null);
+  assert.match(aliasWarning(stateOf(VERSIONS, 'f', 'v2')) ?? '', /"fsched alias set f@live latest"$/);
+  assert.match(aliasWarning(stateOf(VERSIONS, 'f', 'v3', { canary })) ?? '', /f@live/);
+});
+
+test('a tenant is not warned of the aliases of another', () => {
+  const own = VERSIONS.map((task) => ({ ...task, tenant: 'red' }));
+  const stateStore = stateOf(own, 'f', 'v2', { tenant: 'red' });
+  assert.match(aliasWarning(stateStore, 'red') ?? '', /latest --tenant red"/);
+  assert.equal(aliasWarning(stateStore, 'blue'), null);
+});
+
+test('an alias follows only an exact copy of a version with a volume', () => {
+  const follows = (copy: Task, ...alias: [string | null, object?]) =>
+    aliasesOfOriginal(stateOf(VERSIONS, 'f', ...alias), copy).length === 1;
+  const copy = mounting({ id: 'v4' });
+  assert.equal(follows(copy, 'v2'), true);
+  assert.equal(follows(copy, null), false);
+  assert.equal(follows(copy, 'v3', { canary }), false);
+  assert.equal(follows({ ...copy, environment: [{ name: 'V', value: '2' }] }, 'v2'), false);
+  assert.equal(follows({ ...handlerTask('f'), id: 'v4' }, 'f'), false);
+});
