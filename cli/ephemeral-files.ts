@@ -2,7 +2,10 @@
 import type { Deployment, DeployPlan } from '../client/index.ts';
 import type { ApiClient } from './api-client.ts';
 
-export type EphemeralWarnings = NonNullable<DeployPlan['ephemeral_files']>;
+type EphemeralWarnings = NonNullable<DeployPlan['ephemeral_files']>;
+
+/** The warnings that are printed before a change. */
+export type Reported = Pick<DeployPlan, 'ephemeral_files' | 'lost_volumes'>;
 
 const TIMEOUT_MS = 5_000;
 
@@ -25,11 +28,12 @@ const subjectOf = (warning: string) => warning.split('; ', 1)[0];
 /** Drops the warnings that were printed before the deploy, unless they now add a remedy or name other files. */
 export const withoutReported = <T extends Pick<Deployment, 'warnings'>>(
   deployed: T,
-  reported: EphemeralWarnings = [],
+  { ephemeral_files: reported = [], lost_volumes: lost = [] }: Reported,
 ): T => ({
   ...deployed,
   warnings: deployed.warnings.filter(
     (each) =>
+      !lost.includes(each) &&
       !reported.some(({ message, remedy }) =>
         remedy === null ? message === each : subjectOf(message) === subjectOf(each),
       ),

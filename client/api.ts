@@ -541,6 +541,8 @@ export type DeletedTask = {
   newest_version?: number | null | undefined;
   /** Ids of the runs that the deletion cancelled. */
   cancelled_runs: Array<string>;
+  /** How the version that now serves misses the data in volumes. */
+  warnings?: Array<string> | undefined;
 };
 
 export type DeployPlan = {
@@ -558,6 +560,8 @@ export type DeployPlan = {
     /** Whether a running instance or worker still has any of the files. */
     exists: boolean;
   }> | undefined;
+  /** Warnings that the function would not find its data: a volume leaves its path, or a variable no longer leads into it. */
+  lost_volumes?: Array<string> | undefined;
   /** The commands that the project's own files give, in place of settings. */
   derived?: Array<{
     setting: "build" | "serve" | "release" | "static" | "static_fallback";
@@ -738,7 +742,7 @@ export type Deployment = Task & {
   /** The result of `GET /`, which a web server gets if its command was not given. */
   probe?: {
     status: number | null;
-    /** Whether the status is 501, or below 500. */
+    /** Whether the status, after any redirects within the server, is 501 or below 500. */
     answered: boolean;
     warning: string | null;
     /** Other ways to start the deployed project, best first. */
@@ -2381,7 +2385,7 @@ export type ProjectDeployment = {
     /** The result of `GET /`, which a web server gets if its command was not given. */
     probe?: {
       status: number | null;
-      /** Whether the status is 501, or below 500. */
+      /** Whether the status, after any redirects within the server, is 501 or below 500. */
       answered: boolean;
       warning: string | null;
       /** Other ways to start the deployed project, best first. */
@@ -3932,6 +3936,19 @@ export type VolumeList = {
   volumes: Array<Volume>;
 };
 
+export type VolumePlan = {
+  /** Warnings that the function would not find its data: a volume leaves its path, or a variable no longer leads into it. */
+  lost_volumes: Array<string>;
+};
+
+export type VolumePlanRequest = {
+  update?: FunctionUpdate | undefined;
+  /** The version to copy. */
+  rollback?: number | undefined;
+  /** The version to delete. */
+  delete?: number | undefined;
+};
+
 export type Webhook = {
   /** Name of the webhook. */
   name: string;
@@ -4487,8 +4504,23 @@ export type Paths = {
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
+  "/functions/{name}/volume-plan": {
+    /** Preview what a change means for volumes. Covers an update, a rollback or the deletion of a version. It changes nothing. */
+    post: {
+      parameters: {
+        path: {
+          /** Function name, without a version or alias. */
+          name: string;
+        };
+      };
+      requestBody: JsonBody<VolumePlanRequest>;
+      responses: {
+        200: JsonBody<VolumePlan>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503 | 507>;
+    };
+  };
   "/functions/{name}/rollback": {
-    /** Roll a function back. Creates a version with the code, dependencies, secrets, settings and profiles of an earlier one. It deletes nothing and moves no alias. It is verified and polled like POST /functions. */
+    /** Roll a function back. Creates a version with the code, dependencies, secrets, settings and profiles of an earlier one. It deletes nothing. If the earlier version has a volume, its aliases move to the copy. It is verified and polled like POST /functions. */
     post: {
       parameters: {
         path: {

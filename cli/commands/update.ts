@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { Deployment, FunctionUpdate } from '../../client/index.ts';
+import type { Deployment, FunctionUpdate, VolumePlanRequest } from '../../client/index.ts';
 import { SETTINGS } from '../../protocols/schema/function-config.ts';
 import { flagNameOf } from '../../protocols/schema/setting-kinds.ts';
 import type { ApiClient } from '../api-client.ts';
@@ -8,12 +8,7 @@ import { confirm } from '../confirm.ts';
 import { awaitDeployment, reportFor, summarize } from '../deploy/await-deployment.ts';
 import { awaitWorkers, REQUIRE_WORKERS, type WorkerFlags } from '../deploy/await-workers.ts';
 import { isImageFile } from '../deploy/image.ts';
-import {
-  type EphemeralWarnings,
-  fetchEphemeral,
-  reportEphemeral,
-  withoutReported,
-} from '../ephemeral-files.ts';
+import { fetchEphemeral, type Reported, reportEphemeral, withoutReported } from '../ephemeral-files.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import {
   FUNCTION_OPTION_GROUPS,
@@ -23,11 +18,12 @@ import {
 } from '../function-settings.ts';
 import { withLongHelp } from '../long-help.ts';
 import { firstTasks } from '../lookup.ts';
+import { fetchLostVolumes, reportLostVolumes } from '../lost-volumes.ts';
 import { show } from '../output.ts';
 import { readFunctionSecrets, type SecretFlags, secretEnvOption, secretOption } from '../secrets.ts';
 
 const SKIP_RELEASE = ['--skip-release', 'do not run the release command'] as const;
-const YES = ['--yes', 'do not ask before deleting data that is outside volumes'] as const;
+const YES = ['--yes', 'do not ask before the function loses data or a volume'] as const;
 const NO_VERIFY = [
   '--no-verify',
   'do not load the handler before the version goes live, or wait for workers',
@@ -133,7 +129,7 @@ async function update(name: string, flags: UpdateFlags): Promise<void> {
   };
   const send = (headers: Record<string, string>) =>
     client.patch('/functions/{name}', { ...request, headers });
-  const reported = await confirmLoss(client, name, flags, settings.volumes !== undefined);
+  const reported = await confirmLoss(client, name, flags, { update: changes });
   await finish(client, flags, await awaitDeployment(send, reportFor(flags), client), reported);
 }
 
@@ -147,7 +143,7 @@ async function rollBack(name: string, written: string | undefined, flags: Rollba
   };
   const send = (headers: Record<string, string>) =>
     client.post('/functions/{name}/rollback', { ...request, headers });
-  const reported = await confirmLoss(client, name, flags);
+  const reported = await confirmLoss(client, name, flags, { rollback: version });
   const deployed = await awaitDeployment(send, reportFor(flags), client);
   if (deployed.created) reportFor(flags)(`${name}@${deployed.version} is a copy of version ${version}`);
   await finish(client, flags, deployed, reported);
@@ -168,26 +164,28 @@ async function versionBefore(client: ApiClient, name: string): Promise<number> {
   return earlier.version;
 }
 
-/** Warns of the data that the new version deletes, and returns the warnings that need no repeat. */
+/** Warns of the data that the new version deletes or would not find, and returns the warnings that need no repeat. */
 async function confirmLoss(
   client: ApiClient,
   name: string,
   flags: WorkerFlags & { readonly yes?: true },
-  setsVolumes = false,
-): Promise<EphemeralWarnings> {
-  const found = flags.json ? [] : await fetchEphemeral(client, name);
+  change: VolumePlanRequest,
+): Promise<Reported> {
+  if (flags.json) return {};
+  const lost = await fetchLostVolumes(client, name, change);
+  const found = await fetchEphemeral(client, name);
   // The remedy is for the present volumes.
-  const warnings = setsVolumes ? found.map((each) => ({ ...each, remedy: null })) : found;
-  if (reportEphemeral(warnings, reportFor(flags)) && !flags.yes)
-    await confirm('continue anyway?', 'nothing was changed');
-  return warnings;
+  const warnings = change.update?.volumes ? found.map((each) => ({ ...each, remedy: null })) : found;
+  const losses = [reportLostVolumes(lost, reportFor(flags)), reportEphemeral(warnings, reportFor(flags))];
+  if (losses.includes(true) && !flags.yes) await confirm('continue anyway?', 'nothing was changed');
+  return { ephemeral_files: warnings, lost_volumes: [...lost] };
 }
 
 async function finish(
   client: ApiClient,
   flags: WorkerFlags,
   deployed: Deployment,
-  reported: EphemeralWarnings,
+  reported: Reported,
 ): Promise<void> {
   for (const line of summarize(withoutReported(deployed, reported))) reportFor(flags)(line);
   const warnings = [...deployed.warnings, ...(await awaitWorkers(client, [deployed], flags))];

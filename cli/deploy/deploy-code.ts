@@ -5,6 +5,7 @@ import type { ApiClient } from '../api-client.ts';
 import { confirm } from '../confirm.ts';
 import { reportEphemeral, withoutReported } from '../ephemeral-files.ts';
 import { EXIT } from '../exit-codes.ts';
+import { reportLostVolumes } from '../lost-volumes.ts';
 import { showProgress } from '../output.ts';
 import { throughElections } from '../upload.ts';
 import { awaitDeployment, type Report, summarize } from './await-deployment.ts';
@@ -44,6 +45,8 @@ export interface DeployOptions {
   readonly report: Report;
   /** Whether a person at a terminal must agree to dropping settings or data. */
   readonly asks: boolean;
+  /** Asks only about volumes. */
+  readonly isRepeat?: boolean;
   /** Called when the deployment request is about to be sent. */
   readonly onStart?: () => void;
 }
@@ -51,14 +54,15 @@ export interface DeployOptions {
 export async function deployCode(
   client: ApiClient,
   body: DeployRequest,
-  { report, asks, onStart }: DeployOptions,
+  options: DeployOptions,
 ): Promise<Deployment> {
+  const { report, onStart } = options;
   const plan = await tryPlan(client, body);
   for (const line of plan === null ? [] : describeDerived(plan)) report(line);
   const remedy = body.keep_settings
     ? 'they were derived from the old code, or do not fit the new code'
     : 'to keep them, add --keep-settings';
-  if (plan !== null) await confirmDrops([plan], { report, asks }, remedy);
+  if (plan !== null) await confirmDrops([plan], options, remedy);
   onStart?.();
   const deployed = await awaitDeployment(
     (headers) => client.post('/functions', { body, headers }),
@@ -68,14 +72,13 @@ export async function deployCode(
   // The plan's warning about dropped settings has already been shown, so do not repeat it.
   const shown = plan?.dropped.join(', ');
   const warnings = deployed.warnings.filter((warning) => !shown || !warning.endsWith(`: ${shown}`));
-  for (const line of summarize(withoutReported({ ...deployed, warnings }, plan?.ephemeral_files)))
-    report(line);
+  for (const line of summarize(withoutReported({ ...deployed, warnings }, plan ?? {}))) report(line);
   return deployed;
 }
 
 export async function confirmDrops(
   plans: readonly DeployPlan[],
-  { report, asks }: DeployOptions,
+  { report, asks, isRepeat }: DeployOptions,
   remedy = '"fsched update" changes a setting and keeps the others',
 ): Promise<void> {
   const dropping = plans.filter(({ dropped }) => dropped.length > 0);
@@ -84,6 +87,13 @@ export async function confirmDrops(
     plans.flatMap((plan) => plan.ephemeral_files ?? []),
     report,
   );
-  if (asks && (losesData || dropping.length > 0))
-    await confirm(losesData ? 'deploy anyway?' : 'deploy without them?', 'nothing was deployed');
+  const losesVolume = reportLostVolumes(
+    plans.flatMap((plan) => plan.lost_volumes ?? []),
+    report,
+  );
+  if (asks && (losesVolume || (!isRepeat && (losesData || dropping.length > 0))))
+    await confirm(
+      losesData || losesVolume ? 'deploy anyway?' : 'deploy without them?',
+      'nothing was deployed',
+    );
 }

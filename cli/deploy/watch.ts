@@ -56,7 +56,7 @@ export async function watchAndDeploy(
       for (const warning of uploaded.warnings) report(`warning: ${warning}`);
       const { deployed } = await deployUpload(client, uploaded, {
         ...options,
-        asks: options.asks && !hasDeployed,
+        isRepeat: hasDeployed,
       });
       hasDeployed = true;
       if (options.json) process.stdout.write(`${printableJson(JSON.stringify(withCommands(deployed)))}\n`);

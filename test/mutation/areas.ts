@@ -40,7 +40,8 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'node/calls/routing/successor.ts',
       'node/cluster/state/{,apply/}volumes.ts',
-      'node/master/functions/deploy-volumes.ts',
+      'node/master/functions/{deploy-volumes,hidden-files,lost-volumes,pinned-aliases}.ts',
+      'node/master/runs/{replaced-runs,serving-version}.ts',
       'node/master/scheduler/filters/volumes.ts',
       'node/master/volumes/*.ts',
       'node/worker/handlers/{joined-runs,volume-user}.ts',

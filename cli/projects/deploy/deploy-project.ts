@@ -191,7 +191,7 @@ async function send(
   client: ApiClient,
   plan: ProjectPlan,
   request: ProjectRequest,
-  { report, warn, asks, onStart }: Required<DeployOptions> & Output,
+  { report, warn, asks, onStart }: Required<Omit<DeployOptions, 'isRepeat'>> & Output,
 ): Promise<ProjectDeployment> {
   const plans = [];
   for (const { alias: _, ...body } of request.functions) plans.push(await planFunction(client, body));
@@ -208,7 +208,10 @@ async function send(
     report,
     client,
   );
-  const reported = plans.flatMap((each) => each.ephemeral_files ?? []);
+  const reported = {
+    ephemeral_files: plans.flatMap((each) => each.ephemeral_files ?? []),
+    lost_volumes: plans.flatMap((each) => each.lost_volumes ?? []),
+  };
   for (const each of deployed.functions)
     for (const line of summarize(withoutReported(each, reported))) report(`${each.name}: ${line}`);
   for (const warning of deployed.warnings) report(`warning: ${warning}`);

@@ -22,6 +22,21 @@ export async function haveSameFiles(one: string, other: string, ignored: string)
   return true;
 }
 
+/** The sorted paths of the files and links in `directory` that `earlier` lacks or has with other content. */
+export async function changedFiles(directory: string, earlier: string | null): Promise<string[]> {
+  const own = await list(directory);
+  const known: Listing = earlier === null ? new Map() : await list(earlier);
+  const changed: string[] = [];
+  for (const [path, size] of own) {
+    // A special file has no size, and reading it could block.
+    const hasContent = typeof size === 'number' && size > 0;
+    if (earlier === null || known.get(path) !== size) changed.push(path);
+    else if (hasContent && (await digest(join(directory, path))) !== (await digest(join(earlier, path))))
+      changed.push(path);
+  }
+  return changed.sort();
+}
+
 async function list(root: string): Promise<Listing> {
   const listing: Listing = new Map();
   const pending = [''];

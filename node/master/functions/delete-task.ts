@@ -5,9 +5,12 @@ import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { userOf } from '../../cluster/state/volumes.ts';
 import { type Propose, unavailable } from '../propose.ts';
+import { revivedBy } from './lost-volumes.ts';
 
 /**
  * The maximum rounds of cancelling runs and retrying the deletion. A client may submit runs as fast as they are
@@ -18,7 +21,10 @@ const MAX_ROUNDS = 5;
 const CANCEL_BATCH_SIZE = 64;
 
 export interface DeleteTaskDependencies {
-  readonly stateStore: Pick<StateStore, 'task' | 'activeRuns' | 'aliasesUsing' | 'featureLevel'>;
+  readonly stateStore: Pick<
+    StateStore,
+    'task' | 'activeRuns' | 'aliasesUsing' | 'featureLevel' | 'versionsOf' | 'tasks' | 'taskNamed'
+  >;
   readonly propose: Propose;
   readonly cancel: (runId: string) => Promise<Answer<Run>>;
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -30,14 +36,30 @@ export interface DeletedTask {
   readonly cancelledRuns: readonly string[];
 }
 
+/** A volume belongs to one function, and the version that would serve again may have had it before another did. */
+function requireOwnVolumes(stateStore: DeleteTaskDependencies['stateStore'], task: Task): Answer<void> {
+  const tenant = tenantOf(task);
+  const revived = revivedBy(task.id, stateStore.versionsOf(task.name, tenant));
+  for (const { name } of revived?.settings?.volumes ?? []) {
+    const user = userOf({ tenant, name }, stateStore.tasks(), (each) =>
+      stateStore.taskNamed(each.name, tenant),
+    );
+    if (user !== undefined && user.name !== task.name)
+      return conflict(
+        `${task.name}@${revived?.version} would serve again, but its volume ${name} now belongs to the function ${user.name}: delete that version first`,
+      );
+  }
+  return succeed(undefined);
+}
+
 /**
- * Fails if an alias points to the version. `force` does not override this check, so the check is made before any run
- * is cancelled.
+ * Fails if an alias points to the version, or if the one before it cannot serve. `force` does not override this check,
+ * so the check is made before any run is cancelled.
  */
 export function requireNoAlias(stateStore: DeleteTaskDependencies['stateStore'], id: string): Answer<void> {
   const task = stateStore.task(id);
   const names = task ? stateStore.aliasesUsing(task).map(referenceOf) : [];
-  if (names.length === 0) return succeed(undefined);
+  if (names.length === 0) return task ? requireOwnVolumes(stateStore, task) : succeed(undefined);
   const message = `task ${id} is in use by ${names.join(', ')}; move or delete the alias first ("fsched alias")`;
   return fail({ code: 'CONFLICT', message });
 }

@@ -34,6 +34,7 @@ import { impliedRevision, revisionWarnings, withRevision } from './deploy-revisi
 import type { Code, DeployRequest, UpdateRequest, VersionRequest } from './deploy-types.ts';
 import { withVolumes } from './deploy-volumes.ts';
 import type { Draft, DraftDependencies, Sketch } from './draft-types.ts';
+import { lostMounts, lostVolumes } from './lost-volumes.ts';
 import { checkSettings } from './read-config.ts';
 import { serverSettingsProblem } from './server-settings.ts';
 import { sketchCode } from './sketch-code.ts';
@@ -57,6 +58,10 @@ export async function draftVersion(request: VersionRequest, deps: DraftDependenc
   const { task } = mounted.value;
   const valid = validate(task, secrets, deps);
   if (!valid.ok) return valid;
+  const [moved] = 'keepsMounts' in request ? lostMounts(previous, task) : [];
+  if (moved !== undefined)
+    return badRequest(`${moved}; nothing was changed: use "fsched update", which can confirm this`);
+  const lost = lostVolumes(previous, task, secrets);
   // An update drops only the settings that the request names, so an update needs no warning about dropped settings.
   const replaced = 'changes' in request && request.from === undefined ? undefined : previous;
   const dropped = droppedSince(replaced, task, secrets, sketch.value.pendingBuild?.expected);
@@ -67,8 +72,10 @@ export async function draftVersion(request: VersionRequest, deps: DraftDependenc
     task,
     previous,
     dropped,
+    lostVolumes: lost,
     warnings: [
       ...warnings,
+      ...lost,
       ...mounted.value.warnings,
       ...volumeAdvice(sketch.value.newImage?.volumes ?? [], task),
       ...revisionWarnings(previous, task, offered),

@@ -51,6 +51,7 @@ import type { Draft } from './draft-types.ts';
 import { type EphemeralWarning, textOf } from './ephemeral-advice.ts';
 import type { EphemeralSurvey } from './ephemeral-survey.ts';
 import { hookWarnings, profileWarnings, readHerokuFiles } from './heroku-files.ts';
+import { hiddenFiles } from './hidden-files.ts';
 import type { ReleaseService, ReleaseServiceDependencies } from './release-service.ts';
 import { withAdvice } from './unused-builds.ts';
 
@@ -118,20 +119,23 @@ export class DeployService {
   async plan(request: VersionRequest): Promise<Answer<DeployPlan>> {
     const draft = await draftVersion(request, this.#deps);
     if (!draft.ok) return draft;
-    const { task, dropped, warnings, derived = [], pendingBuild } = draft.value;
+    const { task, dropped, warnings, derived = [], pendingBuild, newImage, lostVolumes } = draft.value;
     const expected = (pendingBuild?.expected ?? []).map((each) => ({
       ...each,
       source: `${each.source}, unless the build creates a handler`,
     }));
     const replaces = this.#newestVersion(task);
     const ephemeral = replaces === null ? [] : await this.ephemeralFiles(task);
+    // A plan neither builds nor pulls.
+    const hidden = (pendingBuild ?? newImage) ? [] : await hiddenFiles(task, this.#deps);
     return succeed({
       name: task.name,
       replaces,
       dropped,
-      warnings: [...warnings, ...ephemeral.map(textOf)],
+      warnings: [...warnings, ...hidden, ...ephemeral.map(textOf)],
       derived: [...derived, ...expected],
       candidates: draft.value.candidates ?? [],
+      ...(lostVolumes.length > 0 && { lostVolumes }),
       ...(ephemeral.length > 0 && { ephemeral }),
     });
   }
@@ -193,12 +197,14 @@ export class DeployService {
     );
     const pending = { request, secrets, previous, profiles, sequence };
     cleanup.defer(async () => void (stateStore.task(built.id)?.staged && (await this.#discard(built.id))));
+    const hidden = await hiddenFiles(task, this.#deps);
     const attached = (await this.#deps.attachVolumes?.(task, cleanup)) ?? succeed([]);
     if (!attached.ok) return attached;
     const files = await readHerokuFiles(task, this.#deps);
     // A new volume outlives a failed deploy, so errors name it too.
     const hints = [
       ...attached.value,
+      ...hidden,
       ...profileWarnings(files, task, secrets),
       ...('changes' in request ? [] : hookWarnings(files, task)),
     ];

@@ -61,6 +61,8 @@ export interface UpdateRequest extends CommonRequest {
    * than the deploy scope.
    */
   readonly mayKeepSecrets: boolean;
+  /** Refuses a version that lacks a volume at its present path, because the client cannot show a warning. */
+  readonly keepsMounts?: true;
 }
 
 export type VersionRequest = DeployRequest | UpdateRequest;
@@ -88,6 +90,8 @@ export interface DeployPlan {
   readonly warnings: readonly string[];
   readonly derived?: readonly Derived[];
   readonly candidates?: readonly ListedCandidate[];
+  /** The ways in which the new version would not find the data in volumes. `warnings` has the same text. */
+  readonly lostVolumes?: readonly string[];
   /** The data that the replaced version has outside volumes. `warnings` has the same text. */
   readonly ephemeral?: readonly EphemeralWarning[];
 }

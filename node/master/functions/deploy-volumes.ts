@@ -28,16 +28,11 @@ export function withVolumes(
   const earlier = previous?.settings?.volumes ?? [];
   const { volumes: given, ...others } = task.settings ?? {};
   const mounts = given ?? (detaches ? [] : earlier);
-  const warnings = earlier
-    .filter(({ name }) => !mounts.some((each) => each.name === name))
-    .map(
-      (each) =>
-        `the volume ${each.name} is detached, and keeps its files; --volume ${formatMount(each)} attaches it again`,
-    );
-  if (mounts.length === 0) return succeed({ task: given ? { ...task, settings: others } : task, warnings });
+  if (mounts.length === 0)
+    return succeed({ task: given ? { ...task, settings: others } : task, warnings: [] });
   const problem = problemOf(task, mounts);
   if (problem !== null) return fail(problem);
-  if (given !== undefined) return succeed({ task, warnings });
+  if (given !== undefined) return succeed({ task, warnings: [] });
   const volumes = mounts.map(formatMount);
   return succeed({
     task: { ...task, settings: { ...others, ...toSettings({ ...configOf(task), volumes }) } },

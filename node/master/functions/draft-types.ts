@@ -50,4 +50,6 @@ export interface Sketch {
 export interface Draft extends Sketch {
   readonly previous: Task | undefined;
   readonly dropped: readonly string[];
+  /** See `DeployPlan`. */
+  readonly lostVolumes: readonly string[];
 }

@@ -193,6 +193,7 @@ export class VersionWriter {
           secrets: secretsOf(configuration),
           removedSecrets: removed.secrets,
           mayKeepSecrets: true,
+          keepsMounts: true,
           // Deployment tools change the configuration before the code, so the handler need not load between the two
           // changes.
           verify: hasNewCode || configuration.image !== undefined,

@@ -1,10 +1,12 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
+import { functionKey } from '../../../base/lib/function-reference.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
 import { includes } from '../../../calls/http/principal.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import type { DeployProgress as Progress, VersionRequest } from '../../../master/functions/deploy-types.ts';
+import { lostByDeletion } from '../../../master/functions/lost-volumes.ts';
 import { idempotencyKey } from '../request-state.ts';
 import {
   DeployBody,
@@ -13,6 +15,7 @@ import {
   toDeployRequest,
   toUpdateRequest,
   UpdateBody,
+  VolumePlanBody,
 } from '../schemas/deploy-requests.ts';
 import {
   DeployAnswer,
@@ -21,6 +24,7 @@ import {
   PlanAnswer,
   presentDeployment,
   presentProgress,
+  VolumePlanAnswer,
 } from '../schemas/deployments.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
@@ -58,6 +62,26 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
     return 'stage' in outcome ? stillDeploying(outcome, reply) : presentDeployment(outcome, functionUrlOf);
   }
 
+  const updateOf = (
+    request: FastifyRequest,
+    name: string,
+    body: Static<typeof UpdateBody>,
+  ): VersionRequest => ({
+    ...toUpdateRequest(qualify(request, name), body),
+    mayKeepSecrets: mayReadSecrets(request),
+  });
+
+  function rollbackOf(request: FastifyRequest, wanted: string, version: number): VersionRequest {
+    const { name, tenant } = qualify(request, wanted);
+    const found = backend.functionNamed({ tenant, name: `${name}@${version}` });
+    if (!found.ok)
+      throw new ApiError(
+        'NOT_FOUND',
+        `${name} has no version ${version}; "fsched task list" shows the versions`,
+      );
+    return { tenant, name, from: found.value.task.id, changes: {}, mayKeepSecrets: true };
+  }
+
   route('POST', '/functions', {
     operationId: 'deployFunction',
     summary: 'Deploy a function',
@@ -78,13 +102,16 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
     body: DeployBody,
     response: { 200: PlanAnswer, ...masterErrors(404, 409, 422, 507) },
     handler: async (request) => {
-      const { ephemeral, ...plan } = unwrap(await backend.planDeployment(versionOf(request, request.body)));
+      const { ephemeral, lostVolumes, ...plan } = unwrap(
+        await backend.planDeployment(versionOf(request, request.body)),
+      );
       return {
         ...plan,
         dropped: [...plan.dropped],
         warnings: [...plan.warnings],
         derived: [...(plan.derived ?? [])],
         candidates: [...(plan.candidates ?? [])],
+        ...(lostVolumes && { lost_volumes: [...lostVolumes] }),
         ...(ephemeral && { ephemeral_files: [...ephemeral] }),
       };
     },
@@ -103,6 +130,32 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
     },
   });
 
+  route('POST', '/functions/:name/volume-plan', {
+    operationId: 'planVolumes',
+    summary: 'Preview what a change means for volumes',
+    description: 'Covers an update, a rollback or the deletion of a version. It changes nothing.',
+    config: { scope: 'submit' },
+    params: PlainNameParams,
+    body: VolumePlanBody,
+    response: { 200: VolumePlanAnswer, ...masterErrors(404, 409, 422, 507) },
+    handler: async (request) => {
+      const { params, body } = request;
+      if (Object.keys(body).length !== 1)
+        throw new ApiError('BAD_REQUEST', 'give exactly one of "update", "rollback" and "delete"');
+      const { task } = unwrap(backend.functionNamed(qualify(request, params.name)));
+      if (task.settings?.volumes === undefined) return { lost_volumes: [] };
+      if (body.delete !== undefined) {
+        const versions = backend.tasks().filter((each) => functionKey(each) === functionKey(task));
+        return { lost_volumes: body.delete === task.version ? lostByDeletion(task.id, versions) : [] };
+      }
+      const change =
+        body.rollback === undefined
+          ? updateOf(request, params.name, body.update ?? {})
+          : rollbackOf(request, params.name, body.rollback);
+      return { lost_volumes: [...(unwrap(await backend.planDeployment(change)).lostVolumes ?? [])] };
+    },
+  });
+
   route('PATCH', '/functions/:name', {
     operationId: 'updateFunction',
     summary: 'Change settings of a function',
@@ -112,31 +165,21 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
     params: PlainNameParams,
     body: UpdateBody,
     response,
-    handler: (request, reply) => {
-      const update = toUpdateRequest(qualify(request, request.params.name), request.body);
-      return deploy({ ...update, mayKeepSecrets: mayReadSecrets(request) }, request, reply);
-    },
+    handler: (request, reply) => deploy(updateOf(request, request.params.name, request.body), request, reply),
   });
 
   route('POST', '/functions/:name/rollback', {
     operationId: 'rollBackFunction',
     summary: 'Roll a function back',
     description:
-      'Creates a version with the code, dependencies, secrets, settings and profiles of an earlier one. It deletes nothing and moves no alias. It is verified and polled like POST /functions.',
+      'Creates a version with the code, dependencies, secrets, settings and profiles of an earlier one. It deletes nothing. If the earlier version has a volume, its aliases move to the copy. It is verified and polled like POST /functions.',
     config,
     params: PlainNameParams,
     body: RollbackBody,
     response,
     handler: (request, reply) => {
-      const { name, tenant } = qualify(request, request.params.name);
       const { version, verify, skip_release: skipsRelease } = request.body;
-      const found = backend.functionNamed({ tenant, name: `${name}@${version}` });
-      if (!found.ok)
-        throw new ApiError(
-          'NOT_FOUND',
-          `${name} has no version ${version}; "fsched task list" shows the versions`,
-        );
-      const copy = { tenant, name, from: found.value.task.id, changes: {}, verify, mayKeepSecrets: true };
+      const copy = { ...rollbackOf(request, request.params.name, version), verify };
       return deploy({ ...copy, ...(skipsRelease && { skipsRelease }) }, request, reply);
     },
   });

@@ -4,6 +4,7 @@ import { fastifyMultipart } from '@fastify/multipart';
 import { functionKey } from '../../../base/lib/function-reference.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { lostByDeletion } from '../../../master/functions/lost-volumes.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { pageOf } from '../schemas/pages.ts';
 import {
@@ -121,6 +122,8 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
       const { params, query } = request;
       const known = backend.tasks().find(({ id }) => id === params.task_id);
       if (known && !sees(tenantAccessOf(request), known)) throw unknownTask(params.task_id);
+      const versions = backend.tasks().filter((each) => known && functionKey(each) === functionKey(known));
+      const warnings = lostByDeletion(params.task_id, versions);
       const { task, cancelledRuns } = unwrap(await backend.deleteTask(params.task_id, query.force ?? false));
       const newest = backend.tasks().findLast((each) => functionKey(each) === functionKey(task));
       return {
@@ -129,6 +132,7 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
         version: known ? presentTask(known).version : null,
         newest_version: newest?.version ?? null,
         cancelled_runs: [...cancelledRuns],
+        ...(warnings.length > 0 && { warnings }),
       };
     },
   });

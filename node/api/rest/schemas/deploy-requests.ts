@@ -88,6 +88,16 @@ export const RollbackBody = documented('Rollback', {
   examples: [{ version: 1 }],
 });
 
+export const VolumePlanBody = documented('VolumePlanRequest', {
+  description: 'Give one of the fields.',
+  properties: {
+    update: Type.Optional(UpdateBody),
+    rollback: Type.Optional(RollbackBody.properties.version),
+    delete: Type.Optional({ ...RollbackBody.properties.version, description: 'The version to delete.' }),
+  },
+  examples: [{ update: { volumes: ['shop-data:/data'] } }],
+});
+
 const toSet = (changes: Changes = {}): Record<string, string> =>
   Object.fromEntries(
     Object.entries(changes).flatMap(([name, value]) => (value === null ? [] : [[name, value]])),

@@ -119,6 +119,16 @@ export const EphemeralAnswer = documented('EphemeralFiles', {
   examples: [{ ephemeral_files: [] }],
 });
 
+const LostVolumes = textList(
+  'Warnings that the function would not find its data: a volume leaves its path, or a variable no longer leads into it.',
+);
+
+export const VolumePlanAnswer = documented('VolumePlan', {
+  description: 'What the change would mean for the volumes.',
+  properties: { lost_volumes: LostVolumes },
+  examples: [{ lost_volumes: [] }],
+});
+
 export const PlanAnswer = documented('DeployPlan', {
   description: 'What the deployment would replace.',
   properties: {
@@ -127,6 +137,7 @@ export const PlanAnswer = documented('DeployPlan', {
     dropped: Dropped,
     warnings: Type.Array(Type.String()),
     ephemeral_files: Type.Optional(EphemeralWarnings),
+    lost_volumes: Type.Optional(LostVolumes),
     derived: Type.Optional(
       Type.Array(
         Type.Object({

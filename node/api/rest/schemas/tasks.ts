@@ -337,6 +337,7 @@ export const DeletedTask = documented('DeletedTask', {
       nullable(integer('The version that now serves the name. Null if none is left.')),
     ),
     cancelled_runs: textList('Ids of the runs that the deletion cancelled.'),
+    warnings: Type.Optional(textList('How the version that now serves misses the data in volumes.')),
   },
   examples: [
     { task_id: 'task123', name: 'quick_sort', version: 3, newest_version: 2, cancelled_runs: ['run123'] },

@@ -106,6 +106,7 @@ export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {
   'POST /functions/{name}/exec': 'operate',
   'POST /functions/{name}/invoke': 'submit',
   'POST /functions/{name}/rollback': 'submit',
+  'POST /functions/{name}/volume-plan': 'submit',
   'POST /predictor/model/select': 'operate',
   'POST /predictor/model/train': 'operate',
   'POST /runs/batch': 'submit',

@@ -4,6 +4,8 @@ import { deleteTask } from '../../../../../node/master/functions/delete-task.ts'
 import type { Propose } from '../../../../../node/master/propose.ts';
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../../../protocols/schema/run.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { mounting } from '../../../../support/builders/volumes.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { assignment, finish, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 
@@ -86,4 +88,19 @@ test('a forced deletion gives up if runs keep arriving or cancellations cannot b
   const lost = await remove(true, { cancel });
   assert.ok(typeof lost === 'object' && lost.code === 'NO_MASTER');
   assert.ok(stateStore.task(TASK.id));
+});
+
+test('a deletion does not bring back a version whose volume another function has taken', async () => {
+  const { stateStore, apply } = stateWithTask();
+  const versions = [mounting({ id: 'v1' }), handlerTask('f'), mounting({ id: 'g', name: 'g' })];
+  for (const task of versions) apply({ type: 'task-create', task });
+  const propose: Propose = async (command) => succeed(apply(command));
+  const remove = async (id: string) => {
+    const dependencies = { stateStore, propose, cancel: () => assert.fail(), clock: new FakeClock() };
+    const answer = await deleteTask({ id, force: true }, dependencies);
+    return answer.ok || answer.error.code;
+  };
+  assert.equal(await remove('f'), 'CONFLICT');
+  assert.equal(await remove('v1'), true);
+  assert.equal(await remove('f'), true);
 });

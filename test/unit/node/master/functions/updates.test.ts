@@ -222,3 +222,13 @@ test('an update does not advise a version number for an alias that a volume shut
     'alias set f@live latest',
   ]);
 });
+
+test('a plan names a volume that would leave its path, and a client without warnings is refused', async (t) => {
+  const { deploy, apply, functions, requestOf, update } = atLevel4(t);
+  apply({ type: 'feature-level', level: 7, members: [] });
+  await deploy('', { config: { volumes: ['data:/data'] } });
+  const plan = await functions.service.plan(requestOf({ volumes: ['other:/other'] }));
+  assert.match(plan.ok ? String(plan.value.lostVolumes) : '', /volume data is detached/);
+  assert.equal(await update({ volumes: ['data:/moved'] }, { keepsMounts: true }), 'BAD_REQUEST');
+  assert.equal(await update({ time_limit_seconds: 2 }, { keepsMounts: true }), 2);
+});
