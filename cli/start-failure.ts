@@ -2,6 +2,7 @@
 
 import { formatHostPort } from '../node/base/net/addresses.ts';
 import type { NodeConfig } from '../node/daemon/config/config.ts';
+import { withVolumesOf } from '../node/worker/volumes/stored-volumes.ts';
 import { CliError, EXIT, type ExitCode } from './exit-codes.ts';
 
 interface Clue {
@@ -45,7 +46,10 @@ export function explainStartFailure(error: unknown, config: NodeConfig): CliErro
     return explain(EXIT.START_FAILED, `cannot create the directory ${config.dataDir}: ${advice}`);
   }
   const permission = find('EACCES', 'EPERM', 'EROFS');
-  if (permission === undefined) return CliError.because(EXIT.START_FAILED, 'the node cannot start', error);
+  if (permission === undefined) {
+    const { message } = CliError.because(EXIT.START_FAILED, 'the node cannot start', error);
+    return explain(EXIT.START_FAILED, withVolumesOf(config.dataDir, message));
+  }
   if (isRest || find('LISTEN')) {
     const advice = `choose a port above 1023 with ${flag}`;
     return explain(EXIT.NO_PERMISSION, `no permission to listen on ${address}: ${advice}`);

@@ -738,7 +738,7 @@ export type Deployment = Task & {
   /** The result of `GET /`, which a web server gets if its command was not given. */
   probe?: {
     status: number | null;
-    /** Whether the status is 501, or below 500. */
+    /** Whether the status, after any redirects within the server, is 501 or below 500. */
     answered: boolean;
     warning: string | null;
     /** Other ways to start the deployed project, best first. */
@@ -1659,6 +1659,13 @@ export type FunctionSummary = {
   health: "healthy" | "idle" | "degraded" | "failing";
   /** Why the function is degraded or failing. */
   problems: Array<string>;
+  /** The problems that concern its volumes. Absent without volumes. */
+  volume_warnings?: Array<{
+    /** The volume, the problem and the remedy. */
+    message: string;
+    /** Whether the function cannot run. */
+    unavailable: boolean;
+  }> | undefined;
   url: string | null;
   /** Direct calls of all versions in the last 15 minutes. */
   calls: number;
@@ -2381,7 +2388,7 @@ export type ProjectDeployment = {
     /** The result of `GET /`, which a web server gets if its command was not given. */
     probe?: {
       status: number | null;
-      /** Whether the status is 501, or below 500. */
+      /** Whether the status, after any redirects within the server, is 501 or below 500. */
       answered: boolean;
       warning: string | null;
       /** Other ways to start the deployed project, best first. */
@@ -3918,8 +3925,8 @@ export type Volume = {
   node_id: string;
   /** The name of that node. */
   node_name: string;
-  /** Its function runs only while this is ready or full. */
-  status: "ready" | "full" | "node-drained" | "node-away" | "node-removed" | "damaged";
+  /** Its function runs only while this is ready, full or went-back. */
+  status: "ready" | "full" | "went-back" | "node-drained" | "node-away" | "node-removed" | "damaged";
   problem: string | null;
   /** The size limit in bytes. */
   size_bytes: number;
@@ -5354,6 +5361,20 @@ export type Paths = {
             "application/x-tar": string;
           };
         };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/volumes/{name}/accept": {
+    /** Accept that a volume went back in time. Ends the warning. No file changes. */
+    post: {
+      parameters: {
+        path: {
+          /** The name of a volume. */
+          name: string;
+        };
+      };
+      responses: {
+        200: JsonBody<Volume>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };

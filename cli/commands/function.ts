@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import type { FunctionResources, FunctionSummary } from '../../client/index.ts';
 import { deletionWarnings, ownedFacts } from '../../node/api/ui/shared/resource-text.ts';
 import { printable } from '../../protocols/schema/text.ts';
-import { type ApiClient, ApiFailure } from '../api-client.ts';
+import { type ApiClient, ApiFailure, NO_ROUTE } from '../api-client.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
 import { canAsk, confirm } from '../confirm.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
@@ -38,8 +38,6 @@ export function registerFunction(program: Command): void {
     .addHelpText('after', DELETE_HELP)
     .action(remove);
 }
-
-const NO_ROUTE = /^(no route for|there is nothing at|GET is not allowed at) /;
 
 /** An older node reports a missing route as "not found", which a script would mistake for a deleted function. */
 function explainOlderNode(error: unknown): never {

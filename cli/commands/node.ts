@@ -2,12 +2,13 @@
 
 import type { Command } from 'commander';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
+import { confirm } from '../confirm.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { pickMember } from '../lookup.ts';
 import { ALL_TITLES, nodeColumns, type Title } from '../node-columns.ts';
-import { show } from '../output.ts';
+import { note, show } from '../output.ts';
 import { formatPairs, formatTable } from '../table.ts';
-import { noteVolumes } from '../volume-notes.ts';
+import { removalWarning } from '../volume-notes.ts';
 import { pollCluster } from './drain.ts';
 
 export function registerNode(program: Command): void {
@@ -52,6 +53,7 @@ function withMembership(parent: Command): Command {
     .action(add);
   withApiOptions(parent.command('remove <node>'))
     .description('remove a node from the cluster (name or peer id)')
+    .option('--yes', 'do not ask if the node has volumes')
     .action(remove);
   return parent;
 }
@@ -82,16 +84,14 @@ async function add(host: string, flags: ApiFlags): Promise<void> {
   show(flags, answer, ({ message }) => [message]);
 }
 
-async function remove(wanted: string, flags: ApiFlags): Promise<void> {
+async function remove(wanted: string, flags: ApiFlags & { readonly yes?: true }): Promise<void> {
   const client = makeClient(flags);
   const { id, name } = pickMember(Object.values(await client.get('/cluster/worker/list')), wanted, 'change');
+  // The selected tenant would hide the volumes of the others.
+  const warning = await removalWarning(makeClient({ ...flags, tenant: '' }), { id, name });
+  if (warning !== null) note(warning);
+  if (warning !== null && !flags.yes) await confirm(`Remove the node ${name}?`, 'nothing was removed');
   const answer = await client.delete('/cluster/workers/{id}', { path: { id } });
-  await noteVolumes(
-    client,
-    (each) => each.node_id === id,
-    (names) =>
-      `these volumes stay in the data directory of ${name}, and their functions are down until you import them: ${names}`,
-  );
   // Older nodes omit `revoked_tokens`.
   show(flags, answer, ({ revoked_tokens: revoked = [] }) => [
     `${name} (${id}) was removed from the cluster`,

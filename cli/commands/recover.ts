@@ -2,16 +2,18 @@ import type { Command } from 'commander';
 import { systemClock, systemRandom } from '../../node/base/os/adapters.ts';
 import type { Recovery } from '../../node/cluster/recovery/recover.ts';
 import type { Environment } from '../../node/daemon/config/config.ts';
+import { labelOf, MOVE_AWAY, rescueAdvice } from '../../protocols/schema/volume-advice.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 import { show } from '../output.ts';
+import { wrap } from '../table.ts';
 import { configOf } from './start.ts';
 
 const MORE = `
 Use this when a cluster has permanently lost its quorum, or when the log of a
 single-node cluster is damaged. Choose the member with the most recent log and
 stop it. Without --yes this is a dry run that shows what the node has. Other
-nodes must rejoin with empty data directories. Writes that never reached this
-node are lost, even if they were acknowledged.`;
+nodes must move their data directories away, with the volumes in them, and join
+again. Writes that never reached this node are lost, even if acknowledged.`;
 
 interface Flags {
   readonly dataDir?: string;
@@ -62,6 +64,10 @@ function describe(recovery: Recovery, isDone: boolean): readonly string[] {
     lines.push(`uncertain the last ${uncommitted} entries may never have been acknowledged; they are kept`);
   if (withoutFile.length > 0) lines.push(`no file   ${withoutFile.join(', ')}: upload them again`);
   if (removed.length > 0) lines.push(`removed   ${removed.map(({ name }) => name).join(', ')}`);
+  for (const volume of recovery.strandedVolumes)
+    lines.push(
+      `volume    ${labelOf(volume)} stays on ${volume.nodeName}: once this node runs, ${rescueAdvice(volume)}`,
+    );
   return isDone
     ? [...lines, ...describeCluster(newClusterId)]
     : [...lines, '', 'Nothing was changed. With --yes this node becomes a single-node cluster.'];
@@ -70,6 +76,6 @@ function describe(recovery: Recovery, isDone: boolean): readonly string[] {
 export const describeCluster = (id: string): readonly string[] => [
   '',
   `The node is now a single-node cluster with id ${id}.`,
-  'Start it without --join. Add other nodes with "fsched token create --join" and',
-  'empty data directories.',
+  'Start it without --join. Add other nodes with "fsched token create --join".',
+  ...wrap(`On a node of the old cluster, first ${MOVE_AWAY}.`),
 ];

@@ -5,6 +5,7 @@ import { ConfigError, loadConfig, unknownVariables } from '../../node/daemon/con
 import { NODE_OPTIONS, type NodeOption } from '../../node/daemon/config/options.ts';
 import type { Daemon } from '../../node/daemon/daemon.ts';
 import { DaemonLog } from '../../node/daemon/log.ts';
+import { withVolumesOf } from '../../node/worker/volumes/stored-volumes.ts';
 import { printableJson } from '../../protocols/schema/text.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 import { logsToJournal, withPriority } from '../journal.ts';
@@ -146,7 +147,9 @@ async function start(flags: NodeFlags, environment: Environment): Promise<void> 
   }
   await daemon.stop();
   if (end !== 'interrupted')
-    throw new CliError(EXIT.START_FAILED, `the node stopped: ${end.message}`, { cause: end });
+    throw new CliError(EXIT.START_FAILED, withVolumesOf(config.dataDir, `the node stopped: ${end.message}`), {
+      cause: end,
+    });
   // Exit explicitly, because leftover handles could keep the event loop alive.
   process.exit(EXIT.OK);
 }

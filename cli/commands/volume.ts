@@ -12,6 +12,7 @@ import { checkOutput, saveCompletely } from '../save-file.ts';
 import { type Column, formatTable, wrap } from '../table.ts';
 import { sendFile } from '../upload.ts';
 import { type ListedVolume, listVolumes } from '../volume-notes.ts';
+import { registerAccept } from './volume-accept.ts';
 
 const EXPORT = `
 The volume's function stops, and its calls wait, while the node writes the
@@ -48,6 +49,7 @@ export function registerVolume(program: Command): void {
     .description('delete a volume that no function mounts, with its files')
     .option('--yes', 'do not ask first')
     .action(deleteVolume);
+  registerAccept(volume);
 }
 
 const COLUMNS: readonly Column<ListedVolume>[] = [

@@ -37,6 +37,20 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has {{ $value | humanize1024 }}B free'
           description: 'Free some disk space. Below its reserve, the node rejects runs and uploads.'
+      - alert: FschedVolumeFull
+        expr: fsched_volume_used_ratio >= 0.9
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The volume {{ $labels.volume }} is {{ $value | humanizePercentage }} full'
+          description: 'Deploy with a larger size in `--volume`.'
+      - alert: FschedVolumeTrouble
+        expr: fsched_volume_healthy == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: 'The volume {{ $labels.volume }} is not ready'
+          description: '`fsched volume list` shows the cause and the remedy.'
       - alert: FschedRunsWait
         expr: max(fsched_longest_wait_seconds) > 600
         for: 5m

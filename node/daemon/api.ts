@@ -64,6 +64,7 @@ export function createApi(
     host,
     enforcement,
     isRemoved: () => membership.isRemoved,
+    removalAdvice: () => membership.removalAdvice,
     staleMs: () => digests.staleMs(),
     invite: (target) =>
       invite(target, { ...common, master, clusterId, knownPeers, logger: log('membership') }),

@@ -55,6 +55,8 @@ export async function openInvocations(
     const text = `[${textOf(warnOfFiles(task.name, files, task, stateStore.volumes))}]\n`;
     history.writerFor(task)({ requestId: null, stream: 'stderr', text });
   };
+  parts.volumes.logs.write = (task, text) =>
+    history.writerFor(task)({ requestId: null, stream: 'stderr', text: `[${text}]\n` });
   const links = new LocalLinks(ports.clock);
   stack.defer(() => links.close());
   const cpus = parts.topology.domains.reduce((sum, domain) => sum + domain.cpus.length, 0);

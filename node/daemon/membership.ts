@@ -7,6 +7,7 @@ import { Membership } from '../cluster/membership/membership.ts';
 import { PeerRediscovery } from '../cluster/membership/peer-rediscovery.ts';
 import { locationsOf, ReachabilityCheck } from '../cluster/membership/reachability.ts';
 import { RemovalCheck } from '../cluster/membership/removal-check.ts';
+import { withVolumesOf } from '../worker/volumes/stored-volumes.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { ExecutionParts } from './execution.ts';
@@ -34,13 +35,14 @@ export async function openMembership(
     attempts.abandonAll();
     keySync.forget();
   };
+  const withVolumes = (message: string): string => withVolumesOf(config.dataDir, message);
   const discovery = new Discovery(
     { targets: config.join },
     { neighbours: () => mesh.neighbours(), logger: log('membership') },
   );
   const membership = new Membership(
     { name: config.name, join: config.join, apiToken },
-    { ...common, ...ports, store, discovery, onRemoved, logger: log('membership') },
+    { ...common, ...ports, store, discovery, onRemoved, withVolumes, logger: log('membership') },
   );
   const removalCheck = new RemovalCheck({ ...common, membership });
   const rediscovery = new PeerRediscovery({ ...common, discovery, logger: log('membership') });

@@ -98,6 +98,7 @@ export function createPeerServices(
     attempts,
     keys: keySync,
     volumes: parts.volumes.jobs,
+    volumeChecks: parts.volumes.checks,
     ephemeral: parts.ephemeral,
     log: options.logger,
     onDuplicateReport,

@@ -1,6 +1,8 @@
 /** Startup checks. Each error tells the operator what to do. */
+
 import { stat } from 'node:fs/promises';
 import { tokenProblem } from '../../protocols/schema/token.ts';
+import { MOVE_AWAY } from '../../protocols/schema/volume-advice.ts';
 import type { Logger, Random } from '../base/lib/ports.ts';
 import { StartError } from '../base/lib/start-error.ts';
 import { writeDurably } from '../base/os/durable-file.ts';
@@ -11,7 +13,7 @@ import { readSmallFile } from '../base/os/small-file.ts';
 export const duplicateIdentityError = (address: string): StartError =>
   new StartError(
     'TWIN',
-    `another process with the identity of this node runs at ${address}, so this data directory is a copy: remove it, and let this node join as a new one`,
+    `another process with the identity of this node runs at ${address}, so one of the two data directories is a copy: stop the node that has the older data, ${MOVE_AWAY}, and let it join as a new node`,
   );
 
 /**

@@ -18,6 +18,7 @@ import type { DispatchRefusal } from '../worker/attempt.ts';
 import type { AttemptService } from '../worker/attempt-service.ts';
 import type { EphemeralTracker } from '../worker/exec/ephemeral/tracker.ts';
 import type { Delivery } from '../worker/outbox.ts';
+import type { VolumeChecks } from '../worker/volumes/volume-checks.ts';
 import type { VolumeJobs } from '../worker/volumes/volume-jobs.ts';
 import type { DaemonLog } from './log.ts';
 
@@ -27,6 +28,7 @@ export interface RpcRouterDependencies {
   readonly attempts: Pick<AttemptService, 'dispatch' | 'cancel' | 'held' | 'output'>;
   readonly invocations: Pick<Invocations, 'report' | 'preload'>;
   readonly volumes?: Pick<VolumeJobs, 'answer'>;
+  readonly volumeChecks?: Pick<VolumeChecks, 'answer'>;
   readonly ephemeral?: Pick<EphemeralTracker, 'list'>;
   readonly issueLinkPass?: (member: NodeId, kind: LinkKind) => LinkPass | null;
   /** See `RestServer.sync`. */
@@ -112,6 +114,13 @@ export class RpcRouter {
         return (await this.#refusal(from)) ?? this.#deps.invocations.preload(request);
       case 'volume':
         return (await this.#refusal(from)) ?? this.#deps.volumes?.answer(request) ?? NOT_MASTER;
+      case 'volume-check':
+        return (
+          (await this.#refusal(from)) ?? {
+            type: request.type,
+            reports: (await this.#deps.volumeChecks?.answer(request)) ?? [],
+          }
+        );
       case 'ephemeral-files':
         return { type: request.type, files: (await this.#deps.ephemeral?.list(request.taskIds)) ?? [] };
       case 'await-applied':

@@ -1,29 +1,37 @@
 /** Builds this node's volumes, and connects them to its copy of the state. */
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Task } from '../../protocols/schema/task.ts';
 import { lineageOf, tenantOf } from '../../protocols/schema/tenant.ts';
+import type { Volume } from '../../protocols/schema/volume.ts';
 import { readSpace } from '../base/os/disk-space.ts';
+import { userOf } from '../cluster/state/volumes.ts';
 import type { Topology } from '../llc/types.ts';
 import type { Standing } from '../worker/volumes/access-queue.ts';
 import { freezeWith } from '../worker/volumes/freeze.ts';
 import { NodeVolumes } from '../worker/volumes/node-volumes.ts';
+import { leftoverWarning, readStored } from '../worker/volumes/stored-volumes.ts';
 import { sandboxedTools } from '../worker/volumes/tools.ts';
+import { VolumeChecks } from '../worker/volumes/volume-checks.ts';
 import { VolumeJobs } from '../worker/volumes/volume-jobs.ts';
 import { VolumeStore } from '../worker/volumes/volume-store.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { StorageParts } from './storage.ts';
 
+/** What gossip can carry. */
+const MAX_WARNING_LENGTH = 1024;
+
 export function openVolumes(context: Context, parts: StorageParts & ClusterParts, topology: Topology) {
   const { config, stack, clock, ports, log, health } = context;
   const { stateStore, executor, reserve, mesh } = parts;
   const directory = join(config.dataDir, 'volumes');
   const stopped = new AbortController();
+  const restart = (volume: Volume, meanwhile = async (): Promise<void> => undefined): void =>
+    void volumes.exclusively(volume, stopped.signal, meanwhile).catch(() => undefined);
   const store: VolumeStore = new VolumeStore(
     { directory },
     {
-      onRoom: (volume) =>
-        void volumes.exclusively(volume, stopped.signal, async () => undefined).catch(() => undefined),
+      onRoom: (volume) => restart(volume),
       clock,
       logger: log('worker'),
     },
@@ -58,18 +66,39 @@ export function openVolumes(context: Context, parts: StorageParts & ClusterParts
   });
   // This precedes the executor in the stack, so that the images stay open until their users have stopped.
   stack.defer(() => store.stop());
+  /** The function logs are opened later. */
+  const logs = { write: (_task: Task, _text: string): void => undefined };
+  const logFor = (volume: Volume, text: string): void => {
+    const task = userOf(volume, stateStore.tasks(), (each) =>
+      stateStore.taskNamed(each.name, tenantOf(each)),
+    );
+    if (task !== undefined) logs.write(task, text);
+  };
+  const checks = new VolumeChecks({ store, log: logFor, clock });
+  stateStore.onApplied((command, { ok }) => {
+    if (ok && command.type === 'volume-forget') checks.forget(command.id);
+    if (!ok || command.type !== 'volume-put' || !command.keepsFiles) return;
+    // No removal will stop the processes that have the replaced files.
+    const { volume, replaces } = command;
+    if (replaces !== undefined && store.ids.has(replaces)) restart(volume, () => store.close(replaces));
+  });
   health.add(() => {
-    const unknown = store.ids
+    // A node that has yet to replay its log knows no volumes.
+    if (stateStore.member(mesh.id) === undefined) return null;
+    const leftover = store.ids
       .values()
-      .find((id) => stateStore.volumes.get({ id })?.node !== mesh.id && existsSync(join(directory, id)));
-    return unknown === undefined
-      ? null
-      : `${join(directory, unknown)} holds a volume that the cluster no longer has on this node: import what you need of it, and delete it`;
+      .filter((id) => stateStore.volumes.get({ id })?.node !== mesh.id)
+      .map((id) => readStored(directory, id))
+      .find((each) => each !== null);
+    if (leftover === undefined) return null;
+    const namesake = stateStore.volumes.named(leftover);
+    const place = namesake && (stateStore.member(namesake.node) ? 'present' : 'stranded');
+    return leftoverWarning(leftover, place ?? 'none').slice(0, MAX_WARNING_LENGTH);
   });
   const start = async (): Promise<void> => {
     await store.start();
     stack.defer(() => jobs.stop());
     stack.defer(() => stopped.abort());
   };
-  return { acquire: volumes.acquire, jobs, start };
+  return { acquire: volumes.acquire, jobs, checks, logs, start };
 }

@@ -47,7 +47,7 @@ import { MaxRunning, Profile, Task } from './task.ts';
 import { Tenant, TenantName } from './tenant.ts';
 import { ApiToken, AuditEntry, JoinToken, TokenId } from './token.ts';
 import { TRIGGER_COMMANDS } from './trigger.ts';
-import { Volume, VolumeId } from './volume.ts';
+import { MAX_CHECKED_VOLUMES, Volume, VolumeId } from './volume.ts';
 import { Webhook, WebhookId } from './webhook.ts';
 
 export const Command = Type.Union([
@@ -271,8 +271,14 @@ export const Command = Type.Union([
     volume: Volume,
     from: nullable(Volume.properties.state),
     replaces: Type.Optional(VolumeId),
+    /** Forgets the row that this deletes, so that its files stay on the node. Needs the feature `volumeHistory`. */
+    keepsFiles: Type.Optional(Type.Literal(true)),
   }),
   variant('volume-forget', { id: VolumeId }),
+  /** Raises the marks of volumes. Needs the feature `volumeHistory`. */
+  variant('volume-marks', {
+    marks: listOf(Type.Object({ id: VolumeId, mark: moment() }), MAX_CHECKED_VOLUMES),
+  }),
   variant('call-times', { series: listOf(CallTimes, MAX_CALL_SERIES) }),
   /**
    * Moves the schedules, usage accounts and blocks that have advanced beyond `afterMs` back to `atMs`. Needs the

@@ -45,7 +45,7 @@ import { PreloadRequest, PreloadStatus } from './preload.ts';
 import { ClusterKey, KeyId } from './secret.ts';
 import { TenantName } from './tenant.ts';
 import { TokenId } from './token.ts';
-import { VolumeRequest, VolumeResult } from './volume.ts';
+import { MAX_CHECKED_VOLUMES, VolumeCheck, VolumeReport, VolumeRequest, VolumeResult } from './volume.ts';
 
 /** The most attempts on one node that can be running or waiting to be reported. */
 const MAX_HELD = 16_384;
@@ -149,6 +149,8 @@ export const ControlRequest = Type.Union([
   variant('version-reload', { taskId: TaskId }),
   /** From the master. Needs the feature `volumes`. */
   variant('volume', VolumeRequest.properties),
+  /** From the master. Needs the feature `volumeHistory`. */
+  variant('volume-check', VolumeCheck.properties),
   /** To any member. Needs the feature `volumes`. */
   variant('ephemeral-files', { taskIds: listOf(TaskId, EPHEMERAL_LIMITS.versions) }),
   /** Needs the feature `observations`. */
@@ -193,6 +195,7 @@ export const ControlResponse = Type.Union([
   variant('ok', {}),
   variant('volume', VolumeResult.properties),
   variant('volume-busy', {}),
+  variant('volume-check', { reports: listOf(VolumeReport, MAX_CHECKED_VOLUMES) }),
   variant('ephemeral-files', {
     files: listOf(EphemeralFile, EPHEMERAL_LIMITS.versions * EPHEMERAL_LIMITS.filesPerVersion),
   }),

@@ -1,6 +1,19 @@
 /** A volume is a directory of one tenant on one node, which outlives the instances and versions that mount it. */
 import Type from 'typebox';
-import { bytes, id, listOf, moment, NodeId, name, oneOf, type Value, variant, whole } from './fields.ts';
+import {
+  amount,
+  bytes,
+  id,
+  listOf,
+  moment,
+  NodeId,
+  name,
+  oneOf,
+  sentence,
+  type Value,
+  variant,
+  whole,
+} from './fields.ts';
 import { fail, type Outcome, succeed } from './outcome.ts';
 import { TenantName } from './tenant.ts';
 
@@ -11,6 +24,10 @@ export const VOLUME_BYTES = { least: 16 * 2 ** 20, usual: 2 ** 30, most: 8 * 2 *
 /** A volume holds one file or directory for each this many bytes of its size. */
 export const BYTES_PER_FILE = 8192;
 export const ARCHIVE_CHUNK_BYTES = 512 * 1024;
+/** A volume gets a warning from this share of its bytes or files. */
+export const NEARLY_FULL = 0.9;
+export const MAX_CHECKED_VOLUMES = 200;
+export const MAX_PROBLEM_LENGTH = 400;
 
 const NAME = '[a-z0-9][a-z0-9_-]{0,62}';
 const SIZE = '([1-9][0-9]{0,6})([MGTmgt])(?:i?[Bb]|i)?';
@@ -42,6 +59,8 @@ export const Volume = Type.Object({
   createdAtMs: moment(),
   /** Users see only `ready`. The other rows exist so that a node never has to guess what it may delete. */
   state: oneOf(['creating', 'ready', 'deleted']),
+  /** The newest `VolumeReport.mark`. Needs the feature `volumeHistory`. */
+  mark: Type.Optional(moment()),
 });
 export type Volume = Value<typeof Volume>;
 
@@ -115,3 +134,27 @@ export const VolumeResult = Type.Object({
   chunk: Type.Optional(bytes(ARCHIVE_CHUNK_BYTES)),
 });
 export type VolumeResult = Value<typeof VolumeResult>;
+
+/** What a node found when it last checked a volume. */
+export const VolumeReport = Type.Object({
+  id: VolumeId,
+  /**
+   * The time at which the node last found the files changed, or 0. It is stored beside the files, and only rises. The
+   * node raises it only after comparing it with the cluster's, so an old copy of the disk never catches up.
+   */
+  mark: moment(),
+  /** Whether the cluster had a higher mark. */
+  wentBack: Type.Boolean(),
+  /** The share of its bytes or of its files that is used, whichever is higher. */
+  usedShare: Type.Optional(amount()),
+  /** How its files are missing or damaged. */
+  problem: Type.Optional(sentence({ maxLength: MAX_PROBLEM_LENGTH })),
+});
+export type VolumeReport = Value<typeof VolumeReport>;
+
+export const VolumeCheck = Type.Object({
+  volumes: listOf(Volume, MAX_CHECKED_VOLUMES),
+  /** Whether files that went back in time count as the newest from now on. */
+  accepts: Type.Boolean(),
+});
+export type VolumeCheck = Value<typeof VolumeCheck>;

@@ -1,5 +1,11 @@
 /** Decides whether a function is healthy. Pure. */
-import type { FailedEventList, FunctionLog, FunctionStats, Run } from '../../../client/index.ts';
+import type {
+  FailedEventList,
+  FunctionLog,
+  FunctionStats,
+  FunctionSummary,
+  Run,
+} from '../../../client/index.ts';
 import { formatShare, plural } from '../../base/lib/format.ts';
 import { isBad } from './run-state.ts';
 import type { WorkerGroup } from './workers.ts';
@@ -33,6 +39,7 @@ export interface HealthSources {
   readonly workers: readonly WorkerGroup[];
   /** The newest crash of a worker. Its request id is the process type. */
   readonly crash: LoggedError | undefined;
+  readonly volumes?: FunctionSummary['volume_warnings'];
   readonly nowMs: number;
 }
 
@@ -54,7 +61,7 @@ export const countRejected = (stats: Stats): number => stats.total.rejected + co
 
 /** Refusals with a status below 500 do not count against the function, because any client can cause them. */
 export function healthOf(sources: HealthSources): Health {
-  const { stats, deploys, events, runs, workers, crash, nowMs } = sources;
+  const { stats, deploys, events, runs, workers, crash, volumes = [], nowMs } = sources;
   const { calls = 0, errors = 0, rejected = 0 } = stats?.total ?? {};
   const unserved = stats === null ? 0 : rejected + countRefused(stats, 500);
   const bad = stats === null ? 0 : countBadResponses(stats);
@@ -62,6 +69,7 @@ export function healthOf(sources: HealthSources): Health {
   const isUnanswered = stats?.unanswered !== undefined;
   const hasCrashed = crash !== undefined && nowMs - Date.parse(crash.at) < RECENT_CRASH_MS;
   const candidates: readonly (readonly [applies: boolean, text: string, tab: Tab])[] = [
+    ...volumes.map(({ message }) => [true, message, 'instances'] as const),
     [isUnanswered, `no answer since its deploy: ${stats?.unanswered}`, 'logs'],
     [errors > 0, `${errors} of ${plural(calls, 'call')} failed`, 'logs'],
     [bad > 0, `${bad} of ${plural(calls, 'call')} returned a 5xx status`, 'logs'],
@@ -86,6 +94,7 @@ export function healthOf(sources: HealthSources): Health {
   if (problems.length === 0) return { verdict: isIdle ? 'Idle' : 'Healthy', problems };
   const isFailing =
     isUnanswered ||
+    volumes.some(({ unavailable }) => unavailable) ||
     (calls + unserved > 0 && errors + bad + unserved >= FAILING * (calls + unserved)) ||
     workers.some(({ running, failing }) => running === 0 && failing > 0);
   return { verdict: isFailing ? 'Failing' : 'Needs attention', problems };

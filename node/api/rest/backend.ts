@@ -75,6 +75,7 @@ import type { SourceService, SourceView } from '../../master/sources/service.ts'
 import type { TriggerRequest, TriggerView } from '../../master/triggers/queue/service.ts';
 import type { ScheduleView } from '../../master/triggers/schedule-service.ts';
 import type { WebhookView } from '../../master/triggers/webhook-service.ts';
+import type { VolumeCondition } from '../../master/volumes/volume-health.ts';
 import type { Cursor } from './schemas/pages.ts';
 
 /** The node that serves requests which need the master. */
@@ -335,6 +336,8 @@ export interface FunctionsBackend {
   domains(): { readonly domains: readonly DomainView[]; readonly grants: readonly DomainGrant[] };
   /** Looks up a custom domain by its normalised name, in this node's own copy of the state. */
   domain(name: string): DomainView | undefined;
+  /** Empty except on the master. */
+  volumeConditions(): readonly VolumeCondition[];
   withVolumes<T>(
     use: (services: Pick<Master, 'volumes' | 'volumeTransfers'>) => Promise<Answer<T>>,
   ): Promise<Answer<T>>;

@@ -7,6 +7,7 @@ import type { Run } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { functionKey, refersTo } from '../../base/lib/function-reference.ts';
 import { unwrap } from '../../calls/http/errors.ts';
+import { deletedWarning, stopsFunction } from '../../master/volumes/condition.ts';
 import { isBad } from '../health/run-state.ts';
 import { countBadResponses, type Health, healthOf } from '../health/verdict.ts';
 import { hasOnlyWorkers } from '../health/workers.ts';
@@ -45,6 +46,7 @@ export async function summarize(
   const isUnchecked = !types.ok && types.error.code === 'CONFLICT';
   const workers = Map.groupBy(isUnchecked ? [] : unwrap(types), ({ task }) => task.id);
   const lastRuns = lastRunsOf(backend);
+  const conditions = backend.volumeConditions();
 
   async function summaryOf(stored: Task): Promise<FunctionSummaryJson> {
     const key = functionKey(stored);
@@ -59,6 +61,11 @@ export async function summarize(
       ? toJson(await backend.invoker.activity.stats(stored))
       : null;
     const lastRun = lastRuns.get(key);
+    const volumes = stored.settings?.volumes?.flatMap((mount) => {
+      const found = conditions.find(({ volume }) => volume.tenant === tenant && volume.name === mount.name);
+      if (found === undefined) return { message: deletedWarning({ ...mount, tenant }), unavailable: true };
+      return found.warning ? { message: found.warning, unavailable: stopsFunction(found) } : [];
+    });
     const { verdict, problems } = healthOf({
       stats,
       deploys: deploys.filter(isOwn),
@@ -70,6 +77,7 @@ export async function summarize(
       workers: workers.get(stored.id) ?? [],
       // Finding a crash would take a search of every node's log. A crash loop is noticed without it.
       crash: undefined,
+      volumes,
       nowMs: clock.nowMs(),
     });
     const hasWorkers = Object.values(task.settings?.scale ?? {}).some(Boolean);
@@ -84,6 +92,7 @@ export async function summarize(
       kind: kindOf(task),
       health: HEALTH[verdict],
       problems: [...problems.map(({ text }) => text), ...(isUnchecked && hasWorkers ? [UNCHECKED] : [])],
+      ...(volumes && { volume_warnings: volumes }),
       url: task.function_url ?? task.configured_url?.address ?? (routeSet ? functionUrlOf(routeSet) : null),
       calls: stats?.total.calls ?? 0,
       errors: stats ? stats.total.errors + countBadResponses(stats) : 0,

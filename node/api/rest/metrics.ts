@@ -9,6 +9,7 @@ import { InvocationMetrics } from './invocation-metrics.ts';
 import { MASTER_ONLY, metricFactory, setOrRemove } from './metric-factory.ts';
 import { countRuns } from './run-metrics.ts';
 import { sourceMetrics } from './source-metrics.ts';
+import { volumeMetrics } from './volume-metrics.ts';
 import { WeightedHistogram } from './weighted-histogram.ts';
 import { workerMetrics } from './worker-metrics.ts';
 
@@ -49,6 +50,7 @@ export class RestMetrics {
       blobMetrics(registers, backend),
       asyncEventMetrics([ofAllTenants], backend),
       workerMetrics([ofAllTenants], backend),
+      volumeMetrics([ofAllTenants], backend),
       sourceMetrics([ofAllTenants], backend),
     ];
     this.#stops = [

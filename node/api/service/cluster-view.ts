@@ -4,6 +4,8 @@ import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Member } from '../../../protocols/schema/member.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { CapacityView, ClusterView, MemberView } from '../../../protocols/schema/views.ts';
+import type { Volume } from '../../../protocols/schema/volume.ts';
+import { MOVE_AWAY, nameVolumes, onlyCopyAdvice } from '../../../protocols/schema/volume-advice.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { hostOf, isLoopback } from '../../base/net/addresses.ts';
 import { VIOLATIONS } from '../../cluster/consensus/protocol-violations.ts';
@@ -29,8 +31,12 @@ export interface ClusterViewDependencies {
   readonly statusCache: NodeStatusCache;
   readonly mesh: Pick<Mesh, 'id' | 'peers' | 'duplicatePeers'>;
   readonly clusterId: () => string | null;
+  /** Only the master has them. */
+  readonly volumeWarnings?: () => readonly string[];
   readonly clock: Clock;
 }
+
+type VolumesOn = (node: string) => readonly Volume[];
 
 /** A caller whose token is bound to a tenant. */
 export interface TenantViewer {
@@ -59,12 +65,16 @@ export function viewCluster(dependencies: ClusterViewDependencies, viewer?: Tena
       .onNode(member.id)
       .map(({ spec, state }) => ({ id: spec.id, taskId: spec.taskId, tenant: tenantOf(spec), state })),
   }));
+  const volumesOn: VolumesOn = (id) =>
+    stateStore.volumes
+      .ready()
+      .filter(({ node, tenant }) => node === id && (viewer === undefined || isWithin(tenant, viewer.tenant)));
   const reasons = [
-    ...healthReasons(status, members),
-    ...duplicatePeerReasons(members, dependencies),
+    ...healthReasons(status, members, volumesOn),
+    ...duplicatePeerReasons(members, dependencies, volumesOn),
     ...clockReasons(members, dependencies),
-    ...violationReasons(members, dependencies),
-    ...(viewer?.warnings ?? []),
+    ...violationReasons(members, dependencies, volumesOn),
+    ...(viewer?.warnings ?? dependencies.volumeWarnings?.() ?? []),
   ];
   return {
     clusterId: clusterId(),
@@ -148,7 +158,11 @@ function viewCapacity(notice: CapacityNotice): CapacityView {
 }
 
 /** Returns the reasons why the cluster is unhealthy, each with a remedy. Empty if the cluster is healthy. */
-function healthReasons(status: ConsensusStatus, members: readonly MemberView[]): string[] {
+function healthReasons(
+  status: ConsensusStatus,
+  members: readonly MemberView[],
+  volumesOn: VolumesOn,
+): string[] {
   const reasons: string[] = [];
   const { voters } = status.configuration;
   const down = members.filter(({ alive }) => !alive);
@@ -157,7 +171,7 @@ function healthReasons(status: ConsensusStatus, members: readonly MemberView[]):
   if (status.leader === null) reasons.push('there is no master: start the members that are down');
   for (const { member, host } of down) {
     reasons.push(
-      `${member.name} (${host}) is unresponsive: start it, or remove it with: fsched node remove ${member.id}`,
+      `${member.name} (${host}) is unresponsive: start it, or remove it with: fsched node remove ${member.id}${onlyCopyAdvice(volumesOn(member.id))}`,
     );
   }
   for (const { member, host } of stalled) reasons.push(`${member.name} (${host}): ${STALLED}`);
@@ -176,13 +190,17 @@ function healthReasons(status: ConsensusStatus, members: readonly MemberView[]):
 function duplicatePeerReasons(
   members: readonly MemberView[],
   { mesh, clock }: Pick<ClusterViewDependencies, 'mesh' | 'clock'>,
+  volumesOn: VolumesOn,
 ): string[] {
   const since = clock.monotonicMs() - VIOLATION_REPORT_MS;
   return mesh.duplicatePeers().flatMap(({ id, kept, refused, lastAtMs }) => {
     if (lastAtMs < since) return [];
     const name = members.find(({ member }) => member.id === id)?.member.name ?? id;
+    const volumes = volumesOn(id);
+    const newestCopy =
+      volumes.length === 0 ? '' : `; the refused one may have the newest files of ${nameVolumes(volumes)}`;
     return [
-      `${name} (${id}) runs twice, at ${kept} and ${refused}, and the second is refused: stop it, remove its data directory, which is a copy, and let it join as a new node`,
+      `${name} (${id}) runs twice, at ${kept} and ${refused}, and the second is refused: stop the one that has the older data, ${MOVE_AWAY}, and let it join as a new node${newestCopy}`,
     ];
   });
 }
@@ -212,12 +230,15 @@ function clockReasons(
 function violationReasons(
   members: readonly MemberView[],
   { consensus, clock }: Pick<ClusterViewDependencies, 'consensus' | 'clock'>,
+  volumesOn: VolumesOn,
 ): string[] {
   const since = clock.monotonicMs() - VIOLATION_REPORT_MS;
   return consensus.violations().flatMap(({ peer, violation, lastAtMs }) => {
     const { severity, says } = VIOLATIONS[violation];
     if (severity !== 'error' || lastAtMs < since) return [];
     const name = members.find(({ member }) => member.id === peer)?.member.name ?? peer;
-    return [`${name} ${says}: examine it, or remove it with: fsched node remove ${peer}`];
+    return [
+      `${name} ${says}: examine it, or remove it with: fsched node remove ${peer}${onlyCopyAdvice(volumesOn(peer))}`,
+    ];
   });
 }

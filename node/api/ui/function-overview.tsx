@@ -8,7 +8,7 @@ import { describeWorkers, hasOnlyWorkers, type WorkerGroup, workerGroups } from 
 import { AddressList } from './address-list.tsx';
 import { fsched } from './api.ts';
 import { CallCharts, CallFigures, MissingNodes, Rejections } from './call-stats.tsx';
-import { useLastCrash, useProcessTypes, useRuns, useStats } from './function-data.ts';
+import { useLastCrash, useProcessTypes, useRuns, useStats, useVolumeWarnings } from './function-data.ts';
 import { headersFor, versions } from './function-names.ts';
 import { finishedRuns, RunStats } from './function-runs.tsx';
 import type { Failure } from './function-status.ts';
@@ -36,6 +36,7 @@ export function OverviewTab({ task, reference, failures }: OverviewProps) {
   // Workers run the newest version, whichever version the page shows.
   const newest = versions.value.get(functionKey(task))?.[0] ?? task;
   const types = useProcessTypes(newest);
+  const volumes = useVolumeWarnings(newest);
   const workers = isHandler
     ? workerGroups(newest, stats?.instances ?? [], types.error === null ? types.value?.process_types : [])
     : [];
@@ -52,7 +53,12 @@ export function OverviewTab({ task, reference, failures }: OverviewProps) {
   );
   const error = statsError ?? runs.error ?? events.error ?? crashes.error;
   // Without a master, runs and events do not load, but the statistics of calls do.
-  const awaited = workers.length > 0 ? [runs, events, crashes] : [runs, events];
+  const awaited = [
+    runs,
+    events,
+    ...(workers.length > 0 ? [crashes] : []),
+    ...(newest.settings?.volumes?.length ? [volumes] : []),
+  ];
   const isLoading = awaited.some((each) => each.value === null && each.error === null);
   if (isLoading || (isHandler ? stats : runs.value) === null) return <Loading error={error} />;
   const finished = finishedRuns(runs.value?.runs ?? []);
@@ -63,6 +69,7 @@ export function OverviewTab({ task, reference, failures }: OverviewProps) {
     runs: finished,
     workers,
     crash,
+    volumes: volumes.value?.functions[0]?.volume_warnings,
     nowMs: now.value,
   });
   const failedRun = finished.find(({ state }) => isBad(state));

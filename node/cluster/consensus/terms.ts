@@ -8,6 +8,7 @@
  * maximum, a thousand new terms per second remain available for 280,000 years. Clock skew matters only after such a
  * claim, and only while the skew lasts. Normally terms are small and the clock is irrelevant.
  */
+import { MOVE_AWAY } from '../../../protocols/schema/volume-advice.ts';
 import { ConsensusError } from './errors.ts';
 import type { StoredLog } from './log-store.ts';
 
@@ -31,7 +32,7 @@ export function withPlausibleTerm(stored: StoredLog): StoredLog {
   if ((entries.at(-1)?.term ?? 0) > ALWAYS_PLAUSIBLE_TERM) {
     throw new ConsensusError(
       'CORRUPT',
-      'the log has entries with an implausibly high term; remove the data directory and rejoin the cluster',
+      `the log has entries with an implausibly high term; ${MOVE_AWAY}, and rejoin the cluster`,
     );
   }
   return { ...stored, hardState: { ...hardState, term: ALWAYS_PLAUSIBLE_TERM, votedFor: null } };

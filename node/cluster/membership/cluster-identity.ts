@@ -1,4 +1,5 @@
 /** This node's cluster id and last known peers, which it needs before its log is replayed. */
+
 import Type from 'typebox';
 import {
   ClusterId,
@@ -9,6 +10,7 @@ import {
   type Value,
 } from '../../../protocols/schema/fields.ts';
 import { KnownPeer } from '../../../protocols/schema/member.ts';
+import { MOVE_AWAY } from '../../../protocols/schema/volume-advice.ts';
 import { decode, encode } from '../../../protocols/wire/codec.ts';
 import type { LogStore } from '../consensus/log-store.ts';
 
@@ -45,10 +47,9 @@ export class ClusterIdentityError extends Error {
   readonly code = 'DAMAGED';
 
   constructor(cause: unknown) {
-    super(
-      'the cluster identity in the data directory is damaged; remove the whole directory and rejoin the cluster',
-      { cause },
-    );
+    super(`the cluster identity in the data directory is damaged; ${MOVE_AWAY}, and rejoin the cluster`, {
+      cause,
+    });
   }
 }
 

@@ -12,6 +12,7 @@ import { MAX_ADVERTISED_ADDRESSES, PeerId } from '../../../protocols/schema/fiel
 import type { KnownPeer, Member, NewMember } from '../../../protocols/schema/member.ts';
 import type { JoinRequest, JoinResponse, ShownProof } from '../../../protocols/schema/messages.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { MOVE_AWAY } from '../../../protocols/schema/volume-advice.ts';
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
 import type { LogStore } from '../consensus/log-store.ts';
 import type { Consensus, NodeId } from '../consensus/types.ts';
@@ -39,8 +40,7 @@ const KNOWN_GRACE_MS = 3_000;
  */
 const LEAVE_AFTER_MS = 5_000;
 
-export const REMOVED =
-  'this node was removed from its cluster; to rejoin, stop it, remove its data directory, and create a join token for it on a member with: fsched token create --join';
+export const REMOVED = `this node was removed from its cluster; to rejoin, stop it, ${MOVE_AWAY}, and create a join token for it on a member with: fsched token create --join`;
 
 export interface MembershipOptions {
   readonly name: string;
@@ -66,6 +66,8 @@ export interface MembershipDependencies {
    * later.
    */
   readonly onRemoved: () => void;
+  /** Adds this node's volumes to a message. */
+  readonly withVolumes?: (message: string) => string;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -136,6 +138,11 @@ export class Membership {
   /** True once this node has learned that it was removed from its cluster. */
   get isRemoved(): boolean {
     return this.#removed;
+  }
+
+  /** For this node's operator only, because it names the volumes of all tenants. */
+  get removalAdvice(): string {
+    return this.#deps.withVolumes?.(REMOVED) ?? REMOVED;
   }
 
   /**
@@ -338,7 +345,7 @@ export class Membership {
       this.#syncMesh();
       this.#deps.logger.warn({}, 'left the cluster: no peers are dialled');
     });
-    this.#deps.logger.error({}, REMOVED);
+    this.#deps.logger.error({}, this.removalAdvice);
     this.#deps.onRemoved();
   }
 

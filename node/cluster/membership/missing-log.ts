@@ -2,9 +2,11 @@
  * Keeps a node whose log was removed from founding a second cluster under its old peer id. The log is created before
  * the peer key, so a key without a log means that the log was lost.
  */
+
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { MOVE_AWAY } from '../../../protocols/schema/volume-advice.ts';
 import { writeDurably } from '../../base/os/durable-file.ts';
 
 /**
@@ -33,5 +35,5 @@ export const clearMissingLog = (dataDir: string): Promise<void> => rm(markerIn(d
 
 export const describeMissingLog = (dataDir: string): string =>
   `the log in ${dataDir} is missing but its peer-key is still there, so this node would found a second cluster under its old identity; ` +
-  'move the whole directory away, then rejoin ("fsched node remove ID" and "fsched join-command" on a member), ' +
+  `${MOVE_AWAY}, then rejoin ("fsched node remove ID" and "fsched join-command" on a member), ` +
   'restore a backup ("fsched restore FILE"), or start a new cluster';

@@ -7,6 +7,8 @@ import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import { afterRecovery, bucketsOf } from '../../../protocols/schema/blob-storage.ts';
+import type { Volume } from '../../../protocols/schema/volume.ts';
+import { MOVE_AWAY } from '../../../protocols/schema/volume-advice.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { LogStore } from '../consensus/log-store.ts';
 import { saveLost } from '../consensus/lost-record.ts';
@@ -43,6 +45,8 @@ export interface Recovery {
   readonly removed: readonly { readonly id: NodeId; readonly name: string }[];
   /** Names of tasks whose file isn't on this node. */
   readonly withoutFile: readonly string[];
+  /** The volumes whose files are on other nodes. */
+  readonly strandedVolumes: readonly Pick<Volume, 'id' | 'tenant' | 'name' | 'nodeName'>[];
   /** What the log lost to damage, or null if it is intact. */
   readonly salvage: Salvage | null;
 }
@@ -79,7 +83,7 @@ async function recoverLog(dataDir: string, directory: string, ports: RecoveryPor
   const stateStore = await replayLog(store, snapshot, entries);
   const lastIndex = entries.at(-1)?.index ?? base.index;
   if (stateStore.member(node) === undefined) {
-    const advice = 'recover another one that was a member, or start this one with an empty data directory';
+    const advice = `recover another one that was a member, or ${MOVE_AWAY} and start a new cluster`;
     throw new RecoveryError(`this node is not a member of the cluster in its log; ${advice}`);
   }
   const withoutFile: string[] = [];
@@ -99,6 +103,10 @@ async function recoverLog(dataDir: string, directory: string, ports: RecoveryPor
     runs: [...stateStore.runs()].length + stateStore.archive.runCount,
     removed: others.map(({ id, name }) => ({ id, name })),
     withoutFile,
+    strandedVolumes: stateStore.volumes
+      .ready()
+      .filter((volume) => volume.node !== node)
+      .map(({ id, tenant, name, nodeName }) => ({ id, tenant, name, nodeName })),
     salvage,
   };
   await saveLost(store, null);

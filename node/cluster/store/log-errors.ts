@@ -1,5 +1,5 @@
 /** The errors of the on-disk log. Each message includes a remedy. */
-import { dirname } from 'node:path';
+import { MOVE_AWAY } from '../../../protocols/schema/volume-advice.ts';
 import { isOutOfDescriptors } from '../../base/os/open-files.ts';
 import { LogStoreError, type LogStoreErrorCode } from '../consensus/log-store.ts';
 
@@ -18,7 +18,7 @@ export const damaged = (directory: string, detail: string, cause?: unknown): Log
     'DAMAGED',
     `the log in ${directory} is damaged (${detail}), and acknowledged entries may be missing; ` +
       'if other members are up, remove this node there ("fsched node list", "fsched node remove ID"), ' +
-      `move the whole directory ${dirname(directory)} away, and join with a new token ("fsched token create --join"); ` +
+      `${MOVE_AWAY}, and join with a new token ("fsched token create --join"); ` +
       'if no others are left, salvage the log with: fsched recover',
     { cause },
   );

@@ -1,5 +1,6 @@
 /** Migrates logs of formats 1 and 2, which had no checksums and no snapshots: entries, `hard`, and bare values. */
 
+import { MOVE_AWAY } from '../../../protocols/schema/volume-advice.ts';
 import { MalformedError } from '../consensus/byte-buffer.ts';
 import { decodeEntry, decodeHardState } from '../consensus/codec.ts';
 import { INITIAL_HARD_STATE, LogStoreError } from '../consensus/log-store.ts';
@@ -28,7 +29,7 @@ export async function upgradeFormat1(database: Database): Promise<void> {
       const problem = `record ${key}: ${cause instanceof Error ? cause.message : String(cause)}`;
       throw new LogStoreError(
         'FOREIGN',
-        `cannot migrate the log in ${database.location} (${problem}); it is unchanged: start the previous version, or move the data directory away and rejoin the cluster`,
+        `cannot migrate the log in ${database.location} (${problem}); it is unchanged: start the previous version, or ${MOVE_AWAY} and rejoin the cluster`,
         { cause },
       );
     }

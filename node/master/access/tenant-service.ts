@@ -88,7 +88,9 @@ export class TenantService {
     const outcome = await this.#deps.propose({ type: 'tenant-delete', name });
     if (!outcome.ok) return unavailable(outcome.error);
     if (!outcome.value.ok && outcome.value.code === 'IN_USE')
-      return conflict(`${name} has sub-tenants, tasks, volumes or runs: delete these first`);
+      return conflict(
+        `${name} has sub-tenants, tasks, volumes or runs: save its volumes with "fsched volume export", and delete these first`,
+      );
     const cleared = await this.#removeDependents(name);
     return outcome.value.ok || !cleared.ok ? cleared : unknownTenant(name);
   }

@@ -53,7 +53,7 @@ export function requireLevel(
   const remedy =
     blockers.length === 0
       ? 'it rises as soon as all members are up: check "fsched status" and try again'
-      : `upgrade and start these members, or remove them: ${blockers.slice(0, MAX_NAMED_MEMBERS).join(', ')}${more}`;
+      : `upgrade and start these members, or remove them but keep their data directories: ${blockers.slice(0, MAX_NAMED_MEMBERS).join(', ')}${more}`;
   const message = `${title} need feature level ${level}, but the cluster is at level ${stateStore.featureLevel}; ${remedy}`;
   return fail({ code: 'CONFLICT', message });
 }

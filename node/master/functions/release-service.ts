@@ -115,7 +115,7 @@ export class ReleaseService {
         const state = member ? await isExecuting(member.id, spec.id) : false;
         if (state === false) break;
         if (state === null) {
-          const message = `the earlier release command of ${task.name} (run ${spec.id}) may still be running on ${member?.name}, which does not respond, so nothing was deployed: start or remove that node, or wait ${Math.ceil((untilMs - clock.nowMs()) / 60_000)} min`;
+          const message = `the earlier release command of ${task.name} (run ${spec.id}) may still be running on ${member?.name}, which does not respond, so nothing was deployed: start that node, remove it but keep its data directory, or wait ${Math.ceil((untilMs - clock.nowMs()) / 60_000)} min`;
           return fail({ code: 'CONFLICT', message });
         }
         await pause(clock, POLL_MS, signal);

@@ -21,7 +21,7 @@ export function placeVolume(wanted: Wanted, hosts: readonly Host[], state: Stora
     );
   if (own.length >= MAX_VOLUMES_PER_TENANT)
     return conflict(
-      `tenant ${topTenantOf(tenant)} has ${MAX_VOLUMES_PER_TENANT} volumes, the limit; delete one`,
+      `tenant ${topTenantOf(tenant)} has ${MAX_VOLUMES_PER_TENANT} volumes, the limit; save one with "fsched volume export", and delete it`,
     );
   const excess = overQuota(state, tenant, (level) => ({
     volumeBytes:

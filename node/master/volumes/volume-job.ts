@@ -3,36 +3,38 @@ import { type Answer, conflict, fail, succeed } from '../../../protocols/schema/
 import type { Volume, VolumeRequest, VolumeResult } from '../../../protocols/schema/volume.ts';
 import type { Random } from '../../base/lib/ports.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { awayWarning, removedWarning } from './condition.ts';
 
 export interface VolumeJobDependencies {
+  readonly stateStore: Pick<StateStore, 'member'>;
   readonly call: Mesh['call'];
   readonly random: Random;
 }
 
-export const nodeAway = ({ name, nodeName }: Volume): Answer<never> =>
-  fail({
-    code: 'UNAVAILABLE',
-    message: `the volume ${name} is on node ${nodeName}, which does not respond: start that node`,
-  });
+export const nodeAway = (volume: Volume): Answer<never> =>
+  fail({ code: 'UNAVAILABLE', message: awayWarning(volume) });
 
 export class VolumeJob implements Disposable {
   readonly #request: Omit<VolumeRequest, 'step'>;
   readonly #signal: AbortSignal;
-  readonly #call: Mesh['call'];
+  readonly #deps: VolumeJobDependencies;
 
   constructor(
     { volume, signal }: { readonly volume: Volume; readonly signal: AbortSignal },
-    { call, random }: VolumeJobDependencies,
+    dependencies: VolumeJobDependencies,
   ) {
-    this.#request = { job: random.id(), volume };
+    this.#request = { job: dependencies.random.id(), volume };
     this.#signal = signal;
-    this.#call = call;
+    this.#deps = dependencies;
   }
 
   async ask(step: VolumeRequest['step']): Promise<Answer<VolumeResult>> {
     const { volume } = this.#request;
+    if (this.#deps.stateStore.member(volume.node) === undefined)
+      return fail({ code: 'UNAVAILABLE', message: removedWarning(volume) });
     while (!this.#signal.aborted) {
-      const answer = await this.#call(
+      const answer = await this.#deps.call(
         volume.node,
         { type: 'volume', ...this.#request, step },
         { signal: this.#signal },
@@ -52,6 +54,10 @@ export class VolumeJob implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    void this.#call(this.#request.volume.node, { type: 'volume', ...this.#request, step: { type: 'close' } });
+    void this.#deps.call(this.#request.volume.node, {
+      type: 'volume',
+      ...this.#request,
+      step: { type: 'close' },
+    });
   }
 }

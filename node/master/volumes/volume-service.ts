@@ -3,35 +3,37 @@
  * clean up whatever this one leaves unfinished.
  */
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
+import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, conflict, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Volume, VolumeUsage } from '../../../protocols/schema/volume.ts';
 import { Mutex } from '../../base/lib/mutex.ts';
-import type { Cancel, Clock } from '../../base/lib/ports.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Name } from '../../cluster/state/table.ts';
 import { userOf } from '../../cluster/state/volumes.ts';
 import { unknownTenant } from '../access/tenants.ts';
-import { type Propose, unavailable } from '../propose.ts';
+import { requireFeature } from '../cluster/feature-level.ts';
+import { unavailable } from '../propose.ts';
+import { type Condition, conditionOf } from './condition.ts';
 import { type Host, placeVolume, type Wanted } from './placement.ts';
+import { VolumeHealth, type VolumeHealthDependencies } from './volume-health.ts';
 import { VolumeJob, type VolumeJobDependencies } from './volume-job.ts';
 
 export const SWEEP_MS = 10_000;
 
-export interface VolumeServiceDependencies extends VolumeJobDependencies {
+export interface VolumeServiceDependencies extends VolumeJobDependencies, VolumeHealthDependencies {
   readonly stateStore: StateStore;
   /** The nodes that are up. */
   readonly nodes: () => readonly CapacityNotice[];
-  readonly propose: Propose;
-  readonly clock: Clock;
 }
 
-export interface VolumeView {
+export interface VolumeView extends Condition {
   readonly volume: Volume;
   readonly functionName: string | null;
-  readonly status: 'ready' | 'full' | 'node-drained' | 'node-away' | 'node-removed' | 'damaged';
   readonly usage?: VolumeUsage | undefined;
+  /** Why it is damaged. */
   readonly problem?: string;
 }
 
@@ -42,7 +44,11 @@ export interface Creation {
   readonly fill?: (job: VolumeJob) => Promise<Answer<unknown>>;
 }
 
+/** The files of a volume in another status cannot be exported, or may have writes that no other copy has. */
+const REPLACEABLE: readonly Condition['status'][] = ['ready', 'full', 'node-drained'];
+
 export class VolumeService {
+  readonly health: VolumeHealth;
   readonly #deps: VolumeServiceDependencies;
   readonly #stopped = new AbortController();
   readonly #placing = new Mutex();
@@ -53,15 +59,18 @@ export class VolumeService {
 
   constructor(dependencies: VolumeServiceDependencies) {
     this.#deps = dependencies;
+    this.health = new VolumeHealth(dependencies);
   }
 
   start(): void {
+    this.health.start();
     this.#timer = this.#deps.clock.every(SWEEP_MS, () => {
       for (const volume of this.#deps.stateStore.volumes.all()) void this.#remove(volume);
     });
   }
 
   stop(): void {
+    this.health.stop();
     this.#timer?.();
     this.#stopped.abort();
   }
@@ -108,23 +117,33 @@ export class VolumeService {
   }
 
   async view(volume: Volume): Promise<VolumeView> {
-    const { stateStore } = this.#deps;
-    const known = { volume, functionName: this.userOf(volume)?.name ?? null };
-    if (stateStore.member(volume.node) === undefined) return { ...known, status: 'node-removed' };
     using job = this.open(volume);
     const answer = await job.ask({ type: 'usage' });
-    if (!answer.ok)
-      return {
-        ...known,
-        status: answer.error.code === 'CONFLICT' ? 'damaged' : 'node-away',
-        problem: answer.error.message,
-      };
-    const { usage } = answer.value;
+    const isUp = answer.ok || answer.error.code === 'CONFLICT';
+    if (isUp) await this.health.check(volume.node, [volume]);
+    const usage = answer.ok ? answer.value.usage : undefined;
+    const facts = this.health.factsOf(volume, isUp);
+    const problem = facts.problem ?? (isUp && !answer.ok ? answer.error.message : undefined);
+    const damage = problem !== undefined && { problem };
     return {
-      ...known,
+      volume,
+      functionName: this.userOf(volume)?.name ?? null,
       usage,
-      status: stateStore.isDrained(volume.node) ? 'node-drained' : usage?.isFull ? 'full' : 'ready',
+      ...(damage && { problem: answer.ok ? `volume ${volume.name}: ${problem}` : answer.error.message }),
+      ...conditionOf(volume, { ...facts, ...damage, ...(usage?.isFull && { usedShare: 1 }) }),
     };
+  }
+
+  /** Ends the warning that a volume went back in time. */
+  async accept(name: Name): Promise<Answer<VolumeView>> {
+    const supported = requireFeature('volumeHistory', this.#deps);
+    const found = supported.ok ? this.find(name) : supported;
+    if (!found.ok) return found;
+    await this.health.check(found.value.node, [found.value], true);
+    const view = await this.view(found.value);
+    return REPLACEABLE.includes(view.status)
+      ? succeed(view)
+      : conflict(`nothing was accepted: ${view.warning}`);
   }
 
   /** The volume appears, or replaces its namesake, only once it is complete. */
@@ -150,9 +169,15 @@ export class VolumeService {
     const job = cleanup.use(this.open(row.value, signal));
     const created = await job.ask({ type: 'create' });
     const filled = created.ok && fill ? await fill(job) : created;
-    const ready = filled.ok
-      ? await this.#put({ ...row.value, state: 'ready' }, 'creating', replaces?.id)
-      : filled;
+    if (!filled.ok) return filled;
+    const keepsFiles =
+      replaces !== undefined &&
+      supports(stateStore.featureLevel, 'volumeHistory') &&
+      !REPLACEABLE.includes((await this.view(stateStore.volumes.get(replaces) ?? replaces)).status);
+    const ready = await this.#put({ ...row.value, state: 'ready' }, 'creating', {
+      ...(replaces && { replaces: replaces.id }),
+      ...(keepsFiles && { keepsFiles }),
+    });
     // A node that is away may have newer data than the archive, so it keeps its files.
     if (ready.ok && replaces && !(await this.#remove(replaces)))
       await propose({ type: 'volume-forget', id: replaces.id });
@@ -182,12 +207,16 @@ export class VolumeService {
     return deleted;
   }
 
-  async #put(volume: Volume, from: Volume['state'] | null, replaces?: string): Promise<Answer<Volume>> {
+  async #put(
+    volume: Volume,
+    from: Volume['state'] | null,
+    more: { readonly replaces?: string; readonly keepsFiles?: true } = {},
+  ): Promise<Answer<Volume>> {
     const outcome = await this.#deps.propose({
       type: 'volume-put',
       volume,
       from,
-      ...(replaces && { replaces }),
+      ...more,
     });
     if (!outcome.ok) return unavailable(outcome.error);
     if (outcome.value.ok) return succeed(volume);
@@ -211,8 +240,17 @@ export class VolumeService {
     if (volume === undefined || volume.state === 'ready' || this.#busy.has(id)) return true;
     this.#busy.add(id);
     try {
-      if (volume.state === 'creating' && !(await this.#put({ ...volume, state: 'deleted' }, 'creating')).ok)
-        return false;
+      if (volume.state === 'creating') {
+        // Only a ready volume gets a mark. Its row is then from a log that `fsched recover` found incomplete.
+        const [report] = await this.health.check(volume.node, [volume]);
+        const keepsFiles = (report?.mark ?? 0) > (volume.mark ?? 0);
+        const deleted = await this.#put(
+          { ...volume, state: 'deleted' },
+          'creating',
+          keepsFiles ? { keepsFiles } : {},
+        );
+        if (!deleted.ok || keepsFiles) return deleted.ok;
+      }
       using job = stateStore.member(volume.node) && this.open(volume);
       return (
         (await job?.ask({ type: 'remove' }))?.ok !== false &&

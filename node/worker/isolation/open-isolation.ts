@@ -248,7 +248,7 @@ async function makeRoot(directory: string, mode: number): Promise<string> {
     const found = await (mode === 0o700 ? stat(directory) : lstat(directory)).catch(() => null);
     if (found === null) throw error;
     if (!found.isDirectory() || found.uid !== process.geteuid?.()) {
-      const message = `${directory} is not a directory owned by this node's user: remove it, or choose another with --work-dir`;
+      const message = `${directory} is not a directory owned by this node's user: move it away, or choose another with --work-dir`;
       throw new IsolationError('WORK_DIRECTORY', message);
     }
   }

@@ -54,8 +54,16 @@ export async function canMeasure(): Promise<boolean> {
   return (await find('/', args, () => ++lines <= 1, TRIAL_MS)) === 'whole' && lines === 1;
 }
 
-/** Measures the directory `name` in `root`. Null if `find` could not be run. */
-export async function measureTree(root: string, name: string, bounds: Bounds): Promise<Count | null> {
+/**
+ * Measures the directory `name` in `root`. Null if `find` could not be run.
+ * @param onChangeTime gets the ctime of each entry
+ */
+export async function measureTree(
+  root: string,
+  name: string,
+  bounds: Bounds,
+  onChangeTime?: (seconds: number) => void,
+): Promise<Count | null> {
   const sum = new Sum();
   // Root can read everything. An unprivileged daemon has the same user as the program, so it can restore any
   // permissions that the program removed.
@@ -78,14 +86,16 @@ export async function measureTree(root: string, name: string, bounds: Bounds): P
           ',',
         ];
   const single = ['(', '-type', 'd', '-o', '-links', '1', ')'];
-  const print = [...single, '-printf', '%b\\n', '-o', '-printf', '%b %i\\n'];
+  const size = onChangeTime ? '%b %C@' : '%b ';
+  const print = [...single, '-printf', `${size}\\n`, '-o', '-printf', `${size} %i\\n`];
   return sum.end(
     await find(
       root,
       [`./${name}`, '-xdev', ...reopen, ...print],
       (line) => {
-        const [blocks, inode] = line.split(' ');
+        const [blocks, changed, inode] = line.split(' ');
         sum.add(Number(blocks), inode);
+        onChangeTime?.(Number(changed));
         return isWithin(sum.files, bounds);
       },
       bounds.ms,

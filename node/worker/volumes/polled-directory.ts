@@ -8,16 +8,20 @@ import { Mutex } from '../../base/lib/mutex.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { ReadSpace } from '../../base/os/disk-space.ts';
 import type { DiskUsage } from '../quota/disk-usage.ts';
-import type { VolumeStorage } from './storage.ts';
+import type { Survey, VolumeStorage } from './storage.ts';
 
 export const POLL_MS = 250;
 /** Space that others free can hide a volume's growth. */
 export const RECOUNT_MS = 60_000;
+/** After a count, surveys reuse its result for this many times as long as it took. */
+export const SURVEY_REST = 100;
 const LEAST_STEP_BYTES = 2 ** 20;
+
+type Counted = DiskUsage & Pick<Survey, 'stamp'>;
 
 export interface PolledDirectoryDependencies {
   /** Resolves with null if the files cannot be counted now. */
-  readonly count: () => Promise<DiskUsage | null>;
+  readonly count: () => Promise<Counted | null>;
   readonly readSpace: ReadSpace;
   /** Called when a process that cannot write could do so after a restart. */
   readonly onRoom: () => void;
@@ -39,10 +43,13 @@ export class PolledDirectory implements VolumeStorage {
   readonly #deps: PolledDirectoryDependencies;
   readonly #watched = new Set<Watched>();
   readonly #checks = new Mutex();
-  #used: DiskUsage = { bytes: 0, files: 0 };
+  #used: Counted = { bytes: 0, files: 0, stamp: 0 };
   /** The most that the disk has had free since the last count. */
   #free: DiskUsage = { bytes: 0, files: 0 };
   #countedAtMs = Number.NEGATIVE_INFINITY;
+  #countTookMs = 0;
+  /** Whether a process had the volume at any time since the last count began. */
+  #mayHaveChanged = true;
   #timer: Cancel | null = null;
 
   constructor(
@@ -59,6 +66,12 @@ export class PolledDirectory implements VolumeStorage {
     return { usedBytes: this.#used.bytes, isFull: chargeOf(this.#used) > sizeBytes, isExact: false };
   }
 
+  async survey(sizeBytes: number): Promise<Survey> {
+    const hasRested = this.#deps.clock.monotonicMs() - this.#countedAtMs >= SURVEY_REST * this.#countTookMs;
+    if (this.#mayHaveChanged && hasRested) await this.#check(sizeBytes, true);
+    return { usedShare: chargeOf(this.#used) / sizeBytes, stamp: this.#used.stamp };
+  }
+
   async watch(sizeBytes: number, mayDelete: boolean): ReturnType<VolumeStorage['watch']> {
     await this.#check(sizeBytes, false);
     const charge = chargeOf(this.#used);
@@ -66,6 +79,7 @@ export class PolledDirectory implements VolumeStorage {
     const limitBytes = access === 'read' ? Number.POSITIVE_INFINITY : Math.max(sizeBytes, charge);
     const watched = { sizeBytes, limitBytes, overflow: new AbortController() };
     this.#watched.add(watched);
+    this.#mayHaveChanged = true;
     if (this.#timer === null) this.#pollLater();
     const release = (): void => {
       this.#watched.delete(watched);
@@ -101,15 +115,19 @@ export class PolledDirectory implements VolumeStorage {
       const lost = chargeOf({ bytes: this.#free.bytes - free.bytes, files: this.#free.files - free.files });
       const step = Math.max(LEAST_STEP_BYTES, (sizeBytes - chargeOf(this.#used)) / 2);
       const isDue = mustCount || lost >= step || clock.monotonicMs() - this.#countedAtMs >= RECOUNT_MS;
+      const beganAtMs = clock.monotonicMs();
+      const hadUsers = this.#watched.size > 0;
       const used = isDue ? await count() : null;
       if (used === null) return;
+      this.#mayHaveChanged = hadUsers || this.#watched.size > 0;
+      this.#countTookMs = clock.monotonicMs() - beganAtMs;
       this.#used = used;
       this.#free = free;
       this.#countedAtMs = clock.monotonicMs();
       const watched = [...this.#watched];
       for (const { overflow } of watched.filter(({ limitBytes }) => chargeOf(used) > limitBytes))
         overflow.abort(
-          `the volume ${this.#name} is full, with ${formatBytes(used.bytes)} in ${used.files} files, and is now read-only; delete files with "fsched exec", or give --volume a size above ${formatBytes(sizeBytes)}`,
+          `the volume ${this.#name} is full, with ${formatBytes(used.bytes)} in ${used.files} files, and is now read-only; delete files that you do not need with "fsched exec", or give --volume a size above ${formatBytes(sizeBytes)}`,
         );
       if (chargeOf(used) <= sizeBytes && watched.some(({ limitBytes }) => !Number.isFinite(limitBytes)))
         onRoom();

@@ -15,6 +15,13 @@ export interface VolumeStorage {
   close(): Promise<void>;
 }
 
+export interface Survey {
+  /** See `VolumeReport`. It is at least 1 if writes fail. */
+  readonly usedShare: number;
+  /** Changes when files change. */
+  readonly stamp: number;
+}
+
 export const isRoot = (): boolean => process.geteuid?.() === 0;
 export const fileOwner = () => (isRoot() ? NOBODY : null);
 export const makeDataDirectory = (path: string): Promise<void> => makeDirectory(path, fileOwner());

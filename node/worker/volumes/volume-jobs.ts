@@ -27,7 +27,10 @@ const ABANDONED_MS = { working: 15_000, idle: 300_000 };
 const { O_WRONLY, O_RDONLY, O_CREAT, O_NOFOLLOW } = constants;
 
 export interface VolumeJobsDependencies {
-  readonly store: Omit<VolumeStore, 'directory' | 'ids' | 'start' | 'stop'>;
+  readonly store: Omit<
+    VolumeStore,
+    'directory' | 'ids' | 'start' | 'stop' | 'close' | 'survey' | `${string}Mark`
+  >;
   readonly volumes: Pick<NodeVolumes, 'exclusively' | 'whileFrozen'>;
   readonly runTool: RunTool;
   /** The free space above the node's reserve. */

@@ -6,22 +6,24 @@
  *     ID/data/
  *     ID/unused         present until a process has mounted it, and while it is being filled
  *     ID/seeded         present once it takes no more files from code
+ *     ID/mark           see `VolumeReport`
  *     tmp/              archives and copies in progress
  *     tmp-ID/           those of an earlier process, which are being removed
  */
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdir, opendir, readdir, rename, rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
-import type { Volume } from '../../../protocols/schema/volume.ts';
+import { mkdir, opendir, readdir, readFile, rename, rm, stat, statfs } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { isValid } from '../../../protocols/schema/check.ts';
+import { type Volume, VolumeReport } from '../../../protocols/schema/volume.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { readSpace } from '../../base/os/disk-space.ts';
 import { renameDurably, syncDirectory, writeDurably } from '../../base/os/durable-file.ts';
 import { removeTree } from '../../base/os/remove-tree.ts';
 import { measureTree } from '../quota/disk-usage.ts';
 import { DiskImage } from './disk-image.ts';
-import { PolledDirectory } from './polled-directory.ts';
-import { isRoot, makeDataDirectory, type VolumeStorage } from './storage.ts';
+import { PolledDirectory, type PolledDirectoryDependencies } from './polled-directory.ts';
+import { isRoot, makeDataDirectory, type Survey, type VolumeStorage } from './storage.ts';
 
 const IMAGE = 'disk.img';
 const COUNT_LIMIT_MS = 600_000;
@@ -38,6 +40,8 @@ export class VolumeStore {
   readonly ids = new Set<string>();
   readonly #deps: VolumeStoreDependencies;
   readonly #open = new Map<string, Promise<VolumeStorage>>();
+  /** A late check must not mount an image that is being removed. */
+  readonly #removed = new Set<string>();
   readonly #stopped = new AbortController();
 
   constructor({ directory }: { readonly directory: string }, dependencies: VolumeStoreDependencies) {
@@ -57,7 +61,7 @@ export class VolumeStore {
 
   async stop(): Promise<void> {
     this.#stopped.abort();
-    await Promise.all([...this.#open.keys()].map((id) => this.#close(id)));
+    await Promise.all([...this.#open.keys()].map((id) => this.close(id)));
   }
 
   /** Returns a new directory, which the caller must remove. */
@@ -72,7 +76,9 @@ export class VolumeStore {
     return existsSync(join(this.directory, id, IMAGE));
   }
 
-  async create({ id, tenant, name, sizeBytes }: Volume): Promise<void> {
+  async create(volume: Volume): Promise<void> {
+    const { id, tenant, name, sizeBytes, mark } = volume;
+    this.#removed.delete(id);
     const home = join(this.directory, id);
     await mkdir(this.directory, { recursive: true, mode: 0o700 });
     await mkdir(home, { mode: 0o700 });
@@ -85,6 +91,7 @@ export class VolumeStore {
     if (image) this.#open.set(id, Promise.resolve(image));
     else await makeDataDirectory(join(home, 'data'));
     await writeDurably(join(home, 'unused'), '');
+    if (mark !== undefined) await this.writeMark(volume, mark);
     await writeDurably(join(home, 'volume.json'), JSON.stringify({ tenant, name }));
     for (const parent of [this.directory, join(this.directory, '..')]) await syncDirectory(parent);
     this.ids.add(id);
@@ -96,6 +103,36 @@ export class VolumeStore {
     this.#open.set(volume.id, opened);
     opened.catch(() => this.#open.delete(volume.id));
     return opened;
+  }
+
+  /** @throws if the volume is missing or damaged */
+  async survey(volume: Volume): Promise<Survey> {
+    const home = join(this.directory, volume.id);
+    const storage = await this.open(volume);
+    const found = await stat(storage instanceof DiskImage ? join(home, IMAGE) : storage.source).catch(
+      () => null,
+    );
+    if (found === null) throw missing(volume);
+    if (storage instanceof PolledDirectory) return storage.survey(volume.sizeBytes);
+    const errors = await readFile(`/sys/fs/ext4/${basename(storage.source)}/errors_count`, 'utf8').catch(
+      () => 0,
+    );
+    if (Number(errors) > 0) throw new Error('its file system has errors');
+    const { blocks, bfree, bavail, files, ffree } = await statfs(directoryOf(storage));
+    const { isFull } = await storage.usage(volume.sizeBytes);
+    const usedShare = Math.max((blocks - bfree) / (blocks - bfree + bavail), 1 - ffree / files);
+    // The loop device sets the image's time with each write.
+    return { usedShare: isFull ? 1 : usedShare, stamp: found.mtimeMs };
+  }
+
+  async readMark({ id }: Volume): Promise<number> {
+    const path = join(this.directory, id, 'mark');
+    const mark = existsSync(path) ? Number(await readFile(path, 'utf8')) : 0;
+    return isValid(VolumeReport.properties.mark, mark) ? mark : 0;
+  }
+
+  async writeMark({ id }: Volume, mark: number): Promise<void> {
+    if (!this.#removed.has(id)) await writeDurably(join(this.directory, id, 'mark'), `${mark}`);
   }
 
   wasUsed({ id }: Volume): boolean {
@@ -130,11 +167,12 @@ export class VolumeStore {
     const draft = join(cleanup.adopt(await this.makeTemporary(volume.id), removeTree), IMAGE);
     const larger = await DiskImage.create(draft, volume.sizeBytes);
     await copy(source, larger.source).finally(() => larger.close());
-    await renameDurably(draft, path).finally(() => this.#close(volume.id));
+    await renameDurably(draft, path).finally(() => this.close(volume.id));
   }
 
   async remove({ id }: Volume): Promise<void> {
-    await this.#close(id);
+    this.#removed.add(id);
+    await this.close(id);
     await removeTree(join(this.directory, id));
     this.ids.delete(id);
   }
@@ -148,13 +186,14 @@ export class VolumeStore {
 
   async #openStorage(volume: Volume): Promise<VolumeStorage> {
     const home = join(this.directory, volume.id);
+    if (this.#removed.has(volume.id)) throw missing(volume);
     if (this.isImage(volume)) return DiskImage.open(join(home, IMAGE));
     const source = join(home, 'data');
-    if (!existsSync(source)) throw new Error(`its files are missing from the node's volumes/${volume.id}`);
+    if (!existsSync(source)) throw missing(volume);
     return new PolledDirectory(
       { name: volume.name, source },
       {
-        count: () => measureTree(home, 'data', { files: null, ms: COUNT_LIMIT_MS }),
+        count: () => countFiles(home),
         readSpace,
         onRoom: () => this.#deps.onRoom(volume),
         clock: this.#deps.clock,
@@ -162,11 +201,22 @@ export class VolumeStore {
     );
   }
 
-  async #close(id: string): Promise<void> {
+  async close(id: string): Promise<void> {
     const opened = this.#open.get(id);
     this.#open.delete(id);
     await (await opened?.catch(() => null))?.close();
   }
+}
+
+const missing = ({ id }: Volume): Error => new Error(`its files are missing from the node's volumes/${id}`);
+
+/** The stamp is a checksum of the files' change times, so it does not depend on a clock that only advances. */
+async function countFiles(home: string): ReturnType<PolledDirectoryDependencies['count']> {
+  let stamp = 0;
+  const count = await measureTree(home, 'data', { files: null, ms: COUNT_LIMIT_MS }, (seconds) => {
+    stamp = (stamp + Math.round(seconds * 1000)) % 2 ** 48;
+  });
+  return count && { ...count, stamp };
 }
 
 const directoryOf = (storage: VolumeStorage): string =>

@@ -229,6 +229,7 @@ function drawVolume(random: Prng, atMs: number): Command {
   const id = `volume${number}`;
   const [from = null, state] = states.slice(turn % states.length);
   if (!state) return { type: 'volume-forget', id };
+  if (state === 'deleted' && number % 3 === 1) return { type: 'volume-marks', marks: [{ id, mark: atMs }] };
   return {
     type: 'volume-put',
     volume: aVolume({ id, state, createdAtMs: atMs }),

@@ -58,8 +58,10 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     handler: async ({ principal }) => {
       const health = backend.localHealth();
       if (principal === null) return presentBriefly(health);
-      // A node's warnings can concern any tenant.
-      return presentHealth(principal.tenant === null ? health : { ...health, troubles: [] });
+      if (principal.tenant === null) return presentHealth(health);
+      // A node's warnings and volumes can concern any tenant.
+      const removed = health.removed && 'this node was removed from its cluster';
+      return presentHealth({ ...health, troubles: [], removed });
     },
   });
 

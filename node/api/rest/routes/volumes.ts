@@ -61,6 +61,17 @@ export function volumeRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
+  route('POST', '/volumes/:name/accept', {
+    operationId: 'acceptVolume',
+    summary: 'Accept that a volume went back in time',
+    description: 'Ends the warning. No file changes.',
+    config: { ...OPERATES_TENANT, subject: AUDITED.subject },
+    params: VolumeParams,
+    response: { 200: VolumeAnswer, ...masterErrors(404, 409) },
+    handler: async (request) =>
+      presentVolume(unwrap(await backend.withVolumes(({ volumes }) => volumes.accept(nameOf(request))))),
+  });
+
   app.register(async (scope) => {
     scope.removeAllContentTypeParsers();
     scope.addContentTypeParser('*', (_request, _payload, done) => done(null, ''));

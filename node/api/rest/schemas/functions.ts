@@ -25,6 +25,15 @@ const FunctionSummary = named('FunctionSummary', {
   kind: Type.Enum(['handler', 'server', 'workers', 'program']),
   health: Type.Enum(['healthy', 'idle', 'degraded', 'failing']),
   problems: textList('Why the function is degraded or failing.'),
+  volume_warnings: Type.Optional(
+    Type.Array(
+      Type.Object({
+        message: text('The volume, the problem and the remedy.'),
+        unavailable: Type.Boolean({ description: 'Whether the function cannot run.' }),
+      }),
+      { description: 'The problems that concern its volumes. Absent without volumes.' },
+    ),
+  ),
   url: nullable(text('The function URL, or else the URL of a route set that calls the function.')),
   calls: integer('Direct calls of all versions in the last 15 minutes.'),
   errors: integer('The calls that failed or returned a 5xx status.'),

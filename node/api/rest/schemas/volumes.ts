@@ -2,6 +2,7 @@
 import Type, { type Static } from 'typebox';
 import { nullable, oneOf, whole } from '../../../../protocols/schema/fields.ts';
 import { VolumeBytes, VolumeName } from '../../../../protocols/schema/volume.ts';
+import { VOLUME_STATUSES } from '../../../master/volumes/condition.ts';
 import type { VolumeView } from '../../../master/volumes/volume-service.ts';
 
 const text = (description: string) => Type.String({ description });
@@ -42,10 +43,10 @@ export const VolumeAnswer = Type.Object(
     function_name: nullable(text('The function that mounts it.')),
     node_id: text('The node that has its files.'),
     node_name: text('The name of that node.'),
-    status: oneOf(['ready', 'full', 'node-drained', 'node-away', 'node-removed', 'damaged'], {
-      description: 'Its function runs only while this is ready or full.',
+    status: oneOf(VOLUME_STATUSES, {
+      description: 'Its function runs only while this is ready, full or went-back.',
     }),
-    problem: nullable(text('Why its node cannot be asked, or cannot mount it.')),
+    problem: nullable(text('What is wrong with it, and the remedy.')),
     size_bytes: VolumeBytes,
     used_bytes: nullable(whole({ description: 'The space that its files take.' })),
     enforcement: nullable(oneOf(['file-system', 'polling'], { description: 'How its size is enforced.' })),
@@ -63,7 +64,7 @@ export const presentVolume = ({
   functionName,
   status,
   usage,
-  problem,
+  warning,
 }: VolumeView): Static<typeof VolumeAnswer> => ({
   name: volume.name,
   tenant: volume.tenant,
@@ -71,7 +72,7 @@ export const presentVolume = ({
   node_id: volume.node,
   node_name: volume.nodeName,
   status,
-  problem: problem ?? null,
+  problem: warning,
   size_bytes: volume.sizeBytes,
   used_bytes: usage?.usedBytes ?? null,
   enforcement: usage ? (usage.isExact ? 'file-system' : 'polling') : null,

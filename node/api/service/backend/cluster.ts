@@ -14,15 +14,16 @@ import type { MasterAccess } from './master-access.ts';
 export function clusterBackend(deps: BackendDependencies, access: MasterAccess): ClusterBackend {
   return {
     cluster(tenant = null): ClusterView {
-      if (tenant === null) return viewCluster(deps);
       const master = deps.master();
+      const volumeWarnings = (): string[] => master?.volumes.health.warnings(tenant) ?? [];
+      if (tenant === null) return viewCluster({ ...deps, volumeWarnings });
       const warnings = [
         master?.triggers,
         master?.sources,
         master?.asyncEvents.deliveries,
         master?.budgets.workers,
       ].flatMap((each) => each?.healthWarning(tenant) ?? []);
-      return viewCluster(deps, { tenant, warnings });
+      return viewCluster(deps, { tenant, warnings: [...warnings, ...volumeWarnings()] });
     },
 
     addWorker(host: string): Promise<Answer<Member>> {

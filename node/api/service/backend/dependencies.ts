@@ -47,6 +47,7 @@ export interface BackendDependencies extends ClusterViewDependencies, Pick<Backu
   readonly host: ModelHost;
   readonly authenticator: Pick<TokenAuthenticator, 'bearer' | 'accessKey' | 'nodePrincipal'>;
   readonly isRemoved: () => boolean;
+  readonly removalAdvice?: () => string;
   /** Upper bound on how far the local state lags behind the committed log, or null if that is unknown. */
   readonly staleMs: () => number | null;
   /** Describes the graceful shutdown or this node's stall while either lasts. Otherwise null. */

@@ -120,6 +120,7 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
       const domain = deps.stateStore.domains.named(name);
       return domain && viewDomain(deps.stateStore, domain);
     },
+    volumeConditions: () => deps.master()?.volumes.health.conditions() ?? [],
     withVolumes: (use) => access.run(use),
     changeDomains: (change) => access.runAndPropagate((master) => change(master.domains)),
     registryLogins: () => deps.stateStore.registryLogins.all(),

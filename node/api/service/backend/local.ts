@@ -66,7 +66,7 @@ export function localBackend(
           .map(({ peer, violation, count }) => ({ peer, objection: violation, count })),
         enforcement: deps.enforcement(),
         modelVersion: deps.host.info().version,
-        removed: deps.isRemoved() ? REMOVED : null,
+        removed: deps.isRemoved() ? (deps.removalAdvice?.() ?? REMOVED) : null,
         leaving: deps.shutdown() ?? (deps.stateStore.isDrained(deps.mesh.id) ? DRAINED : null),
         troubles: deps.healthWarnings(),
         limits: deps.limits?.() ?? null,

@@ -3,9 +3,11 @@
  * fails or a disk silently returns wrong data. At a fixed interval of changes, each node computes a checksum of its
  * whole state, one chunk at a time. The master gossips its checksum, and the other nodes compare it with theirs.
  */
+
 import { createHash } from 'node:crypto';
 import { setImmediate as breathe } from 'node:timers/promises';
 import type { ClusterDigest, TableChecksum } from '../../../../protocols/schema/capacity.ts';
+import { MOVE_AWAY } from '../../../../protocols/schema/volume-advice.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
 import type { StateStore } from '../../../cluster/state/state-store.ts';
 
@@ -72,7 +74,7 @@ export class StateCheck {
     const theirs = this.#deps.lastDigest()?.checksum;
     const own = this.#own.find(({ number }) => number === theirs?.number);
     if (theirs === undefined || own === undefined || own.sha256 === theirs.sha256) return null;
-    return "its replicated state differs from the master's, so one of them has a memory or disk fault: examine both; if only this node reports it, remove the node and its data directory, and rejoin";
+    return `its replicated state differs from the master's, so one of them has a memory or disk fault: examine both; if only this node reports it, remove the node, ${MOVE_AWAY}, and rejoin`;
   }
 
   #due(): number {

@@ -1,29 +1,45 @@
 /** Commands for volumes. */
 import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
+import type { Volume } from '../../../../protocols/schema/volume.ts';
 import { EXISTS, IN_USE, NOT_FOUND, STALE } from '../results.ts';
 import { keyOfFunction } from '../task-versions.ts';
 import { userOf } from '../volumes.ts';
 import { changed, type Handlers } from './handler.ts';
 
 export const VOLUME_HANDLERS = {
-  'volume-put': (state, { volume, from, replaces }) => {
+  'volume-put': (state, { volume, from, replaces, keepsFiles }) => {
     const { volumes, tasks, tenants, versions } = state;
     if (!versions.supports('volumes') || (volumes.get(volume)?.state ?? null) !== from) return STALE;
     if (from === null && volume.tenant !== DEFAULT_TENANT && !tenants.get(volume.tenant)) return NOT_FOUND;
     const isDeleted = from === 'ready' && volume.state === 'deleted';
     if (isDeleted && userOf(volume, tasks.all(), (task) => tasks.newest(keyOfFunction(task)))) return IN_USE;
+    const put = (row: Volume): void => {
+      if (row.state === 'deleted' && keepsFiles && versions.supports('volumeHistory')) volumes.delete(row);
+      else volumes.put(row);
+    };
     if (from !== 'ready' && volume.state === 'ready') {
       const namesake = volumes.named(volume);
       if (namesake?.id !== replaces) return EXISTS;
-      if (namesake !== undefined) volumes.put({ ...namesake, state: 'deleted' });
+      if (namesake !== undefined) put({ ...namesake, state: 'deleted' });
     }
-    volumes.put(volume);
+    // The proposer's copy of the row may have an earlier mark.
+    const mark = volumes.get(volume)?.mark;
+    put({ ...volume, ...(mark !== undefined && { mark }) });
     return changed(state, 'tasks');
   },
 
   'volume-forget': (state, key) => {
     if (state.volumes.get(key)?.state !== 'deleted') return STALE;
     state.volumes.delete(key);
+    return changed(state, 'tasks');
+  },
+
+  'volume-marks': (state, { marks }) => {
+    if (!state.versions.supports('volumeHistory')) return STALE;
+    for (const { id, mark } of marks) {
+      const volume = state.volumes.get({ id });
+      if (volume !== undefined && mark > (volume.mark ?? 0)) state.volumes.put({ ...volume, mark });
+    }
     return changed(state, 'tasks');
   },
 } satisfies Partial<Handlers>;

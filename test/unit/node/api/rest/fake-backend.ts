@@ -434,6 +434,7 @@ export class FakeBackend implements RestBackend {
   changeLogins = async (): Promise<Answer<never>> => fail({ code: 'NOT_FOUND', message: 'no tenant' });
   domains: RestBackend['domains'] = () => ({ domains: [], grants: [] });
   domain: RestBackend['domain'] = () => undefined;
+  volumeConditions: RestBackend['volumeConditions'] = () => [];
   withVolumes: RestBackend['withVolumes'] = async () => fail({ code: 'NOT_FOUND', message: 'no volume' });
   changeDomains: RestBackend['changeDomains'] = async () => fail({ code: 'NOT_FOUND', message: 'no domain' });
   routeSets: RestBackend['routeSets'] = () => [];

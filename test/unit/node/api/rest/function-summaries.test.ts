@@ -8,6 +8,7 @@ import type { Task } from '../../../../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
+import { aVolume, mounting } from '../../../../support/builders/volumes.ts';
 import { spec, TASK } from '../../cluster/state/fixtures.ts';
 import { SETTINGS } from '../../master/triggers/queue-fixture.ts';
 import { FakeBackend } from './fake-backend.ts';
@@ -177,4 +178,26 @@ test('the list and the metrics work while workers cannot be checked', async () =
   );
   assert.equal((await rest.call('GET', '/process-types')).status, 409);
   assert.equal((await rest.call('GET', '/metrics')).status, 200);
+});
+
+test('a function that nobody calls has the health of its own volumes', async () => {
+  const backend = new FakeBackend();
+  backend.stateStore.tasks = ['well', 'full', 'damaged', 'deleted'].map((name) =>
+    mounting({ id: name, name }, [`${name}:/data`]),
+  );
+  backend.volumeConditions = () => [
+    { volume: aVolume({ name: 'well', tenant: 'red' }), status: 'damaged', warning: 'foreign', usedShare: 0 },
+    { volume: aVolume({ name: 'well' }), status: 'ready', warning: null, usedShare: 0 },
+    { volume: aVolume({ name: 'full' }), status: 'full', warning: 'no room', usedShare: 1 },
+    { volume: aVolume({ name: 'damaged' }), status: 'damaged', warning: 'broken', usedShare: undefined },
+  ];
+  await using rest = await startRest({}, backend);
+  const { functions } = (await rest.call('GET', '/functions')).json as FunctionList;
+  assert.deepEqual(Object.fromEntries(functions.map(({ name, health }) => [name, health])), {
+    well: 'idle',
+    full: 'degraded',
+    damaged: 'failing',
+    deleted: 'failing',
+  });
+  assert.deepEqual(functions.find(({ name }) => name === 'damaged')?.problems, ['broken']);
 });

@@ -116,6 +116,7 @@ export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {
   'POST /tokens': 'admin',
   'POST /tokens/{id}/rotate': 'admin',
   'POST /triggers': 'operate',
+  'POST /volumes/{name}/accept': 'operate',
   'POST /volumes/{name}/export': 'operate',
   'POST /webhooks': 'operate',
   'PUT /cluster/workers/{id}/log-level': 'admin',

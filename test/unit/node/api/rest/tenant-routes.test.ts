@@ -30,6 +30,7 @@ test("a tenant's token reaches exactly the operate and admin routes that are sco
     'DELETE /volumes/{name}',
     'POST /event-sources/{name}/pause',
     'POST /functions/{name}/exec',
+    'POST /volumes/{name}/accept',
     'POST /volumes/{name}/export',
     'PUT /domains/{name}',
     'PUT /event-sources/{name}',

@@ -5,8 +5,12 @@ import { type PeerViolation, VIOLATIONS } from '../../../../../node/cluster/cons
 import { emptyStatus } from '../../../../../node/cluster/consensus/status-view.ts';
 import { NodeStatusCache } from '../../../../../node/cluster/membership/node-status-cache.ts';
 import { STALLED } from '../../../../../node/cluster/membership/stall.ts';
+import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import type { PeerView } from '../../../../../protocols/schema/views.ts';
+import { MOVE_AWAY } from '../../../../../protocols/schema/volume-advice.ts';
 import { memberOf, noticeOf, peerId, shareOf } from '../../../../support/builders/entities.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
+import { putVolume } from '../../../../support/builders/volumes.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { assignment, spec, stateWithTask } from '../../cluster/state/fixtures.ts';
@@ -55,7 +59,7 @@ test('cluster health reports a member that runs as two processes, with both addr
     }).health.reasons.filter((reason) => reason.includes('twice'));
   assert.deepEqual(reasonsAt(clock.monotonicMs() - 3_600_000), []);
   assert.deepEqual(reasonsAt(clock.monotonicMs()), [
-    `alice (${id}) runs twice, at ${twins.kept} and ${twins.refused}, and the second is refused: stop it, remove its data directory, which is a copy, and let it join as a new node`,
+    `alice (${id}) runs twice, at ${twins.kept} and ${twins.refused}, and the second is refused: stop the one that has the older data, ${MOVE_AWAY}, and let it join as a new node`,
   ]);
 });
 
@@ -209,4 +213,35 @@ test('cluster health names a stalled voter once, and counts it against the quoru
     assert.equal(reasons.filter((each) => each.startsWith('alice') && each.endsWith(STALLED)).length, 1);
     assert.ok(reasons.some((each) => each.includes('quorum')));
   }
+});
+
+test('each warning that may end a member names its volumes, but not those of other tenants', () => {
+  const self = peerId('self');
+  const id = peerId('node-a');
+  const clock = new FakeClock();
+  const lastAtMs = clock.monotonicMs();
+  const { stateStore, apply } = stateWithTask();
+  apply({ type: 'feature-level', level: FEATURES.volumes.level, members: [] });
+  apply({ type: 'member-put', member: memberOf(id, { name: 'alice' }) });
+  apply(putTenant('red'));
+  apply(putVolume({ name: 'orders' }));
+  apply(putVolume({ id: 'v2', name: 'elsewhere', node: self }));
+  const violation: PeerViolation = { peer: id, violation: 'second-leader', count: 1, lastAtMs };
+  const dependencies = {
+    consensus: { status: () => emptyStatus(self), violations: () => [violation] },
+    stateStore,
+    statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
+    mesh: { id: self, peers: () => [], duplicatePeers: () => [{ id, kept: 'a', refused: 'b', lastAtMs }] },
+    clusterId: () => null,
+    clock,
+  };
+  const reasons = viewCluster(dependencies).health.reasons.filter((each) => each.startsWith('alice'));
+  assert.deepEqual(
+    reasons.map((each) => /the volume (\w+)/.exec(each)?.[1]),
+    ['orders', 'orders', 'orders'],
+  );
+  assert.doesNotMatch(
+    viewCluster(dependencies, { tenant: 'red', warnings: [] }).health.reasons.join(),
+    /orders/,
+  );
 });

@@ -387,7 +387,7 @@ describe('terms', () => {
     const term = Number.MAX_SAFE_INTEGER;
     disk.write({ hardState: { ...INITIAL_HARD_STATE, term }, entries: [command(term, 1, 'x')] });
     rig.stores.set('a', new MemoryLogStore(disk));
-    await assert.rejects(rig.add('a'), { code: 'CORRUPT', message: /remove the data directory/ });
+    await assert.rejects(rig.add('a'), { code: 'CORRUPT', message: /move the whole data directory away/ });
   });
 });
 

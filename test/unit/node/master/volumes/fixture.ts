@@ -1,12 +1,13 @@
 /** The master's volume services over a real state, with two fake nodes. Node `a` has more free space. */
 import assert from 'node:assert/strict';
+import type { ReceivedStatus } from '../../../../../node/cluster/membership/node-status-cache.ts';
 import { volumeAttacher } from '../../../../../node/master/volumes/attach.ts';
 import { VolumeTransfers } from '../../../../../node/master/volumes/transfers.ts';
 import { VolumeService } from '../../../../../node/master/volumes/volume-service.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import type { ControlResponse } from '../../../../../protocols/schema/messages.ts';
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
-import type { VolumeRequest } from '../../../../../protocols/schema/volume.ts';
+import type { VolumeCheck, VolumeReport, VolumeRequest } from '../../../../../protocols/schema/volume.ts';
 import { unexpected } from '../../../../support/builders/calls.ts';
 import { memberOf } from '../../../../support/builders/entities.ts';
 import { MIB } from '../../../../support/builders/observation.ts';
@@ -35,13 +36,27 @@ export function volumeCluster(level = SUPPORTED_LEVEL) {
   const open = new Set<string>();
   const replies: Partial<Record<VolumeRequest['step']['type'], Reply>> = {};
   let ids = 0;
-  const common = { stateStore, nodes: () => hosts, statusCache: new Map() };
+  const checks: VolumeCheck[] = [];
+  /** What the nodes report about each volume. */
+  const found: { -readonly [Key in keyof VolumeReport]?: VolumeReport[Key] } = {};
+  const silent = new Set<string>();
+  const heard = (node: string): ReceivedStatus | undefined => {
+    const notice = hosts.find((each) => each.node === node);
+    return notice && { notice, aheadMs: 0, receivedAtMs: silent.has(node) ? -1e6 : clock.monotonicMs() };
+  };
+  const common = { stateStore, nodes: () => hosts, statusCache: { get: heard } };
   const service = new VolumeService({
     ...common,
     clock,
     random: { next: unexpected, id: () => `id${++ids}` },
     propose: async (command) => succeed(apply(command)),
     call: async (_node, request) => {
+      if (request.type === 'volume-check') {
+        checks.push(request);
+        if (request.accepts) found.wentBack = false;
+        const reports = request.volumes.map(({ id }) => ({ id, mark: 0, wentBack: false, ...found }));
+        return succeed({ type: request.type, reports });
+      }
       assert.ok(request.type === 'volume');
       const { type } = request.step;
       if (type === 'close') open.delete(request.job);
@@ -61,6 +76,9 @@ export function volumeCluster(level = SUPPORTED_LEVEL) {
     steps,
     open,
     replies,
+    checks,
+    found,
+    silent,
     service,
     attach: volumeAttacher({ ...common, service }),
     transfers: new VolumeTransfers({ ...common, service }),

@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { POLL_MS, PolledDirectory, RECOUNT_MS } from '../../../../../node/worker/volumes/polled-directory.ts';
+import {
+  POLL_MS,
+  PolledDirectory,
+  RECOUNT_MS,
+  SURVEY_REST,
+} from '../../../../../node/worker/volumes/polled-directory.ts';
 import { BYTES_PER_FILE } from '../../../../../protocols/schema/volume.ts';
 import { MIB } from '../../../../support/builders/observation.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
@@ -9,13 +14,14 @@ const SIZE = 16 * MIB;
 
 function setUp(bytes = 0) {
   const clock = new FakeClock();
-  const disk = { bytes, files: 0, freed: 0, counts: 0, restarts: 0, isReadable: true };
+  const disk = { bytes, files: 0, stamp: 0, tookMs: 0, freed: 0, counts: 0, restarts: 0, isReadable: true };
   const directory = new PolledDirectory(
     { name: 'data', source: '/v' },
     {
       clock,
       count: async () => {
         disk.counts++;
+        if (disk.tookMs > 0) clock.advance(disk.tookMs);
         return disk.isReadable ? { ...disk } : null;
       },
       readSpace: async () => ({
@@ -85,4 +91,31 @@ test('one timer runs, and only while the volume has users', async () => {
   await directory.watch(SIZE, false);
   await directory.close();
   assert.deepEqual(clock.pending(), []);
+});
+
+test('a survey counts while the volume has users and once after them, but not when it is idle', async () => {
+  const { disk, directory } = setUp();
+  await directory.survey(SIZE);
+  await directory.survey(SIZE);
+  assert.equal(disk.counts, 1);
+  const { release } = await directory.watch(SIZE, false);
+  Object.assign(disk, { stamp: 1, bytes: SIZE / 2 });
+  assert.deepEqual(await directory.survey(SIZE), { usedShare: 0.5, stamp: 1 });
+  Object.assign(disk, { stamp: 2, files: SIZE / BYTES_PER_FILE });
+  release();
+  assert.deepEqual(await directory.survey(SIZE), { usedShare: 1, stamp: 2 });
+  await directory.survey(SIZE);
+  assert.equal(disk.counts, 3);
+});
+
+test('surveys rest in proportion to the time that a count takes', async () => {
+  const { clock, disk, directory } = setUp();
+  disk.tookMs = 1;
+  await directory.watch(SIZE, false);
+  clock.advance(SURVEY_REST - 1);
+  await directory.survey(SIZE);
+  assert.equal(disk.counts, 1);
+  clock.advance(1);
+  await directory.survey(SIZE);
+  assert.equal(disk.counts, 2);
 });

@@ -1,0 +1,68 @@
+/** Decides the status of a volume, and what its owner is told. Pure. */
+import type { Volume, VolumeReport } from '../../../protocols/schema/volume.ts';
+import {
+  adoptCommand,
+  fillAdvice,
+  labelOf,
+  rescueAdvice,
+  volumeCommand,
+} from '../../../protocols/schema/volume-advice.ts';
+import { formatIso } from '../../base/lib/format.ts';
+
+export const VOLUME_STATUSES = [
+  'ready',
+  'full',
+  'went-back',
+  'node-drained',
+  'node-away',
+  'node-removed',
+  'damaged',
+] as const;
+
+export interface Condition {
+  readonly status: (typeof VOLUME_STATUSES)[number];
+  /** Names the volume, the problem and the remedy. Null if there is no problem. */
+  readonly warning: string | null;
+}
+
+export interface Facts extends Partial<Omit<VolumeReport, 'id'>> {
+  readonly node: 'up' | 'drained' | 'away' | 'removed';
+}
+
+export const stopsFunction = ({ status }: Condition): boolean =>
+  status === 'damaged' || status.startsWith('node-');
+
+export const awayWarning = (volume: Volume): string =>
+  `the volume ${labelOf(volume)} is on node ${volume.nodeName}, which does not respond: start that node; if it cannot run again, ${rescueAdvice(volume)}`;
+
+export const removedWarning = (volume: Volume): string =>
+  `the volume ${labelOf(volume)} was on node ${volume.nodeName}, which is not in this cluster: ${rescueAdvice(volume)}`;
+
+export const deletedWarning = (volume: Pick<Volume, 'tenant' | 'name'>): string =>
+  `the volume ${labelOf(volume)} was deleted: restore a backup with ${volumeCommand('restore', volume)}, or deploy again for an empty one`;
+
+export function conditionOf(
+  volume: Volume,
+  { node, problem, wentBack, mark, usedShare = 0 }: Facts,
+): Condition {
+  const subject = `the volume ${labelOf(volume)}`;
+  const restore = (...flags: string[]): string => volumeCommand('restore', volume, ...flags, '--force');
+  if (node === 'removed') return { status: 'node-removed', warning: removedWarning(volume) };
+  if (node === 'away') return { status: 'node-away', warning: awayWarning(volume) };
+  if (problem !== undefined)
+    return {
+      status: 'damaged',
+      warning: `${subject} is damaged on node ${volume.nodeName} (${problem}): adopt another copy with ${adoptCommand(volume)}, or restore a backup with ${restore()}; both leave the damaged files on the node`,
+    };
+  if (wentBack)
+    return {
+      status: 'went-back',
+      warning: `${subject} went back in time: node ${volume.nodeName} has ${mark ? `its files of ${formatIso(mark)}` : 'old files'}, but they changed until ${formatIso(volume.mark ?? 0)}; start that node with its newest disk, adopt that disk's files with ${adoptCommand(volume)}, restore an earlier backup with ${restore('--at', 'TIME')}, or keep these files with ${volumeCommand('accept', volume)}`,
+    };
+  if (node === 'drained')
+    return {
+      status: 'node-drained',
+      warning: `${subject} is on node ${volume.nodeName}, which is drained: run "fsched undrain ${volume.nodeName}", or move the volume (see "fsched volume import --help")`,
+    };
+  return { status: usedShare < 1 ? 'ready' : 'full', warning: fillAdvice(volume, usedShare) };
+}
