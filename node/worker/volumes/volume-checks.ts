@@ -15,6 +15,8 @@ import type { VolumeStore } from './volume-store.ts';
 
 /** A check that takes longer goes on, and the previous report is sent meanwhile. */
 export const REPORT_WITHIN_MS = 2000;
+/** Each mark costs a commit, and anyone who lists volumes causes a check. */
+export const MARK_SPACING_MS = 1000;
 /** A volume that hovers around a threshold is logged once, and again only after it was below this share. */
 const ROOMY = 0.8;
 
@@ -30,6 +32,7 @@ interface Checked {
   report?: VolumeReport;
   /** `Survey.stamp` at the last mark. An earlier process may have missed changes, so the first check always marks. */
   stamp?: number;
+  markedAtMs?: number;
   /** The highest threshold that was logged. */
   logged: number;
 }
@@ -76,11 +79,14 @@ export class VolumeChecks {
       const { stamp, usedShare } = await store.survey(volume).catch(() => store.survey(volume));
       let mark = await store.readMark(volume);
       const next = Math.max(Math.floor(clock.nowMs()), mark + 1, known + 1);
-      const isDue = mark < known ? accepts : stamp !== checked.stamp;
+      const isRecent =
+        clock.monotonicMs() - (checked.markedAtMs ?? Number.NEGATIVE_INFINITY) < MARK_SPACING_MS;
+      const isDue = mark < known ? accepts : stamp !== checked.stamp && !isRecent;
       // A full disk delays the mark, but does not damage the volume.
       if (isDue && (await succeeds(store.writeMark(volume, next)))) {
         mark = next;
         checked.stamp = stamp;
+        checked.markedAtMs = clock.monotonicMs();
       }
       this.#logFilling(volume, checked, usedShare);
       return { id, mark, wentBack: mark < known, usedShare };

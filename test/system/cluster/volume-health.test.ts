@@ -146,4 +146,12 @@ test('health is true about a volume, and no advice destroys it', async (t) => {
     await assert.rejects(home.start());
     await eventually('the refusal', () => home.logs.slice(logged).includes(command));
   });
+
+  await t.test('a recovery names the volumes of other nodes, and so does health after it', async () => {
+    await master.kill('SIGTERM');
+    const report = await user.ok('recover', '--data-dir', master.dataDir, '--yes');
+    assert.match(report, /^volume +orders stays on node-2: .*fsched volume import orders/m);
+    await master.start();
+    await warning(/volume orders was on node/);
+  });
 });

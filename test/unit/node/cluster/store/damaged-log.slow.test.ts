@@ -48,7 +48,7 @@ class Home implements AsyncDisposable {
       return await store.load();
     } catch (error) {
       const { code, message } = error as Error & { code: string };
-      if (code === 'DAMAGED') assert.match(message, /remove this node there .*move the whole directory/);
+      if (code === 'DAMAGED') assert.match(message, /remove this node there .*move the whole data directory/);
       return code;
     }
   }

@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { REPORT_WITHIN_MS, VolumeChecks } from '../../../../../node/worker/volumes/volume-checks.ts';
+import {
+  MARK_SPACING_MS,
+  REPORT_WITHIN_MS,
+  VolumeChecks,
+} from '../../../../../node/worker/volumes/volume-checks.ts';
 import { aVolume } from '../../../../support/builders/volumes.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
@@ -41,6 +45,16 @@ test('the mark rises after a change or a restart, and never while the volume is 
   disk.stamp++;
   assert.equal((await check())?.mark, clock.nowMs());
   assert.equal((await start()())?.mark, clock.nowMs() + 1);
+});
+
+test('frequent checks of a busy volume do not each raise the mark', async () => {
+  const { clock, disk, check } = setUp();
+  const first = (await check())?.mark;
+  disk.stamp++;
+  clock.advance(MARK_SPACING_MS - 1);
+  assert.equal((await check())?.mark, first);
+  clock.advance(1);
+  assert.equal((await check())?.mark, clock.nowMs());
 });
 
 test('an old disk stays behind through writes and restarts, until it is accepted', async () => {
