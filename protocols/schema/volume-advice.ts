@@ -41,5 +41,5 @@ export function onlyCopyAdvice(volumes: readonly (Named & Pick<Volume, 'id'>)[])
 export function fillAdvice(volume: Named, usedShare: number): string | null {
   if (usedShare < NEARLY_FULL) return null;
   const degree = usedShare < 1 ? `${Math.floor(100 * usedShare)}% full` : 'full';
-  return `the volume ${labelOf(volume)} is ${degree}: deploy with a larger size in --volume, or delete files that you do not need with "fsched exec"`;
+  return `the volume ${labelOf(volume)} is ${degree}, in bytes or in number of files: deploy with a larger size in --volume, or delete files that you do not need with "fsched exec"`;
 }

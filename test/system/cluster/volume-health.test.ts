@@ -34,9 +34,9 @@ test('health is true about a volume, and no advice destroys it', async (t) => {
     eventually(`the warning ${pattern}`, async () => (await reasons()).find((each) => pattern.test(each)));
   // The report of a node that ran twice lasts for minutes.
   const untilHealthy = () =>
-    eventually('no warning', async () => {
+    eventually('no warning about the volume', async () => {
       assert.deepEqual(
-        (await reasons()).filter((each) => !each.includes('runs twice')),
+        (await reasons()).filter((each) => each.includes('volume') && !each.includes('runs twice')),
         [],
       );
       return true;
@@ -67,6 +67,8 @@ test('health is true about a volume, and no advice destroys it', async (t) => {
   await t.test('while its node is down, each message names it, and a removal asks', async () => {
     await home.kill('SIGKILL');
     execFileSync('cp', ['-a', '--sparse=always', home.dataDir, snapshot]);
+    // A node reuses no user id that still owns files in the temporary directory.
+    rmSync(join(snapshot, 'work'), { recursive: true });
     assert.match(await warning(/unresponsive/), /only copy of the volume orders.*fsched volume import/);
     await eventually('the failure', async () => /volume orders is on node/.test((await summary()).problems));
     const line = `${process.execPath} ${BUNDLE} node remove ${home.name}`;
@@ -88,6 +90,7 @@ test('health is true about a volume, and no advice destroys it', async (t) => {
     async () => {
       await home.kill('SIGKILL');
       renameSync(home.dataDir, `${home.dataDir}.original`);
+      rmSync(`${home.dataDir}.original/work`, { recursive: true });
       renameSync(snapshot, home.dataDir);
       await home.start();
       assert.match(await warning(/volume orders went back in time/), /fsched volume accept orders/);

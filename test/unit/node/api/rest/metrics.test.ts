@@ -6,6 +6,7 @@ import { test } from 'node:test';
 import { NODE_LOST } from '../../../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { aVolume } from '../../../../support/builders/volumes.ts';
 import { aTask } from './fixtures.ts';
 import { type Rest, startRest } from './harness.ts';
 
@@ -118,6 +119,7 @@ test('the Grafana dashboard and the alerts use only metrics that exist', async (
     ...counts,
   } as const;
   rest.backend.processTypes = () => ({ ok: true, value: [workers] });
+  rest.backend.volumeConditions = () => [{ volume: aVolume(), status: 'ready', warning: null, usedShare: 0 }];
   // The first scrape creates the request metrics that the second one reports.
   await scrape(rest);
   const known = new Set((await scrape(rest)).match(/^[a-z]\w*/gm));

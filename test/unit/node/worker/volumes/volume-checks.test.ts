@@ -117,7 +117,7 @@ test('each threshold is logged once, and again after the volume had room', async
     await check();
   }
   assert.deepEqual(
-    lines.map((line) => /is (.*full):/.exec(line)?.[1]),
+    lines.map((line) => /is (.*full),/.exec(line)?.[1]),
     ['90% full', 'full', '91% full'],
   );
 });
