@@ -116,7 +116,7 @@ export async function openSource(source: VolumeSource, list: ListVolumes): Promi
     measure: async () =>
       image
         ? { imageBytes: before.size }
-        : ((await measureTree(path, '.', { files: null, ms: COUNT_LIMIT_MS }, false)) ?? {
+        : ((await measureTree(path, '.', { files: null, ms: COUNT_LIMIT_MS }, { mayReopen: false })) ?? {
             bytes: 0,
             files: 0,
           }),

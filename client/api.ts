@@ -1713,6 +1713,13 @@ export type FunctionSummary = {
   health: "healthy" | "idle" | "degraded" | "failing";
   /** Why the function is degraded or failing. */
   problems: Array<string>;
+  /** The problems that concern its volumes. Absent without volumes. */
+  volume_warnings?: Array<{
+    /** The volume, the problem and the remedy. */
+    message: string;
+    /** Whether the function cannot run. */
+    unavailable: boolean;
+  }> | undefined;
   url: string | null;
   /** Direct calls of all versions in the last 15 minutes. */
   calls: number;
@@ -3979,8 +3986,8 @@ export type Volume = {
   node_id: string;
   /** The name of that node. */
   node_name: string;
-  /** Its function runs only while this is ready or full. */
-  status: "ready" | "full" | "node-drained" | "node-away" | "node-removed" | "damaged";
+  /** Its function runs only while this is ready, full or went-back. */
+  status: "ready" | "full" | "went-back" | "node-drained" | "node-away" | "node-removed" | "damaged";
   problem: string | null;
   /** The size limit in bytes. */
   size_bytes: number;
@@ -5452,6 +5459,20 @@ export type Paths = {
             "application/x-tar": string;
           };
         };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/volumes/{name}/accept": {
+    /** Accept that a volume went back in time. Ends the warning. No file changes. */
+    post: {
+      parameters: {
+        path: {
+          /** The name of a volume. */
+          name: string;
+        };
+      };
+      responses: {
+        200: JsonBody<Volume>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };

@@ -16,6 +16,7 @@ import { sendFile, sendStream } from '../upload.ts';
 import { openSource, sizeFor } from '../volume-files.ts';
 import { type ListedVolume, listVolumes } from '../volume-notes.ts';
 import { checkOutside, checkTenant, findSource, isSource, type VolumeSource } from '../volume-source.ts';
+import { registerAccept } from './volume-accept.ts';
 import { registerVolumeRestore } from './volume-restore.ts';
 
 const EXPORT = `
@@ -59,6 +60,7 @@ export function registerVolume(program: Command): void {
     .description('delete a volume that no function mounts, with its files')
     .option('--yes', 'do not ask first')
     .action(deleteVolume);
+  registerAccept(volume);
 }
 
 const COLUMNS: readonly Column<ListedVolume>[] = [

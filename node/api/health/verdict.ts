@@ -1,5 +1,11 @@
 /** Decides whether a function is healthy. Pure. */
-import type { FailedEventList, FunctionLog, FunctionStats, Run } from '../../../client/index.ts';
+import type {
+  FailedEventList,
+  FunctionLog,
+  FunctionStats,
+  FunctionSummary,
+  Run,
+} from '../../../client/index.ts';
 import { formatShare, plural } from '../../base/lib/format.ts';
 import { isBad } from './run-state.ts';
 import type { WorkerGroup } from './workers.ts';
@@ -35,6 +41,7 @@ export interface HealthSources {
   readonly crash: LoggedError | undefined;
   /** Why aliases of the function get no calls. */
   readonly aliases?: readonly string[];
+  readonly volumes?: FunctionSummary['volume_warnings'];
   readonly nowMs: number;
 }
 
@@ -56,7 +63,7 @@ export const countRejected = (stats: Stats): number => stats.total.rejected + co
 
 /** Refusals with a status below 500 do not count against the function, because any client can cause them. */
 export function healthOf(sources: HealthSources): Health {
-  const { stats, deploys, events, runs, workers, crash, aliases = [], nowMs } = sources;
+  const { stats, deploys, events, runs, workers, crash, aliases = [], volumes = [], nowMs } = sources;
   const { calls = 0, errors = 0, rejected = 0 } = stats?.total ?? {};
   const unserved = stats === null ? 0 : rejected + countRefused(stats, 500);
   const bad = stats === null ? 0 : countBadResponses(stats);
@@ -64,6 +71,7 @@ export function healthOf(sources: HealthSources): Health {
   const isUnanswered = stats?.unanswered !== undefined;
   const hasCrashed = crash !== undefined && nowMs - Date.parse(crash.at) < RECENT_CRASH_MS;
   const candidates: readonly (readonly [applies: boolean, text: string, tab: Tab])[] = [
+    ...volumes.map(({ message }) => [true, message, 'instances'] as const),
     [isUnanswered, `no answer since its deploy: ${stats?.unanswered}`, 'logs'],
     ...aliases.map((text) => [true, text, 'versions'] as const),
     [errors > 0, `${errors} of ${plural(calls, 'call')} failed`, 'logs'],
@@ -89,6 +97,7 @@ export function healthOf(sources: HealthSources): Health {
   if (problems.length === 0) return { verdict: isIdle ? 'Idle' : 'Healthy', problems };
   const isFailing =
     isUnanswered ||
+    volumes.some(({ unavailable }) => unavailable) ||
     (calls + unserved > 0 && errors + bad + unserved >= FAILING * (calls + unserved)) ||
     workers.some(({ running, failing }) => running === 0 && failing > 0);
   return { verdict: isFailing ? 'Failing' : 'Needs attention', problems };

@@ -9,6 +9,7 @@ import { functionKey, refersTo } from '../../base/lib/function-reference.ts';
 import { unwrap } from '../../calls/http/errors.ts';
 import { shutOutAdvice } from '../../calls/routing/successor.ts';
 import { isRefused } from '../../master/functions/pinned-aliases.ts';
+import { deletedWarning, stopsFunction } from '../../master/volumes/condition.ts';
 import { isBad } from '../health/run-state.ts';
 import { countBadResponses, type Health, healthOf } from '../health/verdict.ts';
 import { hasOnlyWorkers } from '../health/workers.ts';
@@ -47,6 +48,7 @@ export async function summarize(
   const isUnchecked = !types.ok && types.error.code === 'CONFLICT';
   const workers = Map.groupBy(isUnchecked ? [] : unwrap(types), ({ task }) => task.id);
   const lastRuns = lastRunsOf(backend);
+  const conditions = backend.volumeConditions();
 
   async function summaryOf(stored: Task): Promise<FunctionSummaryJson> {
     const key = functionKey(stored);
@@ -61,6 +63,11 @@ export async function summarize(
       ? toJson(await backend.invoker.activity.stats(stored))
       : null;
     const lastRun = lastRuns.get(key);
+    const volumes = stored.settings?.volumes?.flatMap((mount) => {
+      const found = conditions.find(({ volume }) => volume.tenant === tenant && volume.name === mount.name);
+      if (found === undefined) return { message: deletedWarning({ ...mount, tenant }), unavailable: true };
+      return found.warning ? { message: found.warning, unavailable: stopsFunction(found) } : [];
+    });
     const { verdict, problems } = healthOf({
       stats,
       deploys: deploys.filter(isOwn),
@@ -78,6 +85,7 @@ export async function summarize(
           isRefused(alias, { task: (id) => backend.task(id)?.task, taskNamed: () => stored }),
         )
         .map(({ alias }) => shutOutAdvice(alias)),
+      volumes,
       nowMs: clock.nowMs(),
     });
     const hasWorkers = Object.values(task.settings?.scale ?? {}).some(Boolean);
@@ -92,6 +100,7 @@ export async function summarize(
       kind: kindOf(task),
       health: HEALTH[verdict],
       problems: [...problems.map(({ text }) => text), ...(isUnchecked && hasWorkers ? [UNCHECKED] : [])],
+      ...(volumes && { volume_warnings: volumes }),
       url: task.function_url ?? task.configured_url?.address ?? (routeSet ? functionUrlOf(routeSet) : null),
       calls: stats?.total.calls ?? 0,
       errors: stats ? stats.total.errors + countBadResponses(stats) : 0,

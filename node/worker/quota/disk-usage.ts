@@ -58,23 +58,29 @@ export async function canMeasure(): Promise<boolean> {
 /** Where `asOwner` has no effect, a daemon without root can still restore the permissions of directories. */
 const REOPEN = '-type d ! ( -readable -executable ) -execdir chmod u+rwx {} ; ,'.split(' ');
 
-/**
- * Measures the directory `name` in `root`. Null if `find` could not be run.
- * @param mayReopen whether the mode of a directory may be changed if it cannot be read otherwise
- */
+interface MeasureOptions {
+  /** Whether the mode of a directory may be changed if it cannot be read otherwise. */
+  readonly mayReopen?: boolean;
+  /** Gets the ctime of each entry. */
+  readonly onChangeTime?: (seconds: number) => void;
+}
+
+/** Measures the directory `name` in `root`. Null if `find` could not be run. */
 export async function measureTree(
   root: string,
   name: string,
   bounds: Bounds,
-  mayReopen: boolean = process.geteuid?.() !== 0,
+  { mayReopen = process.geteuid?.() !== 0, onChangeTime }: MeasureOptions = {},
 ): Promise<Count | null> {
   const sum = new Sum();
   const single = ['(', '-type', 'd', '-o', '-links', '1', ')'];
-  const print = [...single, '-printf', '%b\\n', '-o', '-printf', '%b %i\\n'];
+  const size = onChangeTime ? '%b %C@' : '%b ';
+  const print = [...single, '-printf', `${size}\\n`, '-o', '-printf', `${size} %i\\n`];
   const plain = ['find', `./${name}`, '-xdev', ...(mayReopen ? REOPEN : []), ...print] as const;
   const add = (line: string): boolean => {
-    const [blocks, inode] = line.split(' ');
+    const [blocks, changed, inode] = line.split(' ');
     sum.add(Number(blocks), inode);
+    onChangeTime?.(Number(changed));
     return isWithin(sum.files, bounds);
   };
   const words = await asOwner(plain);

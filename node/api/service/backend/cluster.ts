@@ -14,8 +14,9 @@ import type { MasterAccess } from './master-access.ts';
 export function clusterBackend(deps: BackendDependencies, access: MasterAccess): ClusterBackend {
   return {
     cluster(tenant = null): ClusterView {
-      if (tenant === null) return viewCluster(deps);
       const master = deps.master();
+      const volumeWarnings = (): string[] => master?.volumes.health.warnings(tenant) ?? [];
+      if (tenant === null) return viewCluster({ ...deps, volumeWarnings });
       const warnings = [
         master?.triggers,
         master?.sources,
@@ -23,7 +24,7 @@ export function clusterBackend(deps: BackendDependencies, access: MasterAccess):
         master?.budgets.workers,
         master?.aliases,
       ].flatMap((each) => each?.healthWarning(tenant) ?? []);
-      return viewCluster(deps, { tenant, warnings });
+      return viewCluster(deps, { tenant, warnings: [...warnings, ...volumeWarnings()] });
     },
 
     addWorker(host: string): Promise<Answer<Member>> {

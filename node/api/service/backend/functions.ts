@@ -120,6 +120,7 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
       const domain = deps.stateStore.domains.named(name);
       return domain && viewDomain(deps.stateStore, domain);
     },
+    volumeConditions: () => deps.master()?.volumes.health.conditions() ?? [],
     withVolumes: (use) => access.run(use),
     withBackups: (use) => access.run(use),
     backupHealth() {

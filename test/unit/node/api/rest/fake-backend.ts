@@ -436,6 +436,7 @@ export class FakeBackend implements RestBackend {
   domain: RestBackend['domain'] = () => undefined;
   withBackups: RestBackend['withBackups'] = async () => fail({ code: 'NOT_FOUND', message: 'no backups' });
   backupHealth: RestBackend['backupHealth'] = () => null;
+  volumeConditions: RestBackend['volumeConditions'] = () => [];
   withVolumes: RestBackend['withVolumes'] = async () => fail({ code: 'NOT_FOUND', message: 'no volume' });
   changeDomains: RestBackend['changeDomains'] = async () => fail({ code: 'NOT_FOUND', message: 'no domain' });
   routeSets: RestBackend['routeSets'] = () => [];
