@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { Environment } from '../../node/daemon/config/config.ts';
 import { DEFAULT_BACKUP_CRON, isInBucket } from '../../protocols/schema/backup-plan.ts';
+import { labelOf } from '../../protocols/schema/volume-advice.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, durationSeconds, makeClient, withApiOptions } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
@@ -110,9 +111,7 @@ const COLUMNS: readonly Column<Listed>[] = [
   { title: 'FINISHED', value: (each) => each.finished_at.replace(/\.\d+/, '') },
   {
     title: 'VOLUMES',
-    value: ({ volumes }) =>
-      volumes.map(({ name, tenant }) => (tenant === 'default' ? name : `${name} of ${tenant}`)).join(', ') ||
-      '-',
+    value: ({ volumes }) => volumes.map(labelOf).join(', ') || '-',
     cut: 'end',
   },
 ];

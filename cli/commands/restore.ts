@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { systemClock, systemRandom } from '../../node/base/os/adapters.ts';
 import type { PlannedVolume, Restored } from '../../node/cluster/recovery/restore.ts';
 import type { Environment } from '../../node/daemon/config/config.ts';
+import { labelOf } from '../../protocols/schema/volume-advice.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 import { formatBytes, formatIso, formatMoment, plural } from '../format.ts';
 import { show } from '../output.ts';
@@ -12,7 +13,7 @@ import { describeCluster } from './recover.ts';
 import { configOf } from './start.ts';
 
 const MORE = `
-SOURCE is the repository of "fsched backups setup", or a file of "fsched backup".
+SOURCE is a repository of "fsched backups", or a file of "fsched backup".
 The node becomes a single-node cluster with a new id and the state in the
 backup. Unfinished runs execute again. Run this as the user that runs the node.
 
@@ -68,7 +69,7 @@ async function run(source: string, flags: Flags, environment: Environment): Prom
 }
 
 function describeVolume({ tenant, name, sizeBytes, savedAtMs, isOlder }: PlannedVolume): string {
-  const volume = tenant === 'default' ? name : `${name} of ${tenant}`;
+  const volume = labelOf({ tenant, name });
   if (savedAtMs === null) return `no files  of the volume ${volume}: see "fsched volume import --help"`;
   const age = isOlder ? `, from the EARLIER backup of ${formatMoment(formatIso(savedAtMs))}` : '';
   return `volume    ${volume} (${formatBytes(sizeBytes)}) is imported when the node starts${age}`;

@@ -1,8 +1,8 @@
 /** Writes one backup of the state and all volumes. `catalog.ts` explains the order. */
 import type { BackupPlan } from '../../../protocols/schema/backup-plan.ts';
 import { type Answer, messageOf } from '../../../protocols/schema/outcome.ts';
-import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import type { Volume } from '../../../protocols/schema/volume.ts';
+import { labelOf } from '../../../protocols/schema/volume-advice.ts';
 import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
 import { archiveOf, STATE_FILE, volumeKeyOf } from '../../cluster/recovery/repository/catalog.ts';
 import type { BackupRepository } from '../../cluster/recovery/repository/repository.ts';
@@ -32,9 +32,6 @@ export interface TakeBackupDependencies {
   readonly logger: Logger;
 }
 
-export const nameOfVolume = ({ tenant, name }: Pick<Volume, 'tenant' | 'name'>): string =>
-  tenant === DEFAULT_TENANT ? name : `${name} of ${tenant}`;
-
 export function joinProblems(problems: readonly string[]): string | null {
   const more = problems.length > MAX_NAMED ? [`and ${problems.length - MAX_NAMED} more`] : [];
   return problems.length === 0 ? null : [...problems.slice(0, MAX_NAMED), ...more].join('; ');
@@ -63,7 +60,7 @@ export async function takeBackup(
     if (volume === undefined) continue;
     await saveVolume(id, volume, repository, deps).catch((error: unknown) => {
       if (stateStore.volumes.named(volume) !== undefined)
-        gaps.push(`the volume ${nameOfVolume(volume)} was not saved (${messageOf(error)})`);
+        gaps.push(`the volume ${labelOf(volume)} was not saved (${messageOf(error)})`);
     });
   }
   await repository.saveFile(id, { part: 'keys', clusterId, series }, state.keyFile);

@@ -1,6 +1,7 @@
 /** Restores volumes from the repository: one at a tenant's request, or all of them in a cluster that was restored. */
 import { type Answer, conflict, messageOf, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Volume } from '../../../protocols/schema/volume.ts';
+import { labelOf } from '../../../protocols/schema/volume-advice.ts';
 import { formatIso } from '../../base/lib/format.ts';
 import { PeriodicService } from '../../base/lib/periodic.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
@@ -17,7 +18,7 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { ImportRequest, VolumeTransfers } from '../volumes/transfers.ts';
 import type { VolumeView } from '../volumes/volume-service.ts';
 import type { PlanStore } from './plan-store.ts';
-import { joinProblems, nameOfVolume } from './take-backup.ts';
+import { joinProblems } from './take-backup.ts';
 
 const TICK_MS = 1000;
 export const RETRY_MS = 15_000;
@@ -66,7 +67,7 @@ export class VolumeRestores extends PeriodicService {
   }
 
   get healthWarning(): string | null {
-    const names = this.#pending().map(nameOfVolume).join(', ');
+    const names = this.#pending().map(labelOf).join(', ');
     if (names === '') return null;
     return `these volumes are being restored from the backup: ${names}${this.#problem ? `; ${this.#problem}` : ''}`;
   }
@@ -104,7 +105,7 @@ export class VolumeRestores extends PeriodicService {
     if (copy === undefined) {
       const when = atMs === undefined ? '' : ` that was finished by ${formatIso(atMs)}`;
       return notFound(
-        `there is no backup of the volume ${nameOfVolume(request)}${when}; see "fsched backups list"`,
+        `there is no backup of the volume ${labelOf(request)}${when}; see "fsched backups list"`,
       );
     }
     const view = await this.#import(copy, { ...request, name: target });

@@ -73,7 +73,7 @@ async function attach(task: Task, dependencies: AttachDependencies): ReturnType<
       );
       if (!created.ok) return created;
       notes.push(
-        `created the volume ${name} (${formatBytes(created.value.sizeBytes)}) on node ${created.value.nodeName}; it is not replicated, so back it up with "fsched volume export"`,
+        `created the volume ${name} (${formatBytes(created.value.sizeBytes)}) on node ${created.value.nodeName}; it is not replicated, so it needs backups: see "fsched backups"`,
       );
     } else if (sizeBytes !== undefined && sizeBytes > volume.sizeBytes) {
       const grown = await service.grow(volume, sizeBytes);
