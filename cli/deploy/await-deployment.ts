@@ -98,7 +98,8 @@ export function summarize({
     ...(build === 'none' ? [] : [`dependencies ${build}`]),
     ...(runs.some(({ stage }) => stage === 'release') ? ['released'] : []),
     ...(verification === 'loaded' && probe?.answered !== false ? ['loaded'] : []),
-    ...(probe?.status ? [`GET / returned ${probe.status}`] : []),
+    // A redirect may lead to the page that fails.
+    ...(probe?.status && (probe.answered || probe.status >= 500) ? [`GET / returned ${probe.status}`] : []),
   ];
   const outcome = `${created ? 'deployed' : 'unchanged'}${probe?.answered === false ? ', but it does not answer' : ''}`;
   return [

@@ -93,14 +93,26 @@ async function missingAssets(page: Page, get: (visit: Visit) => Promise<Response
   return addresses.length === 0 ? null : { summary, addresses };
 }
 
-/** @param page one that has answered */
-export async function flawOf(page: Page, get: (visit: Visit) => Promise<Response>): Promise<Flaw | null> {
+/**
+ * @param page one that has answered
+ * @param address the function's URL, if it has one
+ */
+export async function flawOf(
+  page: Page,
+  address: URL | null,
+  get: (visit: Visit) => Promise<Response>,
+): Promise<Flaw | null> {
   const { url, reply, isRedirected } = page;
   const target = targetOf(reply, url);
   if (target !== null && !isOwn(target, url) && LOOPBACK.includes(target.hostname))
     return {
       summary: "GET / redirects visitors to their own machine, so the application needs the function's URL",
       addresses: [target.origin],
+    };
+  if (address?.protocol === 'http:' && url.protocol === 'https:')
+    return {
+      summary: 'GET / redirects to HTTPS, so visitors need a proxy that serves it; its own URL has only HTTP',
+      addresses: [],
     };
   if (REJECTED.includes(reply.status ?? 0))
     return {

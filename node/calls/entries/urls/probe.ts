@@ -104,7 +104,7 @@ export async function probeServer(
     const endMs = clock.monotonicMs() + ASSETS_LIMIT_MS;
     const get = (each: Visit): Promise<Reply> =>
       request(task, each, Math.max(0, endMs - clock.monotonicMs()), signal, deps);
-    return { ...reply, output: '', flaw: await flawOf(page, get) };
+    return { ...reply, output: '', flaw: await flawOf(page, url, get) };
   }
   await pause(clock, OUTPUT_WAIT_MS, signal);
   const { entries } = await invocations.activity.logs(task, {});

@@ -22,14 +22,14 @@ const redirect = (location: string, ...cookies: string[]): Response => ({
 const scripts = (...sources: string[]) =>
   page(sources.map((each) => `<script src="${each}"></script>`).join(''));
 
-async function visit(routes: Record<string, Response>) {
+async function visit(routes: Record<string, Response>, address: URL | null = null) {
   const visits: Visit[] = [];
   const get = async (each: Visit) => {
     visits.push(each);
     return routes[each.url.pathname + each.url.search] ?? plain(404);
   };
   const last = await follow({ url: new URL('http://shop.test/'), cookie: '', isAsset: false }, get);
-  const flaw = await flawOf(last, get);
+  const flaw = await flawOf(last, address, get);
   return { flaw, visits, urls: visits.map(({ url }) => url.href) };
 }
 
@@ -100,4 +100,11 @@ test('a rejected host name, and a redirect that leads nowhere, are flaws', async
   assert.deepEqual((await flaw(plain(421)))?.addresses, ['shop.test']);
   assert.deepEqual((await flaw(redirect('/app/')))?.addresses, ['/app/']);
   assert.deepEqual((await flaw(redirect('http://localhost:8080/a')))?.addresses, ['http://localhost:8080']);
+});
+
+test('a redirect to HTTPS is a flaw only for a URL without it', async () => {
+  const routes = { '/': redirect('https://shop.test/a'), '/a': plain(200) };
+  assert.match((await visit(routes, new URL('http://shop.test'))).flaw?.summary ?? '', /HTTPS/);
+  assert.equal((await visit(routes, new URL('https://shop.test'))).flaw, null);
+  assert.equal((await visit({ '/': plain(200) }, new URL('http://shop.test'))).flaw, null);
 });
