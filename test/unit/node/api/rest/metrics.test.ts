@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { NODE_LOST } from '../../../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { aPlan } from '../../../../support/builders/backups.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { aVolume } from '../../../../support/builders/volumes.ts';
 import { aTask } from './fixtures.ts';
@@ -120,6 +121,7 @@ test('the Grafana dashboard and the alerts use only metrics that exist', async (
   } as const;
   rest.backend.processTypes = () => ({ ok: true, value: [workers] });
   rest.backend.volumeConditions = () => [{ volume: aVolume(), status: 'ready', warning: null, usedShare: 0 }];
+  rest.backend.backupHealth = () => ({ plan: aPlan(), warning: null });
   // The first scrape creates the request metrics that the second one reports.
   await scrape(rest);
   const known = new Set((await scrape(rest)).match(/^[a-z]\w*/gm));

@@ -32,6 +32,7 @@ test("a tenant's token reaches exactly the operate and admin routes that are sco
     'POST /functions/{name}/exec',
     'POST /volumes/{name}/accept',
     'POST /volumes/{name}/export',
+    'POST /volumes/{name}/restore',
     'PUT /domains/{name}',
     'PUT /event-sources/{name}',
     'PUT /functions/{name}/aliases/{alias}',

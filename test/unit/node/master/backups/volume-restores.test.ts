@@ -59,7 +59,8 @@ test("a tenant sees and restores only its own volumes, and none of a deleted nam
   rest.backend.withBackups = (use) => use({ restores, backups });
   const call = (method: string, path: string, body?: object) =>
     rest.call(method, path, body, { 'fsched-tenant': 'acme' });
-  const listed = async () => ((await call('GET', '/backups')).json as { backups: { volumes: unknown }[] }).backups[0]?.volumes;
+  const listed = async () =>
+    ((await call('GET', '/backups')).json as { backups: { volumes: unknown }[] }).backups[0]?.volumes;
   assert.deepEqual(await listed(), [{ name: 'books', tenant: 'acme' }]);
   assert.equal((await call('POST', '/volumes/data/restore', { as: 'copy' })).status, 404);
   assert.equal((await call('POST', '/volumes/books/restore', { as: 'copy' })).status, 200);
