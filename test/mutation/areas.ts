@@ -38,7 +38,8 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   volumes: {
     sources: [
-      'cli/volume-source.ts',
+      'cli/{lost-volumes,volume-source}.ts',
+      'node/api/rest/volume-metrics.ts',
       'node/calls/routing/successor.ts',
       'node/cluster/state/{,apply/}volumes.ts',
       'node/master/functions/{deploy-volumes,hidden-files,lost-volumes,pinned-aliases}.ts',
@@ -51,10 +52,16 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/worker/volumes/{stored-volumes,volume-checks}.ts',
       'protocols/schema/volume{,-advice}.ts',
     ],
-    moreTests: ['node/cluster/state/volumes', 'node/master/runs/scheduling-volumes'],
+    moreTests: ['node/api/rest/metrics', 'node/cluster/state/volumes', 'node/master/runs/scheduling-volumes'],
   },
   backups: {
-    sources: ['cli/repository.ts', 'node/cluster/recovery/repository/catalog.ts', 'node/master/backups/*.ts'],
+    sources: [
+      'cli/repository.ts',
+      'node/api/rest/{routes,schemas}/backups.ts',
+      'node/cluster/recovery/repository/{catalog,restore-source}.ts',
+      'node/master/backups/*.ts',
+    ],
+    partly: { sources: ['node/daemon/backups.ts'], mentioning: /located|names/ },
     moreTests: ['node/master/backups/*'],
   },
   observation: {

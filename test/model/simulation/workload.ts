@@ -16,6 +16,7 @@ import { occurrenceKey } from '../../../protocols/schema/schedule.ts';
 import type { SealedSecret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
+import { aPlan } from '../../support/builders/backups.ts';
 import {
   aliasOf,
   apiTokenOf,
@@ -121,6 +122,7 @@ class StateStoreMachine implements SimMachine {
 const SPECULATION_INTERVAL = 5;
 const HEAD_START = 18;
 const VOLUME_INTERVAL = 29;
+const PLAN_INTERVAL = 97;
 
 function drawCommand(random: Prng, atMs: number): Command {
   const runId = `run${random.between(Math.max(1, atMs - 60), atMs)}`;
@@ -133,6 +135,7 @@ function drawCommand(random: Prng, atMs: number): Command {
   if (atMs > 100 && atMs % 31 === 0) return drawImage(prng(atMs), atMs);
   if (atMs > 100 && atMs % 41 === 0) return drawEventCommand(prng(atMs), atMs);
   if (atMs > 100 && atMs % VOLUME_INTERVAL === 0) return drawVolume(prng(atMs), atMs);
+  if (atMs > 100 && atMs % PLAN_INTERVAL === 0) return drawPlan(prng(atMs), atMs);
   if (dice < 0.08) {
     return {
       type: 'member-put',
@@ -241,8 +244,15 @@ function drawVolume(random: Prng, atMs: number): Command {
     volume: aVolume({ id, state, createdAtMs: atMs }),
     from: random.chance(0.8) ? from : null,
     ...(random.chance(0.3) && { replaces: `volume${number - 1}` }),
+    ...(random.chance(0.3) && { keepsFiles: true }),
   };
 }
+
+/** The revision and the key may be stale. */
+const drawPlan = (random: Prng, atMs: number): Command => ({
+  type: 'backup-plan-put',
+  plan: aPlan({ revision: random.between(1, 3), secrets: sealedUnder(random), dueAtMs: atMs }),
+});
 
 function drawImage(random: Prng, atMs: number): Command {
   const id = `image${random.between(1, 2)}`;

@@ -6,13 +6,15 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { KeySync } from '../../../../../node/api/service/sync/key-sync.ts';
 import { KeyRing } from '../../../../../node/base/secrets/key-ring.ts';
-import { ownerOfLogin } from '../../../../../node/base/secrets/sealing.ts';
+import { BACKUP_OWNER, ownerOfLogin } from '../../../../../node/base/secrets/sealing.ts';
 import { emptyStatus } from '../../../../../node/cluster/consensus/status-view.ts';
 import type { Mesh } from '../../../../../node/cluster/mesh/types.ts';
 import { SecretService } from '../../../../../node/master/access/secret-service.ts';
+import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import type { ControlRequest } from '../../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../../../protocols/schema/secret.ts';
+import { aPlan } from '../../../../support/builders/backups.ts';
 import { joinTokenOf, memberOf, peerId, webhookOf } from '../../../../support/builders/entities.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
@@ -328,4 +330,24 @@ test('a secret that was copied to another task fails to open, and the error name
     moved,
     fail({ code: 'DAMAGED', message: 'the secret PASSWORD is damaged: submit it again' }),
   );
+});
+
+test("a rotation seals the backups' password again, and its old key stays until then", async () => {
+  await using cluster = await setUp();
+  const { secretService, stateStore, apply, ids, current, ring, keySync, holders, until } = cluster;
+  apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: Object.values(ids) });
+  const sealed = await secretService.seal(BACKUP_OWNER, [SECRET]);
+  assert.ok(sealed.ok);
+  apply({ type: 'backup-plan-put', plan: aPlan({ secrets: sealed.value, failures: 2 }) });
+  const old = current();
+  const secrets = () => stateStore.backupPlan?.secrets ?? [];
+  apply({ type: 'member-remove', id: ids.c, atMs: 1 });
+  await secretService.seal(OWNER, [SECRET]);
+  keySync('d').start();
+  await until('a learner has both keys', () => ring('d').ids().length === 2);
+  secretService.start();
+  await until('the password is under the new key', () => secrets()[0]?.sealed?.keyId === current());
+  assert.deepEqual(secretService.open(BACKUP_OWNER, secrets()), succeed([SECRET]));
+  assert.equal(stateStore.backupPlan?.failures, 2);
+  await until('the learner forgets the old key', () => !holders(old).includes('d'));
 });

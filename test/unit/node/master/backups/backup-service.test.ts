@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TICK_MS } from '../../../../../node/master/backups/backup-service.ts';
+import { PlanStore } from '../../../../../node/master/backups/plan-store.ts';
 import { copyLimitMs, joinProblems } from '../../../../../node/master/backups/take-backup.ts';
+import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aPlan } from '../../../../support/builders/backups.ts';
-import { aVolume } from '../../../../support/builders/volumes.ts';
+import { unexpected } from '../../../../support/builders/calls.ts';
+import { aVolume, putVolume } from '../../../../support/builders/volumes.ts';
 import { TASK } from '../../cluster/state/fixtures.ts';
 import { codeOf, problemOf } from '../volumes/fixture.ts';
 import { backupCluster } from './fixture.ts';
@@ -213,4 +216,70 @@ test('the state takes only the next revision of a plan, under a key that it know
 test('only the first problems are named', () => {
   assert.equal(joinProblems(['a', 'b', 'c']), 'a; b; c');
   assert.equal(joinProblems(['a', 'b', 'c', 'd', 'e']), 'a; b; c; and 2 more');
+});
+
+test('a backup stays for the time to keep, and longer if it has the last copy of a volume', async () => {
+  const { setUp, addVolume, replies, repository, backUp, clock } = backupCluster();
+  const kept = async () => (await repository.catalog()).backups.map(({ id }) => id);
+  addVolume();
+  await setUp();
+  replies.snapshot = () => null;
+  for (let count = 0; count < 3; count++) await backUp();
+  clock.advance(3_000_000);
+  await backUp();
+  assert.deepEqual(await kept(), ['b5', 'b4', 'b3', 'b2', 'b1']);
+  clock.advance(600_000);
+  await backUp();
+  assert.deepEqual(await kept(), ['b6', 'b5', 'b4', 'b1']);
+});
+
+test("another repository does not inherit the first one's complete backup", async () => {
+  const { setUp, repository, plan } = backupCluster();
+  await setUp();
+  repository.before.saveFile = failing('access denied');
+  await setUp();
+  assert.notEqual(plan().complete, null);
+  repository.repositoryId = 'other';
+  await setUp();
+  assert.equal(plan().complete, null);
+});
+
+test('a volume that is replaced before its turn is saved, and one replaced during its copy is a gap', async () => {
+  const { setUp, addVolume, apply, replies, plan } = backupCluster();
+  const replace = (id: string, name: string) => {
+    apply(putVolume({ id: `${id}-new`, name, state: 'creating' }));
+    apply({ ...putVolume({ id: `${id}-new`, name }, 'creating'), replaces: id });
+  };
+  addVolume();
+  addVolume({ id: 'v2', name: 'other' });
+  const { snapshot } = replies;
+  const copied: string[] = [];
+  replies.snapshot = (request) => {
+    if (copied.push(request.volume.id) > 1) return snapshot?.(request) ?? null;
+    replace('v1', 'data');
+    replace('v2', 'other');
+    return null;
+  };
+  await setUp();
+  assert.deepEqual(copied, ['v1', 'v2-new']);
+  assert.match(plan().problem ?? '', /^the volume data was not saved/);
+});
+
+test('a change that the state refuses is made again from the newer plan, or else fails', async () => {
+  const { setUp, stateStore, plan, apply } = backupCluster();
+  await setUp();
+  const changeAgainst = (rivals: number) =>
+    new PlanStore({
+      stateStore,
+      secretService: { open: unexpected },
+      connectRepository: unexpected,
+      async propose(command) {
+        const rival = { ...plan(), keepSeconds: 7200, revision: plan().revision + 1 };
+        if (rivals-- > 0) apply({ type: 'backup-plan-put', plan: rival });
+        return succeed(apply(command));
+      },
+    }).change((old) => ({ ...old, failures: old.failures + 1 }));
+  assert.equal(codeOf(await changeAgainst(1)), 'OK');
+  assert.partialDeepStrictEqual(plan(), { keepSeconds: 7200, failures: 1 });
+  assert.equal(codeOf(await changeAgainst(2)), 'UNAVAILABLE');
 });

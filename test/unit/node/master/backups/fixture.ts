@@ -15,7 +15,7 @@ import { silentLogger } from '../../../../support/silent-logger.ts';
 import { NODE_A } from '../runs/scheduling-fixture.ts';
 import { volumeCluster } from '../volumes/fixture.ts';
 
-const KEY = new Uint8Array(32);
+export const KEY = new Uint8Array(32);
 export const REQUEST: SetUpRequest = {
   address: '/backups',
   cron: '0 3 * * *',

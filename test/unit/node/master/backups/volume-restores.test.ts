@@ -32,11 +32,11 @@ async function setUp() {
       signal,
       ...changes,
     });
-  /** Leaves the cluster as `fsched restore` of the first backup does. */
-  const loseNodes = async () => {
+  /** Leaves the cluster as `fsched restore` of a backup does. */
+  const loseNodes = async (backup = 'b1') => {
     for (const volume of cluster.stateStore.volumes.ready())
       cluster.apply({ type: 'volume-put', volume: { ...volume, node: GONE }, from: 'ready' });
-    await cluster.plans.change((plan) => ({ ...plan, restoring: { backup: 'b1', nodes: [GONE] } }));
+    await cluster.plans.change((plan) => ({ ...plan, restoring: { backup, nodes: [GONE] } }));
     cluster.restores.start();
   };
   const wait = (ms: number) => Promise.resolve(cluster.clock.advance(ms)).then(cluster.idle);
@@ -161,4 +161,23 @@ test('a restored cluster says so if its backup has been removed', async () => {
   await loseNodes();
   await wait(1000);
   assert.match(restores.healthWarning ?? '', /no longer has that backup/);
+});
+
+test('a restored cluster prunes nothing until its volumes are back', async () => {
+  const { loseNodes, restores, wait } = await setUp();
+  const prune = () => restores.unlessRestoring(async () => 'pruned');
+  await loseNodes();
+  assert.equal(await prune(), null);
+  await wait(1000);
+  assert.equal(await prune(), 'pruned');
+});
+
+test('a restored cluster takes a volume that its backup lacks from the one before', async () => {
+  const { loseNodes, replies, backUp, wait, world } = await setUp();
+  const { snapshot } = replies;
+  replies.snapshot = (request) => (request.volume.name === 'data' ? null : (snapshot?.(request) ?? null));
+  await backUp('v3');
+  await loseNodes('b3');
+  await wait(1000);
+  assert.deepEqual(world.imported, ['default/data: data v2', 'acme/books: books v3']);
 });

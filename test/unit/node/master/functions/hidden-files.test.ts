@@ -88,3 +88,8 @@ test('a link is not followed, and code that cannot be read is reported', async (
   assert.deepEqual(await warnings(linked), []);
   assert.match((await warnings({ ...linked, sha256: 'f'.repeat(64) })).join(), /no member has it/);
 });
+
+test("another tenant's volume of the same name hides nothing", async (t) => {
+  const { version, warnings } = setUp(t);
+  assert.deepEqual(await warnings({ ...version({ 'db/new': '' }), tenant: 'red' }), []);
+});

@@ -42,3 +42,13 @@ test('an alias follows only an exact copy of a version with a volume', () => {
   assert.equal(follows({ ...copy, environment: [{ name: 'V', value: '2' }] }, 'v2'), false);
   assert.equal(follows({ ...handlerTask('f'), id: 'v4' }, 'f'), false);
 });
+
+test('an alias does not follow a copy whose secrets only look the same', () => {
+  const secrets = [{ name: 'KEY', size: 1, sealed: null }];
+  const { aliases } = stateOf(VERSIONS, 'f', 'v2');
+  const state = { aliases, task: (id: string) => mounting({ id, secrets }) };
+  const followers = (secretsFrom: string) =>
+    aliasesOfOriginal(state, mounting({ id: 'v4', secrets, secretsFrom })).length;
+  assert.equal(followers('v2'), 1);
+  assert.equal(followers('v3'), 0);
+});

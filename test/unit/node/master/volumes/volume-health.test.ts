@@ -6,7 +6,7 @@ import { SWEEP_MS } from '../../../../../node/master/volumes/volume-service.ts';
 import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { putTenant } from '../../../../support/builders/tenants.ts';
 import { aVolume, putVolume } from '../../../../support/builders/volumes.ts';
-import { NODE_A } from '../runs/scheduling-fixture.ts';
+import { NODE_A, NODE_B } from '../runs/scheduling-fixture.ts';
 import { codeOf, problemOf, volumeCluster } from './fixture.ts';
 
 function setUp(level?: number) {
@@ -158,4 +158,26 @@ test('a volume in use keeps its files if a recovered log ends during its creatio
   await clock.block(SWEEP_MS);
   assert.deepEqual(rows(), []);
   assert.deepEqual(steps, []);
+});
+
+test('a mark that arrives late does not lower a newer one', () => {
+  const { apply, stateStore } = setUp();
+  for (const mark of [5, 3]) apply({ type: 'volume-marks', marks: [{ id: 'v1', mark }] });
+  assert.equal(stateStore.volumes.named(aVolume())?.mark, 5);
+});
+
+test('while older nodes remain, a replaced volume is deleted as they do it', () => {
+  const { apply, rows } = setUp(FEATURES.volumes.level);
+  apply(putVolume({ id: 'v2', state: 'creating' }));
+  apply({ ...putVolume({ id: 'v2' }, 'creating'), replaces: 'v1', keepsFiles: true });
+  assert.deepEqual(rows(), ['data a 16 deleted', 'data a 16 ready']);
+});
+
+test("a node's report about another node's volume is ignored", async () => {
+  const { apply, found, service, stateStore } = setUp();
+  apply(putVolume({ id: 'v2', name: 'other', node: NODE_B }));
+  Object.assign(found, { id: 'v2', mark: 5, problem: 'broken' });
+  await service.health.check(NODE_A, [aVolume()]);
+  assert.equal(stateStore.volumes.get({ id: 'v2' })?.mark, undefined);
+  assert.deepEqual(service.health.warnings(null), []);
 });

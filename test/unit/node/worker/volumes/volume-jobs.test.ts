@@ -199,3 +199,17 @@ test('a snapshot stops nothing, needs room for a copy and an archive, and leaves
   assert.ok(Math.abs(Number(orders[1]?.argument) - Date.now() / 1000) < 3600, 'seconds since 1970');
   assert.equal(existsSync(join(root, 'j-copy')), false);
 });
+
+test('a volume does not grow while a snapshot reads it', async (t) => {
+  const { ask, node, events } = setUp(t);
+  node.spare = 2 * SIZE;
+  node.tool = untilKilled;
+  void ask({ type: 'snapshot' });
+  await settled();
+  node.tool = () => null;
+  const grown = ask({ type: 'grow' }, 'k');
+  await settled();
+  assert.deepEqual(events, ['mirrorRunning']);
+  await ask({ type: 'close' });
+  assert.deepEqual(await grown, DONE);
+});

@@ -1,0 +1,66 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { formatIso } from '../../../../../node/base/lib/format.ts';
+import { backupCluster } from '../../master/backups/fixture.ts';
+import { startRest } from './harness.ts';
+
+const SETTINGS = { repository: '/backups', password: 'hunter2' };
+
+async function setUp() {
+  const cluster = backupCluster();
+  cluster.addVolume();
+  const rest = await startRest();
+  rest.backend.withBackups = (use) => use(cluster);
+  const call = (...request: Parameters<typeof rest.call>) => rest.call(...request).finally(cluster.idle);
+  return { ...cluster, call, [Symbol.asyncDispose]: () => rest[Symbol.asyncDispose]() };
+}
+
+test('a plan has defaults, keeps what is given, and never shows its credentials', async () => {
+  await using cluster = await setUp();
+  const { call, plan } = cluster;
+  assert.equal((await call('GET', '/backups/plan')).status, 404);
+  assert.partialDeepStrictEqual((await call('PUT', '/backups/plan', SETTINGS)).json, {
+    cron: '0 3 * * *',
+    timezone: 'UTC',
+    keep_seconds: 30 * 86_400,
+    state: 'running',
+  });
+  const given = { repository: '/other', cron: '0 4 * * *', timezone: 'Europe/Berlin', keep_seconds: 7200 };
+  await call('PUT', '/backups/plan', { ...SETTINGS, ...given });
+  const { json, text } = await call('GET', '/backups/plan');
+  assert.partialDeepStrictEqual(json, { ...given, state: 'waiting' });
+  assert.doesNotMatch(text, /hunter2/);
+  assert.deepEqual(
+    plan().secrets.map(({ name }) => name),
+    ['password'],
+  );
+});
+
+test('the plan shows the failure of a requested backup, and can be turned off', async () => {
+  await using cluster = await setUp();
+  const { call, repository, clock } = cluster;
+  await call('PUT', '/backups/plan', SETTINGS);
+  const complete_at = formatIso(clock.nowMs());
+  clock.advance(1000);
+  repository.before.saveFile = () => Promise.reject(new Error('access denied'));
+  assert.equal((await call('POST', '/backups')).status, 202);
+  const { json } = await call('GET', '/backups/plan');
+  assert.partialDeepStrictEqual(json, { complete_at, problem: 'access denied' });
+  assert.partialDeepStrictEqual((await call('DELETE', '/backups/plan')).json, {
+    state: 'off',
+    next_at: null,
+  });
+});
+
+test('a restore replaces a volume only by force, and takes the backup of the given time', async () => {
+  await using cluster = await setUp();
+  const { call, clock, backUp, world } = cluster;
+  const restore = (body: object) => call('POST', '/volumes/data/restore', body);
+  await call('PUT', '/backups/plan', SETTINGS);
+  const at = formatIso(clock.nowMs());
+  await backUp('v2');
+  assert.equal((await restore({})).status, 409);
+  assert.equal((await restore({ at: 'yesterday', force: true })).status, 400);
+  assert.equal((await restore({ at, force: true })).json.backup_finished_at, at);
+  assert.deepEqual(world.imported, ['default/data: data v1']);
+});

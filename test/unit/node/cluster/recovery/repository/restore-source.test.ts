@@ -1,0 +1,95 @@
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { systemClock, systemRandom } from '../../../../../../node/base/os/adapters.ts';
+import { KeyRing } from '../../../../../../node/base/secrets/key-ring.ts';
+import { BACKUP_OWNER, keyIdOf, open } from '../../../../../../node/base/secrets/sealing.ts';
+import { KEY_FILE, STATE_FILE } from '../../../../../../node/cluster/recovery/repository/catalog.ts';
+import { credentialsIn } from '../../../../../../node/cluster/recovery/repository/repository.ts';
+import { sourceIn } from '../../../../../../node/cluster/recovery/repository/restore-source.ts';
+import { restore } from '../../../../../../node/cluster/recovery/restore.ts';
+import { openLevelLogStore } from '../../../../../../node/cluster/store/level-log-store.ts';
+import { SUPPORTED_LEVEL } from '../../../../../../protocols/schema/features.ts';
+import { directoryWith } from '../../../../../support/builders/directories.ts';
+import { aVolume } from '../../../../../support/builders/volumes.ts';
+import { backupCluster, KEY } from '../../../master/backups/fixture.ts';
+import { backupOf, bytesOf } from '../fixtures.ts';
+
+const ACCESS = { address: '/moved', credentials: { password: 'new password' } };
+
+/** The second of three backups lacks the volume `data`, and only the third has `late`. */
+async function setUp(t: TestContext) {
+  const cluster = backupCluster();
+  const { repository, stateStore, replies, addVolume, backUp, clock } = cluster;
+  addVolume();
+  addVolume({ id: 'v2', name: 'other' });
+  await cluster.setUp();
+  const firstMs = clock.nowMs();
+  const { snapshot = assert.fail() } = replies;
+  replies.snapshot = (request) => (request.volume.name === 'data' ? null : snapshot(request));
+  await backUp();
+  replies.snapshot = snapshot;
+  addVolume({ id: 'v3', name: 'late' });
+  await backUp();
+  const folder = directoryWith(t);
+  const dataDir = join(folder, 'node');
+  /** Fills the repository's state and keys, which the fixture leaves out. */
+  const restoreAt = async (atMs: number | undefined, key = KEY) => {
+    await (await KeyRing.open(join(folder, KEY_FILE))).add(key);
+    repository.read = async function* (_snapshot, file) {
+      if (file === STATE_FILE)
+        yield Buffer.from(await bytesOf(backupOf(stateStore, [], [], SUPPORTED_LEVEL)));
+      else yield readFileSync(join(folder, file));
+    };
+    const file = await sourceIn(repository, { ...ACCESS, atMs });
+    return restore({ file, dataDir }, { clock: systemClock, random: systemRandom });
+  };
+  return { ...cluster, firstMs, dataDir, restoreAt };
+}
+
+test('a restore says from which backup each volume comes, and takes none from a later one', async (t) => {
+  const { restoreAt, firstMs } = await setUp(t);
+  const { volumes } = await restoreAt(firstMs + 1000);
+  assert.deepEqual(
+    volumes.map(({ name, savedAtMs, isOlder }) => ({ name, savedAtMs, isOlder })),
+    [
+      { name: 'data', savedAtMs: firstMs, isOlder: true },
+      { name: 'other', savedAtMs: firstMs + 1000, isOlder: false },
+      { name: 'late', savedAtMs: null, isOlder: true },
+    ],
+  );
+});
+
+test('a restored node has the keys, and a plan to import the volumes with the given credentials', async (t) => {
+  const { restoreAt, dataDir, stateStore, plan } = await setUp(t);
+  await restoreAt(undefined);
+  const keyFile = join(dataDir, 'cluster-key');
+  assert.deepEqual((await KeyRing.open(keyFile)).ids(), [keyIdOf(KEY)]);
+  assert.equal(statSync(keyFile).mode & 0o777, 0o600);
+  await using store = await openLevelLogStore({ directory: join(dataDir, 'log') });
+  for (const entry of (await store.load()).entries)
+    if (entry.kind === 'command') stateStore.apply(entry.data, entry.index);
+  assert.partialDeepStrictEqual(plan(), {
+    address: '/moved',
+    clusterId: 'cluster',
+    restoring: { backup: 'b3', nodes: [aVolume().node] },
+  });
+  const secrets = plan().secrets.flatMap((each) => open(KEY, BACKUP_OWNER, each) ?? []);
+  assert.deepEqual(credentialsIn(secrets), ACCESS.credentials);
+});
+
+test('a backup without its key is refused, and leaves the data directory empty', async (t) => {
+  const { restoreAt, dataDir } = await setUp(t);
+  await assert.rejects(restoreAt(undefined, new Uint8Array(32).fill(1)), /lacks its key/);
+  assert.deepEqual(readdirSync(dataDir), []);
+});
+
+test('a time before the first backup, an empty repository and a missing one are told apart', async (t) => {
+  const { restoreAt, firstMs, repository } = await setUp(t);
+  await assert.rejects(restoreAt(firstMs - 1000), /give a later --at/);
+  repository.snapshots = [];
+  await assert.rejects(restoreAt(undefined), /no finished backup/);
+  repository.repositoryId = null;
+  await assert.rejects(restoreAt(undefined), /no repository at \/moved/);
+});
