@@ -37,6 +37,18 @@ export function sizeFor(extent: Extent, replacedBytes: number | undefined): numb
   return Math.max(Math.ceil(needed / MIB) * MIB, replacedBytes ?? VOLUME_BYTES.usual);
 }
 
+/** A tar that finds none of its files still writes an end marker into its pipe, which is a valid archive of zeros. */
+export async function* withFiles<Chunk extends Uint8Array>(
+  archive: AsyncIterable<Chunk>,
+): AsyncGenerator<Chunk> {
+  let hasMember = false;
+  for await (const chunk of archive) {
+    hasMember ||= chunk.some((byte) => byte !== 0);
+    yield chunk;
+  }
+  if (!hasMember) throw new CliError(EXIT.USAGE, 'the archive is empty; nothing was changed');
+}
+
 const isMounted = (id: string): boolean =>
   globSync('/proc/[0-9]*/mountinfo').some((path) =>
     orNull(() => readFileSync(path, 'utf8'))?.includes(`/${id}/data `),

@@ -13,7 +13,7 @@ import { show, showProgress } from '../output.ts';
 import { checkOutput, saveCompletely } from '../save-file.ts';
 import { type Column, formatTable, wrap } from '../table.ts';
 import { sendFile, sendStream } from '../upload.ts';
-import { openSource, sizeFor } from '../volume-files.ts';
+import { openSource, sizeFor, withFiles } from '../volume-files.ts';
 import { type ListedVolume, listVolumes } from '../volume-notes.ts';
 import { checkOutside, checkTenant, findSource, isSource, type VolumeSource } from '../volume-source.ts';
 import { registerAccept } from './volume-accept.ts';
@@ -177,7 +177,7 @@ async function importVolume(name: string, path: string, flags: ImportFlags): Pro
   const sendInput = async (): Promise<ListedVolume> => {
     if (process.stdin.isTTY)
       throw new CliError(EXIT.USAGE, 'standard input is a terminal: pipe an archive into it');
-    return sendStream('standard input', process.stdin, put).finally(() => process.stdin.destroy());
+    return sendStream('standard input', withFiles(process.stdin), put).finally(() => process.stdin.destroy());
   };
   const adopt = async (): Promise<ListedVolume> => {
     const tenant = client.tenant ?? (await client.get('/whoami')).tenant ?? DEFAULT_TENANT;
@@ -186,7 +186,13 @@ async function importVolume(name: string, path: string, flags: ImportFlags): Pro
     const volumes = await listVolumes(client);
     await using files = await openSource(source, async () => volumes);
     const replaced = volumes.find((each) => each.name === name && each.tenant === tenant);
-    const bytes = size ?? sizeFor(await files.measure(), replaced?.size_bytes);
+    const extent = await files.measure();
+    if (replaced !== undefined && 'files' in extent && extent.files <= 1)
+      throw new CliError(
+        EXIT.USAGE,
+        `${path} is empty, and would replace the files of ${name}; nothing was changed`,
+      );
+    const bytes = size ?? sizeFor(extent, replaced?.size_bytes);
     return await sendStream(path, files.pack(), (body) => put(body, bytes));
   };
   const volume = await (path === '-' ? sendInput() : (await isSource(path)) ? adopt() : sendFile(path, put));

@@ -13,7 +13,6 @@ import { USUAL_PATH } from '../../base/os/search-path.ts';
 import { makeDataDirectory, type VolumeStorage } from './storage.ts';
 
 const FULL_BYTES = 2 ** 20;
-const E2FSCK_CORRECTED = 1;
 
 async function run(program: string, ...words: string[]): Promise<string> {
   const { stdout } = await promisify(execFile)(program, words, { env: { PATH: USUAL_PATH, LC_ALL: 'C' } });
@@ -68,20 +67,23 @@ export class DiskImage implements VolumeStorage {
 
   /**
    * Opens an image that no node uses, for reading. The kernel sees only a file system that e2fsck accepts. One that
-   * needs its journal replayed or a repair is copied to `scratch` first, so the image itself never changes.
+   * needs its journal replayed is copied to `scratch` first, so the image itself never changes.
    * @param scratch an empty directory, which the caller may remove once this has returned
    */
   static async inspect(path: string, scratch: string): Promise<DiskImage> {
-    const isClean = !(await needsRecovery(path)) && (await succeeds(run('e2fsck', '-fn', path)));
-    const image = isClean ? path : join(scratch, 'disk.img');
-    if (!isClean) {
+    const image = (await needsRecovery(path)) ? join(scratch, 'disk.img') : path;
+    if (image !== path) {
       await run('cp', '--reflink=auto', '--sparse=auto', path, image);
-      await run('e2fsck', '-fp', image).catch((cause: { readonly code?: unknown }) => {
-        if (cause.code === E2FSCK_CORRECTED) return;
-        if (typeof cause.code !== 'number') throw cause;
-        throw new Error('it is damaged, or no ext4 image: repair a copy of it with e2fsck', { cause });
-      });
+      await succeeds(run('e2fsck', '-p', '-E', 'journal_only', image));
     }
+    // A repair may remove files, so it is left to someone who reads what it does.
+    await run('e2fsck', '-fn', image).catch((cause: { readonly code?: unknown }) => {
+      if (typeof cause.code !== 'number') throw cause;
+      throw new Error(
+        'it is damaged, or no ext4 image: repair a copy with "e2fsck -f", which names the lost files',
+        { cause },
+      );
+    });
     const point = join(scratch, 'mount');
     await mkdir(point);
     // With a size limit, a node that starts meanwhile does not reuse this read-only loop device.

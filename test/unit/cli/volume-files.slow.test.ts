@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
-import { openSource } from '../../../cli/volume-files.ts';
+import { openSource, withFiles } from '../../../cli/volume-files.ts';
 import type { ListedVolume } from '../../../cli/volume-notes.ts';
 import { findSource } from '../../../cli/volume-source.ts';
 import { openLevelLogStore } from '../../../node/cluster/store/level-log-store.ts';
@@ -46,4 +47,11 @@ test('an archive fails if tar does', async (t) => {
   await using files = await openSource(source, listing('v1'));
   rmSync(source.path, { recursive: true });
   await assert.rejects(buffer(files.pack()), /could not pack/);
+});
+
+test('a piped archive of only zeros is refused at its end', async () => {
+  const read = (...chunks: number[][]) =>
+    Array.fromAsync(withFiles(Readable.from(chunks.map((each) => Buffer.from(each)))));
+  assert.equal((await read([0, 1], [0])).length, 2);
+  await assert.rejects(read([0, 0], [0]), /empty/);
 });

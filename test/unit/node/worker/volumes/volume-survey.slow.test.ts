@@ -59,3 +59,14 @@ test('an image in which the kernel found errors is damaged, and a removed one is
   await assert.rejects(store.open(volume), /missing/);
   await removal;
 });
+
+test('a damaged image is not read as if it lacked the lost file', async (t) => {
+  const made = await setUp(t, 'image');
+  if (!made) return;
+  const { root, store, data } = made;
+  writeFileSync(join(data, 'db'), 'rows', { flush: true });
+  await store.close(volume.id);
+  await eventually('the unmount', async () => !(await DiskImage.isAttached(root.at('v1/disk.img'))));
+  execFileSync('debugfs', ['-w', '-R', 'clri /data/db', root.at('v1/disk.img')], { stdio: 'ignore' });
+  await assert.rejects(DiskImage.inspect(root.at('v1/disk.img'), root.path), /damaged/);
+});
