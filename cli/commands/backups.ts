@@ -6,7 +6,7 @@ import { labelOf } from '../../protocols/schema/volume-advice.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, durationSeconds, makeClient, withApiOptions } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
-import { formatAge, formatMoment } from '../format.ts';
+import { formatMoment } from '../format.ts';
 import { note, show, showProgress } from '../output.ts';
 import { readRepository } from '../repository.ts';
 import { type Column, formatTable, wrap } from '../table.ts';
@@ -65,7 +65,7 @@ const describe = (plan: Plan): string[] => [
   `repository  ${plan.repository}`,
   `state       ${plan.state}`,
   ...(plan.cron === null ? [] : [`schedule    ${plan.cron} (${plan.timezone})`]),
-  `kept for    ${formatAge(1000 * plan.keep_seconds)}`,
+  `kept for    ${plan.keep_seconds % 86_400 === 0 ? `${plan.keep_seconds / 86_400} d` : `${plan.keep_seconds / 3600} h`}`,
   `complete    ${plan.complete_at === null ? 'never' : formatMoment(plan.complete_at)}`,
   ...(plan.next_at === null ? [] : [`next        ${formatMoment(plan.next_at)}`]),
   ...(plan.warning === null ? [] : wrap(`warning: ${plan.warning}`)),

@@ -1,4 +1,5 @@
 /** Gives the master's backups this node's state, keys and disk, and restic. */
+import { rmSync } from 'node:fs';
 import { mkdir, readdir, realpath, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { succeed } from '../../protocols/schema/outcome.ts';
@@ -34,6 +35,9 @@ export function backupParts(
 ): Pick<MasterDependencies, 'openState' | 'connectRepository' | 'directoryProblem'> {
   const { executor, keys } = parts;
   const home = resolve(dataDir, 'backups');
+  const keyFile = join(home, KEY_FILE);
+  // A crash during a backup leaves it, and it would outlive the rotation of its keys.
+  orNull(() => rmSync(keyFile, { force: true }));
   const held = (): Uint8Array[] => keys.ids().flatMap((id) => keys.key(id) ?? []);
   const lower = (pid: number): void => {
     orNull(() => executor.moveToBackground(pid));
@@ -62,7 +66,6 @@ export function backupParts(
         { ...parts, ...ports, clusterId, logger: log('master') },
       );
       if (!opened.ok) return opened;
-      const keyFile = join(home, KEY_FILE);
       const all = [...before, ...held()];
       await mkdir(home, { recursive: true, mode: 0o700 });
       await rm(keyFile, { force: true });

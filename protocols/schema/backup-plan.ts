@@ -53,7 +53,8 @@ export const BackupPlan = Type.Object({
   clusterId: ClusterId,
   /** The cluster that began these backups. A restored cluster inherits it. */
   series: ClusterId,
-  setUpAtMs: moment(),
+  /** The number of the repository's newest backup when this plan was set up. */
+  inherited: whole(),
   /** Null if no backup is scheduled or requested. It changes only after a backup, so the next master repeats one. */
   dueAtMs: nullable(moment()),
   /** The last backup that had everything. */

@@ -28,7 +28,12 @@ export class FakeRepository implements BackupRepository {
 
   id = () => this.#enter('id').then(() => this.repositoryId);
   unlock = () => this.#enter('unlock');
-  check = () => this.#enter('check');
+  readonly turns: number[] = [];
+
+  check(turn: number) {
+    this.turns.push(turn);
+    return this.#enter('check');
+  }
 
   async create() {
     await this.#enter('create');

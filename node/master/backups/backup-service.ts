@@ -18,7 +18,7 @@ import {
 import { PeriodicService } from '../../base/lib/periodic.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { BACKUP_OWNER } from '../../base/secrets/sealing.ts';
-import { type Catalog, expiredIn, volumeKeyOf } from '../../cluster/recovery/repository/catalog.ts';
+import { type Catalog, expiredIn, isOwn, volumeKeyOf } from '../../cluster/recovery/repository/catalog.ts';
 import { type BackupRepository, secretsOf } from '../../cluster/recovery/repository/repository.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
@@ -29,6 +29,7 @@ import { joinProblems, type TakeBackupDependencies, takeBackup } from './take-ba
 import type { VolumeRestores } from './volume-restores.ts';
 
 export const TICK_MS = 5000;
+export const MAX_UNCHECKED = 5;
 
 export interface BackupServiceDependencies
   extends TakeBackupDependencies,
@@ -53,6 +54,7 @@ export class BackupService extends PeriodicService {
   readonly #deps: BackupServiceDependencies;
   readonly #stopped = new AbortController();
   #isRunning = false;
+  #unchecked = 0;
 
   constructor(dependencies: BackupServiceDependencies) {
     super(dependencies.clock, TICK_MS);
@@ -115,7 +117,14 @@ export class BackupService extends PeriodicService {
       if (old?.restoring && kept !== old)
         return conflict(`volumes are still being restored from ${old.address}; see "fsched status"`);
       const { complete, restoring } = kept;
-      const history = { complete, restoring, failures: 0, problem: null, setUpAtMs: nowMs, dueAtMs: nowMs };
+      const history = {
+        complete,
+        restoring,
+        failures: 0,
+        problem: null,
+        inherited: catalog.backups[0]?.number ?? 0,
+        dueAtMs: nowMs,
+      };
       return succeed({ ...wanted, ...history, repositoryId, clusterId, series, secrets: sealed.value });
     });
     this.#deps.restores.forgetCatalog();
@@ -170,24 +179,32 @@ export class BackupService extends PeriodicService {
         `the master does not find the repository at ${plan.address}${isInBucket(plan.address) ? '' : ': mount that directory on every voter'}`,
       ];
     const [newest] = (await repository.catalog()).backups;
-    if (newest !== undefined && newest.clusterId !== plan.clusterId && newest.atMs > plan.setUpAtMs)
+    if (newest !== undefined && !isOwn(newest, plan))
       return [
         `the cluster ${newest.clusterId} now writes to ${plan.address}: turn its backups off, and set these up again`,
       ];
     await repository.unlock();
-    const gaps = await takeBackup(plan, repository, this.#deps);
+    const number = (newest?.number ?? 0) + 1;
+    const gaps = await takeBackup({ ...plan, number }, repository, this.#deps);
     restores.forgetCatalog();
-    const upkeep = await restores.unlessRestoring(() => this.#keepUp(plan, repository));
+    const upkeep = await restores.unlessRestoring(() => this.#keepUp(plan, number, repository));
     restores.forgetCatalog();
-    return [...(upkeep ?? []), ...gaps];
+    this.#unchecked = upkeep === null ? this.#unchecked + 1 : 0;
+    const busy = `the repository was in use after the last ${this.#unchecked} backups, so it was neither checked nor pruned`;
+    return [...(upkeep ?? (this.#unchecked >= MAX_UNCHECKED ? [busy] : [])), ...gaps];
   }
 
-  /** Nothing is removed from a damaged repository. Both steps need it to themselves, and otherwise wait for the next backup. */
-  async #keepUp({ keepSeconds }: BackupPlan, repository: BackupRepository): Promise<string[]> {
+  /** Nothing is removed from a damaged repository. Resolves with null if another process has locked it. */
+  async #keepUp(
+    { keepSeconds, failures }: BackupPlan,
+    number: number,
+    repository: BackupRepository,
+  ): Promise<string[] | null> {
     const { stateStore, clock } = this.#deps;
-    let problem = 'the repository fails "restic check", so its backups may be damaged';
+    let problem = 'the repository fails "restic check", so its backups may be damaged: set up another one';
     try {
-      await repository.check();
+      // The same part is read again until a backup succeeds, so that its damage is not forgotten.
+      await repository.check(Math.max(0, number - failures));
       problem = 'old backups cannot be removed';
       const catalog = await repository.catalog();
       const volumes = stateStore.volumes.ready().map((each) => volumeKeyOf(each, stateStore.tenants));
@@ -196,7 +213,7 @@ export class BackupService extends PeriodicService {
       );
       return [];
     } catch (error) {
-      return /already locked/.test(messageOf(error)) ? [] : [`${problem} (${messageOf(error)})`];
+      return /already locked/.test(messageOf(error)) ? null : [`${problem} (${messageOf(error)})`];
     }
   }
 }

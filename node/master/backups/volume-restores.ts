@@ -9,6 +9,7 @@ import {
   archiveOf,
   finishedBy,
   isCopyOf,
+  isOwn,
   newestCopy,
   type SavedBackup,
   type SavedVolume,
@@ -21,6 +22,7 @@ import type { PlanStore } from './plan-store.ts';
 import { joinProblems } from './take-backup.ts';
 
 const TICK_MS = 1000;
+export const UNREADABLE = 'the backups cannot be read';
 export const RETRY_MS = 15_000;
 /** Reading the catalog takes a second of CPU time, and any tenant may ask for it. */
 export const CATALOG_MS = 30_000;
@@ -84,15 +86,16 @@ export class VolumeRestores extends PeriodicService {
     return done;
   }
 
-  /** Newest first. Each has only the volumes of today's tenants. */
+  /** This cluster's backups, newest first. Each has only the volumes of today's tenants. */
   async list(): Promise<Answer<SavedBackup[]>> {
-    const { stateStore, clock } = this.#deps;
+    const { stateStore, plans, clock } = this.#deps;
     if (this.#catalog === null || clock.monotonicMs() - this.#catalog.atMs > CATALOG_MS)
       this.#catalog = { atMs: clock.monotonicMs(), backups: this.#readCatalog() };
     const found = await this.#catalog.backups;
     if (!found.ok) return found;
     const isOwned = (copy: SavedVolume): boolean => isCopyOf(copy, volumeKeyOf(copy, stateStore.tenants));
-    return succeed(found.value.map((each) => ({ ...each, volumes: each.volumes.filter(isOwned) })));
+    const own = found.value.filter((each) => plans.plan !== null && isOwn(each, plans.plan));
+    return succeed(own.map((each) => ({ ...each, volumes: each.volumes.filter(isOwned) })));
   }
 
   async restore({ target, atMs, ...request }: RestoreRequest): Promise<Answer<RestoredVolume>> {
@@ -176,16 +179,21 @@ export class VolumeRestores extends PeriodicService {
         throw error;
       }
     }
-    const attempt = (sizeBytes: number): Promise<Answer<VolumeView>> =>
-      transfers.import({ ...wanted, signal, sizeBytes, node: undefined, content: content() });
-    const sizeBytes = Math.max(copy.sizeBytes, stateStore.volumes.named(wanted)?.sizeBytes ?? 0);
+    const attempt = async (sizeBytes: number): Promise<Answer<VolumeView>> =>
+      stateStore.volumes.named(wanted)?.id === replaced?.id
+        ? transfers.import({ ...wanted, signal, sizeBytes, node: undefined, content: content() })
+        : conflict(`the volume ${labelOf(wanted)} was replaced meanwhile`);
+    const replaced = stateStore.volumes.named(wanted);
+    const sizeBytes = Math.max(copy.sizeBytes, replaced?.sizeBytes ?? 0);
     this.#readers++;
     try {
       await this.#upkeep;
       const first = await attempt(sizeBytes);
       // A directory can exceed its size, and an image needs some of its own for the file system.
       const imported =
-        !first.ok && /does not fit/.test(first.error.message) ? await attempt(2 * sizeBytes) : first;
+        !first.ok && /the archive does not fit/.test(first.error.message)
+          ? await attempt(2 * sizeBytes)
+          : first;
       return failure === undefined ? imported : unreadable(failure);
     } finally {
       this.#readers--;
@@ -193,5 +201,4 @@ export class VolumeRestores extends PeriodicService {
   }
 }
 
-const unreadable = (error: unknown): Answer<never> =>
-  conflict(`the backups cannot be read: ${messageOf(error)}`);
+const unreadable = (error: unknown): Answer<never> => conflict(`${UNREADABLE}: ${messageOf(error)}`);

@@ -46,18 +46,18 @@ export function conditionOf(
   { node, problem, wentBack, mark, usedShare = 0 }: Facts,
 ): Condition {
   const subject = `the volume ${labelOf(volume)}`;
-  const restore = (...flags: string[]): string => volumeCommand('restore', volume, ...flags, '--force');
+  const restore = volumeCommand('restore', volume, '--force');
   if (node === 'removed') return { status: 'node-removed', warning: removedWarning(volume) };
   if (node === 'away') return { status: 'node-away', warning: awayWarning(volume) };
   if (problem !== undefined)
     return {
       status: 'damaged',
-      warning: `${subject} is damaged on node ${volume.nodeName} (${problem}): adopt another copy with ${adoptCommand(volume)}, or restore a backup with ${restore()}; both leave the damaged files on the node`,
+      warning: `${subject} is damaged on node ${volume.nodeName} (${problem}): adopt another copy with ${adoptCommand(volume)}, or restore a backup with ${restore}; both leave the damaged files on the node`,
     };
   if (wentBack)
     return {
       status: 'went-back',
-      warning: `${subject} went back in time: node ${volume.nodeName} has ${mark ? `its files of ${formatIso(mark)}` : 'old files'}, but they changed until ${formatIso(volume.mark ?? 0)}; start that node with its newest disk, adopt that disk's files with ${adoptCommand(volume)}, restore an earlier backup with ${restore('--at', 'TIME')}, or keep these files with ${volumeCommand('accept', volume)}`,
+      warning: `${subject} went back in time: node ${volume.nodeName} has ${mark ? `its files of ${formatIso(mark)}` : 'old files'}, but they changed until ${formatIso(volume.mark ?? 0)}; start that node with its newest disk, adopt that disk's files with ${adoptCommand(volume)}, restore the last backup with ${restore}, or keep these files with ${volumeCommand('accept', volume)}`,
     };
   if (node === 'drained')
     return {

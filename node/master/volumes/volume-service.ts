@@ -243,6 +243,8 @@ export class VolumeService {
       if (volume.state === 'creating') {
         // Only a ready volume gets a mark. Its row is then from a log that `fsched recover` found incomplete.
         const [report] = await this.health.check(volume.node, [volume]);
+        const couldAsk = supports(stateStore.featureLevel, 'volumeHistory') && stateStore.member(volume.node);
+        if (report === undefined && couldAsk) return false;
         const keepsFiles = (report?.mark ?? 0) > (volume.mark ?? 0);
         const deleted = await this.#put(
           { ...volume, state: 'deleted' },

@@ -9,7 +9,7 @@ export const aPlan = (changes: Partial<BackupPlan> = {}): BackupPlan => ({
   keepSeconds: 86_400,
   clusterId: 'cluster',
   series: 'cluster',
-  setUpAtMs: 0,
+  inherited: 0,
   dueAtMs: 0,
   complete: null,
   failures: 0,

@@ -1,15 +1,17 @@
 /** Routes for scheduled backups. A tenant sees and restores only its own volumes. */
 
+import type { FastifyRequest } from 'fastify';
 import {
   type BackupPlan,
   DEFAULT_BACKUP_CRON,
   DEFAULT_KEEP_SECONDS,
 } from '../../../../protocols/schema/backup-plan.ts';
-import { type Answer, badRequest, succeed } from '../../../../protocols/schema/outcome.ts';
+import { type Answer, badRequest, conflict, succeed } from '../../../../protocols/schema/outcome.ts';
 import { formatIso } from '../../../base/lib/format.ts';
 import { unwrap } from '../../../calls/http/errors.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import type { BackupService } from '../../../master/backups/backup-service.ts';
+import { UNREADABLE } from '../../../master/backups/volume-restores.ts';
 import { clientSignal } from '../request-state.ts';
 import {
   BackupList,
@@ -24,6 +26,12 @@ import { presentVolume, VolumeParams } from '../schemas/volumes.ts';
 import { auditSubject, OPERATES_TENANT, visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
+
+/** restic's errors name the repository, which is not a tenant's business. */
+function shownTo<T>({ principal }: FastifyRequest, answer: Answer<T>): T {
+  const isPrivate = !answer.ok && principal?.tenant && answer.error.message.startsWith(UNREADABLE);
+  return unwrap(isPrivate ? conflict(`${UNREADABLE}: ask the cluster's operator`) : answer);
+}
 
 export function backupRoutes(app: App, { backend }: RouteContext): void {
   const route = routeGroup(app, 'backups');
@@ -88,7 +96,7 @@ export function backupRoutes(app: App, { backend }: RouteContext): void {
     config: { scope: 'read', waitsFor: () => 'backup' },
     response: { 200: BackupList, ...masterErrors(404, 409) },
     handler: async (request) => ({
-      backups: unwrap(await backend.withBackups(({ restores }) => restores.list())).map(
+      backups: shownTo(request, await backend.withBackups(({ restores }) => restores.list())).map(
         ({ atMs, volumes }) => ({
           finished_at: formatIso(atMs),
           volumes: visibleTo(request, volumes, (each) => each).map(({ name, tenant }) => ({ name, tenant })),
@@ -122,7 +130,8 @@ export function backupRoutes(app: App, { backend }: RouteContext): void {
         force,
         signal: clientSignal(reply),
       };
-      const { view, savedAtMs } = unwrap(
+      const { view, savedAtMs } = shownTo(
+        request,
         await backend.withBackups(({ restores }) => restores.restore(wanted)),
       );
       return { ...presentVolume(view), backup_finished_at: formatIso(savedAtMs) };

@@ -10,6 +10,7 @@
  * The keys come last, and nothing counts without them, because restic saves a truncated stream if the daemon dies.
  * The state comes first, so that no run counts as finished whose writes are missing from a volume.
  */
+import type { BackupPlan } from '../../../../protocols/schema/backup-plan.ts';
 import { DEFAULT_TENANT, type Tenant } from '../../../../protocols/schema/tenant.ts';
 import type { Volume } from '../../../../protocols/schema/volume.ts';
 
@@ -43,6 +44,8 @@ export interface SavedVolume extends VolumeKey, Pick<Volume, 'sizeBytes'> {
 
 export interface SavedBackup {
   readonly id: string;
+  /** One more than that of the backup before. It gives the order, because a clock may be wrong. */
+  readonly number: number;
   readonly atMs: number;
   readonly clusterId: string;
   readonly series: string;
@@ -60,7 +63,7 @@ export interface Catalog {
 
 export type Part =
   | { readonly part: 'state' }
-  | ({ readonly part: 'keys' } & Pick<SavedBackup, 'clusterId' | 'series'>)
+  | ({ readonly part: 'keys' } & Pick<SavedBackup, 'number' | 'clusterId' | 'series'>)
   | ({ readonly part: 'volume' } & Omit<SavedVolume, 'snapshot' | 'atMs'>);
 
 export const tagsOf = (backup: string, part: Part): string[] =>
@@ -116,10 +119,23 @@ export function catalogOf(snapshots: readonly Snapshot[]): Catalog | null {
       }),
     );
     const { clusterId = '', series = '' } = fields;
-    backups.push({ id, atMs, clusterId, series, state: state.snapshot, keys: keys.snapshot, volumes });
+    backups.push({
+      id,
+      number: Number(fields.number),
+      atMs,
+      clusterId,
+      series,
+      state: state.snapshot,
+      keys: keys.snapshot,
+      volumes,
+    });
   }
-  return { backups: backups.sort((a, b) => b.atMs - a.atMs), unfinished };
+  return { backups: backups.sort((a, b) => b.number - a.number), unfinished };
 }
+
+/** Whether a plan's cluster has made the backup, or found it when it was set up. Others are of a restored copy. */
+export const isOwn = (backup: SavedBackup, plan: Pick<BackupPlan, 'clusterId' | 'inherited'>): boolean =>
+  backup.clusterId === plan.clusterId || backup.number <= plan.inherited;
 
 /** Times are shown in whole seconds, and a shown time selects its backup. */
 export const finishedBy = (backups: readonly SavedBackup[], atMs = Number.POSITIVE_INFINITY): SavedBackup[] =>

@@ -7,6 +7,7 @@ import { type Restic, ResticError, SILENCE_MS, textOf } from './restic.ts';
 
 const MISSING = /unable to open config file.*(?:no such file|does not exist)|repository does not exist/i;
 const FORGOTTEN_AT_ONCE = 1000;
+const CHECKED_PARTS = 32;
 
 export const secretsOf = (credentials: RepositoryCredentials): Secret[] =>
   Object.entries(credentials).map(([name, value]) => ({ name, value: Buffer.from(value) }));
@@ -83,9 +84,13 @@ export class Repository {
     if (snapshots.length > 0) await textOf(this.#restic(['prune'], call));
   }
 
-  /** A backup reuses the data that the index lists, so it would succeed although that data is gone. */
-  async check(): Promise<void> {
-    await textOf(this.#restic(['check', '--with-cache'], { silenceMs: SILENCE_MS.upkeep }));
+  /**
+   * A backup reuses the data that the index lists, so it would succeed although that data is gone or damaged.
+   * @param turn selects the part of the data that is read
+   */
+  async check(turn: number): Promise<void> {
+    const subset = `--read-data-subset=${(turn % CHECKED_PARTS) + 1}/${CHECKED_PARTS}`;
+    await textOf(this.#restic(['check', '--with-cache', subset], { silenceMs: SILENCE_MS.upkeep }));
   }
 }
 

@@ -52,6 +52,7 @@ export async function sourceIn(
         repositoryId,
         secrets: secretsOf(credentials).map((secret) => seal(key, BACKUP_OWNER, secret)),
         restoring: { backup: backup.id, nodes: [...new Set(volumes.map(({ node }) => node))] },
+        inherited: Math.max(old.inherited, backup.number),
         revision: old.revision + 1,
       };
       const planned = ({ tenant, name, sizeBytes }: Volume): PlannedVolume => {

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { formatIso } from '../../../../../node/base/lib/format.ts';
 import { backupCluster } from '../../master/backups/fixture.ts';
-import { startRest } from './harness.ts';
+import { FakeBackend } from './fake-backend.ts';
+import { nobodyTrusted, startRest } from './harness.ts';
 
 const SETTINGS = { repository: '/backups', password: 'hunter2' };
 
@@ -63,4 +64,18 @@ test('a restore replaces a volume only by force, and takes the backup of the giv
   assert.equal((await restore({ at: 'yesterday', force: true })).status, 400);
   assert.equal((await restore({ at, force: true })).json.backup_finished_at, at);
   assert.deepEqual(world.imported, ['default/data: data v1']);
+});
+
+test("restic's errors are hidden from a tenant's token", async () => {
+  const cluster = backupCluster();
+  await cluster.setUp();
+  cluster.repository.before.catalog = () => Promise.reject(new Error('no bucket at s3.internal'));
+  const backend = new FakeBackend();
+  backend.withBackups = (use) => use(cluster);
+  await using rest = await startRest({}, backend, { trusts: nobodyTrusted });
+  const error = async () =>
+    (await rest.call('GET', '/backups', undefined, backend.addToken('a'.repeat(32), 'read'))).text;
+  assert.match(await error(), /s3\.internal/);
+  backend.bound = 'acme';
+  assert.match(await error(), /operator/);
 });

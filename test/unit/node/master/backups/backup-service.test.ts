@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { TICK_MS } from '../../../../../node/master/backups/backup-service.ts';
+import { MAX_UNCHECKED, TICK_MS } from '../../../../../node/master/backups/backup-service.ts';
 import { PlanStore } from '../../../../../node/master/backups/plan-store.ts';
 import { copyLimitMs, joinProblems } from '../../../../../node/master/backups/take-backup.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aPlan } from '../../../../support/builders/backups.ts';
 import { unexpected } from '../../../../support/builders/calls.ts';
-import { aVolume, putVolume } from '../../../../support/builders/volumes.ts';
+import { aVolume, mounting, putVolume } from '../../../../support/builders/volumes.ts';
 import { TASK } from '../../cluster/state/fixtures.ts';
 import { codeOf, problemOf } from '../volumes/fixture.ts';
 import { backupCluster } from './fixture.ts';
@@ -152,7 +152,7 @@ test('old backups are removed, unless the repository is damaged or in use', asyn
   clock.advance(3_600_000);
   repository.before.check = failing('pack is missing');
   await backUp();
-  assert.match(plan().problem ?? '', /may be damaged \(pack is missing/);
+  assert.match(plan().problem ?? '', /may be damaged.*pack is missing/);
   repository.before.check = failing('repository is already locked by PID 5');
   await backUp();
   assert.deepEqual({ problem: plan().problem, kept: await kept() }, { problem: null, kept: 6 });
@@ -282,4 +282,61 @@ test('a change that the state refuses is made again from the newer plan, or else
   assert.equal(codeOf(await changeAgainst(1)), 'OK');
   assert.partialDeepStrictEqual(plan(), { keepSeconds: 7200, failures: 1 });
   assert.equal(codeOf(await changeAgainst(2)), 'UNAVAILABLE');
+});
+
+test('a backup fails if the function of a volume is deployed during it', async () => {
+  for (const staged of [undefined, true] as const) {
+    const { setUp, addVolume, repository, apply, plan, backUp } = backupCluster();
+    addVolume();
+    repository.before.saveStream = () => {
+      delete repository.before.saveStream;
+      assert.ok(apply({ type: 'task-create', task: mounting({ id: 'new', ...(staged && { staged }) }) }).ok);
+    };
+    await setUp();
+    assert.match(plan().problem ?? '', /deployed during the backup/);
+    await backUp();
+    assert.equal(plan().problem === null, !staged);
+  }
+});
+
+test('a volume that went back in time is not saved over its newer copy', async (t) => {
+  const { setUp, addVolume, service, plan, steps } = backupCluster();
+  addVolume();
+  t.mock.method(service, 'view', async () => ({ status: 'went-back' }));
+  await setUp();
+  assert.match(plan().problem ?? '', /went back in time/);
+  assert.deepEqual(steps, []);
+});
+
+test('a repository that can never be checked becomes a problem', async () => {
+  const { setUp, repository, plan, backUp } = backupCluster();
+  repository.before.check = failing('repository is already locked');
+  await setUp();
+  for (let count = 2; count < MAX_UNCHECKED; count++) await backUp();
+  assert.equal(plan().problem, null);
+  await backUp();
+  assert.match(plan().problem ?? '', /neither checked nor pruned/);
+  delete repository.before.check;
+  await backUp();
+  assert.equal(plan().problem, null);
+});
+
+test('the stored failure of a volume has no remedy, which could replace newer files later', async () => {
+  for (const step of ['snapshot', 'read'] as const) {
+    const { setUp, addVolume, replies, plan } = backupCluster();
+    addVolume();
+    replies[step] = () => null;
+    await setUp();
+    assert.equal(plan().problem, 'the volume data was not saved (its node a did not respond)');
+  }
+});
+
+test('each check reads another part of the data, but the same one after a failure', async () => {
+  const { setUp, repository, backUp } = backupCluster();
+  await setUp();
+  repository.before.check = failing('damaged');
+  await backUp();
+  delete repository.before.check;
+  await backUp();
+  assert.deepEqual(repository.turns, [1, 2, 2]);
 });

@@ -181,3 +181,25 @@ test('a restored cluster takes a volume that its backup lacks from the one befor
   await wait(1000);
   assert.deepEqual(world.imported, ['default/data: data v2', 'acme/books: books v3']);
 });
+
+test('the original restores nothing that a restored copy of it has backed up', async () => {
+  const { world, plan, plans, setUp: takeOver, restore } = await setUp();
+  const original = plan();
+  Object.assign(world, { clusterId: 'rehearsal', files: 'v3' });
+  await takeOver();
+  await restore();
+  await plans.change(() => original);
+  await restore();
+  assert.deepEqual(world.imported, ['default/data: data v3', 'default/data: data v2']);
+});
+
+test('a second attempt does not replace a volume that was imported during the first', async () => {
+  const { restore, replies, apply, stateStore, world } = await setUp();
+  replies.unpack = () => {
+    const old = stateStore.volumes.named({ tenant: 'default', name: 'data' }) ?? assert.fail();
+    apply({ type: 'volume-put', volume: { ...old, id: 'imported' }, from: null, replaces: old.id });
+    return { type: 'refused', code: 'VOLUME', message: 'the archive does not fit' };
+  };
+  assert.match(problemOf(await restore()), /replaced meanwhile/);
+  assert.equal(world.imported.length, 1);
+});

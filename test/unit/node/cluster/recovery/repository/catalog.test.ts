@@ -14,14 +14,14 @@ import {
 const DAY_MS = 86_400_000;
 const KEY = { tenant: 'default', name: 'data', tenantSinceMs: 0 };
 const STATE = { part: 'state' } as const;
-const KEYS = { part: 'keys', clusterId: 'c', series: 's' } as const;
+const KEYS = { part: 'keys', number: 0, clusterId: 'c', series: 's' } as const;
 const VOLUME = { part: 'volume', ...KEY, sizeBytes: 1 } as const;
 
 const onDay = (day: number, ...parts: Part[]) =>
   parts.map((part) => ({
     id: `${part.part}${day}`,
     time: new Date(day * DAY_MS + 500).toISOString(),
-    tags: tagsOf(`b${day}`, part),
+    tags: tagsOf(`b${day}`, part.part === 'keys' ? { ...part, number: day } : part),
   }));
 const read = (...days: ReturnType<typeof onDay>[]) => catalogOf(days.flat()) ?? assert.fail();
 
@@ -29,7 +29,7 @@ test('the tags of format 1 stay readable', () => {
   const tags = [
     'part=state',
     'part=volume,tenant=acme.web,name=shop-data,tenantSinceMs=17,sizeBytes=1024',
-    'part=keys,clusterId=c2,series=c1',
+    'part=keys,number=7,clusterId=c2,series=c1',
   ];
   const time = '2026-01-01T03:00:20.101449886+01:00';
   const snapshots = tags.map((each, at) => ({
@@ -47,7 +47,9 @@ test('the tags of format 1 stay readable', () => {
     sizeBytes: 1024,
   };
   assert.deepEqual(catalogOf(snapshots), {
-    backups: [{ id: 'b', atMs, clusterId: 'c2', series: 'c1', state: 's0', keys: 's2', volumes: [volume] }],
+    backups: [
+      { id: 'b', number: 7, atMs, clusterId: 'c2', series: 'c1', state: 's0', keys: 's2', volumes: [volume] },
+    ],
     unfinished: [],
   });
 });
@@ -113,4 +115,9 @@ test('the parts of an unfinished backup expire after a day', () => {
     expiredIn(read(onDay(0, STATE, VOLUME)), { keepMs: 0, nowMs, volumes: [KEY] });
   assert.deepEqual(expired(ABANDONED_MS + 500), []);
   assert.deepEqual(expired(ABANDONED_MS + 501), ['state0', 'volume0']);
+});
+
+test('a backup of a clock that was ahead does not stay the newest', () => {
+  const ahead = onDay(1, STATE, VOLUME, KEYS).map((each) => ({ ...each, time: '2099-01-01T00:00:00Z' }));
+  assert.equal(newestCopy(read(ahead, onDay(2, STATE, VOLUME, KEYS)).backups, KEY)?.snapshot, 'volume2');
 });

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { basename } from 'node:path';
 import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../../../../../node/base/os/adapters.ts';
@@ -18,7 +19,7 @@ import { FakeClock } from '../../../../../support/fake-clock.ts';
 import { FakeRepository } from '../../../../../support/fake-repository.ts';
 
 const skip = spawnSync('restic', ['version']).status !== 0 && 'restic is not installed';
-const KEYS = { part: 'keys', clusterId: 'c', series: 's' } as const;
+const KEYS = { part: 'keys', number: 1, clusterId: 'c', series: 's' } as const;
 const VOLUME = { part: 'volume', tenant: 'a.b', name: 'c_d', tenantSinceMs: 5, sizeBytes: 7 } as const;
 const bytesOf = (text: string) => Readable.from([Buffer.from(text)]);
 
@@ -56,7 +57,7 @@ for (const kind of ['restic', 'the fake'])
     assert.partialDeepStrictEqual(backup, { id: 'b1', clusterId: 'c', series: 's', volumes: [volume] });
     assert.equal(await textOf(repository.read(backup.volumes[0]?.snapshot ?? '', 'a.tar')), 'files');
     await assert.rejects(textOf(repository.read(backup.state, 'a.tar')));
-    await repository.check();
+    await repository.check(0);
     await repository.remove([backup.keys]);
     assert.deepEqual((await repository.catalog()).backups, []);
   });
@@ -72,9 +73,16 @@ test('a wrong password and lost data are errors, and no missing repository', { s
     /^ResticError: restic: wrong password/,
   );
   await repository.saveStream('b1', { part: 'state' }, 'state', bytesOf('the state'));
+  const [pack = assert.fail()] = globSync(`${options.address}/data/*/*`);
+  const bytes = readFileSync(pack);
+  rmSync(pack);
+  writeFileSync(pack, bytes.fill(0, 20, 24));
+  // restic divides packs by the first byte of their names.
+  const turn = Number.parseInt(basename(pack).slice(0, 2), 16);
+  await assert.rejects(repository.check(turn), /contains errors/);
   rmSync(`${options.address}/data`, { recursive: true });
   mkdirSync(`${options.address}/data`);
-  await assert.rejects(repository.check(), /contains errors/);
+  await assert.rejects(repository.check(0), /contains errors/);
 });
 
 test('restic is stopped when it stalls or is aborted, and saves nothing', { skip }, async (t) => {
