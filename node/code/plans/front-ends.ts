@@ -3,7 +3,7 @@ import { dirname, join, relative } from 'node:path';
 import { orNull } from '../../base/lib/or-null.ts';
 import { singleQuoted } from '../../base/lib/shell-quote.ts';
 import { pnpmVersionOf } from '../environments/npm/manager.ts';
-import { type Table, tableAt } from '../manifests/inputs.ts';
+import { stringOf, type Table, tableAt } from '../manifests/inputs.ts';
 import { wordsOf } from '../runtimes/http/start-file.ts';
 import { buildScriptOf, managerOf } from './node.ts';
 import type { Choice, Project } from './project.ts';
@@ -47,8 +47,14 @@ export async function frontEnds(project: Project): Promise<FrontEnd[]> {
     const json = await project.table(file);
     const install = scriptOf(json, 'build') && (await installOf(project, directory, json));
     if (!install) continue;
+    // A script may call the package manager, which is on PATH only below npx.
+    const [npx, manager = 'npm'] = /^npx --yes (\w+)@\S+/.exec(install) ?? [];
+    const callsManager = Object.values(tableAt(json, 'scripts')).some((each) =>
+      wordsOf(stringOf(each)).includes(manager),
+    );
+    const runner = npx !== undefined && callsManager ? npx : 'npm';
     const running = (script: string): Choice => ({
-      command: `(cd ${directory} && ${install} && npm run ${script} && rm -rf node_modules)`,
+      command: `(cd ${directory} && ${install} && ${runner} run ${script} && rm -rf node_modules)`,
       source: `scripts.${script} in ${file}`,
     });
     const buildOf = async (path: string): Promise<Choice | undefined> => {

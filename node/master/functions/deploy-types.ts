@@ -169,7 +169,7 @@ export interface Guess {
   readonly isDeclared: boolean;
   /** Whether the user gave a candidate's command. It is refused only if it replaces another command. */
   readonly isGiven?: boolean;
-  /** Whether the project has the template of a front page, so that 404 is not normal. */
+  /** Whether the project has a front page, so that 404 is not normal. */
   readonly hasPages?: boolean;
   /** The other candidates, best first, with the flags of `deploy` that select each. */
   readonly others: readonly OfferedCandidate[];

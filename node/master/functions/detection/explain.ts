@@ -11,8 +11,9 @@ import { type Found, ONE_OF_SEVERAL } from './handler-candidates.ts';
 
 const MAX_LISTED = 12;
 const MAX_NOTED = 3;
-/** An API may have templates too, for its mail. */
-const PAGE_TEMPLATE = /(?:^|\/)(?:templates|views)\/(?:[\w-]+\/)?(?:index|home|login)\.\w+$/;
+/** The template or the source of a front page. An API may have templates too, for its mail, and pages in its docs. */
+const FRONT_PAGE =
+  /(?:^|\/)(?:templates|views)\/(?:[\w-]+\/)?(?:index|home|login)\.\w+$|^(?!docs?\/|tests?\/|coverage\/|htmlcov\/)(?:[\w-]+\/){1,2}index\.html$/;
 const MAX_MANIFEST_BYTES = 256 * 1024;
 
 const offered = (candidate: Candidate): OfferedCandidate => ({
@@ -140,7 +141,7 @@ export function guessOf(
   return {
     isDeclared: chosen.evidence === 'procfile',
     ...(isGiven && { isGiven }),
-    ...(paths.some((path) => PAGE_TEMPLATE.test(path)) && { hasPages: true }),
+    ...(paths.some((path) => FRONT_PAGE.test(path)) && { hasPages: true }),
     others: candidates.filter(isOffered).slice(0, MAX_LISTED).map(offered),
   };
 }

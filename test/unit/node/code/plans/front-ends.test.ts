@@ -80,6 +80,8 @@ test("a front end is installed by its lock file's package manager", async () => 
       { 'ui/package.json': JSON.stringify({ ...UI, packageManager: 'pnpm@9.7.0;x' }) },
       /pnpm@9\.7\.0 install/,
     ],
+    [{ 'ui/yarn.lock': '', 'ui/package.json': '{"scripts": {"build": "yarn a"}}' }, /yarn@1 run build/],
+    [{ 'ui/yarn.lock': '' }, / npm run build/],
     [{ 'ui/yarn.lock': '__metadata:' }, /^go build/],
   ];
   for (const [change, expected] of cases)

@@ -235,6 +235,8 @@ test("a guess knows whether the project has a front page's template", async () =
   const { candidates, chosen } = await detected(FLASK);
   const hasPages = (path: string) => guessOf(candidates, chosen, [path])?.hasPages;
   assert.equal(hasPages('shop/templates/auth/login.html'), true);
+  assert.equal(hasPages('frontend/index.html'), true);
+  assert.equal(hasPages('docs/index.html'), undefined);
   assert.equal(hasPages('templates/welcome-mail.html'), undefined);
 });
 
