@@ -12,6 +12,8 @@ export interface GoSource {
 const TOKEN = /\/\/.*|\/\*[\s\S]*?(?:\*\/|$)|`[^`]*`?|"(?:[^"\\\n]|\\.)*"?|'(?:[^'\\\n]|\\.)*'?|\w+/g;
 /** Imports come before the first of these keywords. */
 const DECLARATIONS = ['func', 'var', 'const', 'type'];
+/** A constraint that only excludes a tag, such as `!dev`, holds for a plain build. */
+const BY_DEFAULT = /^\/\/(?:go:| ?\+)build\s+!(?!(?:linux|unix|cgo|gc|amd64|arm64)\b)\w+\s*$/;
 
 const unquoted = (word: string): string => word.replace(/^["`]|["`]$/g, '');
 
@@ -25,7 +27,8 @@ export function parseGoSource(text: string): GoSource {
     isHead &&= !DECLARATIONS.includes(token);
     if (!isHead && !hasEmbeds) break;
     if (/^\/\/go:embed\s/.test(token)) embeds.push(token.match(/"[^"]*"|`[^`]*`|\S+/g)?.slice(1) ?? []);
-    else if (/^\/\/(?:go:| ?\+)build\s/.test(token)) isConstrained ||= head.length === 0;
+    else if (/^\/\/(?:go:| ?\+)build\s/.test(token))
+      isConstrained ||= head.length === 0 && !BY_DEFAULT.test(token);
     else if (isHead && !token.startsWith('/')) head.push(token);
   }
   return {

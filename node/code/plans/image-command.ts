@@ -29,12 +29,12 @@ function wordsIn(text: string): string[] | null {
 }
 
 /** Returns the last stage's command without its wrapper, with `$PORT` and the project's own paths. */
-function commandIn(dockerfile: string, project: Pick<Project, 'has'>): string[] {
+function commandIn(dockerfile: string, project: Pick<Project, 'has'>): { words: string[]; port?: number } {
   const all = instructionsOf(dockerfile);
   const last = new Map(all.slice(all.findLastIndex(([name]) => name === 'from')));
   const entry = wordsIn(last.get('entrypoint') ?? '');
   const command = wordsIn(last.get('cmd') ?? '');
-  if (entry === null || command === null) return [];
+  if (entry === null || command === null) return { words: [] };
   const isWrapped = WRAPPER.test(basename(entry[0] ?? ''));
   // A wrapper that gets only options passes them to a program of its own.
   const words = !isWrapped
@@ -52,20 +52,24 @@ function commandIn(dockerfile: string, project: Pick<Project, 'has'>): string[] 
     port !== undefined && new RegExp(`^[\\w.:=-]*(?<![^:=])${port}$`).test(word)
       ? `${word.slice(0, -port.length)}$PORT`
       : shellLine([word]);
-  return [basename(program), ...rest.map(inSource).map(withPort)];
+  const translated = [basename(program), ...rest.map(inSource).map(withPort)];
+  const isFixed =
+    Number(port) >= 1 && Number(port) <= 65_535 && !translated.some((word) => word.endsWith('$PORT'));
+  return { words: translated, ...(isFixed && { port: Number(port) }) };
 }
 
 /** @param found what the other rules have found, of which a compiled program gets the arguments */
 export async function imageCommand(project: Project, found: readonly Finding[]): Promise<Finding[]> {
   const file = DOCKERFILES.find((name) => project.has(name));
   if (file === undefined) return [];
-  const [program = '', ...words] = commandIn(await project.text(file), project);
+  const { words: all, ...exposed } = commandIn(await project.text(file), project);
+  const [program = '', ...words] = all;
   if (words.length === 0 || words.join(' ').length > MAX_COMMAND_LENGTH) return [];
   const offer = (start: string, finding: Finding): Finding[] => {
     const command = [start, ...words].join(' ');
     const serve = { command, source: `the command of ${file}` };
     const isNew = found.every((each) => each.serve?.command !== command);
-    return isNew ? [{ ...finding, serve, doubt: 'it is written for the image' }] : [];
+    return isNew ? [{ ...finding, ...exposed, serve, doubt: 'it is written for the image' }] : [];
   };
   if (INTERPRETER.test(program)) return offer(program.replace(/[\d.]+$/, ''), {});
   if (PYTHON_SERVER.test(program))

@@ -35,12 +35,21 @@ test('a front end is built first if a Go program embeds its missing output', asy
     });
 });
 
+test('a file that only a tag would leave out counts', async () => {
+  const { builds } = await planOf({
+    ...SHOP,
+    'ui/a.go': `//go:build !dev\n// +build !dev\r\n\n${embedding('dist')}`,
+  });
+  assert.deepEqual(builds, [UI_BUILD, GO_BUILD]);
+});
+
 test('a Go program that may compile without its front end is built alone', async () => {
   const changes: Files[] = [
     { 'ui/dist/assets/a.js': '' },
     { 'ui/a.go': embedding('static'), 'ui/static/a.png': '' },
     { 'ui/a.go': embedding('*.json all:a.go "a.go"\r') },
     { 'ui/a.go': `//go:build release\n\n${embedding('dist')}` },
+    { 'ui/a.go': `//go:build !linux\n\n${embedding('dist')}` },
     { 'ui/a.go': '', 'ui/a_windows.go': embedding('dist') },
     { 'ui/a.go': `package ui\nconst example = \`${embedding('dist')}\`` },
     { 'main.go': `${MAIN}\nvar name = "example.com/shop/ui"` },

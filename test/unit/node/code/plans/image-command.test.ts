@@ -11,7 +11,10 @@ async function offered(instructions: string, files: Record<string, string> = { '
   const { servers } = await findServers(new Project(memoryFiles({ ...files, Dockerfile })));
   const found = servers.find(({ serve }) => serve.source.includes('Dockerfile'));
   assert.ok(found === undefined || found.doubt !== undefined, 'it is never chosen');
-  return found && [...found.builds.map(({ command }) => command), found.serve.command].join(' ; ');
+  return (
+    found &&
+    [...found.builds.map(({ command }) => command), found.serve.command, found.port ?? []].flat().join(' ; ')
+  );
 }
 
 test("an interpreter's command is offered with the project's paths and $PORT", async () => {
@@ -28,6 +31,8 @@ test("an interpreter's command is offered with the project's paths and $PORT", a
     "node a.js --port=$PORT $PORT :$PORT 180 '$80'",
   );
   assert.equal(await offered('ENTRYPOINT ["/entrypoint.sh"]\nCMD ["python", "run.py"]'), 'python run.py');
+  assert.equal(await offered('EXPOSE 8181\nCMD python run.py'), 'python run.py ; 8181');
+  assert.equal(await offered('EXPOSE 99999\nCMD python run.py'), 'python run.py');
   assert.equal(await offered('CMD ["gunicorn", "a:b"]'), 'pip install gunicorn ; gunicorn a:b');
 });
 
