@@ -3,7 +3,9 @@ import Type from 'typebox';
 import { ClusterId, listOf, moment, NodeId, name, nullable, type Value, whole } from './fields.ts';
 import { Schedule } from './schedule.ts';
 import { SealedSecrets } from './secret.ts';
+import { VolumeId } from './volume.ts';
 
+export const MAX_UNSAVED = 1000;
 export const MAX_PROBLEM_LENGTH = 2000;
 export const DEFAULT_BACKUP_CRON = '0 3 * * *';
 export const DEFAULT_KEEP_SECONDS = 30 * 86_400;
@@ -62,6 +64,8 @@ export const BackupPlan = Type.Object({
   /** The failures since then, and the last one's cause. */
   failures: whole(),
   problem: nullable(Type.String({ maxLength: MAX_PROBLEM_LENGTH })),
+  /** The volumes that the last backup tried to save, and could not. */
+  unsaved: listOf(VolumeId, MAX_UNSAVED),
   /** Set by `fsched restore`, until the volumes that were on these nodes are back. */
   restoring: nullable(Type.Object({ backup: name(64), nodes: listOf(NodeId, 4096) })),
   /** Each change adds one. */

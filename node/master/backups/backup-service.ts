@@ -15,6 +15,7 @@ import {
   succeed,
   unprocessable,
 } from '../../../protocols/schema/outcome.ts';
+import type { Volume } from '../../../protocols/schema/volume.ts';
 import { PeriodicService } from '../../base/lib/periodic.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { BACKUP_OWNER } from '../../base/secrets/sealing.ts';
@@ -121,6 +122,7 @@ export class BackupService extends PeriodicService {
         complete,
         restoring,
         failures: 0,
+        unsaved: [],
         problem: null,
         inherited: catalog.backups[0]?.number ?? 0,
         dueAtMs: nowMs,
@@ -158,18 +160,19 @@ export class BackupService extends PeriodicService {
     if (began === null || this.#isRunning || isPaused(began, clusterId()) || !isDue(began, startedAtMs))
       return;
     this.#isRunning = true;
-    const problem = await this.#backUp(began).then(joinProblems, messageOf);
+    const unsaved: string[] = [];
+    const problem = await this.#backUp(began, ({ id }) => unsaved.push(id)).then(joinProblems, messageOf);
     if (!this.#stopped.signal.aborted) {
       if (problem === null) logger.info({ repository: began.address }, 'backup finished');
       else logger.error({ repository: began.address, problem }, 'backup failed');
       await plans.change((plan) =>
-        afterBackup(plan, { began, startedAtMs, endedAtMs: clock.nowMs(), problem }),
+        afterBackup(plan, { began, startedAtMs, endedAtMs: clock.nowMs(), problem, unsaved }),
       );
     }
     this.#isRunning = false;
   }
 
-  async #backUp(plan: BackupPlan): Promise<string[]> {
+  async #backUp(plan: BackupPlan, onUnsaved: (volume: Volume) => void): Promise<string[]> {
     const { plans, restores } = this.#deps;
     const connected = plans.connect({ signal: this.#stopped.signal, isBackground: true });
     if (!connected.ok) return [connected.error.message];
@@ -185,7 +188,7 @@ export class BackupService extends PeriodicService {
       ];
     await repository.unlock();
     const number = (newest?.number ?? 0) + 1;
-    const gaps = await takeBackup({ ...plan, number }, repository, this.#deps);
+    const gaps = await takeBackup({ ...plan, number }, repository, this.#deps, onUnsaved);
     restores.forgetCatalog();
     const upkeep = await restores.unlessRestoring(() => this.#keepUp(plan, number, repository));
     restores.forgetCatalog();

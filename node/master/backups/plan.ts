@@ -1,5 +1,5 @@
 /** When a backup is due, and what a plan's history says about its health. Pure. */
-import { type BackupPlan, MAX_PROBLEM_LENGTH } from '../../../protocols/schema/backup-plan.ts';
+import { type BackupPlan, MAX_PROBLEM_LENGTH, MAX_UNSAVED } from '../../../protocols/schema/backup-plan.ts';
 import { backOff } from '../../base/lib/back-off.ts';
 import { parseCron } from '../../base/lib/cron.ts';
 import { formatIso } from '../../base/lib/format.ts';
@@ -30,12 +30,13 @@ export interface BackupResult {
   readonly startedAtMs: number;
   readonly endedAtMs: number;
   readonly problem: string | null;
+  readonly unsaved?: readonly string[];
 }
 
 /** A request or a change of the plan during the backup keeps its due time, and so gets a backup of its own. */
 export function afterBackup(
   plan: BackupPlan,
-  { began, startedAtMs, endedAtMs, problem }: BackupResult,
+  { began, startedAtMs, endedAtMs, problem, unsaved = [] }: BackupResult,
 ): BackupPlan {
   if (plan.repositoryId !== began.repositoryId) return plan;
   const nextMs = nextAfter(plan, endedAtMs);
@@ -44,6 +45,7 @@ export function afterBackup(
     ...plan,
     dueAtMs: plan.dueAtMs === began.dueAtMs ? nextMs && Math.min(nextMs, retryMs) : plan.dueAtMs,
     complete: problem === null ? { startedAtMs, endedAtMs } : plan.complete,
+    unsaved: unsaved.slice(0, MAX_UNSAVED),
     failures: problem === null ? 0 : plan.failures + 1,
     problem: problem?.slice(0, MAX_PROBLEM_LENGTH).toWellFormed() ?? null,
   };

@@ -61,6 +61,7 @@ export async function takeBackup(
   { number, clusterId, series }: Pick<SavedBackup, 'number' | 'clusterId' | 'series'>,
   repository: BackupRepository,
   deps: TakeBackupDependencies,
+  onUnsaved: (volume: Volume) => void,
 ): Promise<string[]> {
   const { stateStore, openState, random } = deps;
   const id = random.id();
@@ -79,7 +80,10 @@ export async function takeBackup(
       // A restore would give the earlier code a volume that a release command has migrated.
       (versions) =>
         versions === mounting(volume, versionsBefore) && !versions.includes(STAGED) ? null : DEPLOYED,
-      (error: unknown) => `was not saved (${messageOf(error)})`,
+      (error: unknown) => {
+        onUnsaved(volume);
+        return `was not saved (${messageOf(error)})`;
+      },
     );
     if (problem !== null && stateStore.volumes.named(volume) !== undefined)
       gaps.push(`the volume ${labelOf(volume)} ${problem}`);

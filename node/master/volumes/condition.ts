@@ -27,6 +27,8 @@ export interface Condition {
 
 export interface Facts extends Partial<Omit<VolumeReport, 'id'>> {
   readonly node: 'up' | 'drained' | 'away' | 'removed';
+  /** Whether the last scheduled backup failed on it. */
+  readonly isUnsaved?: boolean;
 }
 
 export const stopsFunction = ({ status }: Condition): boolean =>
@@ -43,7 +45,7 @@ export const deletedWarning = (volume: Pick<Volume, 'tenant' | 'name'>): string 
 
 export function conditionOf(
   volume: Volume,
-  { node, problem, wentBack, mark, usedShare = 0 }: Facts,
+  { node, problem, wentBack, mark, usedShare = 0, isUnsaved }: Facts,
 ): Condition {
   const subject = `the volume ${labelOf(volume)}`;
   const restore = volumeCommand('restore', volume, '--force');
@@ -64,5 +66,8 @@ export function conditionOf(
       status: 'node-drained',
       warning: `${subject} is on node ${volume.nodeName}, which is drained: run "fsched undrain ${volume.nodeName}", or move the volume (see "fsched volume import --help")`,
     };
-  return { status: usedShare < 1 ? 'ready' : 'full', warning: fillAdvice(volume, usedShare) };
+  const unsaved = isUnsaved
+    ? `${subject} is missing from the last backup; "fsched backups" tells an admin why`
+    : null;
+  return { status: usedShare < 1 ? 'ready' : 'full', warning: fillAdvice(volume, usedShare) ?? unsaved };
 }

@@ -69,7 +69,9 @@ export class VolumeHealth extends PeriodicService {
     const { stateStore } = this.#deps;
     if (stateStore.member(node) === undefined) return { node: 'removed' };
     if (!isUp) return { node: 'away' };
-    return { ...this.#reports.get(id), node: stateStore.isDrained(node) ? 'drained' : 'up' };
+    const plan = stateStore.backupPlan;
+    const isUnsaved = Boolean(plan?.cron && plan.unsaved.includes(id));
+    return { ...this.#reports.get(id), isUnsaved, node: stateStore.isDrained(node) ? 'drained' : 'up' };
   }
 
   /** Checks volumes of one node now. Resolves with no reports if the node does not respond or is too old. */

@@ -14,6 +14,7 @@ export const aPlan = (changes: Partial<BackupPlan> = {}): BackupPlan => ({
   complete: null,
   failures: 0,
   problem: null,
+  unsaved: [],
   restoring: null,
   revision: 1,
   ...changes,

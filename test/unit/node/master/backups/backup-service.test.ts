@@ -340,3 +340,20 @@ test('each check reads another part of the data, but the same one after a failur
   await backUp();
   assert.deepEqual(repository.turns, [1, 2, 2]);
 });
+
+test("a volume's own health says that the last backup lacks it", async () => {
+  const { setUp, addVolume, refuse, replies, service, backUp, backups } = backupCluster();
+  const warning = async () => (await service.view(aVolume())).warning;
+  const { snapshot = assert.fail() } = replies;
+  addVolume();
+  refuse('snapshot');
+  await setUp();
+  assert.match((await warning()) ?? '', /missing from the last backup/);
+  replies.snapshot = snapshot;
+  await backUp();
+  assert.equal(await warning(), null);
+  refuse('snapshot');
+  await backUp();
+  await backups.turnOff();
+  assert.equal(await warning(), null);
+});
