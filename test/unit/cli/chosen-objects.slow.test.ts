@@ -59,8 +59,10 @@ const CHANGES: Readonly<Record<string, readonly [args: string, shortestId: numbe
   'trigger resume': ['X', null],
   undrain: ['X', 12],
   update: ['X --env A=b', null],
+  'volume accept': ['X', null],
   'volume delete': ['X', null],
   'volume import': ['X FILE', null],
+  'volume restore': ['X --force', null],
   'webhook add': ['X http://127.0.0.1/hook --secret-file FILE', null],
   'webhook delete': ['X', null],
   'workers remove': ['X', 12],
@@ -71,7 +73,7 @@ const OTHERS = `alias list, alias show, array results, array status, array wait,
   failed-events, failed-events list, failed-events show, files get, files list, files upload, function show, inspect,
   logs, model explain, model select, node add, node show, profile, project show, restore, routes list, runs, runs show,
   schedule show, stats, support-bundle, task show, task upload, trigger show, volume export, watch, workers add,
-  benchmark, invoke, run`;
+  backups setup, benchmark, invoke, run`;
 
 const ID = 'b4c1d2e3f4a5968778695a4b3c2d1e0f';
 const OTHER_ID = 'f'.repeat(32);
