@@ -27,7 +27,7 @@ export class TaskAssignments {
     const settled = new Map<number, Assignment>();
     for (const thread of living.values()) {
       const before = this.#assignments.get(thread.tid);
-      const group = before?.pid === thread.pid ? before.group : this.#inherited(thread);
+      const group = before?.pid === thread.pid ? before.group : this.#inherited(thread, living);
       settled.set(thread.tid, { pid: thread.pid, group });
     }
     // Keep exited threads for one more scan, because their children may first appear in that scan.
@@ -43,10 +43,12 @@ export class TaskAssignments {
    * Returns the group of the thread's nearest known ancestor. No thread has moved since the last `settle`, so any
    * unknown ancestors in between are in the same group.
    */
-  #inherited(thread: ThreadInfo): Group {
-    for (const tid of thread.lineage) {
+  #inherited(thread: ThreadInfo, living: ReadonlyMap<number, ThreadInfo>): Group {
+    const ancestors = new Set(thread.lineage);
+    for (const tid of ancestors) {
       const known = this.#assignments.get(tid);
       if (known !== undefined) return known.group;
+      for (const earlier of living.get(tid)?.lineage ?? []) ancestors.add(earlier);
     }
     return this.#root;
   }

@@ -172,6 +172,15 @@ describe('the emulated resctrl: threads', () => {
     assert.equal(await fs.read('a/tasks'), '51\n');
   });
 
+  test('several generations that start between two scans inherit the group', async () => {
+    const threads: ThreadInfo[] = [{ tid: 50, pid: 50, lineage: [] }];
+    const fs = emulate({ machine }, { processes: { threads: async () => threads, writer: () => 50 } });
+    await fs.mkdir('a');
+    await fs.write('a/tasks', '50');
+    threads.push(...[51, 52, 53].map((tid) => ({ tid, pid: tid, lineage: [tid - 1] })));
+    assert.equal(await fs.read('a/tasks'), '50\n51\n52\n53\n');
+  });
+
   test('the emulator returns the threads of a monitor group to its control group', async () => {
     const processes = new SimulatedProcesses();
     const fs = emulate({ machine }, { processes });
