@@ -1,10 +1,6 @@
 /** What follows from a prediction by footprint: sensitivity, pressure, and whether it refutes other evidence. Pure. */
-import type { Footprint } from '../../protocols/schema/observation.ts';
-import type { Reuse } from '../../protocols/schema/simulation.ts';
-import { LINE_BYTES } from '../cachegrind.ts';
 import { quantileCurve } from '../choose-ways.ts';
 import { STREAMING_BYTES_PER_SECOND, slowdownBesideStreams, withoutNoise } from '../interference.ts';
-import { distanceOf } from '../onepass/counts.ts';
 import type { ObservedPrediction, Prediction } from '../types.ts';
 
 /** A needless pause costs less than a missed target, so sensitivity comes from this quantile of the curve. */
@@ -15,8 +11,6 @@ const STREAMING_LOSS = 0.4;
 const MIN_PRESSURE = 0.05;
 /** Other evidence stands unless even the low end of the prediction exceeds it this many times, and by these margins. */
 const REFUTED = { factor: 2, pressure: 0.1, slowdown: 0.03 };
-/** Pages overstate sparse access, and an interpreter alone touches a few MiB of them. */
-const PAGES = { factor: 16, spareBytes: 8 * 2 ** 20 };
 
 const shareOfStreaming = (bytesPerSecond = 0): number =>
   Math.min(1, bytesPerSecond / STREAMING_BYTES_PER_SECOND);
@@ -42,19 +36,4 @@ export function refutesCurve({ curve }: ObservedPrediction, other: Prediction): 
   return quantileCurve(curve, 0.05).some(
     (least, at) => least - 1 > REFUTED.factor * ((most[at] ?? least) - 1) + REFUTED.slowdown,
   );
-}
-
-/** Whether live work touches far more memory than a simulated call did. */
-export function refutesReuse(
-  { peakBytes, hasHugePages }: Footprint,
-  { streamed, scattered }: Reuse,
-): boolean {
-  // For any size of cache, a call touches at most the lines in it and those that it misses.
-  let misses = streamed.first + scattered.first;
-  let lines = Number.POSITIVE_INFINITY;
-  for (let bucket = Math.max(streamed.hits.length, scattered.hits.length); bucket >= 0; bucket--) {
-    misses += (streamed.hits[bucket] ?? 0) + (scattered.hits[bucket] ?? 0);
-    lines = Math.min(lines, distanceOf(bucket) + misses);
-  }
-  return !hasHugePages && peakBytes > PAGES.factor * lines * LINE_BYTES + PAGES.spareBytes;
 }

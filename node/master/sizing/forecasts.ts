@@ -2,7 +2,8 @@
 
 import { describeDrift, type Evidence, evidenceOf } from '../../../predictor/evidence.ts';
 import { type PredictedInterference, predictInterference } from '../../../predictor/interference.ts';
-import { refutesCurve, refutesPressure, refutesReuse } from '../../../predictor/observed/traits.ts';
+import { takesLonger, touchesMore } from '../../../predictor/observed/light-event.ts';
+import { refutesCurve, refutesPressure } from '../../../predictor/observed/traits.ts';
 import { waitingShare } from '../../../predictor/sharing/waiting-share.ts';
 import {
   type CacheGeometry,
@@ -113,12 +114,13 @@ export class Forecasts {
     const profiles = this.#deps.stateStore.profiles(task.id);
     if (profiles.length > 0 && profiles.every(({ measuredAtMs }) => measuredAtMs < grewAtMs)) return true;
     // Nothing says that the event of a benchmark without a size is like the live ones.
-    const [{ unsized, reuse } = {}] = profilesFor(profiles, inputSize).profiles;
-    if (unsized && reuse && refutesReuse(footprint, reuse)) return true;
+    const event = profilesFor(profiles, inputSize).profiles.find(({ unsized }) => unsized);
+    if (event && touchesMore(footprint, event)) return true;
     if (observed.factor > 1) return false;
     // The observation may be of a larger size than the work, so the two are compared at its size.
     const same = { taskId: task.id, command: work.command, inputSize };
-    const { cacheAware } = this.measured(task, this.#sized(same), cache);
+    const { cacheAware, evidence } = this.measured(task, this.#sized(same), cache);
+    if (event && takesLonger(evidence.curves, event)) return true;
     if (cacheAware !== null && refutesCurve(observed.prediction, cacheAware)) return true;
     const { pressure } = this.#measuredInterference(task, same, cache);
     return pressure !== null && refutesPressure(observed.prediction, pressure.value);

@@ -191,3 +191,15 @@ test('a benchmark of an event that touches far less memory than live work is out
   assert.equal(isOutdated(96, { hasHugePages: true }), false);
   assert.equal(isOutdated(96, {}, {}), false);
 });
+
+test('a benchmark of an event that is far quicker than live calls is outdated', () => {
+  const isOutdated = (seconds: number) => {
+    const { apply, observe, benchmark, explain } = setUp();
+    benchmark({ inputSize: 0, unsized: true, profiler: 'resctrl' });
+    observe({ inputSize: 0 });
+    const time = { ways: 4, seconds, llc: { ...CACHE, cpuModel: 'a' }, enforcement: 'enforced', atMs: 3 };
+    apply({ type: 'call-times', series: [{ taskId: TASK.id, inputSize: 0, times: Array(8).fill(time) }] });
+    return explain().cacheNeed.benchmarkOutdated;
+  };
+  assert.deepEqual([30, 9].map(isOutdated), [true, false]);
+});
