@@ -37,7 +37,7 @@ const pythonPackage: Rule = async ({ project, build, output }) => {
   const optional = (await readPackages(project, 'pyproject.toml')).optional.get(name);
   if (optional !== undefined) return installing(shellQuoted(optional), `the group that has ${module}`);
   const files = project.paths.filter(
-    (path) => /requirements.*\.txt$/.test(path) && !/dev|test|doc/.test(path),
+    (path) => /requirements(?:.*\.txt)?$/.test(path) && !/dev|test|doc/.test(path),
   );
   for (const file of files.slice(0, 16))
     if ((await project.text(file)).split('\n').some(lists))

@@ -12,7 +12,7 @@ const MAX_GO_FILES = 1000;
 const MAX_WITH_ASSETS = 3;
 const MAX_POM_BYTES = 1024 ** 2;
 const BUILD_SCRIPT = /^\/\/go:build (?:tools|mage|generate|none|never)\r?$/m;
-const OF_TOOLS = /(?:^|\/)(?:tools?|scripts|hack|build|internal|contrib|e2e)\/|test|mock|demo/;
+const OF_TOOLS = /(?:^|\/)(?:tools?|scripts|hack|build|internal|contrib|e2e)\/|test|mock|demo|\bdev\//;
 const INVOKER = 'java-function-invoker';
 const INVOKER_VERSION = '1.3.1';
 const CARGO_BUILD = { command: 'cargo build --release', source: 'Cargo.toml' };
@@ -73,14 +73,17 @@ export async function go(project: Project): Promise<readonly Finding[]> {
     else mains.set(dirname(path), path);
   }
   if (hasLambda && !listens) return asLambda('go.mod', 'go build -o bootstrap');
-  // Of several programs, the likeliest server is named as one, or after the module.
-  const module = basename(modulePath(manifest).replace(/\/v\d+$/, '')).toLowerCase();
+  // Of several programs, the likeliest server is named as one, or after the module or its repository.
+  const names = modulePath(manifest)
+    .toLowerCase()
+    .replace(/\/v\d+$/, '')
+    .split('/');
   const likelihoodOf = (source: string): number => {
     const name = basename(dirname(source)).toLowerCase();
     return (
       4 * Number(/serv|^web$/.test(name)) +
-      2 * Number(name === module) +
-      Number(/^(?:cmd|app|api|src)$/.test(name)) -
+      2 * Number(name === names.at(-1)) +
+      Number(/^(?:cmd|app|api|src)$/.test(name) || name === names.at(-2)) -
       8 * Number(OF_TOOLS.test(source))
     );
   };

@@ -1,6 +1,6 @@
 /** Finds the command with which an image starts its server, also inside an entry point script. */
 import { basename, relative, resolve } from 'node:path';
-import { execFormOf, originOf, placeOf, type Stage } from './image-stages.ts';
+import { execFormOf, isWithin, originOf, placeOf, type Stage } from './image-stages.ts';
 import type { Project } from './project.ts';
 import { referenceTo, type SimpleCommand, splitCommands, UNKNOWN, unwrapped } from './shell-commands.ts';
 
@@ -210,6 +210,24 @@ function translated(
   };
 }
 
+/** Git stores no empty directory. Without its volume, an application must fail, and not write where a deploy deletes. */
+function ownDirectories(project: Project, stage: Stage, started: readonly Started[]): SimpleCommand[] {
+  const isOwn = (path: string): boolean => {
+    if (project.isMounted(path)) return true;
+    const own = projectPathOf(project, stage, path);
+    const isData = stage.volumes.some((each) => isWithin(path, each));
+    return own !== undefined && !project.hasDirectory(own) && !isData;
+  };
+  const paths = started
+    .filter((each) => nameOf(each) === 'mkdir')
+    .flatMap(({ words, directory }) =>
+      words.slice(1).flatMap((word) => (/^[a-z./][\w./-]*$/i.test(word) ? resolve(directory, word) : [])),
+    )
+    .slice(0, 32)
+    .filter(isOwn);
+  return paths.length === 0 ? [] : [{ assignments: [], words: ['mkdir', '-p', ...new Set(paths)] }];
+}
+
 /** @param programs the names of the project's own programs, such as its console scripts */
 export async function imageCommand(
   project: Project,
@@ -242,7 +260,9 @@ export async function imageCommand(
   return {
     directory,
     volume: project.isMounted(entered) ? entered : undefined,
-    preparations: others.filter(prepares).map((each) => translated(each, directory, image)),
+    preparations: [...ownDirectories(project, stage, started), ...others.filter(prepares)].map((each) =>
+      translated(each, directory, image),
+    ),
     companions: others
       .filter((each) => background.has(each) && !prepares(each))
       .map((each) => {

@@ -106,6 +106,7 @@ function addCopies(project: Project, stage: Stage, sources: readonly string[], d
   const isInto =
     /(?:^\.|\/\.?)$/.test(destination) ||
     to === stage.directory ||
+    stage.copies.some(({ target, isFile }) => isWithin(isFile ? dirname(target) : target, to)) ||
     /\/(?:bin|tmp)$/.test(to) ||
     sources.length > 1;
   for (const source of sources.slice(0, MAX_COPIES - stage.copies.length)) {

@@ -44,6 +44,10 @@ const network: Rule = ({ hasNetwork, output }) =>
         flags: ['--network'],
       };
 
+const isSettingsFile = (path: string): boolean =>
+  SETTINGS.test(basename(path).replace(SAMPLE, '')) ||
+  (SAMPLE.test(basename(path)) && /^(?:settings|conf\w*)$/.test(basename(dirname(path))));
+
 /** A sample has the missing file's name, with a mark such as `.example` or in another directory. */
 const sampleSettings: Rule = ({ project, build, serve, output }) => {
   const lines = output.split('\n').filter((line) => MISSING.test(line));
@@ -56,9 +60,7 @@ const sampleSettings: Rule = ({ project, build, serve, output }) => {
   );
   const entered = /^cd ([\w./-]+) &&/.exec(serve)?.[1] ?? '.';
   const rankOf = (path: string): number => path.split('/').length + (SAMPLE.test(basename(path)) ? 0 : 4);
-  const samples = project.paths.filter(
-    (path) => SETTINGS.test(basename(path).replace(SAMPLE, '')) && !/test|node_modules/.test(path),
-  );
+  const samples = project.paths.filter((path) => isSettingsFile(path) && !/test|node_modules/.test(path));
   for (const sample of samples.slice(0, 1000).sort((a, b) => rankOf(a) - rankOf(b))) {
     const name = basename(sample).replace(SAMPLE, '');
     const beside = stems.has(name.split('.', 1)[0]) ? join(dirname(sample), name) : undefined;

@@ -16,7 +16,7 @@ const LANGUAGES = [
   {
     runtime: 'python',
     symptom:
-      /SyntaxError|ImportError|No module named '(?:distutils|imp|cgi|crypt|imghdr|audioop|asyncore|pipes|telnetlib|lib2to3|tomllib|zoneinfo|annotationlib|compression)\b|AttributeError: module|Failed to build|Failed building|NameError/,
+      /SyntaxError|ImportError|No module named '(?:distutils|imp|cgi|crypt|imghdr|audioop|asyncore|pipes|telnetlib|lib2to3|tomllib|zoneinfo|annotationlib|compression)\b|AttributeError: module|Failed to build|Failed building|NameError|TypeError: (?:'\w+' object is not subscriptable|unsupported operand type\(s\) for \|)/,
     release: /^3\.(\d+)/,
     files: [],
     nameOf: (release: number): string => `python3.${release}`,

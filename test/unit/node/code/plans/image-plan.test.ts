@@ -371,3 +371,27 @@ test("a subdirectory's own programs migrate and seed its database", async () => 
     'cd web && npx --no-install prisma migrate deploy && node seed.js && node main.js',
   );
 });
+
+test("an entry point's directories are made, except the system's and those that need a volume", async () => {
+  const files = {
+    ...PYTHON,
+    'start.sh': 'mkdir -m 700 -p /app/logs tmp /app/db /run/a /data/b\npython run.py',
+  };
+  const { serve } = await translate(`${IN_APP}VOLUME /app/db\nCMD ./start.sh`, files, {}, ['/data']);
+  assert.equal(serve, 'mkdir -p logs tmp /data/b && python run.py');
+});
+
+test('a file that is copied to an existing directory keeps its name', async () => {
+  const text = 'FROM base\nCOPY run.py /srv/\nADD etc/a.yml /srv\nCMD python /srv/run.py /srv/a.yml';
+  assert.equal((await translate(text, { ...PYTHON, 'etc/a.yml': '' })).serve, 'python run.py etc/a.yml');
+});
+
+test("of several Go programs, the repository's comes first, and one for development last", async () => {
+  const mains = ['a-dev', 'b', 'shop'].map((name) => [`cmd/${name}/main.go`, GO['main.go']]);
+  const files = { 'go.mod': 'module example.com/shop/backend', ...Object.fromEntries(mains) };
+  const { servers } = await findServers(new Project(memoryFiles(files)));
+  assert.deepEqual(
+    servers.map(({ serve }) => serve.source.split('/')[1]),
+    ['shop', 'b', 'a-dev'],
+  );
+});

@@ -311,3 +311,13 @@ test('a Go program without its pages gets them embedded, with the tag that this 
   assert.doesNotMatch(await of(embeds, { 'ui/web_dist/index.html': '' }), /cp /);
   assert.doesNotMatch(await of(embeds.replace('web_dist', 'migrations')), /cp /);
 });
+
+test('a sample in a package of settings, and a list of packages without an extension, are found', async () => {
+  const sample = await remedy(`${EXITED}No module named 'a.settings.local'`, {
+    'a/settings/local.py.example': '',
+  });
+  assert.match(sample?.build ?? '', /cp a.settings.local.py.example a.settings.local.py;/);
+  assert.deepEqual(await remedy(`${EXITED}No module named 'flask'`, { pip_requirements: 'flask' }), {
+    build: 'pip install -r pip_requirements && B',
+  });
+});

@@ -31,6 +31,7 @@ test('an error that another version may explain gets the installed one nearest t
   assert.equal(await runtimeFor('SyntaxError', image), 'python3.13');
   assert.equal(await runtimeFor('SyntaxError', image, '3.13.0'), undefined);
   assert.equal(await runtimeFor('SyntaxError'), undefined);
+  assert.equal(await runtimeFor("TypeError: 'type' object is not subscriptable", image), 'python3.13');
   assert.equal(await runtimeFor('connection refused', image), undefined);
   assert.equal(await runtimeFor("No module named 'cgi'", image), 'python3.13');
   assert.equal(await runtimeFor("No module named 'shop'", image), undefined);
