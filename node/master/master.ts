@@ -59,9 +59,9 @@ import type { BuildServiceOptions } from './functions/build-service.ts';
 import { type DeletedTask, deleteTask, requireNoAlias } from './functions/delete-task.ts';
 import type { ProbeStepDependencies } from './functions/deploy-probe.ts';
 import { DomainService } from './functions/domain-service.ts';
-import { EphemeralSurvey } from './functions/ephemeral-survey.ts';
 import { ImageKeeper } from './functions/image-keeper.ts';
 import { RouteService } from './functions/route-service.ts';
+import { SandboxSurvey } from './functions/sandbox-survey.ts';
 import { TaskService } from './functions/task-service.ts';
 import { LambdaService } from './lambda/service.ts';
 import { BackgroundProfiler, type BackgroundProfilerOptions } from './profiling/background-profiler.ts';
@@ -280,7 +280,7 @@ export class Master {
     const forBackups = { plans, secretService, restores: this.restores, volumes: this.volumes };
     this.backups = new BackupService({ ...dependencies, ...forBackups });
     this.functions = createFunctions(options, {
-      ephemeral: new EphemeralSurvey({ ...dependencies, nodes, call }),
+      ephemeral: new SandboxSurvey({ ...dependencies, nodes, call }),
       attachVolumes: volumeAttacher(forVolumes),
       ...forBenchmarks,
       sources: this.sources,

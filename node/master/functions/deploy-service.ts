@@ -49,10 +49,10 @@ import type {
 import { type Verdict, verifyVersion } from './deploy-verification.ts';
 import type { Draft } from './draft-types.ts';
 import { type EphemeralWarning, textOf } from './ephemeral-advice.ts';
-import type { EphemeralSurvey } from './ephemeral-survey.ts';
 import { hookWarnings, profileWarnings, readHerokuFiles } from './heroku-files.ts';
 import { hiddenFiles } from './hidden-files.ts';
 import type { ReleaseService, ReleaseServiceDependencies } from './release-service.ts';
+import type { SandboxSurvey } from './sandbox-survey.ts';
 import { withAdvice } from './unused-builds.ts';
 
 /** The maximum number of times that a request is prepared while other deployments keep changing the function. */
@@ -64,7 +64,7 @@ type Dependencies = CodeBuildDependencies &
   Pick<ReleaseServiceDependencies, 'finished'> & {
     readonly releases: Pick<ReleaseService, 'release'>;
     readonly attachVolumes?: AttachVolumes;
-    readonly ephemeral?: Pick<EphemeralSurvey, 'warnings' | 'portWarnings'>;
+    readonly ephemeral?: Pick<SandboxSurvey, 'warnings' | 'portWarnings'>;
   };
 export type DeployServiceDependencies = Omit<Dependencies, 'stopped'>;
 

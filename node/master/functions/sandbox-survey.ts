@@ -30,7 +30,7 @@ interface Dependencies {
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
-export class EphemeralSurvey {
+export class SandboxSurvey {
   readonly #deps: Dependencies;
   readonly #skippedUntilMs = new Map<string, number>();
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { VolumeTable } from '../../../../../node/cluster/state/volumes.ts';
 import { warnOfFiles } from '../../../../../node/master/functions/ephemeral-advice.ts';
-import { EphemeralSurvey } from '../../../../../node/master/functions/ephemeral-survey.ts';
+import { SandboxSurvey } from '../../../../../node/master/functions/sandbox-survey.ts';
 import type { EphemeralFile } from '../../../../../protocols/schema/ephemeral-files.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { parseMount } from '../../../../../protocols/schema/volume.ts';
@@ -40,7 +40,7 @@ const PORTS = [2022, 8080, 20_000].map((port) => ({ port, protocol: 'tcp' as con
 function surveyOf(featureLevel: number, files: EphemeralFile[]) {
   const asked: string[] = [];
   const clock = new FakeClock();
-  const survey = new EphemeralSurvey({
+  const survey = new SandboxSurvey({
     stateStore: { featureLevel, versionsOf: () => [1, 2].map(versionOf), volumes: new VolumeTable() },
     nodes: () => [{ node: 'up' }, { node: 'down' }],
     clock,
