@@ -18,6 +18,7 @@ import { light } from './light.ts';
 import { logging } from './logging.ts';
 import { mix } from './mix.ts';
 import { busy, guarantee, quiet } from './partitions.ts';
+import { pauses } from './pauses.ts';
 import { backlog, burst, chain, compute, quota } from './scaling.ts';
 import { type Figure, isMet, type Scenario, type Settings } from './scenario.ts';
 import { joining, twoNodes } from './spreading.ts';
@@ -40,6 +41,7 @@ const SCENARIOS: Record<string, Scenario> = {
   mix,
   'light-20': light(20),
   'light-500': light(500),
+  'light-pauses': pauses,
   'spread-two-nodes': twoNodes,
   'spread-join': joining,
   'logging-python': logging('print.py'),

@@ -18,10 +18,12 @@ const proxy = (incoming, response) => {
 
 /** @type {import('node:http').RequestListener} */
 const backend = async (incoming, response) => {
-  const event = /** @type {{ wait_ms: number }} */ (await json(incoming));
-  setTimeout(() => response.setHeader('content-type', 'application/json').end('{}'), event.wait_ms);
+  const event = /** @type {{ wait_ms?: number }} */ (await json(incoming));
+  const answer = () => response.setHeader('content-type', 'application/json').end('{}');
+  if (event.wait_ms === undefined) answer();
+  else setTimeout(answer, event.wait_ms);
 };
 
-const server = createServer(port === undefined ? backend : proxy).listen(0, '127.0.0.1', () =>
+const server = createServer(port === undefined ? backend : proxy).listen(Number(process.env.PORT ?? 0), '127.0.0.1', () =>
   console.log(String(/** @type {import('node:net').AddressInfo} */ (server.address()).port)),
 );

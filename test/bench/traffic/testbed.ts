@@ -63,7 +63,12 @@ export async function deploy(
 export async function deploySource(
   node: DaemonProcess,
   body: NonNullable<RequestInit['body']>,
-  config: { readonly name: string; readonly file_name: string; readonly url?: string },
+  config: {
+    readonly name: string;
+    readonly file_name: string;
+    readonly url?: string;
+    readonly serve?: string;
+  },
   tenant?: string,
 ): Promise<string> {
   const scope = tenant === undefined ? {} : { 'fsched-tenant': tenant };
