@@ -79,8 +79,9 @@ export class FakeResident implements ResidentProcess {
       queueMicrotask(() => this.onCall(text.slice(0, text.indexOf(' ')), text.slice(text.indexOf('\n') + 1)));
   }
 
-  freeze(): void {
+  freeze(onFrozen?: (frozen: { pids: number[] }) => void): void {
     if (this.state === 'running') this.state = 'frozen';
+    onFrozen?.({ pids: [] });
   }
 
   thaw(): void {

@@ -53,11 +53,13 @@ const EVENT = Buffer.from('{"n":3}');
 export class Wire {
   /** The bytes of all messages so far. */
   text = '';
+  count = 0;
   isHeld = false;
   readonly #due: (() => void)[] = [];
 
   post<Message>(message: Message, receive: (copy: Message) => void): void {
     const bytes = serialize(message);
+    this.count += 1;
     this.text += bytes.toString('latin1');
     this.#due.push(() => receive(deserialize(bytes)));
     queueMicrotask(() => this.isHeld || this.#due.shift()?.());
@@ -188,6 +190,11 @@ export async function lendingSite({
     return hosts.get(to)?.(call) ?? site.call(call);
   };
   let ids = 0;
+  const pool = new ProcessPool({
+    executor: Object.assign(new FakeExecutor(), { launchResident }),
+    clock,
+    random: { next: () => 0, id: () => `p${++ids}` },
+  });
   const site: FunctionSite = new FunctionSite(
     {
       onLog: (chunk) => logs.push(chunk),
@@ -204,11 +211,7 @@ export async function lendingSite({
       sampler: new CallSampler(clock),
       coRunners: new CoRunnerTracker(clock),
       onClosed() {},
-      pool: new ProcessPool({
-        executor: Object.assign(new FakeExecutor(), { launchResident }),
-        clock,
-        random: { next: () => 0, id: () => `p${++ids}` },
-      }),
+      pool,
       partitions: { joinClass: () => member, sharedWays: () => null },
       loads: new DomainLoads({ runTraffic: () => new Map(), clock }),
     },
@@ -296,6 +299,7 @@ export async function lendingSite({
           lender.receive(copy);
         }),
       ports: {
+        thaw: () => residents[0]?.thaw(),
         openServer: (given) => new PooledServerPort(given, clock),
         sample: () =>
           residents[0]?.sample() ?? { cpuMs: cache.cpuMs, queuedMs: 0, memoryBytes: 0, isRunnable: false },
@@ -345,6 +349,7 @@ export async function lendingSite({
   return {
     clock,
     site,
+    pool,
     dispatch,
     server,
     requests,

@@ -7,7 +7,8 @@ import type { Host } from './urls/host.ts';
 
 /**
  * Questions to the daemon, with plain data in and out. A gateway caches each successful answer until the cluster
- * state changes, and for 30 s at most. Lookups of the state fail with UNAVAILABLE once the lease for `calls` has ended.
+ * state changes, and keys for 30 s at most. Lookups of the state fail with UNAVAILABLE once the lease for
+ * `calls` has ended.
  */
 export interface Lookups {
   /** See `Invoker.resolve`. */

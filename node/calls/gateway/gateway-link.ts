@@ -19,6 +19,9 @@ export const MAX_STARTING_CHECKS = 120;
  */
 export const LOST_AFTER_MS = (MAX_SILENT_CHECKS + 2) * 1000;
 
+/** Each ping renews the gateway's lease. */
+export const PING_MS = 0.75 * LEASE_MS;
+
 export interface GatewayProcess {
   /** Resolves with a description of how the process ended. */
   readonly exited: Promise<string>;
@@ -45,7 +48,7 @@ export class GatewayLink {
   address = '';
   isCrowded = false;
   unresponsive: readonly NodeId[] = [];
-  /** The share of the time between its last two health checks in which its event loop was busy. */
+  /** The share of the time between its last two pings in which its event loop was busy. */
   busyShare = 0;
   /** The listeners on which it has been told to accept. */
   readonly listeners = new Set<ListenerName>();
@@ -57,6 +60,8 @@ export class GatewayLink {
   #lastId = 0;
   #state: 'starting' | 'open' | 'draining' | 'ended' = 'starting';
   #silentChecks = 0;
+  /** The gateway's monotonic clock is at least this far ahead of the daemon's. */
+  #aheadMs: number | null = null;
   #busy = { totalMs: 0, atMs: Number.NEGATIVE_INFINITY };
 
   constructor(settings: GatewaySettings, dependencies: LinkDependencies) {
@@ -68,7 +73,9 @@ export class GatewayLink {
       gateway: this,
       send: (message) => this.#batch.add(message),
     });
+    const stopPings = dependencies.clock.every(PING_MS, () => this.#ping());
     this.exited = this.#process.exited.then((cause) => {
+      stopPings();
       const isExpected =
         this.#state === 'ended' || (this.#state === 'draining' && cause.startsWith('status 0'));
       this.#state = 'ended';
@@ -145,7 +152,12 @@ export class GatewayLink {
   checkHealth(): void {
     this.#silentChecks += 1;
     if (this.#isOverdue) this.#process.kill();
-    else this.send({ type: 'ping' });
+  }
+
+  #ping(): void {
+    if (this.#aheadMs === null) return void this.send({ type: 'ping' });
+    const fromMs = this.#deps.clock.monotonicMs() + this.#aheadMs;
+    this.send({ type: 'ping', lease: { ...this.#service.lease(), fromMs } });
   }
 
   #request(send: (id: number) => void): Promise<Confirmation> {
@@ -162,7 +174,7 @@ export class GatewayLink {
   #receive(message: FromGateway): void {
     this.#silentChecks = 0;
     if (message.type === 'confirmed') this.#unconfirmed.get(message.id)?.(message.error);
-    else if (message.type === 'alive') this.#noteLoad(message.load);
+    else if (message.type === 'alive') this.#noteLoad(message.load, message.atMs);
     else if (message.type !== 'ready') this.#service.receive(message);
     else if (this.#state === 'starting') {
       this.address = message.address;
@@ -171,8 +183,9 @@ export class GatewayLink {
     }
   }
 
-  #noteLoad({ busyMs, isCrowded, unresponsive }: GatewayLoad): void {
+  #noteLoad({ busyMs, isCrowded, unresponsive }: GatewayLoad, sentAtMs: number | undefined): void {
     const atMs = this.#deps.clock.monotonicMs();
+    if (sentAtMs !== undefined) this.#aheadMs = sentAtMs - atMs;
     const isNews = isCrowded && !this.isCrowded;
     this.isCrowded = isCrowded;
     this.unresponsive = unresponsive;

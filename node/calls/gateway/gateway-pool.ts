@@ -269,6 +269,7 @@ export class GatewayPool {
         ...this.#deps,
         control,
         spawn: this.#isInDaemon ? spawnInDaemon : spawn,
+        isAlone: () => this.#links.size === 1,
         onChange: () => {
           this.#demand.review(this.#ready());
           this.#review();

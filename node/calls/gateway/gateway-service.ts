@@ -59,7 +59,7 @@ export interface NodeDependencies {
   readonly invocations: Pick<Invocations, 'invoke' | 'serve' | 'resolveId' | 'recordRefusal'> & {
     readonly lease: Pick<Leases, 'remainingMs'>;
   };
-  readonly gatewayCalls: Omit<GatewayCalls, 'isSending' | 'drain'>;
+  readonly gatewayCalls: Omit<GatewayCalls, 'isSending' | 'drain' | 'follow' | 'review'>;
   readonly mesh: Parameters<typeof obtainPass>[0];
   readonly describeNode: () => Omit<Lease, 'validMs'>;
   /** Returns the wall-clock time at which a token expires, or null if it never expires. */
@@ -74,6 +74,7 @@ export interface ServiceDependencies extends NodeDependencies {
   readonly control: GatewayControl;
   readonly gateway: PipeUser;
   readonly send: (message: ToGateway) => void;
+  readonly isAlone?: () => boolean;
   readonly onPaths: (paths: GatewayReport['paths']) => void;
 }
 
@@ -88,6 +89,8 @@ export class GatewayService {
   readonly #claims = new Set<string>();
   /** One object for each connection, under which its owner is remembered. */
   readonly #endpoints = new LRUCache<string, Endpoints>({ max: MAX_LOCAL_CONNECTIONS });
+  /** The wall clock less the monotonic one, since the gateway has had credentials that outlast the node's lease. */
+  #trustedAtOffsetMs: number | null = null;
   #isClosed = false;
 
   constructor(dependencies: ServiceDependencies) {
@@ -106,10 +109,24 @@ export class GatewayService {
   receive(message: ServiceMessage): void {
     if (message.type === 'loan') this.#lender.receive(message.message);
     else if (message.type === 'call') this.#calls.receive(message.message);
+    else if (message.type === 'watch' || message.type === 'unwatch') this.#placements.receive(message);
     else if (message.type === 'query') void this.#reply(message.query);
     else if (message.type === 'report') this.#record(message.report);
     else if (message.type === 'log') this.#deps.logger[message.level](message.fields, message.text);
     else if (this.#claims.delete(message.key)) this.#deps.control.retries.settle(message.key, message.end);
+  }
+
+  /** Grants a lease. Cached credentials are dropped first if it could outlast their trust, or the clock has been set. */
+  lease(): Lease {
+    const { invocations, describeNode, isAlone, send, clock } = this.#deps;
+    const stepMs = clock.nowMs() - clock.monotonicMs() - (this.#trustedAtOffsetMs ?? 0);
+    const isDoubtful = stepMs > LEASE_MS || invocations.lease.remainingMs('tokens') <= LEASE_MS;
+    if (this.#trustedAtOffsetMs !== null && isDoubtful) {
+      this.#trustedAtOffsetMs = null;
+      send({ type: 'invalidate' });
+    }
+    const validMs = Math.min(LEASE_MS, invocations.lease.remainingMs('calls'));
+    return { ...describeNode(), validMs, ...(isAlone?.() && { isAlone: true }) };
   }
 
   /** Call this once the gateway has ended. Its calls in progress may have started. */
@@ -147,10 +164,10 @@ export class GatewayService {
   }
 
   #answer({ type, query }: Query): unknown {
-    const { control, invocations, gatewayCalls, mesh, describeNode } = this.#deps;
+    const { control, gatewayCalls, mesh } = this.#deps;
     switch (type) {
       case 'lease':
-        return { ...describeNode(), validMs: Math.min(LEASE_MS, invocations.lease.remainingMs('calls')) };
+        return this.lease();
       case 'credential':
         return this.#authenticate(query);
       case 'localUser': {
@@ -168,8 +185,6 @@ export class GatewayService {
         return control.rates[query.listener].reserve(query.counter, query.wanted);
       case 'claim':
         return this.#claim(query);
-      case 'placement':
-        return this.#placements.review(query);
       case 'linkPass':
         return obtainPass(mesh, query.node, query.kind);
       case 'hosted':
@@ -189,7 +204,11 @@ export class GatewayService {
     if (!known.ok) return { known, validMs: 0 };
     const { tokenId } = 'principal' in known.value ? known.value.principal : known.value;
     const expiresInMs = ((tokenId && expiryOf(tokenId)) || Number.POSITIVE_INFINITY) - clock.nowMs();
-    return { known, validMs: Math.min(expiresInMs, invocations.lease.remainingMs('tokens')) };
+    const trustedMs = invocations.lease.remainingMs('tokens');
+    if (trustedMs <= LEASE_MS) return { known, validMs: Math.min(expiresInMs, trustedMs) };
+    const offsetMs = clock.nowMs() - clock.monotonicMs();
+    this.#trustedAtOffsetMs = Math.min(offsetMs, this.#trustedAtOffsetMs ?? offsetMs);
+    return { known, validMs: expiresInMs };
   }
 
   async #claim(attempt: Attempt): Promise<Queries['claim']['reply']> {

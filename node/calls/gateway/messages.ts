@@ -20,7 +20,7 @@ import type { LinkWatchOptions } from '../routing/link-watch.ts';
 import type { Refusal } from '../routing/types.ts';
 import type { FromHolder, ToBorrower, ToHolder, ToLender } from './loans/messages.ts';
 import type { IssuedPass, LinkOffer } from './peers/link-passes.ts';
-import type { PeerReport, RemotePlacement } from './peers/placements.ts';
+import type { FromRouter, ToRouter } from './peers/placements.ts';
 
 /** The REST listener, or the listener for function URLs. */
 export type ListenerName = 'api' | 'urls';
@@ -42,7 +42,7 @@ export type Purpose =
   /** The calls of an event source to one function, which the gateway routes like those of its clients. */
   | { readonly type: 'source'; readonly tenant: string; readonly reference: string };
 
-/** Confirms that the gateway has received every invalidation up to the moment when it asked. */
+/** Confirms that the gateway has received every invalidation up to the moment when it asked, or was pinged. */
 export interface Lease {
   /** For how long after that moment the gateway may use its cached answers. 0 if the node serves no calls. */
   readonly validMs: number;
@@ -50,6 +50,8 @@ export interface Lease {
   /** The weights that differ from 1, by tenant. */
   readonly weights: ReadonlyMap<string, number>;
   readonly logsRequests: boolean;
+  /** Whether the node has no other gateway. */
+  readonly isAlone?: boolean;
 }
 
 export type CredentialKind = 'bearer' | 'accessKey';
@@ -58,8 +60,7 @@ export type CredentialKind = 'bearer' | 'accessKey';
 export interface Queries {
   lease: { query: null; reply: Lease };
   /**
-   * Without `mayWait`, a credential that may not have replicated yet is `UNDECIDED`. `validMs` ends with the token, or
-   * with the node's lease for `tokens`.
+   * Without `mayWait`, a credential that may not have replicated yet is `UNDECIDED`. `validMs` ends with the token.
    */
   credential: {
     query: { readonly kind: CredentialKind; readonly credential: string; readonly mayWait: boolean };
@@ -82,7 +83,6 @@ export interface Queries {
     reply: Credits;
   };
   claim: { query: Attempt; reply: InvokeResult | null };
-  placement: { query: PeerReport; reply: RemotePlacement | null };
   linkPass: { query: { readonly node: NodeId; readonly kind: LinkKind }; reply: LinkOffer | null };
   hosted: { query: { readonly taskId: string }; reply: Hosted | null };
 }
@@ -144,6 +144,7 @@ export interface GatewayLoad {
 }
 
 export type ServiceMessage =
+  | FromRouter
   | { readonly type: 'query'; readonly query: Query }
   | { readonly type: 'settle'; readonly key: string; readonly end: AttemptEnd }
   | { readonly type: 'loan'; readonly message: ToLender }
@@ -161,16 +162,18 @@ export type FromGateway =
   /** The first message. */
   | { readonly type: 'ready'; readonly address: string }
   /** The reply to `ping`. It is also sent when the gateway becomes crowded. */
-  | { readonly type: 'alive'; readonly load: GatewayLoad }
+  | { readonly type: 'alive'; readonly load: GatewayLoad; readonly atMs?: number }
   /** The reply to `listen` and `sync`. */
   | { readonly type: 'confirmed'; readonly id: number; readonly error?: { code?: string; message: string } };
 
 export type ToGateway =
   | Reply
+  | ToRouter
   /** The first message. */
   | { readonly type: 'settings'; readonly settings: GatewaySettings }
   | { readonly type: 'certificate'; readonly certificate: TlsPair['secureContext'] }
-  | { readonly type: 'ping' }
+  /** `fromMs` is on the gateway's monotonic clock, and no later than the ping was sent. */
+  | { readonly type: 'ping'; readonly lease?: Lease & { readonly fromMs: number } }
   /** The listening socket is attached to the message. */
   | { readonly type: 'listen'; readonly id: number; readonly listener: ListenerName }
   | { readonly type: 'unlisten'; readonly listener: ListenerName }

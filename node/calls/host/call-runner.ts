@@ -70,6 +70,7 @@ export class CallRunner {
       return notStarted("the function's process cannot take calls any more");
     }
     const release = lent?.release ?? (kind === 'pipes' ? process.claimPipes(null)?.release : undefined);
+    const freeSlot = this.takeSlot();
     const vacate = this.occupy(domain);
     const priority = process.resident?.priority;
     priority?.follow(workload.policy);
@@ -130,6 +131,7 @@ export class CallRunner {
     endLog?.(result.type === 'error' ? call.requestId : null);
     if (terms && result.type === 'value')
       this.addSample({ inputSize, cpuMs, cache }, terms.wantsCpuTime && !isFirst);
+    freeSlot();
     vacate();
     if (result.type === 'not-started') return result;
     const timing = measurement?.timing(
@@ -138,14 +140,18 @@ export class CallRunner {
     return timing ? { ...result, cache, timing: { ...timing, ...startup } } : { ...result, cache };
   }
 
-  /** Counts one more call as executing, until the returned function is called. Call that function only once. */
-  occupy(domain: number): Cancel {
+  /** Counts one more slot as executing, until the returned function is called. Call that function only once. */
+  takeSlot(): Cancel {
     this.#executing += 1;
+    return () => void this.#executing--;
+  }
+
+  /** Counts the site among the domain's co-runners, until the returned function is called. */
+  occupy(domain: number): Cancel {
     const here = this.#present.get(domain) ?? { calls: 0, leave: this.#deps.coRunners.enter(domain) };
     this.#present.set(domain, here);
     here.calls += 1;
     return () => {
-      this.#executing -= 1;
       here.calls -= 1;
       if (here.calls > 0) return;
       here.leave();

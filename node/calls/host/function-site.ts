@@ -100,6 +100,11 @@ export class FunctionSite {
     return this.#queue.executing + this.#queue.length;
   }
 
+  /** Unlike `calls`, this leaves out a parked loan. */
+  get hasWork(): boolean {
+    return this.calls > (this.#state.running?.processes.parkedSlots ?? 0);
+  }
+
   /** How many simultaneous calls the site can usefully take. */
   get capacity(): number {
     const { busy, concurrency } = this.#state.budget;
@@ -113,7 +118,7 @@ export class FunctionSite {
   get processesInUse(): number {
     const sinceMs = this.#deps.clock.monotonicMs() - IN_USE_MS;
     return (this.#state.running?.processes.all ?? []).filter(
-      ({ uses, session, usedAtMs }) => uses.call > 0 || (session.served > 0 && usedAtMs >= sinceMs),
+      ({ isUnused, session, usedAtMs }) => !isUnused || (session.served > 0 && usedAtMs >= sinceMs),
     ).length;
   }
 
@@ -167,6 +172,7 @@ export class FunctionSite {
 
   /** Never rejects. The queue, initialization and the call each have a time limit. */
   call(call: RoutedCall): Promise<CallResult> {
+    this.#state.running?.loans.recallParked();
     return this.#queue.call(call);
   }
 

@@ -1,10 +1,12 @@
 /** One call that a gateway executes on a slot that it has for only this call. */
 
+import { isServer } from '../../../protocols/schema/function.ts';
 import { type CallResult, notStarted } from '../../../protocols/schema/invocation.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { ClassMember } from '../../llc/classes/types.ts';
 import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
 import type { PipeUser } from '../../worker/handlers/process-loans.ts';
+import type { Workload } from '../../worker/workload.ts';
 import { type CallContext, isColdStart } from './direct-call.ts';
 import type { Borrower, CallHolder, Grant, Loan, LoanAccess, LoanKind, RoutedCall } from './types.ts';
 
@@ -62,6 +64,7 @@ export class GrantedCall {
         timeLimitMs,
         limitsInactivity,
         idleMs: 0,
+        mayPark: mayPark(process.workload, borrower.kind),
         cache: member.current,
       },
       get isStopped(): boolean {
@@ -73,6 +76,14 @@ export class GrantedCall {
     };
   }
 }
+
+/**
+ * A call with a target must wait for its ways and its neighbours' pauses. The pipes of a process that works between
+ * calls stay with the daemon, which limits that output.
+ */
+export const mayPark = ({ process, policy }: Workload, kind: LoanKind): boolean =>
+  (policy.maxSlowdown ?? policy.guaranteedWays) === undefined &&
+  (kind === 'server' || !(isServer(process) || policy.alwaysOn));
 
 /** Returns how a gateway reaches a process, with a function that gives that up. Null if it cannot now. */
 export function accessTo(

@@ -146,7 +146,7 @@ export class PlacedSite {
     if (fetched === null || fetched.isLocal) return false;
     // Calls on lent slots do not pass through `call`, but each loan counts as a call in progress.
     const isOld =
-      (this.#calledAtMs > fetched.atMs || this.site.calls > 0) &&
+      (this.#calledAtMs > fetched.atMs || this.site.hasWork) &&
       this.#deps.clock.monotonicMs() - fetched.atMs >= DISPATCH_LIFETIME_MS;
     return !isOld && this.#hasCurrentRevision();
   }

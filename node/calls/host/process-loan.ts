@@ -1,6 +1,6 @@
 /**
  * One call slot that a gateway uses for as many calls as it has. The loan is counted like a call in progress, so
- * budgets, cache classes and freezing treat it as they treat any call.
+ * budgets, cache classes and freezing treat it as they treat any call. A parked loan counts only for the budget.
  */
 
 import type { FinishedCache } from '../../../protocols/schema/invocation.ts';
@@ -12,6 +12,7 @@ import type { ProcessBorrower } from '../../worker/handlers/process-loans.ts';
 import type { Fault } from '../../worker/process/faults.ts';
 import type { Workload } from '../../worker/workload.ts';
 import type { CallRunner } from './call-runner.ts';
+import { mayPark } from './granted-call.ts';
 import type { ServerLog } from './server-log.ts';
 import type { SiteDomains } from './site-domains.ts';
 import type { SiteHealth } from './site-health.ts';
@@ -32,7 +33,7 @@ const REPORTS_PER_USE = 8;
 export interface LoanDependencies {
   readonly domains: Pick<SiteDomains, 'at' | 'enter' | 'hasGuaranteedWays' | 'sleepsOnWays'>;
   readonly processes: Pick<SiteProcesses, 'beginCall' | 'serverLogOf'>;
-  readonly runner: Pick<CallRunner, 'occupy' | 'samplingTerms' | 'addSample'>;
+  readonly runner: Pick<CallRunner, 'takeSlot' | 'occupy' | 'samplingTerms' | 'addSample'>;
   readonly health: Pick<SiteHealth, 'record'>;
   readonly onLog: (chunk: LogChunk) => void;
   /** Called when a borrower has given a slot back. */
@@ -52,6 +53,8 @@ interface LoanOptions {
 export interface LoanEvents {
   /** Called when the loan has been recalled or has ended. */
   onClosing(loan: ProcessLoan): void;
+  /** Whether the site has no other loan, and none is asked for. */
+  isOnly(): boolean;
   /** @param calls the mean number of the borrower's calls in the process */
   onReport(loan: ProcessLoan, calls: number, idleSlots: number): void;
 }
@@ -61,62 +64,65 @@ export class ProcessLoan implements Loan, ProcessBorrower {
   readonly ready: Promise<void>;
 
   /** Counts the loan as this share of a call in its domain's load. */
-  readonly weigh: (share: number) => void;
+  weigh: (share: number) => void = () => undefined;
   /** Whether the slot had no call at the borrower's latest report. A borrower without calls sends no report. */
   isIdle = true;
   readonly #options: LoanOptions;
   readonly #deps: LoanDependencies & LoanEvents;
   readonly #member: ClassMember;
   readonly #serverLog: ServerLog | null;
-  readonly #cleanups: Cancel[] = [];
+  readonly #cleanups: Cancel[];
+  /** Ends what the loan has only while it is not parked. */
+  #endWork: Cancel | null = null;
+  #unpark: ((hasCall: boolean) => void) | null = null;
   /** The cache allocation that the borrower knows. Null until the loan is ready. */
   #cache: FinishedCache | null = null;
 
   #reports = 0;
   #isRecalled = false;
+  #isPaused = false;
 
   constructor(options: LoanOptions, dependencies: LoanDependencies & LoanEvents) {
-    const { process, workload, borrower } = options;
+    const { process, borrower } = options;
     const { domains, processes, runner } = dependencies;
     this.#options = options;
     this.#deps = dependencies;
 
     processes.beginCall(process);
     process.acquire('call');
-    const domain = domains.at(process.workload.domain);
-    this.#member = domain.member;
-    this.#cleanups.push(runner.occupy(domain.id));
+    this.#member = domains.at(process.workload.domain).member;
     this.#serverLog = processes.serverLogOf(process);
-    const endLog = this.#serverLog?.begin();
-    const priority = process.resident?.priority;
-    priority?.follow(workload.policy);
-    const endPriority = priority?.begin('call');
-    process.resident?.observed?.noteWork(workload, undefined, true);
-    const unwatch = priority?.watchPauses((isPaused) => borrower.onPause(isPaused));
-    const { span, leave, weigh } = domains.enter(domain, process);
-    this.weigh = weigh;
-    this.#cleanups.push(process.addBorrower(this), leave, () => {
-      endLog?.(null);
-      unwatch?.();
-      endPriority?.();
-    });
-    this.ready = Promise.resolve(span).then((begun) => {
+    this.#cleanups = [
+      this.#member.watch(() => this.reviewCache()),
+      runner.takeSlot(),
+      process.addBorrower(this),
+    ];
+    this.ready = this.#beginWork().then(() => {
       this.#cache = this.#member.current;
       borrower.onUse(process.uses.call);
-      this.#cleanups.unshift(
-        this.#member.watch(() => this.reviewCache()),
-        () => void begun.end(),
-      );
     });
   }
 
+  get isParked(): boolean {
+    return this.#unpark !== null;
+  }
+
   get terms(): LoanTerms {
-    const { process, access, workload, concurrency } = this.#options;
+    const { process, access, workload, concurrency, borrower } = this.#options;
     const cache = this.#cache ?? this.#member.current;
     const sampling = this.#deps.runner.samplingTerms(process, workload, concurrency);
     const { timeLimitMs, limitsInactivity, maxSlowdown, guaranteedWays } = workload.policy;
     const idleMs = LOAN_IDLE_MS[(maxSlowdown ?? guaranteedWays) === undefined ? 'bestEffort' : 'guaranteed'];
-    return { ...access, process: process.id, timeLimitMs, limitsInactivity, idleMs, cache, sampling };
+    return {
+      ...access,
+      process: process.id,
+      timeLimitMs,
+      limitsInactivity,
+      idleMs,
+      cache,
+      sampling,
+      mayPark: mayPark(workload, borrower.kind),
+    };
   }
 
   get process(): HandlerProcess {
@@ -146,6 +152,26 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     if (this.#cache === null || isSameCache(current, this.#cache)) return;
     this.#cache = current;
     this.#options.borrower.onCache(current);
+    // The next call may have to wait for a mask.
+    if (this.isParked) this.onRecall();
+  }
+
+  park(unusedMs: number): void {
+    const { process, borrower } = this.#options;
+    if (this.#isRecalled || process.uses.call > 1 || !this.#deps.isOnly()) return void this.onRecall();
+    this.isIdle = true;
+    this.#endWork?.();
+    // The time limit of the next call would not run otherwise.
+    if (this.#isPaused) borrower.onPause(false);
+    this.#isPaused = false;
+    this.#unpark = process.park(unusedMs, (frozen) => borrower.onFrozen(frozen));
+  }
+
+  wake(): void {
+    if (this.#unpark === null) return;
+    this.#unpark(true);
+    this.#unpark = null;
+    void this.#beginWork();
   }
 
   report({
@@ -162,6 +188,7 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     const { processes, runner, health, onLog, onReport } = this.#deps;
     process.addActivity(activity);
     for (const chunk of logs) onLog(chunk);
+    if (this.isParked) return;
     for (const failure of failures) this.#serverLog?.link(failure);
     if (sample !== null) runner.addSample(sample, this.terms.sampling?.wantsCpuTime === true);
     health.record(activity.calls, failedCalls, activity.callMs / Math.max(1, activity.calls));
@@ -180,9 +207,41 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     const { process, release } = this.#options;
     this.#deps.onClosing(this);
     for (const cleanup of this.#cleanups) cleanup();
+    this.#endWork?.();
+    this.#unpark?.(false);
     if (state === 'unusable') process.retire();
     release();
     process.release('call', unusedMs);
     this.#deps.onReturn();
+  }
+
+  /** Resolves when the function's cache class is ready. */
+  #beginWork(): Promise<unknown> {
+    const { process, workload, borrower } = this.#options;
+    const { domains, runner } = this.#deps;
+    const domain = domains.at(process.workload.domain);
+    const vacate = runner.occupy(domain.id);
+    const endLog = this.#serverLog?.begin();
+    const priority = process.resident?.priority;
+    priority?.follow(workload.policy);
+    const endPriority = priority?.begin('call');
+    process.resident?.observed?.noteWork(workload, undefined, true);
+    const unwatch = priority?.watchPauses((isPaused) => {
+      this.#isPaused = isPaused;
+      borrower.onPause(isPaused);
+    });
+    const { span, leave, weigh } = domains.enter(domain, process);
+    this.weigh = weigh;
+    this.#endWork = () => {
+      this.#endWork = null;
+      if (span instanceof Promise) void span.then((begun) => begun.end());
+      else span.end();
+      vacate();
+      leave();
+      endLog?.(null);
+      unwatch?.();
+      endPriority?.();
+    };
+    return Promise.resolve(span);
   }
 }

@@ -11,7 +11,7 @@ import type { ProcessView } from './types.ts';
 export function viewOf(process: HandlerProcess, cache: CallCache, idleSlots = 0): ProcessView | null {
   const { id, createdAtMs, takesWork, state, workload } = process;
   const processType = processTypeOf(workload);
-  const calls = process.uses.call - idleSlots + process.runs;
+  const calls = process.uses.call - Math.max(idleSlots, process.parkedSlots) + process.runs;
   const isWorking = calls > 0 || (processType !== undefined && (takesWork || process.isStopping));
   if (!takesWork && !isWorking) return null;
   return {

@@ -74,6 +74,7 @@ export class SiteLoans {
   /** Queues a request for a loan. The caller must then call `grant`, which settles the request. */
   request(borrower: Borrower): Promise<Loan | null> {
     const sinceMs = this.#deps.clock.monotonicMs();
+    this.recallParked();
     const isSteady = sinceMs - this.#demand.atMs <= STEADY_DEMAND.gapMs;
     this.#demand = { sinceMs: isSteady ? this.#demand.sinceMs : sinceMs, atMs: sinceMs };
     return new Promise((resolve) => this.#requests.push({ borrower, sinceMs, resolve }));
@@ -93,13 +94,14 @@ export class SiteLoans {
         nowMs < this.#ceiling.setAtMs + CEILING_MS ? this.#ceiling.slots : Number.POSITIVE_INFINITY;
       const isRefused =
         this.#deps.domains.sleepsOnWays ||
+        (borrower.isSpare && runner.executing > 0) ||
         (isOccasional && this.#deps.domains.hasGuaranteedWays) ||
         this.slots >= Math.min(ceiling, busy * concurrency) ||
         nowMs - sinceMs >= LOAN_WAIT_MS;
       const mustWait = runner.executing >= busy * concurrency || sinceMs >= beforeMs;
       const isUsable = (each: HandlerProcess): boolean => isReachable(each, borrower.kind, borrower.gateway);
       const process = isRefused || mustWait ? null : processes.choose(concurrency, isUsable);
-      if (process === null && !isRefused) return;
+      if (process === null && !isRefused && !borrower.isSpare) return;
       this.#requests.shift();
       const lent = process && !process.resident?.priority?.pausesNeighbours && accessTo(process, borrower);
       const loan = process && lent && this.#lend({ process, ...lent, borrower, workload, concurrency });
@@ -122,6 +124,10 @@ export class SiteLoans {
     this.#ceiling = { slots: this.slots, setAtMs: nowMs };
   }
 
+  recallParked(): void {
+    for (const loan of this.#open) if (loan.isParked) loan.onRecall();
+  }
+
   recallAll(): void {
     for (const loan of this.#open) loan.onRecall();
     for (const { resolve } of this.#requests.splice(0)) resolve(null);
@@ -131,6 +137,7 @@ export class SiteLoans {
     const loan = new ProcessLoan(options, {
       ...this.#deps,
       onClosing: (closing) => this.#open.delete(closing),
+      isOnly: () => this.#open.size + this.#requests.length === 1,
       onReport: ({ process, gateway }, calls, idleSlots) => {
         if (this.#deps.domains.sleepsOnWays) this.recallAll();
         const own = [...this.#open].filter((each) => each.process === process);

@@ -86,6 +86,10 @@ export class SiteProcesses implements Owner {
     return [...this.#held.keys()];
   }
 
+  get parkedSlots(): number {
+    return this.#held.keys().reduce((sum, { parkedSlots }) => sum + parkedSlots, 0);
+  }
+
   /**
    * Counts the ready and the loading processes. A process that failed to load counts as loading until it has ended,
    * because the backoff is decided only then.
@@ -159,7 +163,7 @@ export class SiteProcesses implements Owner {
         // A second process would have to stop one that has the volume.
         (each.volumeUser
           ? each.runs === 0 && each.workload.job.kind === 'instance'
-          : each.isUnused && each.state === 'serving') &&
+          : each.uses.call + each.runs === 0 && each.state === 'serving') &&
         !each.resident?.priority?.isStuckLow,
     );
     if (process === null) return false;

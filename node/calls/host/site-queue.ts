@@ -18,7 +18,7 @@ import type { CallRunner } from './call-runner.ts';
 import { isReachable, kindOf } from './granted-call.ts';
 import type { SiteDomains } from './site-domains.ts';
 import type { SiteHealth } from './site-health.ts';
-import type { SiteLoans } from './site-loans.ts';
+import { LOAN_WAIT_MS, type SiteLoans } from './site-loans.ts';
 import type { SiteProcesses, StartFailure } from './site-processes.ts';
 import type { SiteScaler } from './site-scaler.ts';
 import type { Budget, RoutedCall } from './types.ts';
@@ -58,7 +58,7 @@ export interface SiteState {
 /** The parts of a running site that its queue uses. */
 interface Parts {
   readonly workload: Workload;
-  readonly processes: Pick<SiteProcesses, 'all' | 'restarts' | 'count' | 'choose'>;
+  readonly processes: Pick<SiteProcesses, 'all' | 'restarts' | 'count' | 'choose' | 'parkedSlots'>;
   readonly scaler: Pick<SiteScaler, 'isShortOfMemory' | 'grow' | 'noteWait' | 'forgetWaits'>;
   readonly runner: Pick<CallRunner, 'executing' | 'run'>;
   readonly loans: Pick<SiteLoans, 'slots' | 'waitingSinceMs' | 'grant' | 'recallFor'>;
@@ -191,7 +191,8 @@ export class SiteQueue {
       const hasNone = processes.all.length === 0;
       if (hasNone && initFault !== null && processes.restarts.delayMs(nowMs) > 0)
         void this.failStart({ fault: initFault, output: new Uint8Array() });
-      else
+      // A parked slot is on its way back.
+      else if (this.#queue.length > 1 || processes.parkedSlots === 0 || nowMs - sinceMs >= LOAN_WAIT_MS)
         scaler.grow(
           workload,
           this.#site.budget,

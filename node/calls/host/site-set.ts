@@ -155,8 +155,8 @@ export class SiteSet {
   }
 }
 
-function mayRest({ workload, calls }: FunctionSite): boolean {
-  if (workload === null || calls > 0) return false;
+function mayRest({ workload, hasWork }: FunctionSite): boolean {
+  if (workload === null || hasWork) return false;
   const { minInstances, idleTimeoutMs } = workload.policy.scaling;
   return minInstances === 0 && idleTimeoutMs >= DISTANT_MS;
 }

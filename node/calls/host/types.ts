@@ -8,7 +8,7 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import type { Activity } from '../../worker/handlers/handler-process.ts';
 import type { PipeUser, ProcessBorrower } from '../../worker/handlers/process-loans.ts';
 import type { Fault } from '../../worker/process/faults.ts';
-import type { PipeReference, ServerAddress } from '../../worker/process/process-port.ts';
+import type { Frozen, PipeReference, ServerAddress } from '../../worker/process/process-port.ts';
 import type { SampledProcess } from './sampling/measurement.ts';
 
 export type { LoanEnd } from '../../worker/handlers/process-loans.ts';
@@ -43,6 +43,9 @@ export type LoanAccess = { readonly pipes: readonly PipeReference[] } | { readon
 export interface Borrower extends ProcessBorrower {
   readonly kind: LoanKind;
   readonly gateway: PipeUser;
+  /** Set if no call waits for the loan, which must then neither wait nor start a process. */
+  readonly isSpare?: boolean;
+  onFrozen(frozen: Frozen): void;
   onPause(isPaused: boolean): void;
   /** Called when the cache allocation of the borrower's calls has changed. */
   onCache(cache: FinishedCache): void;
@@ -51,8 +54,8 @@ export interface Borrower extends ProcessBorrower {
 }
 
 /**
- * How long a borrower keeps a process without a call. A loan holds a guaranteed function's ways and priority, so that
- * one ends at once.
+ * After this long without a call, a borrower parks or returns a process. A loan holds a guaranteed function's ways and
+ * priority, so that one ends at once.
  */
 export const LOAN_IDLE_MS = { bestEffort: 1000, guaranteed: 50 };
 
@@ -63,6 +66,7 @@ export type LoanTerms = LoanAccess & {
   readonly timeLimitMs: number;
   readonly limitsInactivity?: boolean | undefined;
   readonly idleMs: number;
+  readonly mayPark?: boolean;
   readonly cache: FinishedCache;
   readonly sampling?: SamplingTerms | undefined;
 };
@@ -86,7 +90,10 @@ export interface Loan {
   /** Whether the process was killed or has ended. */
   readonly isStopped: boolean;
   report(use: LoanUse): void;
-
+  /** Until `wake`, the slot stays lent, but its process counts as unused. Only a standing loan can be parked. */
+  park?(unusedMs: number): void;
+  wake?(): void;
+  readonly isParked?: boolean;
   kill(fault: Fault): void;
   /**
    * Ends the loan. Call this once. An `unusable` process is retired.

@@ -25,7 +25,7 @@ const MAX_LINKED_NODES = 16;
 export interface GatewayCallsDependencies {
   readonly self: NodeId;
   readonly stateStore: StateStore;
-  readonly lease: Pick<Lease, 'holds'>;
+  readonly lease: Pick<Lease, 'holds' | 'isOutage'>;
   readonly blocks: Pick<UsableBlocks, 'ofTask'>;
   readonly host: Pick<FunctionHost, 'lend' | 'recallLoans'>;
   readonly work: Pick<HostedWork, 'addLent' | 'loadFor'>;
@@ -62,6 +62,8 @@ export class GatewayCalls {
   readonly #deps: GatewayCallsDependencies;
   /** Calls can outlast their version, and still count for its tenant. */
   readonly #reported = new LRUCache<string, Task>({ max: MAX_FUNCTIONS });
+  readonly #listeners = new Set<GatewayCalls['follow']>();
+  #wasInTouch = true;
   #isDraining = false;
   /** The number of open `beginSending` calls. */
   #senders = 0;
@@ -78,6 +80,25 @@ export class GatewayCalls {
   /** Lets gateways send no further calls to other nodes. */
   drain(): void {
     this.#isDraining = true;
+    this.follow();
+  }
+
+  /** Call this when the placement of these versions, or by default of any, may have changed. */
+  follow(taskIds?: Iterable<string>): void {
+    for (const listener of this.#listeners) listener(taskIds);
+  }
+
+  onMoved(listener: (taskIds?: Iterable<string>) => void): Cancel {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** Call this periodically. */
+  review(): void {
+    const { lease } = this.#deps;
+    if (this.#wasInTouch === (lease.holds('exclusive') && !lease.isOutage)) return;
+    this.#wasInTouch = !this.#wasInTouch;
+    this.follow();
   }
 
   /**
@@ -119,10 +140,18 @@ export class GatewayCalls {
     if (route.isBetterElsewhere) host.recallLoans(task.id);
   }
 
-  /** Returns a function's blocks if a gateway may send its calls to their nodes: while this node has none. */
-  remotePlacement(task: Task): { readonly records: readonly BudgetBlock[]; readonly policy: Policy } | null {
+  /**
+   * Returns a function's blocks if a gateway may send its calls to their nodes: while this node has none, and has a
+   * master. `last` says that there is nothing to wait for.
+   */
+  remotePlacement(
+    taskId: string,
+  ): { readonly records: readonly BudgetBlock[]; readonly policy: Policy } | null | 'last' {
     const { stateStore, blocks, self } = this.#deps;
-    if (this.#isDraining || !supports(stateStore.featureLevel, 'callLinks')) return null;
+    const task = stateStore.task(taskId);
+    if (this.#isDraining || task === undefined || stateStore.blocks.ofTask(taskId).length === 0)
+      return 'last';
+    if (!this.#wasInTouch || !supports(stateStore.featureLevel, 'callLinks')) return null;
     const records = blocks.ofTask(task.id);
     const nodes = new Set(records.map(({ assignment }) => assignment.node));
     return nodes.size > 0 && nodes.size <= MAX_LINKED_NODES && !nodes.has(self)

@@ -111,7 +111,10 @@ export class Invocations implements DirectInvocations {
     this.#blocks = new UsableBlocks({
       ...common,
       lease: this.lease,
-      onChange: (taskId) => this.#host.follow(new Set([taskId])),
+      onChange: (taskId) => {
+        this.#host.follow(new Set([taskId]));
+        this.gateways.follow([taskId]);
+      },
     });
     this.#resolver = new Resolver(dependencies);
     this.#peers = new Relays(dependencies);
@@ -223,6 +226,7 @@ export class Invocations implements DirectInvocations {
       clock.every(TICK_MS, () => {
         this.lease.review();
         this.#blocks.review();
+        this.gateways.review();
         this.#router.refuseQueued((taskId) => this.#blocks.obstacle(taskId));
         this.#host.review(stateStore.changes + Number(this.lease.wasCurrent));
         const uses = sites.takeUses();
@@ -377,6 +381,7 @@ export class Invocations implements DirectInvocations {
         this.#blocks.review();
         if (changed.isLocal) this.#host.follow(changed.taskIds);
         this.#router.follow(changed.taskIds);
+        this.gateways.follow(changed.taskIds);
       });
     }
     if (block === undefined) this.#changed.taskIds = undefined;

@@ -184,7 +184,7 @@ export class CacheClasses implements Functions, MemberHost {
   onMasks(): void {
     // In a new mount, all threads are in the root group.
     if (this.#deps.monitor().mount === null) for (const member of this.#members) member.hasStrays = true;
-    for (const { active } of this.#domains.values()) for (const member of active) member.refresh();
+    for (const member of this.#members) member.refresh();
   }
 
   /** Lets claims shrink, repairs the faults found in the previous maintenance round, and verifies the cache classes. */

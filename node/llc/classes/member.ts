@@ -183,7 +183,7 @@ export class ClassMembership implements ClassMember {
    */
   refresh(sharers = 0): void {
     this.#cache = null;
-    if (this.#calls.size === 0) return;
+    if (this.#calls.size + this.#watchers.size === 0) return;
     const { cache } = this;
     for (const call of this.#calls) {
       if (

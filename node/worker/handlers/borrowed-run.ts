@@ -9,6 +9,7 @@
 import type { OutputStream } from '../../../protocols/schema/attempt.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
+import { pause } from '../../base/lib/pause.ts';
 import { afterUnpaused } from '../../base/lib/paused-time.ts';
 import { type Cancel, type Clock, systemMs } from '../../base/lib/ports.ts';
 import type { HandlerResponse } from '../../code/runtimes/protocol.ts';
@@ -56,6 +57,8 @@ export type Repetition = (
   kill: AbortSignal,
 ) => Promise<void>;
 
+const RETURN = { pollMs: 2, polls: 1000 };
+
 /** Whether a run may execute in a resident process. Files and arguments belong to one run, so they rule that out. */
 export function mayBorrow({ process, policy, job }: Workload<AttemptJob>): boolean {
   const { deployment, inputs, outputs, args = [] } = process;
@@ -74,13 +77,13 @@ function choose(
   const isExclusive =
     job.attempt > 1 || job.kind === 'benchmark' || (policy.sensitive && placement.enter !== null);
   const limit = isExclusive ? 1 : workload.process.concurrency;
-  const found = pool.find(workload, ({ cpus, uses, owner, startupMs, resident }) => {
+  const found = pool.find(workload, ({ cpus, uses, parkedSlots, owner, startupMs, resident }) => {
     if (cpus !== placement.cpus || (owner !== null && startupMs === null)) return false;
     // If the CPU priority of a process cannot be raised after it was lowered, best-effort runs must not share
     // processes with other work.
     const priority = resident?.priority;
     if (policy.lowPriority ? priority?.mayLower === false : priority?.isStuckLow) return false;
-    return uses.run < limit && uses.call + uses['exclusive-run'] === 0;
+    return uses.run < limit && uses.call + uses['exclusive-run'] === parkedSlots;
   });
   // A new process is started as an instance, because it outlives this run. A benchmark's process does not.
   const own: Workload = job.kind === 'benchmark' ? workload : { ...workload, job: { kind: 'instance' } };
@@ -155,6 +158,11 @@ export class BorrowedRun {
     kill: AbortSignal,
     repeat?: Repetition,
   ): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
+    // The gateway that had parked the process may have begun a call before it read the recall.
+    for (let polls = 0; this.#slot === null && this.#process.uses.call > 0 && !kill.aborted; polls++) {
+      if (polls === RETURN.polls) return notStarted("a gateway has not returned the function's process");
+      await pause(this.#clock, RETURN.pollMs, kill);
+    }
     if (kill.aborted) return fail(KILLED);
     kill.addEventListener('abort', () => this.#interrupt('killed') && this.#process.kill(), { once: true });
     const output = {

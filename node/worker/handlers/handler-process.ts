@@ -12,9 +12,9 @@ import { encodeCall } from '../../code/runtimes/protocol.ts';
 import type { ManagedOptions } from '../isolation/priority/managed-process.ts';
 import type { UidLease } from '../isolation/types.ts';
 import type { Executor } from '../process/executor.ts';
-import { explainAbort, type Fault } from '../process/faults.ts';
+import { EVICTED, explainAbort, type Fault } from '../process/faults.ts';
 import { type LaunchFailure, notStarted, type ProcessEnd } from '../process/launch.ts';
-import type { ResidentProcess, ServerPort } from '../process/process-port.ts';
+import type { Frozen, ResidentProcess, ServerPort } from '../process/process-port.ts';
 import { Session } from '../process/session.ts';
 import type { Workload } from '../workload.ts';
 import type { LoadGate } from './load-gate.ts';
@@ -116,6 +116,8 @@ export class HandlerProcess {
   #executing = 0;
   #overlaps = 0;
   #isInterrupted = false;
+  #isEvicted = false;
+  #parkedSlots = 0;
   #resident: ResidentProcess | null = null;
   #endLoading: Cancel | undefined;
   #cancelFreeze: Cancel | null = null;
@@ -196,8 +198,13 @@ export class HandlerProcess {
     return this.#uses.run + this.#uses['exclusive-run'];
   }
 
+  /** How many of `uses.call` are parked. */
+  get parkedSlots(): number {
+    return this.#parkedSlots;
+  }
+
   get isUnused(): boolean {
-    return this.#uses.call + this.runs === 0;
+    return this.#uses.call + this.runs === this.#parkedSlots;
   }
 
   /** Whether the process does nothing, so that stopping it costs only a cold start. */
@@ -289,6 +296,24 @@ export class HandlerProcess {
     this.#settle();
   }
 
+  /**
+   * Lets the process rest although a gateway has a slot on it. The gateway may begin a call at any time, so any other
+   * use, and an eviction, first recall that slot. Returns a function that ends the parking.
+   */
+  park(unusedMs: number, onFrozen: (frozen: Frozen) => void): (hasCall: boolean) => void {
+    this.#usedAtMs = Math.max(this.#usedAtMs, this.#clock.monotonicMs() - unusedMs);
+    this.#parkedSlots = 1;
+    this.#rest.onFrozen = onFrozen;
+    this.#settle();
+    return (hasCall) => {
+      this.#parkedSlots = 0;
+      this.#rest.onFrozen = undefined;
+      if (!hasCall) return;
+      this.#onUse?.();
+      this.#wake();
+    };
+  }
+
   /** While this is set, the process is not frozen. */
   holdAwake(isHeld: boolean, reason: 'function' | 'volume' = 'function'): void {
     if (isHeld === this.#rest.awakeFor.has(reason)) return;
@@ -356,6 +381,8 @@ export class HandlerProcess {
   /** A planned end. A running web server or worker gets SIGTERM and its grace period; any other process is killed at once. */
   stop(fault: Fault | null = null): void {
     if (this.isStopped()) return;
+    this.#isEvicted ||= fault === EVICTED;
+    if (fault === EVICTED && this.#parkedSlots > 0) return void this.retire();
     const { workload } = this;
     const resident = this.#resident;
     const { graceMs = DEFAULT_GRACE_MS } = workload.process;
@@ -404,7 +431,7 @@ export class HandlerProcess {
 
   #settle(): void {
     if (!this.isUnused) return;
-    if (this.state === 'retired') this.stop();
+    if (this.state === 'retired' && this.#parkedSlots === 0) this.stop(this.#isEvicted ? EVICTED : null);
     if (this.state !== 'serving' || this.#resident === null || this.#cancelFreeze !== null) return;
     // A new call does not reset the freeze timer, which avoids one timer per call. When the timer fires, the remaining
     // time is computed again.
@@ -419,6 +446,7 @@ export class HandlerProcess {
   }
 
   #wake(): void {
+    if (this.#parkedSlots > 0) this.recall();
     this.#rest.end();
     this.#resident?.thaw();
   }

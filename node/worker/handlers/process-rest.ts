@@ -1,7 +1,7 @@
 /** What a resident process does while it is unused: it works in the background, finishes its work, or is frozen. */
 import { isServer } from '../../../protocols/schema/function.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
-import type { ResidentProcess } from '../process/process-port.ts';
+import type { Frozen, ResidentProcess } from '../process/process-port.ts';
 import type { Workload } from '../workload.ts';
 import { AFTER_RESPONSE_MS, watchAfterResponse } from './after-response.ts';
 
@@ -21,6 +21,7 @@ export interface RestDependencies {
 export class ProcessRest {
   /** The reasons for which the process is not frozen. */
   readonly awakeFor = new Set<'function' | 'volume'>();
+  onFrozen: ((frozen: Frozen) => void) | undefined;
   readonly #process: Process;
   readonly #deps: RestDependencies;
   #endBackground: Cancel | undefined;
@@ -62,7 +63,7 @@ export class ProcessRest {
   /** The work ends first, because the end of a pause would thaw the process. */
   #freeze(resident: ResidentProcess): void {
     this.end();
-    resident.freeze();
+    resident.freeze(this.onFrozen);
   }
 
   end(): void {

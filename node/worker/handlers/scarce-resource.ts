@@ -67,7 +67,8 @@ export class ScarceResource {
     let left = missing + this.#sumWaiting(request, (order, isOlder) => order === 0 && isOlder);
     for (const { process, size: freed } of this.#deps.holders()) {
       const retiredAtMs = process.state === 'retired' ? this.#retiredAtMs.get(process) : undefined;
-      const isEnding = process.state === 'killed' || process.state === 'ended';
+      // An idle process is retired only until its gateway has returned it.
+      const isEnding = process.state === 'retired' ? process.isIdle : !process.takesWork;
       if (retiredAtMs !== undefined) progress = 'retiring';
       else if (isEnding && progress === 'none') progress = 'evicting';
       if (isEnding || (retiredAtMs !== undefined && nowMs - retiredAtMs < RETIRING_MS)) left -= freed;

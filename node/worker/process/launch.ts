@@ -47,7 +47,7 @@ export interface ResidentHooks {
   /** Opens the pipes for calls, responses, standard output and standard error. Never throws. */
   connect(paths: readonly string[]): void;
   /** Called when the process exists. */
-  attach(group: Pick<RunCgroup, 'members' | 'setFrozen'> | null): void;
+  attach(group: Pick<RunCgroup, 'members' | 'setFrozen' | 'freezeFile'> | null): void;
   /** Whether the process has been frozen for so long that its memory and disk use need no regular checks. */
   readonly isIdle: () => boolean;
   /** Raised when `isIdle` becomes false. */

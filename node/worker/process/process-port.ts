@@ -121,6 +121,9 @@ export interface PipeReference {
   readonly inode: string;
 }
 
+/** What another process needs in order to thaw a frozen one. */
+export type Frozen = { readonly freezeFile: string } | { readonly pids: readonly number[] };
+
 export interface ResidentProcess
   extends Pick<
     LaunchedProcess,
@@ -141,7 +144,8 @@ export interface ResidentProcess
    */
   lendPipes(): readonly PipeReference[] | null;
   takePipesBack(): void;
-  freeze(): void;
+  /** `thaw` must follow even if another process has thawed it. */
+  freeze(onFrozen?: (frozen: Frozen) => void): void;
   thaw(): void;
   /** Returns the memory of the process, as measured when it was last frozen. */
   memoryBytes(): number;

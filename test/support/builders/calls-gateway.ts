@@ -18,7 +18,12 @@ import { FakeClock } from '../fake-clock.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { aClient, anHttpHead, SHARED_CACHE, unexpected } from './calls.ts';
 
-export const NO_PORTS: LoanPorts = { openPipes: unexpected, openServer: unexpected, sample: unexpected };
+export const NO_PORTS: LoanPorts = {
+  openPipes: unexpected,
+  openServer: unexpected,
+  sample: unexpected,
+  thaw() {},
+};
 export const NO_MESH: NodeDependencies['mesh'] = { call: unexpected, peers: unexpected };
 export const NO_USE: LoanUse = {
   periodMs: 50,
@@ -48,6 +53,7 @@ export function gatewayInvocations(changes: Partial<GatewayInvocations> = {}) {
     resolveId: unexpected,
     remotePlacement: unexpected,
     beginSending: unexpected,
+    onMoved: unexpected,
     record: unexpected,
     ...changes,
   };

@@ -1,17 +1,15 @@
 /**
  * A gateway's copy of the daemon's answers. The daemon pushes an invalidation whenever the cluster state changes, and
- * a short lease proves that none is still unread. The lease is renewed only while it is used, so an idle gateway
- * sends nothing. If the daemon grants none, every question goes to the daemon.
+ * a short lease proves that none is still unread. Its pings renew the lease, so no call waits for one.
+ * If the daemon grants none, every question goes to the daemon.
  */
 import type { Clock } from '../../../base/lib/ports.ts';
 import { NO_TENANT, TenantLru } from '../../../base/lib/tenant-shares.ts';
 
 export const MAX_ANSWERS = 4096;
-/** Bounds the age of answers that do not come from the cluster state. */
-export const MAX_AGE_MS = 30_000;
 
-/** A lease is renewed once this share of it has passed. */
-const RENEWAL_SHARE = 0.75;
+/** The gateway asks for a lease once this share of the last one has passed, by when a ping is overdue. */
+const RENEWAL_SHARE = 0.9;
 
 interface Entry {
   readonly value: Promise<unknown>;
@@ -45,10 +43,13 @@ export class AnswerCache {
       .catch(() => 0)
       .then((validMs) => {
         this.#renewal = null;
-        if (invalidations !== this.#invalidations) return;
-        this.#lease = { renewAtMs: nowMs + RENEWAL_SHARE * validMs, untilMs: nowMs + validMs };
+        if (invalidations === this.#invalidations) this.renew(nowMs, validMs);
       });
     return nowMs < this.#lease.untilMs ? undefined : this.#renewal;
+  }
+
+  renew(fromMs: number, validMs: number): void {
+    this.#lease = { renewAtMs: fromMs + RENEWAL_SHARE * validMs, untilMs: fromMs + validMs };
   }
 
   /**
@@ -68,11 +69,11 @@ export class AnswerCache {
     const known = this.#entries.get(key);
     if (known !== undefined && nowMs < known.untilMs) return known.value as Promise<Value>;
     const value = ask();
-    const entry: Entry = { value, untilMs: nowMs + MAX_AGE_MS };
+    const entry: Entry = { value, untilMs: Number.POSITIVE_INFINITY };
     this.#entries.set(NO_TENANT, key, entry);
     const keepFor = (validMs: number, owner: string): void => {
       if (this.#entries.peek(key) !== entry) return;
-      entry.untilMs = Math.min(entry.untilMs, nowMs + validMs);
+      entry.untilMs = nowMs + validMs;
       if (validMs > 0) this.#entries.set(owner, key, entry);
       else this.#entries.delete(key);
     };

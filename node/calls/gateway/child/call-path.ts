@@ -78,7 +78,7 @@ export function openCallPath(settings: GatewaySettings, dependencies: CallPathDe
     clock,
     // A gateway weighs only other nodes, so it knows no load of its own.
     nodeLoads: new NodeLoads('', { current: 0, mean: 0, cpus: availableParallelism() }),
-    review: (report) => channel.ask('placement', report),
+    send: (message) => channel.send(message),
   });
   const pauses = new TrafficPauses(availableParallelism(), { turns: accounts.turns, clock });
   const parts = { ...dependencies, borrower, waiting, peers, pauses };

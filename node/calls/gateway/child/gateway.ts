@@ -87,7 +87,10 @@ export class Gateway {
     const { clock, send, loop } = dependencies;
     const { options } = settings;
     const channel = new DaemonChannel(send);
-    const answers = new AnswerCache({ clock, askLease: () => this.#askLease() });
+    const answers = new AnswerCache({
+      clock,
+      askLease: async () => this.#follow(await channel.ask('lease', null)),
+    });
     const accounts = new Accounts({ clock, ...loop });
     const reports = new Reports({ clock, accounts, send: (report) => send({ type: 'report', report }) });
     const urlLimits = { ...options, maxConnections: options.maxUrlConnections };
@@ -131,14 +134,13 @@ export class Gateway {
 
   /** Closes all connections, and sends what is left to report. */
   stop(): void {
-    const { borrower, links, local, peers, host } = this.#calls;
+    const { borrower, links, local, host } = this.#calls;
     if (this.#stack.disposed) return;
     this.#stack.dispose();
     for (const listener of Object.values(this.#listeners)) listener.close();
     host.drop(null);
     links.drop(null);
     local.close();
-    peers.report(true);
     borrower.stop();
     this.#reports.flush();
     this.#reports.stop();
@@ -147,7 +149,7 @@ export class Gateway {
 
   /** @param handle the socket that is attached to the message */
   receive(message: Exclude<ToGateway, { type: 'settings' }>, handle: object | undefined): void {
-    const { borrower, waiting, links, host } = this.#calls;
+    const { borrower, waiting, links, host, peers } = this.#calls;
     switch (message.type) {
       case 'loan':
         return void borrower.receive(message.message);
@@ -160,7 +162,10 @@ export class Gateway {
         return void this.#retries.noteRetry(message.key);
       case 'invalidate':
         return void this.#answers.invalidate();
+      case 'placement':
+        return void peers.receive(message);
       case 'ping':
+        if (message.lease) this.#answers.renew(message.lease.fromMs, this.#follow(message.lease));
         this.#reports.reviewTraffic();
         return void this.#sendLoad();
       case 'certificate':
@@ -194,16 +199,21 @@ export class Gateway {
   }
 
   #sendLoad(): void {
-    const { send, loop } = this.#deps;
+    const { send, loop, clock } = this.#deps;
     this.#wasCrowded = this.#urlShares.isCrowded;
     const { unresponsive } = this.#calls.links;
-    send({ type: 'alive', load: { busyMs: loop.busyMs(), isCrowded: this.#wasCrowded, unresponsive } });
+    send({
+      type: 'alive',
+      atMs: clock.monotonicMs(),
+      load: { busyMs: loop.busyMs(), isCrowded: this.#wasCrowded, unresponsive },
+    });
   }
 
-  async #askLease(): Promise<number> {
-    this.#node = await this.#channel.ask('lease', null);
-    this.#accounts.setWeights(this.#node.weights);
-    return this.#node.validMs;
+  /** Returns for how long the lease is valid. */
+  #follow(lease: Lease): number {
+    this.#node = lease;
+    this.#accounts.setWeights(lease.weights);
+    return lease.validMs;
   }
 
   #drain(isStopping: boolean): void {
@@ -217,7 +227,7 @@ export class Gateway {
       const isIdle = api.size + urls.size + host.calls + sources.calls === 0;
       if (isIdle) borrower.giveUp();
       // A call whose client has gone need not delay the node's stop.
-      const isDone = isIdle && (isStopping || !borrower.hasLoans);
+      const isDone = isIdle && !host.expectsCalls && (isStopping || !borrower.hasLoans);
       if (!isDone || !(wasDone || isStopping))
         return void this.#deps.clock.after(DRAIN_POLL_MS, () => poll(isDone));
       this.stop();
@@ -232,6 +242,7 @@ export class Gateway {
     const control = createRemoteControl({
       ...this.#deps,
       listener: name,
+      isAlone: () => this.#node.isAlone === true,
       options,
       channel: this.#channel,
       answers: this.#answers,

@@ -1,11 +1,13 @@
 /** A gateway's part of the node's rate limits: blocks of requests that the daemon has counted in advance. */
 import { LRUCache } from 'lru-cache';
 import type { Clock } from '../../../base/lib/ports.ts';
-import { type Credits, type RateCounter, rateLimited } from '../../http/rate-limits.ts';
+import { type Credits, INVOCATION_FACTOR, type RateCounter, rateLimited } from '../../http/rate-limits.ts';
 
 const MAX_CALLERS = 5_000;
 /** The first block covers a page with its assets. The daemon may grant fewer. */
 const BLOCK = { first: 16, largest: 1024 };
+/** The daemon's window ends later than its credits, by the time that their query took. */
+const QUERY_MS = 1000;
 
 interface Account {
   credits: number;
@@ -20,6 +22,8 @@ interface Account {
 
 interface Dependencies {
   readonly reserve: (counter: RateCounter, wanted: number) => Promise<Credits>;
+  /** Whether the node has no other gateway, which could have used up a window. */
+  readonly isAlone?: () => boolean;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
@@ -31,15 +35,20 @@ export class RateCredits {
     this.#deps = dependencies;
   }
 
-  /** Spends one credit. Returns a promise only if the daemon must be asked. @throws ApiError RATE_LIMITED */
+  /** Spends one credit. Returns a promise only if the daemon must decide. @throws ApiError RATE_LIMITED */
   count(counter: RateCounter): Promise<void> | void {
     let account = this.#accounts.get(counter.key);
     if (account === undefined) {
-      account = { credits: 0, untilMs: 0, block: 0, exhaustedAt: null, renewal: null };
+      account = { credits: 0, untilMs: Number.NEGATIVE_INFINITY, block: 0, exhaustedAt: null, renewal: null };
       this.#accounts.set(counter.key, account);
     }
     const nowMs = this.#deps.clock.monotonicMs();
-    if (!spend(account, nowMs)) return this.#renewAndSpend(account, counter, nowMs);
+    if (spend(account, nowMs)) return;
+    const hasRoom = account.credits > 0 || nowMs >= account.untilMs + QUERY_MS;
+    const isFirst = hasRoom && account.renewal === null && counter.factor === INVOCATION_FACTOR;
+    const counted = this.#renewAndSpend(account, counter, nowMs);
+    // The first call of a window is within any limit, so it is counted while it runs.
+    return isFirst && this.#deps.isAlone?.() ? void counted.catch(() => undefined) : counted;
   }
 
   /** A request that was already waiting may use the credits even if the reply is late. */

@@ -24,6 +24,8 @@ import { RateCredits } from './rate-credits.ts';
 
 /** Which local users are trusted can change without a change of the cluster state. */
 const LOCAL_USER_MS = 1000;
+/** So can an identity provider's keys. */
+const SIGNING_KEYS_MS = 30_000;
 
 export interface RemoteControlDependencies
   extends Pick<
@@ -31,6 +33,7 @@ export interface RemoteControlDependencies
     'options' | 'responses' | 'retries' | 'sites' | 'observe' | 'tracing' | 'clock' | 'random' | 'logger'
   > {
   readonly listener: ListenerName;
+  readonly isAlone?: () => boolean;
   readonly channel: Pick<DaemonChannel, 'ask'>;
   readonly answers: Pick<AnswerCache, 'get' | 'invalidate'>;
   readonly accounts: Pick<Accounts, 'of' | 'other'>;
@@ -58,14 +61,14 @@ export const remoteLookUp = ({
       // Only the last word of a key can have a space.
       name === 'signingKeys' ? JSON.stringify(words) : `${name} ${words[1] ?? ''} ${words[0]}`,
       () => channel.ask('lookUp', { name, words }),
-      ({ ok }) => (ok ? Number.POSITIVE_INFINITY : 0),
+      ({ ok }) => (!ok ? 0 : name === 'signingKeys' ? SIGNING_KEYS_MS : Number.POSITIVE_INFINITY),
       (answer) => (answer.ok ? ownerOf(name, words[0], answer.value) : NO_TENANT),
     )) as LookUp;
 
 export function createRemoteControl(dependencies: RemoteControlDependencies): Control<SocketExchange> {
-  const { listener, channel, answers, accounts, shares, dispatcher, clock } = dependencies;
+  const { listener, channel, answers, accounts, shares, dispatcher } = dependencies;
   const credits = new RateCredits({
-    clock,
+    ...dependencies,
     reserve: (counter, wanted) => channel.ask('credits', { listener, counter, wanted }),
   });
   return {

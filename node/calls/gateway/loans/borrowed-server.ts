@@ -56,7 +56,7 @@ export class BorrowedServer extends Borrowed implements ServerProcess {
     const endedAtMs = clock.nowMs();
     const sentAtMs = Math.floor(endedAtMs - (clock.monotonicMs() - queuedAtMs)) - 1;
     this.tally.addFailure({ requestId, sentAtMs, endedAtMs });
-    this.deps.onFailure();
+    this.deps.reviewSoon();
     super.onError(requestId, result, queuedAtMs);
   }
 

@@ -2,7 +2,7 @@
  * The call slots that a gateway has on one process. Each is a loan. Most are standing loans, on which the gateway
  * executes any call of the function: it counts those calls, measures a sample of them, and reports this. They are
  * interchangeable, so a recalled slot goes back as soon as any is free, and a long call pins only one. The other loans
- * are each granted for one call, which the daemon counts.
+ * are each granted for one call, which the daemon counts. Without calls, the last standing loan is parked.
  *
  * The daemon still owns the process, so the daemon kills the process and reports its exit.
  */
@@ -22,6 +22,7 @@ import type { MeteredPace } from '../../../base/lib/turns.ts';
 import { inTurns } from '../../../base/lib/turns.ts';
 import { mayHaveSize, sampleSizeInSteps } from '../../../code/runtimes/event-size.ts';
 import { isSameCache, least, withSharers } from '../../../llc/classes/member.ts';
+import type { Frozen } from '../../../worker/process/process-port.ts';
 import { errorChunk } from '../../host/call-log.ts';
 import type { CallContext } from '../../host/direct-call.ts';
 import type { CallSampler } from '../../host/sampling/call-sampler.ts';
@@ -52,8 +53,7 @@ export interface BorrowedDependencies extends GatewayParts {
   /** Returns a new pace on the account of the function. */
   readonly newPace: () => MeteredPace;
   readonly onReturned: (loan: number) => void;
-  /** Asks for an early review, because the daemon links a failure to recent output. */
-  readonly onFailure: () => void;
+  readonly reviewSoon: () => void;
   /** Asks the daemon whether the process of a loan has been stopped. */
   readonly check: (loan: number) => Promise<boolean>;
   readonly sampler: CallSampler;
@@ -102,6 +102,7 @@ export abstract class Borrowed {
   #peak = 0;
   #peaks: { readonly calls: number; readonly untilMs: number }[] = [];
   #cache: CachePeriod;
+  #parked: { readonly loan: number; readonly frozen?: Frozen } | null = null;
 
   constructor(terms: LoanTerms, dependencies: BorrowedDependencies) {
     this.terms = terms;
@@ -139,6 +140,10 @@ export abstract class Borrowed {
     return this.#open.length + this.#due.length + this.#granted.size === 0;
   }
 
+  get isParked(): boolean {
+    return this.#parked !== null;
+  }
+
   get isUsable(): boolean {
     return this.state === 'usable';
   }
@@ -168,6 +173,7 @@ export abstract class Borrowed {
   async execute(call: Call, queuedAtMs: number): Promise<ExecutedCall | null> {
     const { clock } = this.deps;
     const { timeLimitMs, limitsInactivity } = this.terms;
+    this.#wake();
     this.tally.account(this.#pending++, clock.monotonicMs());
     this.#peak = Math.max(this.#peak, this.#pending);
     const isWarm = this.tally.totalCallMs > 0;
@@ -229,6 +235,7 @@ export abstract class Borrowed {
 
   receive(event: LoanEvent): void {
     if (event.type === 'paused') this.#pauses.record(event.isPaused);
+    else if (event.type === 'frozen') this.#parked &&= { ...this.#parked, frozen: event.frozen };
     else if (event.type === 'cache') this.#setCache(event.cache);
     else if (event.type === 'use')
       this.otherCalls = Math.max(0, event.uses - this.#open.length - this.#due.length - this.#granted.size);
@@ -247,6 +254,7 @@ export abstract class Borrowed {
    * @param periodMs the time between reports
    */
   review(nowMs: number, periodMs: number): void {
+    if (this.isParked) return void this.report();
     this.tally.account(this.#pending, nowMs);
     if (this.tally.isDue(nowMs, periodMs)) this.report();
     const isIdle = this.#pending === 0 && nowMs - this.usedAtMs >= this.idleMs;
@@ -256,9 +264,14 @@ export abstract class Borrowed {
     if (this.slots > 0 && this.deps.unsentBatches() > MAX_UNSENT_BATCHES) this.recall();
     else
       this.#due.push(
-        ...this.#open.splice(isIdle ? 0 : Math.max(1, ...this.#peaks.map(({ calls }) => calls))),
+        ...this.#open.splice(
+          isIdle
+            ? Number(this.terms.mayPark === true)
+            : Math.max(1, ...this.#peaks.map(({ calls }) => calls)),
+        ),
       );
     this.#settle();
+    if (isIdle && this.slots > 0) this.#park(nowMs);
   }
 
   /** Sends the activity and the logs so far, if there are any. */
@@ -296,7 +309,28 @@ export abstract class Borrowed {
 
   protected readonly onLog = (chunk: LogChunk): void => {
     if (this.tally.addLog(chunk) > MAX_LOG_CHARS && this.slots > 0) this.recall();
+    if (this.isParked) this.deps.reviewSoon();
   };
+
+  #park(nowMs: number): void {
+    const { loan } = this;
+    this.report();
+    this.#parked = { loan };
+    this.#deadlines.rest();
+    this.deps.send({ type: 'parked', loan, unusedMs: nowMs - this.usedAtMs });
+  }
+
+  /** The daemon thaws the process too, so a freeze that is still in progress only delays the call. */
+  #wake(): void {
+    if (this.#parked === null) return;
+    const { loan, frozen } = this.#parked;
+    this.#parked = null;
+    if (frozen !== undefined) this.deps.ports.thaw(frozen);
+    // The pause must not count in the next report's period.
+    this.report();
+    this.tally.take();
+    this.deps.send({ type: 'woken', loan });
+  }
 
   async #run(
     call: Call,
@@ -358,6 +392,7 @@ export abstract class Borrowed {
   }
 
   #giveBack(loan: number): void {
+    if (this.#parked?.loan === loan) this.#parked = null;
     const unusedMs = this.deps.clock.monotonicMs() - this.usedAtMs;
     this.deps.send({ type: 'returned', loan, state: this.state, unusedMs });
     this.#deadlines.rest();

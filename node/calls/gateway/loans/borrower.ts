@@ -20,6 +20,8 @@ import type { ToBorrower } from './messages.ts';
 
 const MAX_RETIRED = 256;
 
+const isAwake = ({ isParked }: { readonly isParked: boolean }): boolean => !isParked;
+
 export interface BorrowerDependencies extends GatewayParts {
   readonly newPace: (task: Task) => MeteredPace;
 }
@@ -37,6 +39,7 @@ export class Borrower {
   /** The checks that wait for their replies, oldest first. */
   readonly #checks: ((isStopped: boolean) => void)[] = [];
   readonly #sampler: CallSampler;
+  #isLeaving = false;
   #nextId = 0;
   #nextReview: { readonly isSoon: boolean; readonly cancel: Cancel } | null = null;
   #callsSinceReview = 0;
@@ -61,18 +64,8 @@ export class Borrower {
     isForPeers: boolean,
     isAbandoned?: () => boolean,
   ): Promise<ExecutedCall | null> {
-    const kind = kindOf(call);
-    const routes = this.#routes[kind];
-    let route = routes.get(task.id);
-    if (route === undefined) {
-      route = new LocalRoute({
-        borrow: (forPeers) => this.#borrow(task, kind, forPeers),
-        clock: this.#deps.clock,
-      });
-      routes.set(task.id, route);
-    }
     this.#expectReview(++this.#callsSinceReview >= 2 * CALLS_PER_REPORT);
-    return route.invoke(call, isForPeers, isAbandoned);
+    return this.#routeOf(task, kindOf(call)).invoke(call, isForPeers, isAbandoned);
   }
 
   /** @param onHead called when the streamed response of a sampled call begins */
@@ -84,9 +77,11 @@ export class Borrower {
     onHead: () => void,
   ): Promise<HeldResult> {
     const process = this.#open(loan, granted.terms, task);
-    return process === null
-      ? { result: notStarted("a gateway could not use the function's process"), handlerMs: 0 }
-      : process.executeGranted(loan, call, granted, onHead);
+    if (process === null)
+      return { result: notStarted("a gateway could not use the function's process"), handlerMs: 0 };
+    const held = await process.executeGranted(loan, call, granted, onHead);
+    if (granted.terms.mayPark && !this.#isLeaving) this.#routeOf(task, kindOf(call)).wantsSpare = true;
+    return held;
   }
 
   receive(message: ToBorrower): void {
@@ -102,12 +97,27 @@ export class Borrower {
 
   /** Returns each standing loan as soon as it has no call. */
   giveUp(): void {
+    this.#isLeaving = true;
     for (const process of this.#processes.values()) process.recall();
   }
 
   stop(): void {
     this.report();
     this.#nextReview?.cancel();
+  }
+
+  #routeOf(task: Task, kind: LoanKind): LocalRoute {
+    const routes = this.#routes[kind];
+    let route = routes.get(task.id);
+    if (route === undefined) {
+      route = new LocalRoute({
+        borrow: (isForPeers, isSpare) =>
+          this.#borrow(task, { kind, isForPeers, ...(isSpare && { isSpare }) }),
+        clock: this.#deps.clock,
+      });
+      routes.set(task.id, route);
+    }
+    return route;
   }
 
   /** @param isSoon false for a time at which the gateway wakes anyway */
@@ -123,18 +133,22 @@ export class Borrower {
   #review(): void {
     const nowMs = this.#deps.clock.monotonicMs();
     // Timers are not exact, so a report that is almost due goes now.
-    const periodMs = reportPeriodMs(this.#processes.size) - REPORT_MS / 2;
+    const periodMs =
+      reportPeriodMs(this.#processes.values().filter(isAwake).toArray().length) - REPORT_MS / 2;
     for (const process of this.#processes.values()) process.review(nowMs, periodMs);
     for (const routes of Object.values(this.#routes))
       for (const [taskId, route] of routes) if (!route.review(nowMs)) routes.delete(taskId);
     const isSoon = this.#processes.values().some(({ idleMs }) => idleMs > 0 && idleMs < GRID_MS);
     this.#nextReview = null;
     this.#callsSinceReview = 0;
-    if (this.#processes.size + this.#routes.pipes.size + this.#routes.server.size > 0)
+    if ([this.#processes, ...Object.values(this.#routes)].some((all) => [...all.values()].some(isAwake)))
       this.#expectReview(isSoon);
   }
 
-  #borrow(task: Task, kind: LoanKind, isForPeers: boolean): Promise<Slot | null> {
+  #borrow(
+    task: Task,
+    wanted: { kind: LoanKind; isForPeers: boolean; isSpare?: boolean },
+  ): Promise<Slot | null> {
     const loan = this.nextId();
     return new Promise((resolve) => {
       // The process is opened synchronously, because the next message may already recall it.
@@ -144,7 +158,7 @@ export class Borrower {
         if (terms !== null) process?.add(loan, terms);
         resolve(process && { process, isOnlyForPeers });
       });
-      this.#deps.send({ type: 'borrow', loan, taskId: task.id, kind, isForPeers });
+      this.#deps.send({ type: 'borrow', loan, taskId: task.id, ...wanted });
     });
   }
 
@@ -169,6 +183,7 @@ export class Borrower {
       this.#loans.delete(loan);
       if (!process.isUsable) this.#retired.set(key, true);
       if (process.isReturned) this.#processes.delete(key);
+      this.#expectReview(false);
     };
     const newPace = (): MeteredPace => this.#deps.newPace(task);
     const dependencies = {
@@ -176,7 +191,7 @@ export class Borrower {
       task,
       newPace,
       onReturned,
-      onFailure: () => this.#expectReview(true),
+      reviewSoon: () => this.#expectReview(true),
       check: this.#check,
       sampler: this.#sampler,
     };

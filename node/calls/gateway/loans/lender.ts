@@ -30,6 +30,8 @@ export class Lender {
     else if (message.type === 'check') send({ type: 'checked', isStopped: open?.loan.isStopped ?? true });
     else if (open === undefined) return;
     else if (message.type === 'fault') open.loan.kill(message.fault);
+    else if (message.type === 'parked') open.loan.park?.(message.unusedMs);
+    else if (message.type === 'woken') open.loan.wake?.();
     else if (message.type === 'report') {
       open.loan.report(message.use);
       if (message.use.callMs > 0) gatewayCalls.addLentWork(open.taskId, message.use.callMs);
@@ -57,18 +59,28 @@ export class Lender {
   /** Ends all loans. Call this once the gateway's process has ended. */
   close(): void {
     this.#isClosed = true;
-    // The processes cannot be reused, because the state of their pipes and of their requests is unknown.
-    for (const { loan } of this.#loans.values()) loan.close('unusable');
+    // The processes cannot be reused, because the state of their pipes and of their requests is unknown. A parked
+    // server has at most lost a connection.
+    for (const { loan } of this.#loans.values())
+      loan.close(loan.isParked && 'server' in loan.terms ? 'usable' : 'unusable');
     this.#loans.clear();
   }
 
-  async #lend({ loan: id, taskId, kind, isForPeers }: Extract<ToLender, { type: 'borrow' }>): Promise<void> {
+  async #lend({
+    loan: id,
+    taskId,
+    kind,
+    isForPeers,
+    isSpare = false,
+  }: Extract<ToLender, { type: 'borrow' }>): Promise<void> {
     const { gatewayCalls, send, logger } = this.#deps;
     const { borrower, sendEvents } = this.#borrowerOf(id, kind);
-    const loan = await gatewayCalls.lend(taskId, borrower, isForPeers).catch((error: unknown) => {
-      logger.error({ err: error, taskId }, 'a process could not be lent to a gateway');
-      return null;
-    });
+    const loan = await gatewayCalls
+      .lend(taskId, { ...borrower, isSpare }, isForPeers)
+      .catch((error: unknown) => {
+        logger.error({ err: error, taskId }, 'a process could not be lent to a gateway');
+        return null;
+      });
     if (this.#isClosed) return loan?.close('usable');
     send({
       type: 'lent',
@@ -90,6 +102,7 @@ export class Lender {
       borrower: {
         kind,
         gateway,
+        onFrozen: (frozen) => post({ type: 'frozen', loan, frozen }),
         onPause: (isPaused) => post({ type: 'paused', loan, isPaused }),
         onCache: (cache) => post({ type: 'cache', loan, cache }),
         onUse: (uses) => post({ type: 'use', loan, uses }),

@@ -17,11 +17,13 @@ export interface Slot {
 
 interface RouteDependencies {
   /** Borrows one more slot. */
-  readonly borrow: (isForPeers: boolean) => Promise<Slot | null>;
+  readonly borrow: (isForPeers: boolean, isSpare: boolean) => Promise<Slot | null>;
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
 }
 
 export class LocalRoute {
+  /** Set this when a call has had a process that can be parked. The next review borrows one for later calls. */
+  wantsSpare = false;
   readonly #deps: RouteDependencies;
   readonly #queue: ShortQueue;
   #processes: Borrowed[] = [];
@@ -47,6 +49,11 @@ export class LocalRoute {
     });
   }
 
+  /** Whether the route needs no review until its next call. */
+  get isParked(): boolean {
+    return this.#processes.length > 0 && this.#processes.every(({ isParked }) => isParked);
+  }
+
   /** Executes a call on a borrowed process. Resolves with null if the call has not started and must queue in the daemon. */
   invoke(call: Call, isForPeers: boolean, isAbandoned?: () => boolean): Promise<ExecutedCall | null> {
     if (!isForPeers && this.#deps.clock.monotonicMs() < this.#onlyForPeersUntilMs)
@@ -59,6 +66,10 @@ export class LocalRoute {
   review(nowMs: number): boolean {
     if (this.#processes.some(({ isReturned }) => isReturned))
       this.#processes = this.#processes.filter(({ isReturned }) => !isReturned);
+    if (this.wantsSpare && nowMs >= this.#borrowAtMs) {
+      this.wantsSpare = false;
+      if (this.#slots() === 0 && !this.#isBorrowing) void this.#borrow(true);
+    }
     const untilMs = Math.max(this.#borrowAtMs, this.#wantedAtMs + LOAN_IDLE_MS.bestEffort);
     return this.#processes.length + this.#queue.length > 0 || this.#isBorrowing || nowMs < untilMs;
   }
@@ -90,12 +101,13 @@ export class LocalRoute {
     return slots === 0 && this.#isBorrowing ? Number.POSITIVE_INFINITY : slots;
   }
 
-  async #borrow(): Promise<void> {
+  async #borrow(isSpare = false): Promise<void> {
     this.#isBorrowing = true;
     const isForPeers = this.#isForPeers;
-    const slot = await this.#deps.borrow(isForPeers);
+    const slot = await this.#deps.borrow(isForPeers, isSpare);
     this.#mayBorrowForPeers = slot === null && !isForPeers;
     this.#isBorrowing = false;
+    if (slot === null && isSpare) return this.#pause(0);
     // Without a process, every call costs the daemon more than a request for one.
     if (slot === null) return this.#pause(backOff(BORROW_BACKOFF, this.#slots() && this.#refusals++));
     const { process } = slot;

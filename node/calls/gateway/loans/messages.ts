@@ -6,6 +6,7 @@
 import type { Call, CallResult, FinishedCache } from '../../../../protocols/schema/invocation.ts';
 import type { Answer } from '../../../../protocols/schema/outcome.ts';
 import type { Fault } from '../../../worker/process/faults.ts';
+import type { Frozen } from '../../../worker/process/process-port.ts';
 import type {
   CallHolder,
   Grant,
@@ -34,7 +35,11 @@ export type ToLender = { readonly loan: number } & (
       readonly taskId: string;
       readonly kind: LoanKind;
       readonly isForPeers: boolean;
+      readonly isSpare?: boolean;
     }
+  /** The daemon recalls a loan that may not be parked. `woken` says that a call has begun on it. */
+  | { readonly type: 'parked'; readonly unusedMs: number }
+  | { readonly type: 'woken' }
   | { readonly type: 'report'; readonly use: LoanUse }
   | { readonly type: 'fault'; readonly fault: Fault }
   /** Asks whether the process has been stopped. The reply is `checked`. */
@@ -50,6 +55,7 @@ export type ToLender = { readonly loan: number } & (
 /** The messages about a slot that the gateway has borrowed. */
 export type LoanEvent = { readonly loan: number } & (
   | { readonly type: 'recalled' }
+  | { readonly type: 'frozen'; readonly frozen: Frozen }
   | { readonly type: 'paused'; readonly isPaused: boolean }
   | { readonly type: 'ended'; readonly end: LoanEnd }
   | { readonly type: 'cache'; readonly cache: FinishedCache }

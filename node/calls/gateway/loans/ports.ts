@@ -2,10 +2,12 @@
 
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import { TenantLru } from '../../../base/lib/tenant-shares.ts';
+import { thaw } from '../../../worker/exec/resident/freezer.ts';
 import { openLentPipes } from '../../../worker/exec/resident/pipes.ts';
 import { sampleTree } from '../../../worker/exec/resident/sample.ts';
 import { PooledServerPort } from '../../../worker/exec/resident/server-port.ts';
 import type {
+  Frozen,
   PipeReference,
   ProcessListener,
   ProcessSample,
@@ -66,6 +68,7 @@ export interface LoanPorts {
     tenant: string,
   ): LentPipes;
   openServer(address: ServerAddress): ServerPort;
+  thaw(frozen: Frozen): void;
   /** Returns the totals of a process and its descendants, or null if the process is gone. */
   sample(pid: number): ProcessSample | null;
 }
@@ -82,6 +85,7 @@ export function systemLoanPorts(daemonPid: number, clock: Clock): LoanPorts & Di
       return pipes;
     },
     openServer: (address) => new PooledServerPort(address, clock),
+    thaw,
     sample: sampleTree,
     [Symbol.dispose]: () => resting.clear(),
   };

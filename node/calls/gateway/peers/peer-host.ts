@@ -32,6 +32,8 @@ import type { IssuedPass } from './link-passes.ts';
 
 /** The refusal after which the calling side closes the link. The host would lose the calls that are on their way. */
 export const LINK_CLOSING = 'the gateway of its node is stopping';
+/** A link that has had a call within this time may have another on its way, or an unsent result. */
+export const LINK_QUIET_MS = 1000;
 export const LINK_KEEP_ALIVE_MS = 5000;
 /** The daemon's figures of a function, which results carry, are renewed after `leastMs` and some calls, or `mostMs`. */
 export const LOAD_AGE = { leastMs: 100, mostMs: 1000 };
@@ -59,6 +61,7 @@ export class PeerHost {
   isDraining = false;
   /** The number of calls in progress. */
   calls = 0;
+  #calledAtMs = Number.NEGATIVE_INFINITY;
   readonly #deps: Dependencies;
   /** The call links, each with its node. */
   readonly #links = new Map<Socket, NodeId>();
@@ -70,6 +73,11 @@ export class PeerHost {
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
+  }
+
+  /** A draining gateway waits for this to end, so that busy callers get `LINK_CLOSING` and close their links. */
+  get expectsCalls(): boolean {
+    return this.#links.size > 0 && this.#deps.clock.monotonicMs() - this.#calledAtMs < LINK_QUIET_MS;
   }
 
   /** Serves a link from another node until it closes. Never rejects. */
@@ -88,7 +96,10 @@ export class PeerHost {
       // A local caller has no other way to the pipes that this gateway still has.
       if (this.isDraining && isRemote) return Promise.resolve(notStarted(LINK_CLOSING));
       this.calls += 1;
-      return this.#execute(taskId, call, pace).finally(() => this.calls--);
+      return this.#execute(taskId, call, pace).finally(() => {
+        this.calls -= 1;
+        this.#calledAtMs = clock.monotonicMs();
+      });
     };
     return serveLink(pacedDuplex(socket, pace), kind, { onCall, clock });
   }
@@ -100,9 +111,9 @@ export class PeerHost {
 
   async #execute(taskId: string, call: Call, pace: MeteredPace): Promise<CallResult> {
     const { channel, borrower, waiting, answers, accounts, reports } = this.#deps;
-    // The daemon must answer too, because calls need it.
-    if (taskId === PROBE_TASK) return channel.ask('lease', null).then(() => answerProbe(call));
+    // A probe vouches for the daemon too, because calls need it.
     await answers.confirm();
+    if (taskId === PROBE_TASK) return answerProbe(call);
     const hosted = await answers.get(
       `hosted ${taskId}`,
       () => channel.ask('hosted', { taskId }),

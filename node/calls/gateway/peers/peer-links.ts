@@ -23,7 +23,8 @@ import { linkKindOf, openLinkClient } from '../call-links.ts';
 import type { LinkOffer } from './link-passes.ts';
 import { LINK_CLOSING, LINK_KEEP_ALIVE_MS } from './peer-host.ts';
 
-export const UNUSED_LINK_MS = 60_000;
+/** An idle link costs only a socket, and opening one takes several round trips. */
+export const UNUSED_LINK_MS = 3_600_000;
 /** A node of release 0.3 or 0.4 starts a gateway when it is asked for a link. A blocked connection is unlikely to change soon. */
 export const RETRY_MS = { refused: 1000, failed: 30_000 };
 /** Health names a dead link until another works, or for this long after the last attempt to open one. */

@@ -16,7 +16,7 @@ import { linkKindOf } from '../call-links.ts';
 import type { Reports } from '../child/reports.ts';
 import { ShortQueue, type Supply } from '../short-queue.ts';
 import type { PeerLinks } from './peer-links.ts';
-import type { RemotePlacement } from './placements.ts';
+import type { ToRouter } from './placements.ts';
 
 /** The most calls of one function version that a gateway sends by itself at once. The others queue in the daemon. */
 export const MAX_PEER_CALLS = 64;
@@ -28,18 +28,24 @@ export interface PeerRouteDependencies {
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
 }
 
+interface Dependencies extends PeerRouteDependencies {
+  /** Called when the route has had its last placement, and has no call left. */
+  readonly onEnd: () => void;
+}
+
 export class PeerRoute {
   readonly #taskId: string;
   readonly #payer: Payer;
-  readonly #deps: PeerRouteDependencies;
+  readonly #deps: Dependencies;
   readonly #balancer: Balancer;
   readonly #queue: ShortQueue;
 
   #nodes: readonly NodeId[] = [];
   isPlaced = false;
+  #isEnding = false;
   #calls = 0;
 
-  constructor(task: Task, dependencies: PeerRouteDependencies) {
+  constructor(task: Task, dependencies: Dependencies) {
     const { nodeLoads, clock } = dependencies;
     this.#taskId = task.id;
     this.#payer = payerOf(task);
@@ -53,13 +59,11 @@ export class PeerRoute {
     });
   }
 
-  get calls(): number {
-    return this.#calls;
-  }
-
-  follow(placement: RemotePlacement | null): void {
-    this.isPlaced = placement !== null;
-    if (placement === null) this.#queue.forwardAll();
+  follow(placement: ToRouter['placement']): void {
+    this.#isEnding = placement === 'last';
+    this.isPlaced = placement !== null && !this.#isEnding;
+    if (this.#isEnding && this.#calls === 0) this.#deps.onEnd();
+    if (placement === null || placement === 'last') this.#queue.forwardAll();
     else {
       this.#nodes = [...new Set(placement.records.map(({ assignment }) => assignment.node))];
       this.#balancer.update(placement.records, placement.policy, 0);
@@ -86,7 +90,7 @@ export class PeerRoute {
     const { chargedWays } = host;
     this.#calls += 1;
     const result = await this.#deps.links.call(host, this.#payer, this.#taskId, call);
-    this.#calls -= 1;
+    if (--this.#calls === 0 && this.#isEnding) this.#deps.onEnd();
     this.#balancer.release(host, result, this.#deps.clock.monotonicMs());
     if (result.type === 'not-started') return null;
     const { remote } = this.#deps.reports.of(this.#taskId);

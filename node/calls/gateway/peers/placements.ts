@@ -1,52 +1,64 @@
 /** The entry daemon's side of the calls that a gateway sends to other nodes by itself: it says where a function runs. */
+import { isDeepStrictEqual } from 'node:util';
 import type { BudgetBlock } from '../../../../protocols/schema/budget.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
 import type { GatewayCalls } from '../../routing/gateway-calls.ts';
-import type { Invocations } from '../../routing/invocations.ts';
 import type { Policy } from '../../routing/policy.ts';
 
-export interface PeerReport {
-  readonly taskId: string;
-  readonly tenant: string;
-  /** How many calls are in progress on other nodes. */
-  readonly calls: number;
-  /** Whether more calls are expected. */
-  readonly isBusy: boolean;
-}
-
-/** The reply to a report. It is valid until the next reply. */
 export interface RemotePlacement {
   readonly records: readonly BudgetBlock[];
   readonly policy: Policy;
 }
 
-export interface PlacementDependencies {
-  readonly invocations: Pick<Invocations, 'resolveId'>;
-  readonly gatewayCalls: Pick<GatewayCalls, 'remotePlacement' | 'beginSending'>;
+/** `unwatch` answers the last placement, once the gateway's calls of the version have ended. */
+export type FromRouter =
+  | { readonly type: 'watch'; readonly taskId: string }
+  | { readonly type: 'unwatch'; readonly taskId: string };
+
+/** With a null placement, the gateway must leave new calls to the daemon. */
+export interface ToRouter {
+  readonly type: 'placement';
+  readonly taskId: string;
+  readonly placement: RemotePlacement | null | 'last';
+}
+
+interface Dependencies {
+  readonly gatewayCalls: Pick<GatewayCalls, 'remotePlacement' | 'beginSending' | 'onMoved'>;
+  readonly send: (message: ToRouter) => void;
 }
 
 export class Placements {
-  readonly #deps: PlacementDependencies;
-  /** The versions of which the gateway has calls on other nodes, or may send some. */
-  readonly #sending = new Map<string, Cancel>();
+  readonly #deps: Dependencies;
+  readonly #watched = new Map<string, { sent: ToRouter['placement']; endSending?: Cancel }>();
+  #stopListening: Cancel | undefined;
 
-  constructor(dependencies: PlacementDependencies) {
+  constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
   }
 
-  /** Returns null if the gateway must leave new calls to the daemon. */
-  review({ taskId, tenant, calls, isBusy }: PeerReport): RemotePlacement | null {
-    const { invocations, gatewayCalls } = this.#deps;
-    const found = invocations.resolveId(taskId, tenant);
-    const placement = found.ok && isBusy ? gatewayCalls.remotePlacement(found.value) : null;
-    this.#sending.get(taskId)?.();
-    if (placement === null && calls === 0) this.#sending.delete(taskId);
-    else this.#sending.set(taskId, gatewayCalls.beginSending());
-    return placement;
+  receive({ type, taskId }: FromRouter): void {
+    this.#watched.get(taskId)?.endSending?.();
+    if (type === 'unwatch') return void this.#watched.delete(taskId);
+    this.#stopListening ??= this.#deps.gatewayCalls.onMoved((taskIds) => {
+      for (const each of taskIds ?? this.#watched.keys()) this.#push(each);
+    });
+    this.#watched.set(taskId, { sent: null });
+    this.#push(taskId);
   }
 
   close(): void {
-    for (const endSending of this.#sending.values()) endSending();
-    this.#sending.clear();
+    this.#stopListening?.();
+    for (const taskId of this.#watched.keys()) this.receive({ type: 'unwatch', taskId });
+  }
+
+  #push(taskId: string): void {
+    const { gatewayCalls, send } = this.#deps;
+    const watched = this.#watched.get(taskId);
+    if (watched === undefined || watched.sent === 'last') return;
+    const placement = gatewayCalls.remotePlacement(taskId);
+    if (isDeepStrictEqual(placement, watched.sent)) return;
+    if (placement !== 'last') watched.endSending ??= gatewayCalls.beginSending();
+    watched.sent = placement;
+    send({ type: 'placement', taskId, placement });
   }
 }

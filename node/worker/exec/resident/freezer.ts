@@ -3,6 +3,7 @@
  * SIGSTOP.
  */
 
+import { writeFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { sum } from '../../../../protocols/schema/statistics.ts';
 import { backOff } from '../../../base/lib/back-off.ts';
@@ -11,6 +12,7 @@ import { orNull } from '../../../base/lib/or-null.ts';
 import { pause } from '../../../base/lib/pause.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
 import { Signal } from '../../../base/lib/signal.ts';
+import type { Frozen } from '../../process/process-port.ts';
 import { readMemoryBytes, readProportionalMemory, readTreeMemory } from '../../quota/memory-usage.ts';
 import { readCpuUsage } from './usage.ts';
 
@@ -45,6 +47,11 @@ interface FreezerDependencies {
 const cpuNs = (usages: readonly ReturnType<typeof readCpuUsage>[]): number =>
   sum(usages.map((usage) => (usage ? usage.userNs + usage.systemNs : 0)));
 
+export function thaw(frozen: Frozen): void {
+  if ('pids' in frozen) for (const pid of frozen.pids) orNull(() => process.kill(pid, 'SIGCONT'));
+  else orNull(() => writeFileSync(frozen.freezeFile, '0', { flag: 'r+' }));
+}
+
 export class Freezer {
   memoryBytes = 0;
   /** Whether the process has been frozen for at least one check interval. */
@@ -59,16 +66,17 @@ export class Freezer {
     this.#deps = dependencies;
   }
 
-  freeze(): void {
+  /** @param onFrozen gets the processes that a signal has stopped */
+  freeze(onFrozen?: (pids: readonly number[]) => void): void {
     if (this.#frozen !== null) return;
     this.#frozen = new AbortController();
-    void this.#keepFrozen(this.#frozen.signal);
+    void this.#keepFrozen(this.#frozen.signal, onFrozen);
   }
 
   thaw(): void {
     if (this.#frozen === null) return;
     this.#deps.setFrozen(false);
-    for (const pid of this.#stopped) orNull(() => process.kill(pid, 'SIGCONT'));
+    thaw({ pids: [...this.#stopped] });
     this.forget();
   }
 
@@ -82,10 +90,11 @@ export class Freezer {
     this.woken.raise();
   }
 
-  async #keepFrozen(thawed: AbortSignal): Promise<void> {
+  async #keepFrozen(thawed: AbortSignal, onFrozen?: (pids: readonly number[]) => void): Promise<void> {
     const { members, setFrozen, onEscape, clock } = this.#deps;
     const hasCgroup = setFrozen(true);
     const pids = hasCgroup ? await members() : await this.#stopAll(thawed);
+    if (!thawed.aborted) onFrozen?.([...this.#stopped]);
     this.memoryBytes = sum(pids.map(readMemoryBytes));
     let usages = pids.map(readCpuUsage);
     const allowedNs = cpuNs(usages) + TOLERANCE_NS;
@@ -106,12 +115,15 @@ export class Freezer {
         known = await members();
         if (thawed.aborted) return;
         usages = known.map(readCpuUsage);
-        if (cpuNs(usages) > allowedNs) return onEscape();
+        if (cpuNs(usages) > allowedNs) break;
       }
       this.isIdle = true;
       if (round === 0 && pids.length > 1) void this.#divideSharedPages(pids, thawed);
       if (hasCgroup) return;
     }
+    // After a stall, a gateway's message that it has thawed the process may be unread.
+    await new Promise<void>((resolve) => clock.soon(resolve));
+    if (!thawed.aborted) onEscape();
   }
 
   /** Forked processes share pages. Counting those once takes a walk of the page tables, which would delay a call. */

@@ -81,7 +81,10 @@ export async function launchResident(
     lendPipes: pipes.lend,
     takePipesBack: pipes.takeBack,
     unreadBytes: () => state.unreadBytes,
-    freeze: () => freezer.freeze(),
+    freeze: (onFrozen) =>
+      freezer.freeze((pids) =>
+        onFrozen?.(pids.length === 0 && state.group ? { freezeFile: state.group.freezeFile } : { pids }),
+      ),
     thaw: () => freezer.thaw(),
     memoryBytes: () => freezer.memoryBytes,
     usage: () => (isNative && state.pid !== null ? readUsage(pid) : null),

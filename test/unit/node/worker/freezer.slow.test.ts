@@ -29,7 +29,8 @@ test('a stopped process is rarely searched for children, but is caught at the ne
   child.kill('SIGCONT');
   await eventually('the shell to compute', () => (readCpuUsage(pid)?.userNs ?? 0) > 200e6);
   clock.advance(16_000);
-  await settled();
+  // It first gives a gateway's message one turn to arrive.
+  for (let turn = 0; turn < 2; turn++) await settled();
   assert.equal(seen.escapes, 1);
 });
 

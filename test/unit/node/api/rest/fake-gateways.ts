@@ -52,6 +52,7 @@ export function fakeGateways(
         record: unexpected,
         remotePlacement: unexpected,
         beginSending: unexpected,
+        onMoved: unexpected,
         describeHosted: unexpected,
       },
       mesh: { call: unexpected, peers: unexpected },

@@ -41,7 +41,7 @@ export function borrow({ clock = new FakeClock(), slots = 1, isUrgent = false } 
     task: handlerTask('f'),
     newPace: () => accounts.newPace(accounts.of({ tenant: 't', hasTarget: isUrgent })),
     onReturned() {},
-    onFailure: unexpected,
+    reviewSoon: unexpected,
     check: unexpected,
     unsentBatches: () => pipes.backlog,
     send: (notice) => notices.push(notice),

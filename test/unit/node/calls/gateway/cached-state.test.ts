@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { AnswerCache, MAX_AGE_MS } from '../../../../../node/calls/gateway/child/answer-cache.ts';
+import { AnswerCache } from '../../../../../node/calls/gateway/child/answer-cache.ts';
 import { RateCredits } from '../../../../../node/calls/gateway/child/rate-credits.ts';
 import { RequestTally } from '../../../../../node/calls/gateway/child/reports.ts';
 import { RateLimits, rateLimited } from '../../../../../node/calls/http/rate-limits.ts';
@@ -16,6 +16,7 @@ function gateways(count: number, factor = 100) {
     () =>
       new RateCredits({
         clock,
+        isAlone: () => count === 1,
         reserve: async (counter, wanted) => rates.reserve(counter, asked[asked.push(wanted) - 1] ?? 0),
       }),
   );
@@ -27,7 +28,7 @@ function gateways(count: number, factor = 100) {
       return (error as { headers: Record<string, string> }).headers['retry-after'];
     }
   };
-  return { clock, asked, admit };
+  return { clock, asked, admit, all };
 }
 
 test('refusals at different times of a window have one cause', () => {
@@ -55,6 +56,19 @@ test('a gateway refuses a caller over its limit by itself until the window ends,
   assert.deepEqual([await admit(), asked.length, await admit(0, 'b')], ['3', queries, 'admitted']);
   clock.advance(3000);
   assert.equal(await admit(), 'admitted');
+});
+
+test("a node's only gateway starts a window's first call at once, and still admits exactly the limit", async () => {
+  const { clock, admit, all } = gateways(1);
+  const waits = (key: string, factor = 100) => all[0]?.count({ key, factor }) !== undefined;
+  assert.deepEqual([waits('a'), waits('a'), waits('b', 1)], [false, true, true]);
+  let admitted = 2;
+  while ((await admit()) === 'admitted') admitted++;
+  clock.advance(5000);
+  assert.deepEqual([admitted, waits('a')], [500, true]);
+  await settled();
+  clock.advance(5000);
+  assert.equal(waits('a'), false);
 });
 
 test('blocks of credits double while they are used up, and shrink to what a window has used', async () => {
@@ -127,7 +141,7 @@ test('a lease is requested only when it is used, one at a time, and ahead of its
   clock.advance(5000);
   assert.deepEqual([requests.length, mustWait(), mustWait(), requests.length], [0, true, true, 1]);
   await reply(1000);
-  clock.advance(749);
+  clock.advance(899);
   assert.deepEqual([mustWait(), requests.length], [false, 1]);
   clock.advance(1);
   assert.deepEqual([mustWait(), mustWait(), requests.length], [false, false, 2]);
@@ -165,12 +179,12 @@ test('an invalidation ends the lease, also one whose reply has only just arrived
   assert.equal(mustWait(), true);
 });
 
-test('an answer expires with its own lifetime or the longest age, and refusals and failures are not cached', async () => {
+test('an answer expires with its own lifetime, and refusals and failures are not cached', async () => {
   for (const [validMs, keptMs] of [
     [300, 300],
-    [Number.POSITIVE_INFINITY, MAX_AGE_MS],
+    [600_000, 600_000],
   ] as const) {
-    const { clock, daemon, get } = await cache(2 * MAX_AGE_MS);
+    const { clock, daemon, get } = await cache(2 * keptMs);
     await get(validMs);
     daemon.value = 2;
     clock.advance(keptMs - 1);

@@ -91,6 +91,7 @@ export function gatewayCluster(task: Task, { ids = [NODE_A, NODE_B], level = SUP
     });
     const receive = (message: ToGateway): void => {
       if (message.type === 'loan') parts.borrower.receive(message.message);
+      if (message.type === 'placement') parts.peers.receive(message);
       if (message.type === 'reply' || message.type === 'refusal') channel.receive(message);
       if (message.type !== 'call') return;
       orders.push(message.message.type);

@@ -38,6 +38,12 @@ async function assertReleased(
   for (const { loans, borrower } of gateways) assert.deepEqual([loans.size, borrower.hasLoans], [0, false]);
 }
 
+async function recallParked({ clock, site }: Rig): Promise<void> {
+  await clock.pass(2 * LOAN_IDLE_MS.bestEffort);
+  assert.deepEqual([site.calls, site.hasWork], [1, false]);
+  site.recallLoans();
+}
+
 test('a granted call has its result and log tail, and the daemon gets its log but neither payload', async () => {
   using rig = await handlerSite();
   const gateway = rig.gateway();
@@ -307,6 +313,7 @@ test("a web server's granted requests need no pipes, and one that fails is linke
   );
   assert.deepEqual([rig.passed, rig.logOf('r0'), rig.logOf('r1').endsWith('cause\n')], [[], '', true]);
   for (const { toDaemon } of gateways) assert.doesNotMatch(toDaemon.text, /the body/);
+  await recallParked(rig);
   await assertReleased(rig, ...gateways);
 });
 
@@ -383,5 +390,6 @@ test('in any order of calls, responses and delays, each call runs once, within t
   assert.deepEqual(new Set(executed.map(([, call]) => call?.outcome)), new Set(['value']));
   assert.deepEqual(sentIds(rig).sort(), executed.map(([id]) => id).sort());
   assert.deepEqual(new Set(rig.passed.map((each) => each.split(' ')[1])), new Set(['null', 'g1', 'g2']));
+  await recallParked(rig);
   await assertReleased(rig, ...gateways);
 });

@@ -43,8 +43,8 @@ test('long calls in a gateway keep only their own slots, and the daemon passes i
   for (const id of ['stream', 'own', 'next']) resident.write(id, 'value', '1');
   await settled();
   assert.deepEqual([stream.outcome, own.outcome, rig.logOf('slow')], ['value', 'value', 'line']);
-  await rig.clock.pass(LOAN_IDLE_MS.bestEffort + REPORT_MS);
-  assert.deepEqual([rig.loans.size, rig.site.calls, resident.isLent], [0, 0, false]);
+  await rig.clock.pass(LOAN_IDLE_MS.bestEffort + 3 * GRID_MS);
+  assert.deepEqual([rig.loans.size, rig.site.hasWork, resident.state], [1, false, 'frozen']);
 });
 
 test('on standing and granted loans alike, output belongs to a call only if the process has no other', async () => {

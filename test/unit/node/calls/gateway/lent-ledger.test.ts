@@ -186,7 +186,8 @@ function siteOf(busy: number, concurrency: number) {
     executing: 0,
     samplingTerms: () => undefined,
     addSample: note('sample'),
-    occupy() {
+    occupy: () => () => {},
+    takeSlot() {
       runner.executing += 1;
       return () => runner.executing--;
     },
@@ -231,7 +232,9 @@ function siteOf(busy: number, concurrency: number) {
       onPause: (isPaused: boolean) => world.pauses.push(isPaused),
       onCache: note('cache'),
     };
-    void loans.request({ ...borrower, onUse() {}, onEnd() {} }).then((loan) => (result.loan = loan));
+    void loans
+      .request({ ...borrower, onFrozen() {}, onUse() {}, onEnd() {} })
+      .then((loan) => (result.loan = loan));
     return result;
   }
   async function borrow(kind: Borrower['kind'], name = '') {
@@ -317,6 +320,7 @@ test("a loan passes the gateway's reports to its site, and tells the gateway of 
     idleMs: 1000,
     cache,
     sampling: undefined,
+    mayPark: true,
   });
   loan.report({
     ...USE,
@@ -339,7 +343,7 @@ test('a loan counts as one call, and its end releases everything', async () => {
   taken();
   assert.deepEqual([world.uses, runner.executing], [1, 1]);
   loan.close('usable');
-  const cleanups = ['unwatch', 'end span', 'unborrow', 'leave', 'end log', 'end priority'];
+  const cleanups = ['unwatch', 'unborrow', 'end span', 'leave', 'end log', 'end priority'];
   assert.deepEqual([taken(), world.uses, runner.executing], [[...cleanups, 'release pipes', 'return'], 0, 0]);
   const slot = (await borrow('server')) ?? assert.fail();
   taken();

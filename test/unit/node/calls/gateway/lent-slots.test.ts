@@ -43,7 +43,7 @@ function borrow(slots: number) {
     task: { ...handlerTask('f'), settings: { sizeFrom: 'n' } },
     newPace: () => aPace(clock),
     onReturned() {},
-    onFailure() {},
+    reviewSoon() {},
     unsentBatches: () => world.backlog,
     check: async (loan: number) => loan === 0,
     sampler: new CallSampler(clock),
@@ -52,6 +52,7 @@ function borrow(slots: number) {
       if (message.type === 'report') seen.reports.push(message);
     },
     ports: {
+      thaw() {},
       openPipes: unexpected,
       sample: () => ({ cpuMs: world.cpuMs, queuedMs: 0, memoryBytes: 0, isRunnable: false }),
       openServer: () =>

@@ -1,7 +1,7 @@
 /** What the daemon tells one gateway process, and what it does with the gateway's notices. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { GatewayLink, MAX_SILENT_CHECKS } from '../../../../../node/calls/gateway/gateway-link.ts';
+import { GatewayLink, MAX_SILENT_CHECKS, PING_MS } from '../../../../../node/calls/gateway/gateway-link.ts';
 import { LEASE_MS } from '../../../../../node/calls/gateway/gateway-service.ts';
 import type { FromGateway, ToGateway } from '../../../../../node/calls/gateway/messages.ts';
 import { restDefaults } from '../../../../../node/calls/http/options.ts';
@@ -21,6 +21,7 @@ const READY = { type: 'ready', address: 'g' } as const;
 function setUp() {
   const batches: string[] = [];
   const events: string[] = [];
+  const all: ToGateway[] = [];
   const { promise: exited, resolve: exit } = Promise.withResolvers<string>();
   let say = (_message: FromGateway): void => assert.fail();
   const clock = new FakeClock();
@@ -33,7 +34,10 @@ function setUp() {
     logger: { ...silentLogger, warn: (_fields: object, text: string) => events.push(text) },
     spawn(onMessage: typeof say) {
       say = onMessage;
-      const send = (messages: readonly ToGateway[]) => batches.push(messages.map(({ type }) => type).join());
+      const send = (messages: readonly ToGateway[]) => {
+        all.push(...messages);
+        batches.push(messages.map(({ type }) => type).join());
+      };
       return { exited, send, kill: () => exit('killed') };
     },
   });
@@ -41,7 +45,7 @@ function setUp() {
     for (let turn = 0; turn < 2; turn++) await settled();
     return batches.splice(0);
   };
-  return { clock, link, say, exit, batches, events, sent };
+  return { clock, link, say, exit, batches, events, sent, all };
 }
 
 test('a gateway gets only its settings until it is ready, and an invalidation at once, after earlier messages', async () => {
@@ -70,6 +74,18 @@ test("a gateway's load is its busy share between two replies, and crowding is ne
     reply(999, 1650, true),
   ];
   assert.deepEqual([shares, events, link.isCrowded], [[0, 0.5, 0.5, 0.25], ['change'], true]);
+});
+
+test("pings carry leases that overlap, and that begin on the gateway's clock when they are sent", async () => {
+  const { link, say, clock, all } = setUp();
+  say(READY);
+  say({ type: 'alive', atMs: 7000, load: { busyMs: 0, isCrowded: false, unresponsive: [] } });
+  await clock.pass(60_000);
+  assert.partialDeepStrictEqual(all[1], { lease: { fromMs: 7000 + PING_MS, validMs: LEASE_MS } });
+  assert.equal(all.length, 1 + 80, 'the messages of an idle minute');
+  link.kill();
+  await link.exited;
+  assert.deepEqual(clock.pending(), []);
 });
 
 test('a gateway that has drained has not failed, even if it has printed a warning', async () => {

@@ -3,21 +3,22 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { test } from 'node:test';
-import {
-  CALLS_PER_REPORT,
-  LONGEST_REPORT_MS,
-  REPORT_MS,
-} from '../../../../../node/calls/gateway/call-groups.ts';
+import { CALLS_PER_REPORT } from '../../../../../node/calls/gateway/call-groups.ts';
 import { CallTally } from '../../../../../node/calls/gateway/child/reports.ts';
 import {
   endpointOf,
   LinkPasses,
   MAX_UNUSED_PASSES,
 } from '../../../../../node/calls/gateway/peers/link-passes.ts';
-import { LINK_CLOSING, LOAD_AGE, PeerHost } from '../../../../../node/calls/gateway/peers/peer-host.ts';
+import {
+  LINK_CLOSING,
+  LINK_QUIET_MS,
+  LOAD_AGE,
+  PeerHost,
+} from '../../../../../node/calls/gateway/peers/peer-host.ts';
 import { PeerLinks, RETRY_MS, UNUSED_LINK_MS } from '../../../../../node/calls/gateway/peers/peer-links.ts';
 import { MAX_PEER_CALLS } from '../../../../../node/calls/gateway/peers/peer-route.ts';
-import { BUSY_MS, MAX_ROUTES, PeerRouter } from '../../../../../node/calls/gateway/peers/peer-router.ts';
+import { MAX_ROUTES, PeerRouter } from '../../../../../node/calls/gateway/peers/peer-router.ts';
 import { Placements } from '../../../../../node/calls/gateway/peers/placements.ts';
 import { WAIT_MS } from '../../../../../node/calls/gateway/short-queue.ts';
 import { MAX_QUEUED_CALLS } from '../../../../../node/calls/queue/call-queue.ts';
@@ -36,7 +37,7 @@ import {
   NODE_LOST,
   notStarted,
 } from '../../../../../protocols/schema/invocation.ts';
-import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aStream, unexpected } from '../../../../support/builders/calls.ts';
 import { answeredChannel, aPace, idleAccounts } from '../../../../support/builders/calls-gateway.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
@@ -323,22 +324,29 @@ function routed(nodes = ['a', 'b']) {
     isReserved: false,
     maxQueued: MAX_QUEUED_CALLS,
   };
+  let move = () => {};
+  const pushed: unknown[] = [];
   const placements = new Placements({
-    invocations: {
-      resolveId: () => (world.isDeleted ? fail({ code: 'NOT_FOUND', message: '' }) : succeed(TASK)),
+    send(message) {
+      pushed.push(message);
+      router.receive(message);
     },
     gatewayCalls: {
-      remotePlacement: () => (world.isPlaced ? { records, policy } : null),
+      remotePlacement: () => (world.isDeleted ? 'last' : world.isPlaced ? { records, policy } : null),
+      onMoved(listener) {
+        move = listener;
+        return () => {};
+      },
       beginSending() {
         world.senders += 1;
         return () => void world.senders--;
       },
     },
   });
-  const router = new PeerRouter({
+  const router: PeerRouter = new PeerRouter({
     clock,
     nodeLoads: new NodeLoads('', { current: 0, mean: 0, cpus: 1 }),
-    review: async (report) => placements.review(report),
+    send: (message) => placements.receive(message),
     links: {
       want: (node) => node !== world.unlinked,
       call: ({ node }) => new Promise((finish) => sent.push({ node, finish })),
@@ -347,14 +355,14 @@ function routed(nodes = ['a', 'b']) {
   });
   const invoke = () => router.invoke(TASK, CALL);
   const report = () => {
-    clock.advance(LONGEST_REPORT_MS);
+    move();
     return settled();
   };
   const warm = () => {
     router.noteSent(TASK);
     return report();
   };
-  return { clock, world, sent, tally, placements, router, invoke, report, warm };
+  return { clock, world, sent, tally, placements, pushed, router, invoke, report, warm };
 }
 
 test('a gateway sends calls to other nodes only after the daemon has, for a function that is placed there, with all links open', async () => {
@@ -395,17 +403,6 @@ test('a call that has failed on another node, or may have run there, is not sent
   assert.deepEqual(await call, NODE_LOST);
 });
 
-test('a gateway that exits tells the daemon that it sends no more calls, and leaves no timer', async () => {
-  const { clock, world, sent, router, invoke, warm } = routed();
-  await warm();
-  const call = invoke();
-  clock.advance(1);
-  sent[0]?.finish(served());
-  await call;
-  router.report(true);
-  assert.deepEqual([world.senders, clock.pending()], [0, []]);
-});
-
 test('a short call waits in the gateway for a slot, but only for a moment', async () => {
   const { clock, sent, invoke, report, warm } = routed(['a']);
   await warm();
@@ -425,19 +422,16 @@ test('a short call waits in the gateway for a slot, but only for a moment', asyn
   assert.deepEqual(await second, served(2));
 });
 
-test('a gateway sends a limited number of calls at once, and none of a version that is quiet or deleted', async () => {
+test('a gateway sends a limited number of calls at once, and none of a version that is deleted', async () => {
   const many = routed(Array.from({ length: MAX_PEER_CALLS }, (_, index) => `n${index}`));
   await many.warm();
   for (let call = 0; call < MAX_PEER_CALLS; call++) assert.notEqual(many.invoke(), null);
   assert.equal(many.invoke(), null);
-  for (const cause of ['quiet', 'deleted']) {
-    const { clock, world, router, report, warm } = routed();
-    await warm();
-    if (cause === 'quiet') await clock.pass(BUSY_MS);
-    else world.isDeleted = true;
-    await report();
-    assert.deepEqual([router.isPlaced('f'), world.senders], [false, 0], cause);
-  }
+  const { world, router, report, warm } = routed();
+  await warm();
+  world.isDeleted = true;
+  await report();
+  assert.deepEqual([router.isPlaced('f'), world.senders], [false, 0]);
 });
 
 test('a draining node is held until the calls that its gateway has sent have ended, or the gateway has', async () => {
@@ -445,7 +439,7 @@ test('a draining node is held until the calls that its gateway has sent have end
     const { world, sent, placements, invoke, report, warm } = routed();
     await warm();
     const running = invoke();
-    world.isPlaced = false;
+    world.isDeleted = true;
     await report();
     assert.deepEqual([world.senders, invoke()], [1, null]);
     if (end === 'exit') placements.close();
@@ -458,21 +452,27 @@ test('a draining node is held until the calls that its gateway has sent have end
   }
 });
 
-test('frequent calls renew their placement early, and an unused route leaves no timer', async () => {
-  const { clock, world, router, invoke, report, warm } = routed();
+test('a route lasts without a timer, and gets a message only when its placement changes', async () => {
+  const { clock, world, pushed, router, report, warm } = routed();
   await warm();
-  world.isPlaced = false;
-  clock.advance(REPORT_MS);
-  for (let call = 1; call <= CALLS_PER_REPORT; call++) {
-    assert.equal(router.isPlaced('f'), true);
-    world.unlinked = 'a';
-    invoke();
-    await settled();
-  }
-  assert.equal(router.isPlaced('f'), false);
-  await clock.pass(BUSY_MS);
   await report();
-  assert.deepEqual([world.senders, clock.pending()], [0, []]);
+  assert.deepEqual([router.isPlaced('f'), pushed.length, clock.pending()], [true, 1, []]);
+  world.isPlaced = false;
+  await report();
+  assert.deepEqual([router.isPlaced('f'), pushed.length], [false, 2]);
+});
+
+test('a host expects calls until its busy links are closed or quiet', async () => {
+  using pair = await linked();
+  const { links, host, clock } = pair;
+  await pair.open();
+  clock.advance(LINK_QUIET_MS);
+  assert.equal(host.expectsCalls, false);
+  await links.call(TO, PAYER, 'f', CALL);
+  host.isDraining = true;
+  assert.equal(host.expectsCalls, true);
+  await links.call(TO, PAYER, 'f', CALL);
+  await until(() => !host.expectsCalls);
 });
 
 test('a gateway has a limited number of routes', async () => {
@@ -517,16 +517,16 @@ test("a result carries its host's latest load, for which no call waits", async (
   assert.deepEqual(await works(2), [undefined, 3]);
 });
 
-test('one tenant leaves routes to another, and its idle routes free its share', async () => {
-  const { world, router, report, clock } = routed();
+test('one tenant leaves routes to another, and its ended routes free its share', async () => {
+  const { world, router, report } = routed();
   for (let round = 0; round < 2; round++) {
     for (let index = 0; index < 2 * MAX_ROUTES; index++) router.noteSent({ ...TASK, id: `f${index}` });
     router.noteSent({ ...TASK, id: 'theirs', tenant: 'acme' });
     await report();
     assert.equal(world.senders, MAX_ROUTES + 1);
-    clock.advance(BUSY_MS);
+    world.isDeleted = true;
     await report();
-    await report();
+    world.isDeleted = false;
     assert.equal(world.senders, 0);
   }
 });

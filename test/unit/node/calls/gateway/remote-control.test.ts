@@ -150,3 +150,18 @@ test("one tenant's lookups and credentials do not evict another's", async () => 
     assert.deepEqual([await questionsFor('quiet', 'k'), await questionsFor('loud', 'k0')], [0, 1]);
   }
 });
+
+test("only a provider's keys are asked for again without a change of the state", async () => {
+  const { clock, answers, world, asked, control } = await setUp();
+  world.reply = succeed([]);
+  for (const ms of [29_999, 1, 0]) {
+    await answers.confirm();
+    await control.lookUp('host', 'h');
+    await Reflect.apply(control.lookUp, null, ['signingKeys', {}, 'k']);
+    clock.advance(ms);
+  }
+  assert.deepEqual(
+    asked.map((query) => Object(query).name),
+    ['host', 'signingKeys', 'signingKeys'],
+  );
+});

@@ -54,7 +54,7 @@ function setUp({ control, invocations }: Changes) {
     const reply = replies.pop();
     return reply?.type === 'reply' ? reply.value : reply?.type === 'refusal' && reply.error.code;
   }
-  return { service, ask, replies, events };
+  return { service, ask, replies, events, clock };
 }
 
 test("a gateway's lease ends no later than the node's own", async () => {
@@ -81,6 +81,26 @@ test("a gateway may not reuse a credential beyond the node's lease for tokens", 
     await ask('credential', { kind: 'bearer', credential: 't', mayWait: false }),
     { validMs: 40 },
   );
+});
+
+test('cached credentials are dropped before a lease that could outlast their trust, or their expiry', async () => {
+  for (const cause of ['trust', 'clock']) {
+    let trustedMs = LEASE_MS + 1;
+    const { ask, service, replies, clock } = setUp({
+      control: {
+        authenticator: { ...gatewayControl().authenticator, bearer: async () => succeed(aPrincipal()) },
+      },
+      invocations: { lease: { remainingMs: () => trustedMs } },
+    });
+    const reply = await ask('credential', { kind: 'bearer', credential: 't', mayWait: false });
+    service.lease();
+    assert.partialDeepStrictEqual([reply, replies.length], [{ validMs: Infinity }, 0]);
+    if (cause === 'trust') trustedMs -= 1;
+    else Object.assign(clock, { nowMs: () => 1e15 });
+    service.lease();
+    service.lease();
+    assert.deepEqual(replies, [{ type: 'invalidate' }], cause);
+  }
 });
 
 test('a credential is valid until its token expires, and only an unexpected failure is logged', async () => {

@@ -12,6 +12,7 @@ const BORROWER = {
   gateway: { address: 'g' },
   onPause: () => {},
   onCache() {},
+  onFrozen() {},
   onUse() {},
   onEnd() {},
 } as const;

@@ -80,6 +80,7 @@ export function createSite(domainIds: readonly number[] = [ORDER.domain]) {
       gateway: { address: 'g' },
       onCache: ignore,
       onPause: () => {},
+      onFrozen() {},
       onUse: ignore,
       onEnd: ignore,
       onRecall: () => void seen.recalled++,

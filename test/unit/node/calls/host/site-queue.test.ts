@@ -36,6 +36,7 @@ function setUp({
     all: Array.from({ length: ready + loading }, () => PROCESS),
     restarts,
     count: () => ({ ready, loading }),
+    parkedSlots: 0,
     choose: () => free,
   };
   const scaler = { isShortOfMemory, grow: mock.fn(), noteWait: mock.fn(), forgetWaits: mock.fn() };

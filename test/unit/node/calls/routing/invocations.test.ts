@@ -202,10 +202,10 @@ test('a draining node lets its gateways send no more calls to other nodes, and w
   const { call, within, nodes } = cluster([f]);
   await within(100, call(f));
   const entry = nodes[1] ?? assert.fail();
-  assert.notEqual(entry.gateways.remotePlacement(f), null);
+  assert.partialDeepStrictEqual(entry.gateways.remotePlacement(f.id), { records: [{}] });
   const endSending = entry.gateways.beginSending();
   const draining = entry.drain(new AbortController().signal);
-  assert.deepEqual([entry.gateways.remotePlacement(f), await within(100, draining)], [null, 'pending']);
+  assert.deepEqual([entry.gateways.remotePlacement(f.id), await within(100, draining)], ['last', 'pending']);
   endSending();
   assert.equal(await within(100, draining), undefined);
 });
@@ -213,20 +213,20 @@ test('a draining node lets its gateways send no more calls to other nodes, and w
 test('gateways send calls only to a function that runs elsewhere, also under a queue limit', async () => {
   const { call, within, nodes, tenant, stateStore } = cluster([f]);
   const [host = assert.fail(), entry = assert.fail()] = nodes;
-  assert.equal(entry.gateways.remotePlacement(f), null);
+  assert.equal(entry.gateways.remotePlacement(f.id), 'last');
   await within(100, call(f));
   assert.deepEqual(
-    [host.gateways.remotePlacement(f), entry.gateways.remotePlacement(f)?.records],
+    [host.gateways.remotePlacement(f.id), Object(entry.gateways.remotePlacement(f.id)).records],
     [null, stateStore.blocks.all()],
   );
   tenant('default', { queued: 4 });
-  assert.notEqual(entry.gateways.remotePlacement(f), null);
+  assert.partialDeepStrictEqual(entry.gateways.remotePlacement(f.id), { records: [{}] });
 });
 
 test('gateways send no calls to other nodes while a member lacks call links', async () => {
   const { call, within, nodes } = cluster([f], { level: 4 });
   assert.equal(await within(100, call(f)), 'value');
-  assert.equal(nodes[1]?.gateways.remotePlacement(f), null);
+  assert.equal(nodes[1]?.gateways.remotePlacement(f.id), null);
 });
 
 test('calls between gateways are counted and charged by their entry node, and not by their host', async () => {
