@@ -33,9 +33,13 @@ export class LoopDelay {
     this.#clock = clock;
   }
 
-  /** Returns the recent mean delay, including a stall that is in progress. The first call starts the measurement. */
-  readMs(): number {
-    this.#readAtMs = this.#clock.monotonicMs();
+  /**
+   * Returns the recent mean delay, including a stall that is in progress.
+   * @param keepsMeasuring whether to start or prolong the measurement, without which the delay is 0
+   */
+  readMs(keepsMeasuring = true): number {
+    if (keepsMeasuring) this.#readAtMs = this.#clock.monotonicMs();
+    else if (this.#probe === null) return 0;
     if (this.#probe === null) {
       this.#weighted = { delayMs: 0, weight: 0 };
       this.#watchfulUntilMs = this.#readAtMs + MEMORY_MS;

@@ -105,6 +105,11 @@ export class FunctionSite {
     return this.calls > (this.#state.running?.processes.parkedSlots ?? 0);
   }
 
+  /** The time for which its present processes have had calls. */
+  get busyMs(): number {
+    return this.#state.running?.processes.all.reduce((sum, { activity }) => sum + activity.busyMs, 0) ?? 0;
+  }
+
   /** How many simultaneous calls the site can usefully take. */
   get capacity(): number {
     const { busy, concurrency } = this.#state.budget;

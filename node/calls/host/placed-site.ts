@@ -20,6 +20,8 @@ import { NO_BUDGET, type RoutedCall, type SiteListener } from './types.ts';
  * input sizes.
  */
 const DISPATCH_LIFETIME_MS = 10_000;
+/** A prediction costs more than a few short calls, so without a target, less work than this gets a longer lifetime. */
+const QUIET = { busyMs: 100, lifetimeMs: 300_000 };
 
 /** Resolves with null if there is no master, or if it cannot be reached. */
 export type CallMaster = (request: ControlRequest) => Promise<ControlResponse | null>;
@@ -62,6 +64,7 @@ export class PlacedSite {
    */
   #revision: readonly unknown[] = [];
   #fetched: {
+    readonly busyMs: number;
     readonly revision: readonly unknown[];
     readonly atMs: number;
     readonly isLocal: boolean;
@@ -147,8 +150,15 @@ export class PlacedSite {
     // Calls on lent slots do not pass through `call`, but each loan counts as a call in progress.
     const isOld =
       (this.#calledAtMs > fetched.atMs || this.site.hasWork) &&
-      this.#deps.clock.monotonicMs() - fetched.atMs >= DISPATCH_LIFETIME_MS;
+      this.#deps.clock.monotonicMs() - fetched.atMs >= this.#lifetimeMs(fetched.busyMs);
     return !isOld && this.#hasCurrentRevision();
+  }
+
+  #lifetimeMs(busyBeforeMs: number): number {
+    const { workload, busyMs } = this.site;
+    const isQuiet =
+      workload?.policy.maxSlowdown === undefined && Math.abs(busyMs - busyBeforeMs) < QUIET.busyMs;
+    return isQuiet ? QUIET.lifetimeMs : DISPATCH_LIFETIME_MS;
   }
 
   #hasCurrentRevision(): boolean {
@@ -174,7 +184,7 @@ export class PlacedSite {
     const dispatch = given ?? (isCurrent ? null : localDispatch(block));
     if (dispatch !== null) {
       this.#dispatch = 'present';
-      this.#fetched = { revision, atMs, isLocal: given === null };
+      this.#fetched = { revision, atMs, busyMs: this.site.busyMs, isLocal: given === null };
       this.site.setWorkload(this.#role.workloadOf(dispatch));
     } else if (this.#dispatch === 'missing') this.#dispatch = 'stalled';
     this.#apply();

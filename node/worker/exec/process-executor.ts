@@ -294,8 +294,8 @@ export class ProcessExecutor implements Executor {
     this.#warm?.forget(taskId);
   }
 
-  readLoopDelayMs(): number {
-    return this.#loopDelay.readMs();
+  readLoopDelayMs(keepsMeasuring: boolean): number {
+    return this.#loopDelay.readMs(keepsMeasuring);
   }
 
   countOwedUsers(): number {

@@ -83,7 +83,7 @@ interface ProcessDependencies extends RestDependencies {
   readonly executor: Pick<Executor, 'launchResident'>;
   readonly onReady: (process: HandlerProcess) => void;
   /** Called when work begins or is reported. `activity` does not change while the process is unused otherwise. */
-  readonly onUse?: () => void;
+  readonly onUse?: (isLent: boolean) => void;
 }
 
 export class HandlerProcess {
@@ -99,7 +99,7 @@ export class HandlerProcess {
   /** Resolves when the process has ended and its user id has been released. */
   readonly gone: Promise<void>;
   readonly #clock: Clock;
-  readonly #onUse: (() => void) | undefined;
+  readonly #onUse: ProcessDependencies['onUse'];
   readonly #rest: ProcessRest;
   readonly #kill = new AbortController();
   readonly #uses: Record<Use, number> = { call: 0, run: 0, 'exclusive-run': 0 };
@@ -277,7 +277,7 @@ export class HandlerProcess {
   acquire(use: Use): void {
     if (this.runs > 0) this.#overlaps++;
     this.#uses[use]++;
-    this.#onUse?.();
+    this.#onUse?.(false);
     this.#wake();
     if (use !== 'call') this.disown();
   }
@@ -309,7 +309,7 @@ export class HandlerProcess {
       this.#parkedSlots = 0;
       this.#rest.onFrozen = undefined;
       if (!hasCall) return;
-      this.#onUse?.();
+      this.#onUse?.(true);
       this.#wake();
     };
   }
@@ -342,7 +342,7 @@ export class HandlerProcess {
     this.#time.busyMs += busyMs;
     this.#time.callMs += callMs;
     this.session.served += calls;
-    this.#onUse?.();
+    this.#onUse?.(true);
   }
 
   /** Moves the process and its descendants into a cache partition. Returns the reason for a failure, or null. */

@@ -126,7 +126,7 @@ export class ProcessPool {
       cpus: placement.cpus.length,
       concurrency: workload.process.concurrency,
       path: applicant.path,
-      meter: new UseMeter(() => executor.readLoopDelayMs?.() ?? 0),
+      meter: new UseMeter((keeps) => executor.readLoopDelayMs?.(keeps) ?? 0),
       processes: new Set(),
     };
     family.path = applicant.path;
@@ -142,8 +142,9 @@ export class ProcessPool {
             process: () => process,
             signal: killed,
           }),
-        onUse: () => {
-          if (!this.#used.has(family)) family.meter.expectWork();
+        onUse: (isLent) => {
+          // The daemon's delay does not add to the times that a gateway takes.
+          if (!isLent && !this.#used.has(family)) family.meter.expectWork();
           this.#used.add(family);
         },
         // Like a worker, the process counts as one cache way.

@@ -30,6 +30,8 @@ const SAMPLED = 4;
  * reports. Otherwise reading hundreds of quiet functions would cost more than their calls.
  */
 const READ_AFTER = { cpuMs: 20, reports: 8 };
+/** Measuring the event loop delay takes 50 wake-ups, so a process that is busy for less in a report does not prolong it. */
+const QUIET_MS = 50;
 /** The peak memory estimate decays by this factor per reading. */
 const MEMORY_DECAY = 0.995;
 
@@ -67,9 +69,9 @@ export class UseMeter {
   #memoryBytes: number | null = null;
   /** The work since the processes were last read for a report. */
   #unread = { busyMs: 0, reports: 0 };
-  readonly #readLoopDelayMs: () => number;
+  readonly #readLoopDelayMs: (keepsMeasuring: boolean) => number;
 
-  constructor(readLoopDelayMs: () => number = () => 0) {
+  constructor(readLoopDelayMs: (keepsMeasuring: boolean) => number = () => 0) {
     this.#readLoopDelayMs = readLoopDelayMs;
   }
 
@@ -125,7 +127,7 @@ export class UseMeter {
 
   /** Call this when work begins after a pause. The event loop delay is measured only for a while after each read. */
   expectWork(): void {
-    this.#readLoopDelayMs();
+    this.#readLoopDelayMs(true);
   }
 
   remove(process: Metered): void {
@@ -203,7 +205,8 @@ export class UseMeter {
   /** Runs for every report, because a process may be read seconds after its work, when the delay is long past. */
   #weighDelay(reading: Reading, busyMs: number): void {
     if (busyMs === reading.weighedMs) return;
-    reading.weightedDelay += (busyMs - reading.weighedMs) * this.#readLoopDelayMs();
+    const addedMs = busyMs - reading.weighedMs;
+    reading.weightedDelay += addedMs * this.#readLoopDelayMs(addedMs >= QUIET_MS);
     reading.weighedMs = busyMs;
   }
 

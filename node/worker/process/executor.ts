@@ -41,5 +41,5 @@ export interface Executor {
   /** How many users this node should release, because another node of the machine has too few. */
   countOwedUsers?(): number;
   /** Returns the daemon's recent event loop delay: how late it handles events such as a handler's response. */
-  readLoopDelayMs?(): number;
+  readLoopDelayMs?(keepsMeasuring: boolean): number;
 }

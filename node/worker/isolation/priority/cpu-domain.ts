@@ -73,6 +73,8 @@ export class CpuDomain {
   #lastTickMs = 0;
   /** Cancels the next tick. It is set from the moment a tick is scheduled until that tick has ended. */
   #cancelTick: Cancel | null = null;
+  /** Whether the next tick is put off, because there was nothing to decide. */
+  #isDozing = false;
 
   constructor(options: DomainOptions, dependencies: DomainDependencies) {
     this.#options = options;
@@ -118,6 +120,7 @@ export class CpuDomain {
   charge(owner: Owner, cpuMs: number): void {
     if (this.#active.size === 0) return;
     const account = accountOf(owner);
+    if (this.#isDozing && this.active.some((each) => accountOf(each) !== account)) this.#rouse();
     this.#charges.set(account, { owner, cpuMs: cpuMs + (this.#charges.get(account)?.cpuMs ?? 0) });
   }
 
@@ -125,6 +128,7 @@ export class CpuDomain {
   stop(): void {
     this.#cancelTick?.();
     this.#cancelTick = null;
+    this.#isDozing = false;
     this.#turns.stop();
     this.#protection.stop();
     this.#cores?.stop();
@@ -142,8 +146,22 @@ export class CpuDomain {
     this.#turns.onBegin(process);
     this.#protection.onBegin(process);
     this.#cores?.onBegin(process);
+    if (this.#isDozing && !this.#isLone) this.#rouse();
     if (this.#cancelTick !== null) return;
     this.#last = { atMs: nowMs, idle: this.#deps.readIdle() };
+    this.#schedule(TICK_MS);
+  }
+
+  /** Whether there is only one process, with no target and no level to give up. */
+  get #isLone(): boolean {
+    if (this.#active.size !== 1 || this.#ended.length > 0 || this.hasTargets) return false;
+    return this.#active.values().every((each) => this.#levels.levelOf(each) === 0);
+  }
+
+  #rouse(): void {
+    if (!this.#isDozing) return;
+    this.#cancelTick?.();
+    this.#last = { atMs: this.#deps.clock.monotonicMs(), idle: this.#deps.readIdle() };
     this.#schedule(TICK_MS);
   }
 
@@ -158,9 +176,11 @@ export class CpuDomain {
     process.setPriority(this.#levels.priorityOf(process, this.#offset));
   }
 
-  #schedule(delayMs: number): void {
+  #schedule(delayMs: number, mayDoze = false): void {
     const { clock, budgets } = this.#deps;
-    const cancel = clock.after(delayMs, async () => {
+    this.#isDozing = mayDoze;
+    const cancel = clock.after(mayDoze ? MAX_TICK_MS : delayMs, async () => {
+      this.#isDozing = false;
       const startedAtMs = clock.monotonicMs();
       const wasBusy = this.#active.size + this.#ended.length > 0;
       await this.#tick(startedAtMs);
@@ -171,7 +191,7 @@ export class CpuDomain {
       const tookMs = clock.monotonicMs() - startedAtMs;
       const spreadMs = budgets.ticks.intervalOf(this, Math.min(tookMs, this.#lastTickMs), TICK_MS);
       this.#lastTickMs = tookMs;
-      if (wasBusy || this.#active.size > 0) this.#schedule(Math.min(MAX_TICK_MS, spreadMs));
+      if (wasBusy || this.#active.size > 0) this.#schedule(Math.min(MAX_TICK_MS, spreadMs), this.#isLone);
       else budgets.ticks.release(this);
     });
     this.#cancelTick = cancel;

@@ -203,6 +203,21 @@ test('a long stall does not end the measurement of the event loop delay', async 
   assert.ok(delay.readMs() > 500);
 });
 
+test('little work starts no probes of the event loop', () => {
+  const clock = new FakeClock();
+  const delay = new LoopDelay(clock);
+  const meter = new UseMeter((keeps) => delay.readMs(keeps));
+  const { process, work } = metered();
+  meter.add(process, 0);
+  delay.stop();
+  const timers = [49, 50].map((busyMs) => {
+    work(busyMs, 1, 1);
+    meter.takeCpuMs();
+    return clock.pending().length;
+  });
+  assert.deepEqual(timers, [0, 1]);
+});
+
 test('a punctual event loop is probed rarely, and often again after a late probe', async () => {
   const clock = new FakeClock();
   const delay = new LoopDelay(clock);

@@ -105,7 +105,10 @@ test('a gateway sends nothing while it is idle, and reports its requests in time
   tell({ type: 'link', pass: { member: 'm', kind: 'buffered', key: Buffer.alloc(32) } });
   assert.deepEqual(
     [sent.splice(0), queries],
-    [[{ type: 'alive', load: { busyMs: 7, isCrowded: false, unresponsive: [] } }], []],
+    [
+      [{ type: 'alive', atMs: clock.monotonicMs(), load: { busyMs: 7, isCrowded: false, unresponsive: [] } }],
+      [],
+    ],
   );
   const { get } = rig.open();
   for (const flush of [
@@ -123,6 +126,31 @@ test('a gateway sends nothing while it is idle, and reports its requests in time
     });
   }
   assert.deepEqual([queries.filter((type) => type === 'lease').length, clock.pending()], [1, []]);
+});
+
+test("a ping's lease saves a query, unless the ping was read too late", async () => {
+  for (const [lateMs, asked] of [
+    [0, false],
+    [1000, true],
+  ] as const) {
+    using rig = await start();
+    const fromMs = rig.clock.monotonicMs() - lateMs;
+    rig.tell({ type: 'ping', lease: { ...Object(REPLIES.lease), fromMs } });
+    await rig.open().get();
+    assert.equal(rig.queries.includes('lease'), asked);
+  }
+});
+
+test('a stopping gateway waits for the calls that are on their way from other nodes', async (t) => {
+  using rig = await start();
+  const { mock } = t.mock.getter(PeerHost.prototype, 'expectsCalls', () => true);
+  rig.tell({ type: 'drain', isStopping: true });
+  await settled();
+  await rig.clock.pass(100);
+  assert.equal(rig.world.isDrained, false);
+  mock.restore();
+  await rig.clock.pass(20);
+  assert.equal(rig.world.isDrained, true);
 });
 
 test('a draining gateway closes each connection after a response, and a stopping one at once', async () => {

@@ -13,7 +13,6 @@ test('a loaded function without calls is neither followed nor metered, and is re
   const task = handlerTask('f');
   const { call, within, pass } = cluster([task], { ids: [NODE_A] });
   assert.equal(await within(2500, call(task)), 'value');
-  // The site renews its dispatch once after a call.
   await pass(10_000);
   const spies = [
     t.mock.method(PlacedSite.prototype, 'follow'),
@@ -27,6 +26,8 @@ test('a loaded function without calls is neither followed nor metered, and is re
 
   for (const { mock } of spies) mock.resetCalls();
   assert.equal(await within(1500, call(task)), 'value');
+  assert.equal(counts()[0], 0, 'a short call does not renew the dispatch');
+  assert.equal(await within(1500, call(task, 100)), 'value');
   assert.ok(
     counts().every((count) => count > 0),
     `${counts()}`,

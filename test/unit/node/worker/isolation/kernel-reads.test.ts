@@ -116,6 +116,22 @@ test('new work and the end of a pause wake a program', () => {
   assert.equal(priority.isComputing(), true);
 });
 
+test('a lone process costs one reading a second, until another has work', async () => {
+  using rig = controlled(1);
+  const node = nodeOf(rig.clock);
+  const begin = () =>
+    node.add({ policy: {}, cpus: [0] }, { ...rig.add(1), owner: null }).priority.begin('call');
+  const readsIn = async (ms: number) => {
+    rig.reads.length = 0;
+    await rig.clock.pass(ms);
+    return rig.reads.length;
+  };
+  begin();
+  assert.equal(await readsIn(2300), 3);
+  begin();
+  assert.equal(await readsIn(1000), 4);
+});
+
 test('domains share their readings of /proc/stat', async () => {
   using rig = controlled(1);
   const node = nodeOf(rig.clock);
