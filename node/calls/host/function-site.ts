@@ -116,7 +116,8 @@ export class FunctionSite {
     const useful = Math.min(busy, this.#state.running?.scaler.useful ?? 1) * concurrency;
     // Slots that are lent to a gateway reduce the capacity, but never below one process, because the site can take
     // them back.
-    return Math.min(useful, Math.max(concurrency, useful - (this.#state.running?.loans.slots ?? 0)));
+    const lent = this.hasWork ? (this.#state.running?.loans.slots ?? 0) : 0;
+    return Math.min(useful, Math.max(concurrency, useful - lent));
   }
 
   /** How many processes have had a call in the last few seconds. */
@@ -148,6 +149,7 @@ export class FunctionSite {
       if (isOutdated) running.processes.shrinkTo(0);
       this.#needsPreload ||= isOutdated;
       const hasNewTerms =
+        workload.policy.maxSlowdown !== running.workload.policy.maxSlowdown ||
         workload.policy.timeLimitMs !== running.workload.policy.timeLimitMs ||
         workload.policy.guaranteedWays !== running.workload.policy.guaranteedWays ||
         (workload.policy.slowdowns === undefined) !== (running.workload.policy.slowdowns === undefined);

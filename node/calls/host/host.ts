@@ -272,4 +272,4 @@ function leastBusy({ sites }: HostedFunction): PlacedSite | undefined {
   return best;
 }
 
-const loadOf = ({ site }: PlacedSite): number => site.calls / Math.max(1, site.capacity);
+const loadOf = ({ site }: PlacedSite): number => (site.hasWork ? site.calls / Math.max(1, site.capacity) : 0);

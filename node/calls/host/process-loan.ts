@@ -10,7 +10,6 @@ import type { ClassMember } from '../../llc/classes/types.ts';
 import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
 import type { ProcessBorrower } from '../../worker/handlers/process-loans.ts';
 import type { Fault } from '../../worker/process/faults.ts';
-import type { Workload } from '../../worker/workload.ts';
 import type { CallRunner } from './call-runner.ts';
 import { mayPark } from './granted-call.ts';
 import type { ServerLog } from './server-log.ts';
@@ -31,7 +30,7 @@ import {
 const REPORTS_PER_USE = 8;
 
 export interface LoanDependencies {
-  readonly domains: Pick<SiteDomains, 'at' | 'enter' | 'hasGuaranteedWays' | 'sleepsOnWays'>;
+  readonly domains: Pick<SiteDomains, 'workload' | 'at' | 'enter' | 'hasGuaranteedWays' | 'sleepsOnWays'>;
   readonly processes: Pick<SiteProcesses, 'beginCall' | 'serverLogOf'>;
   readonly runner: Pick<CallRunner, 'takeSlot' | 'occupy' | 'samplingTerms' | 'addSample'>;
   readonly health: Pick<SiteHealth, 'record'>;
@@ -46,7 +45,6 @@ interface LoanOptions {
   /** Gives the access up. */
   readonly release: Cancel;
   readonly borrower: Borrower;
-  readonly workload: Workload;
   readonly concurrency: number;
 }
 
@@ -108,7 +106,8 @@ export class ProcessLoan implements Loan, ProcessBorrower {
   }
 
   get terms(): LoanTerms {
-    const { process, access, workload, concurrency, borrower } = this.#options;
+    const { process, access, concurrency, borrower } = this.#options;
+    const { workload } = this.#deps.domains;
     const cache = this.#cache ?? this.#member.current;
     const sampling = this.#deps.runner.samplingTerms(process, workload, concurrency);
     const { timeLimitMs, limitsInactivity, maxSlowdown, guaranteedWays } = workload.policy;
@@ -164,13 +163,18 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     // The time limit of the next call would not run otherwise.
     if (this.#isPaused) borrower.onPause(false);
     this.#isPaused = false;
-    this.#unpark = process.park(unusedMs, (frozen) => borrower.onFrozen(frozen));
+    this.#unpark = process.park(unusedMs, (frozen) => {
+      // The next call's output can arrive before the news of it, and must find its limit renewed.
+      this.#deps.processes.beginCall(process);
+      borrower.onFrozen(frozen);
+    });
   }
 
   wake(): void {
     if (this.#unpark === null) return;
     this.#unpark(true);
     this.#unpark = null;
+    this.#deps.processes.beginCall(this.process);
     void this.#beginWork();
   }
 
@@ -184,7 +188,7 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     inputSize,
     ...activity
   }: LoanUse): void {
-    const { process, borrower, workload } = this.#options;
+    const { process, borrower } = this.#options;
     const { processes, runner, health, onLog, onReport } = this.#deps;
     process.addActivity(activity);
     for (const chunk of logs) onLog(chunk);
@@ -196,7 +200,8 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     if (process.resident?.priority?.pausesNeighbours) this.onRecall();
     if (++this.#reports % REPORTS_PER_USE === 0) borrower.onUse(process.uses.call);
     if (activity.calls > 0) processes.beginCall(process);
-    if (activity.calls > 0 || inputSize > 0) process.resident?.observed?.noteWork(workload, inputSize, true);
+    if (activity.calls > 0 || inputSize > 0)
+      process.resident?.observed?.noteWork(this.#deps.domains.workload, inputSize, true);
   }
 
   kill(fault: Fault): void {
@@ -217,8 +222,9 @@ export class ProcessLoan implements Loan, ProcessBorrower {
 
   /** Resolves when the function's cache class is ready. */
   #beginWork(): Promise<unknown> {
-    const { process, workload, borrower } = this.#options;
+    const { process, borrower } = this.#options;
     const { domains, runner } = this.#deps;
+    const { workload } = this.#deps.domains;
     const domain = domains.at(process.workload.domain);
     const vacate = runner.occupy(domain.id);
     const endLog = this.#serverLog?.begin();

@@ -142,6 +142,11 @@ export class SiteDomains {
     this.measured(this.#measured);
   }
 
+  /** It stays the same object until the next update, which the observer relies on. */
+  get workload(): Workload {
+    return this.#workload;
+  }
+
   measured(estimate: Measured): void {
     this.#measured = estimate;
     this.#profile = this.#profileOf(estimate);

@@ -7,7 +7,6 @@
 
 import type { Clock } from '../../base/lib/ports.ts';
 import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
-import type { Workload } from '../../worker/workload.ts';
 import type { CallRunner } from './call-runner.ts';
 import { accessTo, isReachable } from './granted-call.ts';
 import { type LoanDependencies, ProcessLoan } from './process-loan.ts';
@@ -74,7 +73,7 @@ export class SiteLoans {
   /** Queues a request for a loan. The caller must then call `grant`, which settles the request. */
   request(borrower: Borrower): Promise<Loan | null> {
     const sinceMs = this.#deps.clock.monotonicMs();
-    this.recallParked();
+    if (!borrower.isSpare) this.recallParked();
     const isSteady = sinceMs - this.#demand.atMs <= STEADY_DEMAND.gapMs;
     this.#demand = { sinceMs: isSteady ? this.#demand.sinceMs : sinceMs, atMs: sinceMs };
     return new Promise((resolve) => this.#requests.push({ borrower, sinceMs, resolve }));
@@ -83,7 +82,7 @@ export class SiteLoans {
   /**
    * Lends processes for the requests that arrived before `beforeMs`, and refuses the requests that cannot be served.
    */
-  grant(workload: Workload, budget: Budget, beforeMs: number): void {
+  grant(budget: Budget, beforeMs: number): void {
     const { processes, runner, clock } = this.#deps;
     for (let first = this.#requests[0]; first !== undefined; first = this.#requests[0]) {
       const nowMs = clock.monotonicMs();
@@ -104,7 +103,7 @@ export class SiteLoans {
       if (process === null && !isRefused && !borrower.isSpare) return;
       this.#requests.shift();
       const lent = process && !process.resident?.priority?.pausesNeighbours && accessTo(process, borrower);
-      const loan = process && lent && this.#lend({ process, ...lent, borrower, workload, concurrency });
+      const loan = process && lent && this.#lend({ process, ...lent, borrower, concurrency });
       first.resolve(loan ? loan.ready.then(() => loan) : null);
     }
   }

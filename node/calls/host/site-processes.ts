@@ -196,7 +196,7 @@ export class SiteProcesses implements Owner {
   shrinkTo(count: number): void {
     const open = this.all
       .filter(({ takesWork }) => takesWork)
-      .sort((a, b) => b.uses.call - a.uses.call || b.usedAtMs - a.usedAtMs);
+      .sort((a, b) => b.uses.call - a.uses.call || a.parkedSlots - b.parkedSlots || b.usedAtMs - a.usedAtMs);
     for (const process of open.slice(count)) this.#stop(process);
   }
 
@@ -220,7 +220,10 @@ export class SiteProcesses implements Owner {
   onOutput(process: HandlerProcess, stream: OutputStream, bytes: Buffer): void {
     const held = this.#held.get(process);
     const isLogged =
-      process.startupMs === null || process.takesWork || process.isStopping || !process.isUnused;
+      process.startupMs === null ||
+      process.takesWork ||
+      process.isStopping ||
+      process.uses.call + process.runs > 0;
     if (held === undefined || !isLogged) return;
     if (held.initOutput !== null)
       held.initOutput = Buffer.concat([held.initOutput, bytes.subarray(-LOG_TAIL_BYTES)]).subarray(

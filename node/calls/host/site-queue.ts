@@ -158,7 +158,7 @@ export class SiteQueue {
   /** Serves the requests for loans that are older than all queued calls. */
   #grantLoans(): void {
     const { running, budget } = this.#site;
-    running?.loans.grant(running.workload, budget, this.#queue.sinceMs ?? Number.POSITIVE_INFINITY);
+    running?.loans.grant(budget, this.#queue.sinceMs ?? Number.POSITIVE_INFINITY);
   }
 
   #acquire(call: RoutedCall): Target<NotStarted, RoutedCall> | null {

@@ -57,7 +57,7 @@ export type Repetition = (
   kill: AbortSignal,
 ) => Promise<void>;
 
-const RETURN = { pollMs: 2, polls: 1000 };
+const RETURN = { pollMs: 2, withinMs: 2000 };
 
 /** Whether a run may execute in a resident process. Files and arguments belong to one run, so they rule that out. */
 export function mayBorrow({ process, policy, job }: Workload<AttemptJob>): boolean {
@@ -159,8 +159,10 @@ export class BorrowedRun {
     repeat?: Repetition,
   ): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
     // The gateway that had parked the process may have begun a call before it read the recall.
-    for (let polls = 0; this.#slot === null && this.#process.uses.call > 0 && !kill.aborted; polls++) {
-      if (polls === RETURN.polls) return notStarted("a gateway has not returned the function's process");
+    const untilMs = this.#clock.monotonicMs() + RETURN.withinMs;
+    while (this.#slot === null && this.#process.uses.call > 0 && !kill.aborted) {
+      if (this.#clock.monotonicMs() >= untilMs)
+        return fail({ code: 'NO_ROOM', message: "a call has taken the function's process" });
       await pause(this.#clock, RETURN.pollMs, kill);
     }
     if (kill.aborted) return fail(KILLED);

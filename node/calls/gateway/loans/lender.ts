@@ -61,8 +61,12 @@ export class Lender {
     this.#isClosed = true;
     // The processes cannot be reused, because the state of their pipes and of their requests is unknown. A parked
     // server has at most lost a connection.
-    for (const { loan } of this.#loans.values())
-      loan.close(loan.isParked && 'server' in loan.terms ? 'usable' : 'unusable');
+    for (const { loan } of this.#loans.values()) {
+      const isUsable = loan.isParked && 'server' in loan.terms;
+      // The gateway may have thawed the process without saying so.
+      loan.wake?.();
+      loan.close(isUsable ? 'usable' : 'unusable');
+    }
     this.#loans.clear();
   }
 

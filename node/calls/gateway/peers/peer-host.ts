@@ -94,7 +94,10 @@ export class PeerHost {
     const pace = accounts.newPace(accounts.other);
     const onCall = (taskId: string, call: Call): Promise<CallResult> => {
       // A local caller has no other way to the pipes that this gateway still has.
-      if (this.isDraining && isRemote) return Promise.resolve(notStarted(LINK_CLOSING));
+      if (this.isDraining && isRemote) {
+        this.#calledAtMs = clock.monotonicMs();
+        return Promise.resolve(notStarted(LINK_CLOSING));
+      }
       this.calls += 1;
       return this.#execute(taskId, call, pace).finally(() => {
         this.calls -= 1;

@@ -206,6 +206,7 @@ function siteOf(busy: number, concurrency: number) {
         return world.sleepsOnWays;
       },
       at: () => aSiteDomain(member),
+      workload: anInstance({ timeLimitMs: 5 }),
       enter: () => ({
         span: { end: noteAndReturn('end span', cache) },
         leave: note('leave'),
@@ -219,7 +220,7 @@ function siteOf(busy: number, concurrency: number) {
     },
   });
   const grant = (beforeMs = Number.POSITIVE_INFINITY) => {
-    loans.grant(anInstance({ timeLimitMs: 5 }), { ...NO_BUDGET, busy, concurrency }, beforeMs);
+    loans.grant({ ...NO_BUDGET, busy, concurrency }, beforeMs);
     return settled();
   };
   /** The result's `loan` is undefined while the request waits. */

@@ -1,8 +1,9 @@
 /** A gateway keeps the last slot of a quiet function. These tests also bound what such a function costs. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { BorrowedRun } from '../../../../../node/worker/handlers/borrowed-run.ts';
 import { EVICTED } from '../../../../../node/worker/process/faults.ts';
-import { instanceWorkload } from '../../../../../node/worker/workload.ts';
+import { attemptWorkload, instanceWorkload } from '../../../../../node/worker/workload.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { lendingSite, until } from '../../../../support/lending-site.ts';
 
@@ -97,6 +98,7 @@ test('a parked slot goes back for a smaller budget, a new mask, and any other us
   const causes: ((rig: Awaited<ReturnType<typeof parked>>) => void)[] = [
     ({ site }) => site.setBudget({ ...BUDGET, busy: 0 }),
     ({ setCache }) => setCache({ class: 'shared', ways: 1, mask: 1, enforcement: 'shared' }),
+    ({ site, dispatch }) => site.setWorkload(instanceWorkload({ ...dispatch, maxSlowdown: 1.1 })),
     ({ process }) => process.holdAwake(true),
     ({ process }) => process.acquire('run'),
   ];
@@ -126,6 +128,48 @@ test('a function with a target, and a handler that is always on, are not parked'
     using rig = await parked({ order });
     assert.equal(rig.own.loans.size, 0);
   }
+});
+
+test('a woken loan has the latest prediction', async () => {
+  using rig = await parked();
+  const seen: unknown[] = [];
+  Object.assign(rig.resident, { observed: { noteWork: (workload: unknown) => seen.push(workload) } });
+  rig.site.setWorkload(instanceWorkload({ ...rig.dispatch, pressure: 0.7 }));
+  rig.own.call('a');
+  await settled();
+  assert.partialDeepStrictEqual(seen, [{ policy: { pressure: 0.7 } }]);
+});
+
+test('a durable run takes a parked process, and goes back to the queue if a long call was quicker', async () => {
+  for (const hasCall of [false, true]) {
+    using rig = await parked();
+    rig.own.toDaemon.isHeld = true;
+    if (hasCall) rig.own.call('a');
+    const placement = { cpus: rig.process.cpus, enter: null };
+    const workload = attemptWorkload(rig.dispatch);
+    const run = new BorrowedRun(workload, placement, rig.pool, rig.clock);
+    const spec = { ...workload, ...placement, name: 'r', attempt: 1, filePath: null, outputLimitBytes: 9 };
+    const launched = run.launch(spec, new AbortController().signal);
+    await rig.clock.pass(10);
+    assert.equal(rig.pipes.sent.length, 1 + Number(hasCall));
+    rig.own.toDaemon.release();
+    await rig.clock.pass(2100);
+    assert.partialDeepStrictEqual(
+      await launched,
+      hasCall ? { error: { code: 'NO_ROOM' } } : { value: { isWarm: true } },
+    );
+  }
+});
+
+test("a server's output after one response does not use up the log of its next request", async () => {
+  using rig = await parked({ runtime: 'http' });
+  rig.print('x'.repeat(300_000));
+  rig.own.call('a');
+  const { response } = await rig.arrived(1);
+  rig.print('cause\n');
+  response.destroy();
+  await rig.clock.pass(1000);
+  assert.ok(rig.logs.some(({ text }) => text.includes('cause')));
 });
 
 test('output of a parked process reaches the log', async () => {
