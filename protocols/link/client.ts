@@ -39,8 +39,9 @@ export class LinkSender {
   send(kind: FrameKind, payload: Uint8Array): boolean {
     if (this.#broken || payload.length > MAX_PAYLOAD_BYTES) return false;
     const waiting = this.#queuedBytes + (this.#stream?.writeBufferLength ?? 0);
-    // Only Raft frames are dropped. Pings and pongs are few and tiny, and a full queue must not make a node look dead.
-    if (kind === FrameKind.RAFT && waiting > 0 && waiting + payload.length > MAX_QUEUED_BYTES) return false;
+    // Pings and pongs are never dropped. They are few and tiny, and a full queue must not make a node look dead.
+    const isProbe = kind === FrameKind.PING || kind === FrameKind.PONG;
+    if (!isProbe && waiting > 0 && waiting + payload.length > MAX_QUEUED_BYTES) return false;
     const bytes = frame(Uint8Array.of(kind), payload);
     this.#queue.push(bytes);
     this.#queuedBytes += bytes.length;

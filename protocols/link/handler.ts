@@ -5,6 +5,7 @@ import { FrameKind, MAX_PAYLOAD_BYTES, PING_BYTES } from './index.ts';
 
 export interface LinkHandlers {
   readonly onFrame: (payload: Uint8Array) => void;
+  readonly onHeartbeat: (payload: Uint8Array) => void;
   readonly onPing: (token: Uint8Array) => void;
   readonly onPong: (token: Uint8Array) => void;
   /** Called whenever bytes arrive, even if they do not complete a frame. */
@@ -31,6 +32,7 @@ function deliver(frame: Uint8Array, handlers: LinkHandlers): void {
   const payload = frame.subarray(1);
   const kind = frame[0];
   if (kind === FrameKind.RAFT) handlers.onFrame(payload);
+  else if (kind === FrameKind.HEARTBEAT) handlers.onHeartbeat(payload);
   else if (kind === FrameKind.PING && payload.length === PING_BYTES) handlers.onPing(payload);
   else if (kind === FrameKind.PONG && payload.length === PING_BYTES) handlers.onPong(payload);
   else throw new WireError('MALFORMED', 'a frame of unknown kind or size');

@@ -253,3 +253,10 @@ export const ClusterDigest = Type.Object({
 });
 /** The master's summary of the cluster, which the master gossips to all members. */
 export type ClusterDigest = Value<typeof ClusterDigest>;
+
+export const Heartbeat = Type.Object({
+  /** Whether the sender receives the heartbeats of all members. */
+  receivesAll: Type.Boolean(),
+  notice: Type.Optional(CapacityNotice),
+  digest: Type.Optional(ClusterDigest),
+});

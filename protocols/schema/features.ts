@@ -79,6 +79,7 @@ export const FEATURES = {
   currentEvents: { level: 8, title: 'events that run on the version that has the volume' },
   timesByWidth: { level: 8, title: 'run times that are kept for each number of ways' },
   serverPorts: { level: 8, title: "warnings of a server's unreachable ports" },
+  heartbeats: { level: 8, title: 'heartbeats without gossip' },
   hugePages: { level: 8, title: 'observations that name huge pages' },
 } as const;
 export type Feature = keyof typeof FEATURES;

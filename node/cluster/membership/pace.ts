@@ -7,12 +7,14 @@
 const SHORTEST_MS = 250;
 const MESSAGES_PER_SECOND = 100;
 /**
- * The longest interval between a node's capacity reports. It must stay well below a minute, because
+ * The longest interval between a node's gossiped reports. It must stay well below a minute, because
  * `mesh/connection-watch.ts` aborts a connection after a minute without gossip.
  */
-const LONGEST_MS = 20_000;
+export const LONGEST_GOSSIP_MS = 20_000;
 /** In a small cluster, each member publishes at this interval even if nothing has changed. */
 export const HEARTBEAT_MS = 1_000;
+/** A larger cluster gossips its heartbeats, so that a node need not write to every member each second. */
+export const MAX_DIRECT_MEMBERS = 32;
 /** Number of consecutive capacity reports that may be lost or late. */
 const MAX_MISSED_NOTICES = 3;
 const DELIVERY_ALLOWANCE_MS = 2_000;
@@ -22,7 +24,7 @@ const DELIVERY_ALLOWANCE_MS = 2_000;
  * capacity.
  */
 export const spacingMs = (members: number): number =>
-  Math.min(LONGEST_MS, Math.max(SHORTEST_MS, (1000 * members) / MESSAGES_PER_SECOND));
+  Math.min(LONGEST_GOSSIP_MS, Math.max(SHORTEST_MS, (1000 * members) / MESSAGES_PER_SECOND));
 
 /** Time without a capacity report after which a node counts as unresponsive. */
 export const silenceMs = (members: number): number =>

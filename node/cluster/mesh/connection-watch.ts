@@ -29,7 +29,7 @@ const MOVABLE_PROTOCOLS = [GOSSIP_PREFIX, LINK_PROTOCOL, '/ipfs/id/'];
  */
 const MAX_SILENT_CHECKS = 3;
 const MAX_GOSSIPLESS_CHECKS = 4;
-/** Gossip silence after which a member counts as mute. Nodes gossip every few seconds. */
+/** Gossip silence after which a member counts as mute. Nodes gossip at least three times in it. */
 const GOSSIP_SILENT_MS = 60_000;
 
 /** The result of one check of a connected member. Checks run every WATCH_PERIOD_MS. */

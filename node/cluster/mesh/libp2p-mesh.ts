@@ -20,6 +20,7 @@ import { findDuplicate, notifyDuplicate, requestStart } from './find-duplicate.t
 import { Gate } from './gate.ts';
 import { GossipGuard } from './gossip-guard.ts';
 import { GossipPlane } from './gossip-plane.ts';
+import { Heartbeats } from './heartbeats.ts';
 import { createGatedHost, dialMember } from './host.ts';
 import { loadKey } from './key-file.ts';
 import type { LanSearch } from './lan-search.ts';
@@ -66,6 +67,7 @@ interface Running {
   readonly host: Libp2p<WithIdentify & { gossip: GossipSub }>;
   readonly handlers: MeshHandlers;
   readonly gossip: GossipPlane;
+  readonly heartbeats: Heartbeats;
   readonly registrar: MemberRegistrar;
 }
 
@@ -175,9 +177,10 @@ export class Libp2pMesh implements Mesh {
     host.addEventListener('connection:close', ({ detail }) => this.#onClose(detail));
     const onAuthenticated = (connection: Connection) => this.#beginJoining(connection);
     const own = { self: this.id };
-    await new ProtocolServer(own, { ...parts, handlers, onAuthenticated }).register(host);
+    const heartbeats = new Heartbeats({ ...parts, handlers });
+    await new ProtocolServer(own, { ...parts, handlers, heartbeats, onAuthenticated }).register(host);
     const gossip = new GossipPlane({ ...parts, gossip: host.services.gossip, handlers });
-    this.#running = { host, handlers, gossip, registrar };
+    this.#running = { host, handlers, gossip, heartbeats, registrar };
     let listening = 0;
     host.addEventListener('transport:listening', () => {
       listening += 1;
@@ -281,6 +284,9 @@ export class Libp2pMesh implements Mesh {
   publishDigest(digest: ClusterDigest): void {
     this.#running?.gossip.publishDigest(digest);
   }
+
+  readonly sendHeartbeat: Mesh['sendHeartbeat'] = (readStatus) =>
+    this.#running?.heartbeats.send(readStatus) ?? false;
 
   readonly join: Mesh['join'] = async (target, request) => {
     if (this.#running === null) return fail({ code: 'UNREACHABLE', message: STOPPED.message });

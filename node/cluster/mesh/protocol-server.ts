@@ -35,6 +35,7 @@ import { AuthFailureThrottle } from './auth-failure-throttle.ts';
 import type { ConnectionWatch } from './connection-watch.ts';
 import type { DuplicatePeerDetector } from './duplicate-peer-detector.ts';
 import type { Gate } from './gate.ts';
+import type { Heartbeats } from './heartbeats.ts';
 import { STREAM_LIMITS } from './libp2p-settings.ts';
 import type { PeerTable } from './peer-table.ts';
 import type { RaftLinks } from './raft-links.ts';
@@ -58,6 +59,7 @@ export interface ProtocolServerDependencies {
   readonly table: PeerTable;
   readonly gate: Gate;
   readonly links: RaftLinks;
+  readonly heartbeats: Pick<Heartbeats, 'receive'>;
   readonly watch: ConnectionWatch;
   readonly duplicates: Pick<DuplicatePeerDetector, 'admits' | 'isBlocked'>;
   readonly handlers: MeshHandlers;
@@ -196,16 +198,18 @@ export class ProtocolServer {
   }
 
   #link(stream: Stream, from: NodeId, connection: Connection): Promise<void> {
-    const { table, handlers, links, logger, watch } = this.#deps;
+    const { table, handlers, links, heartbeats, logger, watch } = this.#deps;
+    const deliver = (kind: string, handle: (payload: Uint8Array) => void) => (payload: Uint8Array) => {
+      if (!this.#isAccepted(from, connection)) return;
+      try {
+        handle(payload);
+      } catch (error) {
+        logger.error({ peer: from, error }, `handling a ${kind} failed`);
+      }
+    };
     return serveLink(stream, {
-      onFrame: (payload) => {
-        if (!this.#isAccepted(from, connection)) return;
-        try {
-          handlers.onRaftFrame(from, payload);
-        } catch (error) {
-          logger.error({ peer: from, error }, 'handling a consensus frame failed');
-        }
-      },
+      onFrame: deliver('consensus frame', (payload) => handlers.onRaftFrame(from, payload)),
+      onHeartbeat: deliver('heartbeat', (payload) => heartbeats.receive(from, payload)),
       onPing: (token) => links.send(from, FrameKind.PONG, token),
       onPong: (token) => watch.ponged(from, token),
       onBytes() {

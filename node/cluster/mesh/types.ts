@@ -90,6 +90,12 @@ export interface MeshHandlers {
   onDuplicate(id: NodeId): void;
 }
 
+/** Only the master has a digest. */
+export interface NodeStatus {
+  readonly notice: CapacityNotice;
+  readonly digest?: ClusterDigest;
+}
+
 export interface MeshOptions {
   /** Multiaddrs to listen on. */
   readonly listen: readonly string[];
@@ -149,6 +155,8 @@ export interface Mesh extends AsyncDisposable {
   fetchBlob(from: NodeId, sha256: string, maxBytes: number): Promise<Outcome<void, MeshFailure>>;
   publishCapacity(notice: CapacityNotice): void;
   publishDigest(digest: ClusterDigest): void;
+  /** See `Heartbeats.send`. It needs the feature `heartbeats`. */
+  sendHeartbeat(readStatus: (() => NodeStatus) | null): boolean;
   /** Multiaddrs of the nodes discovered on the LAN. They may belong to any cluster. */
   neighbours(): readonly string[];
   /**

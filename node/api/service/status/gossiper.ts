@@ -1,25 +1,32 @@
 /**
  * Gossips this node's capacity and, while this node is the master, a summary of the cluster (the digest). Each message
- * supersedes the previous one.
+ * supersedes the previous one. Between changes, a small cluster sends both as heartbeats instead.
  */
 
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import type { Signal } from '../../../base/lib/signal.ts';
 import type { NodeStatusCache } from '../../../cluster/membership/node-status-cache.ts';
-import { HEARTBEAT_MS, spacingMs } from '../../../cluster/membership/pace.ts';
-import type { Mesh } from '../../../cluster/mesh/types.ts';
+import {
+  HEARTBEAT_MS,
+  LONGEST_GOSSIP_MS,
+  MAX_DIRECT_MEMBERS,
+  spacingMs,
+} from '../../../cluster/membership/pace.ts';
+import type { Mesh, NodeStatus } from '../../../cluster/mesh/types.ts';
 import type { NodeStatusReporter } from './node-status.ts';
 
 /** Changes within this time are coalesced into one message, because outbound gossip has no backpressure. */
 const COALESCE_MS = 50;
 export interface GossiperDependencies {
-  readonly mesh: Pick<Mesh, 'publishCapacity' | 'publishDigest'>;
+  readonly mesh: Pick<Mesh, 'publishCapacity' | 'publishDigest' | 'sendHeartbeat'>;
   readonly statusCache: NodeStatusCache;
   readonly self: Pick<NodeStatusReporter, 'capacity' | 'digest'>;
   /** Raised when the node's status changes. The gossiper then publishes the status soon. */
   readonly changed: Signal;
   /** The number of members. */
   readonly members: () => number;
+  /** Whether all members understand heartbeats. */
+  readonly hasHeartbeats: () => boolean;
   readonly clock: Clock;
 }
 
@@ -48,6 +55,11 @@ export class Gossiper {
 
   /** The digest is published every second. Capacity is published less often as the cluster grows. */
   #tick(): void {
+    const { mesh, members, hasHeartbeats, clock } = this.#deps;
+    if (hasHeartbeats() && members() <= MAX_DIRECT_MEMBERS) {
+      const mustGossip = clock.monotonicMs() - this.#publishedAtMs >= LONGEST_GOSSIP_MS;
+      if (mesh.sendHeartbeat(mustGossip ? null : () => this.#takeStatus())) return;
+    }
     if (this.#dueInMs() <= 0) this.publish();
     else this.#publishDigest();
   }
@@ -65,15 +77,22 @@ export class Gossiper {
   }
 
   publish(): void {
-    const { self, statusCache, mesh, clock } = this.#deps;
+    const { mesh, clock } = this.#deps;
     this.#cancelPublish?.();
     this.#cancelPublish = null;
     this.#publishedAtMs = clock.monotonicMs();
+    const { notice, digest } = this.#takeStatus();
+    mesh.publishCapacity(notice);
+    if (digest) mesh.publishDigest(digest);
+  }
+
+  #takeStatus(): NodeStatus {
+    const { self, statusCache } = this.#deps;
     this.#sequence += 1;
     const notice = { ...self.capacity(), sequence: this.#sequence };
     statusCache.receive(notice);
-    mesh.publishCapacity(notice);
-    this.#publishDigest();
+    const digest = self.digest();
+    return digest ? { notice, digest } : { notice };
   }
 
   #publishDigest(): void {

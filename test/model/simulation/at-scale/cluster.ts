@@ -244,7 +244,12 @@ export class Cluster {
       statusCache: this.#statusCache,
       members: () => this.machines.size,
       self: { capacity: () => machine.capacity(), digest: () => null },
-      mesh: { publishCapacity: (notice) => this.#countGossip(notice), publishDigest: () => {} },
+      mesh: {
+        publishCapacity: (notice) => this.#countGossip(notice),
+        publishDigest: () => {},
+        sendHeartbeat: () => false,
+      },
+      hasHeartbeats: () => false,
     });
     this.#gossipers.set(machine.options.id, gossiper);
     gossiper.start();

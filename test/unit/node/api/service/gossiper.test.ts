@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { Gossiper, type GossiperDependencies } from '../../../../../node/api/service/status/gossiper.ts';
 import { Signal } from '../../../../../node/base/lib/signal.ts';
 import { HEARTBEAT_MS, silenceMs, spacingMs } from '../../../../../node/cluster/membership/pace.ts';
+import type { NodeStatus } from '../../../../../node/cluster/mesh/types.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
 test('a node counts as unresponsive only after three lost capacity reports, for any cluster size', () => {
@@ -14,25 +15,32 @@ test('a node counts as unresponsive only after three lost capacity reports, for 
   assert.equal(silenceMs(3), 5_000);
 });
 
-function setUp(members: number) {
+function setUp(members: number, links = { work: false, isSupported: false }) {
   const clock = new FakeClock();
   const startMs = clock.monotonicMs();
   const told: number[] = [];
   const digests: number[] = [];
+  const heartbeats: (number | null)[] = [];
   const changed = new Signal();
   const gossiper = new Gossiper({
     clock,
     changed,
     members: () => members,
+    hasHeartbeats: () => links.isSupported,
     statusCache: { receive: () => undefined },
     self: { capacity: () => ({}), digest: () => ({}) },
     mesh: {
       publishCapacity: () => told.push(clock.monotonicMs() - startMs),
+      sendHeartbeat(readStatus: (() => NodeStatus) | null) {
+        const status = links.work ? readStatus?.() : undefined;
+        heartbeats.push(status?.digest ? status.notice.sequence : null);
+        return status !== undefined;
+      },
       publishDigest: () => digests.push(clock.monotonicMs() - startMs),
     },
   } as unknown as GossiperDependencies);
   gossiper.start();
-  return { clock, changed, gossiper, told, digests };
+  return { clock, changed, gossiper, told, digests, heartbeats };
 }
 
 test('1,000 members gossip at most 100 capacity reports per second, and the master one digest per second', () => {
@@ -61,4 +69,39 @@ test('a node gossips soon after a change, at most four times a second, and once 
   }
   assert.ok(told.length >= 4 && told.length <= 5, JSON.stringify(told));
   gossiper.stop();
+});
+
+test('an idle minute has three gossip messages, and a new status in a heartbeat in every other second', () => {
+  const { clock, gossiper, told, digests, heartbeats } = setUp(3, { work: true, isSupported: true });
+  clock.advance(60_000);
+  assert.deepEqual(told, [0, 20_000, 40_000, 60_000]);
+  assert.deepEqual(digests, told);
+  assert.equal(heartbeats.length, 60);
+  assert.equal(new Set(heartbeats.filter((sequence) => sequence !== null)).size, 57);
+  gossiper.stop();
+});
+
+test('a change is gossiped at once, and so is each status while a link does not work', () => {
+  const links = { work: true, isSupported: true };
+  const { clock, changed, gossiper, told } = setUp(3, links);
+  clock.advance(2500);
+  changed.raise();
+  clock.advance(1000);
+  links.work = false;
+  clock.advance(2000);
+  assert.deepEqual(told, [0, 2550, 4000, 5000]);
+  gossiper.stop();
+});
+
+test('a large cluster, and one with an older release, get no heartbeat', () => {
+  for (const [members, isSupported, expected] of [
+    [32, true, 2],
+    [33, true, 0],
+    [3, false, 0],
+  ] as const) {
+    const { clock, gossiper, heartbeats } = setUp(members, { work: true, isSupported });
+    clock.advance(2000);
+    assert.equal(heartbeats.length, expected, `${members} members`);
+    gossiper.stop();
+  }
 });
