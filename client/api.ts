@@ -1612,7 +1612,9 @@ export type FunctionStats = {
     samples: number;
     /** The estimated number of calls for which the samples stand. */
     calls: number;
-    /** Waiting for a gateway, a free instance or a node, including the hop to another node. */
+    /** The platform's own work and the hop to another node, up to what an idle node needs. Older versions count it as queue. */
+    platform_ms?: number | undefined;
+    /** Waiting for a free instance, or for a busy gateway or node. */
     queue_ms: number;
     /** Waiting for the process to load. */
     cold_start_ms: number;
@@ -1625,7 +1627,7 @@ export type FunctionStats = {
     /** Time in the handler that cannot be attributed, as with short-lived or parallel threads. */
     unknown_ms: number;
   } | undefined;
-  /** An estimate that compares each sampled call's latency with that latency less queue, cold start and waiting for a CPU. Delays of up to 1 ms per node, plus the round trip between two nodes, are no miss. It does not see computing that cache contention slowed. Absent without samples of versions with a target. */
+  /** An estimate that compares each sampled call's latency with that latency less queue, cold start and waiting for a CPU. The platform overhead, and delays of up to 1 ms, are no miss. It does not see computing that cache contention slowed. Absent without samples of versions with a target. */
   target?: {
     /** Calls with a target that were measured. */
     samples: number;

@@ -20,6 +20,8 @@ export const CallTiming = Type.Object({
   ...handlerPhases,
   mostCpuWaitMs: time('The longest wait for a CPU that the counters allow.'),
   overheadMs: time('The latency that the measurement added.'),
+  /** The time in the queues for an instance or a node, including a cold start. Older versions omit this field. */
+  queuedMs: Type.Optional(amount({ maximum: MAX_FACTOR })),
   /** The start of the call's process. Absent for a process that a gateway has borrowed. */
   startup: Type.Optional(Type.Object({ tookMs: amount(), endedAgoMs: amount() })),
   /** The shortest round trip to the executing node. The entry node adds it to a call that it has sent on. */
@@ -27,24 +29,34 @@ export const CallTiming = Type.Object({
 });
 export type CallTiming = Value<typeof CallTiming>;
 
-export const PHASES = ['queueMs', 'coldStartMs', 'cpuWaitMs', 'computeMs', 'ownWaitMs', 'unknownMs'] as const;
+const FIRST_PHASES = ['queueMs', 'coldStartMs', 'cpuWaitMs', 'computeMs', 'ownWaitMs', 'unknownMs'] as const;
+export const PHASES = [...FIRST_PHASES, 'platformMs'] as const;
 export const MISS_CAUSES = ['queue', 'cold_start', 'cpu_wait'] as const;
 export const VERDICTS = ['kept', 'unknown', ...MISS_CAUSES] as const;
+const FIRST_SUMS = ['samples', 'judged', 'calls', ...FIRST_PHASES, ...VERDICTS] as const;
 /** Statistics on disk list the sums in this order. */
-export const TIMING_SUMS = ['samples', 'judged', 'calls', ...PHASES, ...VERDICTS] as const;
+export const TIMING_SUMS = [...FIRST_SUMS, 'platformMs'] as const;
 
 /**
  * Sums over sampled calls. `judged` counts the samples that had a target. It and `samples` are plain counts, and all
- * other sums are weighted.
+ * other sums are weighted. Older versions omit `platformMs`, and count that time in `queueMs`.
  */
-export const TimingSums = Type.Record(oneOf([...TIMING_SUMS]), amount());
-export type TimingSums = Value<typeof TimingSums>;
+export const TimingSums = Type.Object({
+  ...Type.Record(oneOf([...FIRST_SUMS]), amount()).properties,
+  platformMs: Type.Optional(amount()),
+});
+export type TimingSums = Required<Value<typeof TimingSums>>;
 
 export const LatencySplit = Type.Object(
   {
     samples: whole({ description: 'Calls that were measured.' }),
     calls: whole({ description: 'The estimated number of calls for which the samples stand.' }),
-    queueMs: time('Waiting for a gateway, a free instance or a node, including the hop to another node.'),
+    platformMs: Type.Optional(
+      time(
+        "The platform's own work and the hop to another node, up to what an idle node needs. Older versions count it as queue.",
+      ),
+    ),
+    queueMs: time('Waiting for a free instance, or for a busy gateway or node.'),
     coldStartMs: time('Waiting for the process to load.'),
     ...handlerPhases,
   },
@@ -63,6 +75,6 @@ export const TargetOutcome = Type.Object(
   },
   {
     description:
-      "An estimate that compares each sampled call's latency with that latency less queue, cold start and waiting for a CPU. Delays of up to 1 ms per node, plus the round trip between two nodes, are no miss. It does not see computing that cache contention slowed. Absent without samples of versions with a target.",
+      "An estimate that compares each sampled call's latency with that latency less queue, cold start and waiting for a CPU. The platform overhead, and delays of up to 1 ms, are no miss. It does not see computing that cache contention slowed. Absent without samples of versions with a target.",
   },
 );

@@ -15,6 +15,7 @@ import { WeightedHistogram } from './weighted-histogram.ts';
 export const MAX_METRIC_FUNCTIONS = 500;
 const OUTCOMES = ['success', 'error', 'rejected'] as const;
 const PHASE_LABELS = {
+  platformMs: 'platform',
   queueMs: 'queue',
   coldStartMs: 'cold_start',
   cpuWaitMs: 'cpu_wait',

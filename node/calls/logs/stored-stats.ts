@@ -20,6 +20,7 @@ import {
   toCallInterval,
   totalsOf,
 } from '../routing/call-interval.ts';
+import { sumTimings } from '../routing/latency-split.ts';
 import { type ScanPace, type ScanRange, scan } from './scan.ts';
 import type { Position, Series } from './series.ts';
 
@@ -69,7 +70,7 @@ function decode(
     ...emptyInterval(atMs),
     ...plain,
     guarantee,
-    timings,
+    timings: sumTimings([timings]),
     latency: new Map(buckets as [number, number][]),
   };
   for (const [cacheClass, ways, enforcement, count] of caches) {

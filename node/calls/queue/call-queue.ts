@@ -19,6 +19,12 @@ const bytesOf = ({ holder, event }: Queueable): number => holder?.eventBytes ?? 
 const hasBegun = ({ holder, stream }: Queueable): boolean =>
   holder?.hasBegun ?? stream?.beganAtMs !== undefined;
 
+/** A sampled call sums its waits in all queues that it passes. */
+function withWait(result: ExecutedCall, waitedMs: number): ExecutedCall {
+  const { timing } = result;
+  return timing ? { ...result, timing: { ...timing, queuedMs: (timing.queuedMs ?? 0) + waitedMs } } : result;
+}
+
 export interface QueuedCall<Item = Call> {
   readonly call: Item;
   /** The monotonic time at which the call arrived. */
@@ -134,6 +140,7 @@ export class CallQueue<Refusal extends object, Item extends Queueable = Call> {
   }
 
   async #execute(entry: Entry<Refusal, Item>, target: Target<Refusal, Item>): Promise<void> {
+    const waitedMs = this.#owner.clock.monotonicMs() - entry.sinceMs;
     try {
       const result = await target.execute(entry);
       if (result === null) this.#putBack(entry);
@@ -141,7 +148,7 @@ export class CallQueue<Refusal extends object, Item extends Queueable = Call> {
         // A client ends a stream by disconnecting, so only a response that has not begun is late.
         if ('durationMs' in result && !hasBegun(entry.call) && entry.isAbandoned?.())
           this.#overload.noteGiveUp(entry.sinceMs, this.#owner.clock.monotonicMs(), result.durationMs);
-        entry.resolve(result);
+        entry.resolve('durationMs' in result ? withWait(result, waitedMs) : result);
       }
     } catch (error) {
       entry.reject(error);

@@ -9,8 +9,13 @@ import {
 } from '../../../protocols/schema/call-timing.ts';
 import type { FunctionStats } from '../../../protocols/schema/function-activity.ts';
 
-/** A call can spend this long outside its handler on each idle node that it passes, so that much is no slowdown. */
-const USUAL_DELAY_MS = 1;
+/**
+ * A call can spend this long outside its handler and its queues on each idle node that it passes. Most of it is the
+ * wake-up of CPUs and processes after a pause. Any more is taken for a wait for a busy node.
+ */
+const IDLE_NODE_MS = 4;
+/** Scheduling delays of this length occur on an idle node too. */
+const NOISE_MS = 1;
 
 type Phases = Record<(typeof PHASES)[number], number>;
 type Cause = (typeof MISS_CAUSES)[number];
@@ -21,26 +26,30 @@ const recordOf = <K extends string>(keys: readonly K[], read: (key: K) => number
 const largest = (amounts: Readonly<Record<Cause, number>>): Cause =>
   MISS_CAUSES.reduce((best, cause) => (amounts[cause] > amounts[best] ? cause : best));
 
-export const sumTimings = (parts: readonly (TimingSums | undefined)[]): TimingSums =>
+export const sumTimings = (parts: readonly (Partial<TimingSums> | undefined)[]): TimingSums =>
   recordOf(TIMING_SUMS, (key) => parts.reduce((sum, part) => sum + (part?.[key] ?? 0), 0));
 
 export const NO_TIMINGS = sumTimings([]);
 
 function phasesOf(timing: CallTiming, latencyMs: number): Phases {
-  const { cpuWaitMs, computeMs, ownWaitMs, unknownMs, overheadMs, startup } = timing;
+  const { cpuWaitMs, computeMs, ownWaitMs, unknownMs, overheadMs, startup, roundTripMs } = timing;
   const outsideMs = Math.max(0, latencyMs - overheadMs - cpuWaitMs - computeMs - ownWaitMs - unknownMs);
   // Every call that arrived before its process was ready has waited for the start, not only the first.
   const coldStartMs = startup ? Math.min(startup.tookMs, Math.max(0, outsideMs - startup.endedAgoMs)) : 0;
-  return { queueMs: outsideMs - coldStartMs, coldStartMs, cpuWaitMs, computeMs, ownWaitMs, unknownMs };
+  const unexplainedMs = Math.max(0, outsideMs - Math.max(coldStartMs, timing.queuedMs ?? 0));
+  const platformMs = Math.min(
+    unexplainedMs,
+    roundTripMs === undefined ? IDLE_NODE_MS : 2 * IDLE_NODE_MS + roundTripMs,
+  );
+  const queueMs = outsideMs - coldStartMs - platformMs;
+  return { platformMs, queueMs, coldStartMs, cpuWaitMs, computeMs, ownWaitMs, unknownMs };
 }
 
 function verdictOf(phases: Phases, timing: CallTiming, maxSlowdown: number): (typeof VERDICTS)[number] {
-  const { mostCpuWaitMs, roundTripMs } = timing;
-  const usualMs = roundTripMs === undefined ? USUAL_DELAY_MS : 2 * USUAL_DELAY_MS + roundTripMs;
+  const { mostCpuWaitMs } = timing;
   const { queueMs, coldStartMs, cpuWaitMs } = phases;
   const latencyMs = PHASES.reduce((sum, phase) => sum + phases[phase], 0);
-  const allowedMs = latencyMs - latencyMs / maxSlowdown + Math.min(usualMs, queueMs);
-  const spareMs = Math.max(USUAL_DELAY_MS, allowedMs) - queueMs - coldStartMs;
+  const spareMs = Math.max(NOISE_MS, latencyMs - latencyMs / maxSlowdown) - queueMs - coldStartMs;
   if (cpuWaitMs > spareMs) return largest({ queue: queueMs, cold_start: coldStartMs, cpu_wait: cpuWaitMs });
   return mostCpuWaitMs > spareMs ? 'unknown' : 'kept';
 }

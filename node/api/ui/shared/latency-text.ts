@@ -5,6 +5,7 @@ import { formatSeconds, formatShare, plural } from '../../../base/lib/format.ts'
 type Split = NonNullable<FunctionStats['latency_split']>;
 
 const LABELS = {
+  platform: 'platform overhead',
   queue: 'queue',
   cold_start: 'cold start',
   cpu_wait: 'waiting for a CPU',
@@ -20,8 +21,8 @@ export const TARGET_METHOD =
 
 export function phaseRows(split: Split): { label: string; time: string; share: number }[] {
   const phases = (Object.keys(LABELS) as (keyof typeof LABELS)[])
-    .filter((phase) => phase !== 'unknown' || split.unknown_ms > 0)
-    .map((phase) => ({ label: LABELS[phase], ms: split[`${phase}_ms`] }));
+    .filter((phase) => (phase === 'unknown' ? split.unknown_ms > 0 : `${phase}_ms` in split))
+    .map((phase) => ({ label: LABELS[phase], ms: split[`${phase}_ms`] ?? 0 }));
   const totalMs = phases.reduce((sum, { ms }) => sum + ms, 0);
   return phases.map(({ label, ms }) => ({
     label,

@@ -295,7 +295,7 @@ test('timings and time-shared calls survive a restart, and the metrics agree wit
     f,
     statsRangeOf({ sinceMs: 0 }, nowMs) ?? assert.fail(),
   );
-  assert.deepEqual([timings?.queueMs, timings?.cpuWaitMs, timings?.cpu_wait], [4, 12, 4]);
+  assert.partialDeepStrictEqual(timings, { platformMs: 4, queueMs: 0, cpuWaitMs: 12, cpu_wait: 4 });
   assert.deepEqual(guarantee, { enforced: 0, emulated: 0, missed: 1, timeShared: 1 });
   assert.deepEqual(rig.history.recent.read(keyOfFunction(f), nowMs).timings, timings);
   const metrics = new InvocationMetrics();
@@ -303,6 +303,7 @@ test('timings and time-shared calls survive a restart, and the metrics agree wit
   const text = await metrics.registry.metrics();
   for (const line of [
     /phase="cpu_wait"\} 0.012$/m,
+    /phase="platform"\} 0.004$/m,
     /"missed",cause="cpu_wait"\} 4$/m,
     /time_shared_total.* 1$/m,
   ])

@@ -190,3 +190,15 @@ test('a burst from patient clients is served in full, also among impatient clien
     assert.deepEqual([...new Set(patient.map(({ outcome }) => outcome))], ['served']);
   }
 });
+
+test('a sampled call adds its wait to that in the later queues', async () => {
+  const { clock, queue, submit, end } = setUp();
+  const times = { computeMs: 1, cpuWaitMs: 0, ownWaitMs: 0, unknownMs: 0, mostCpuWaitMs: 0, overheadMs: 0 };
+  await submit('a');
+  const second = queue.submit({ requestId: 'b', event: Buffer.of() });
+  clock.advance(7);
+  await end();
+  clock.advance(100);
+  await end({ ...returning('1'), timing: { ...times, weight: 1, queuedMs: 2 } });
+  assert.partialDeepStrictEqual(await second, { timing: { queuedMs: 9 } });
+});

@@ -30,21 +30,39 @@ const sampled = (latencyMs: number, timing: Partial<CallTiming> = {}) =>
 test('a call misses its target by the sum of its delays, and the longest is the cause', () => {
   const tiny = { computeMs: 0.1, ownWaitMs: 0, unknownMs: 0 };
   for (const [sums, verdict] of [
-    [sampled(126), 'kept'],
-    [sampled(127), 'queue'],
-    [sampled(127, { overheadMs: 2 }), 'kept'],
-    [sampled(127, { cpuWaitMs: 14 }), 'cpu_wait'],
-    [sampled(127, { startup: { tookMs: 20, endedAgoMs: 0 } }), 'cold_start'],
-    [sampled(120, { mostCpuWaitMs: 6 }), 'unknown'],
-    [sampled(131, { roundTripMs: 3 }), 'kept'],
-    [sampled(132, { roundTripMs: 3 }), 'queue'],
-    [sampled(1, tiny), 'kept'],
-    [sampled(1.5, tiny), 'queue'],
+    [sampled(129), 'kept'],
+    [sampled(131), 'queue'],
+    [sampled(124, { queuedMs: 24 }), 'kept'],
+    [sampled(126, { queuedMs: 26 }), 'queue'],
+    [sampled(131, { overheadMs: 2 }), 'kept'],
+    [sampled(131, { cpuWaitMs: 14 }), 'cpu_wait'],
+    [sampled(131, { startup: { tookMs: 20, endedAgoMs: 0 } }), 'cold_start'],
+    [sampled(120, { mostCpuWaitMs: 9 }), 'unknown'],
+    [sampled(138, { roundTripMs: 3 }), 'kept'],
+    [sampled(139, { roundTripMs: 3 }), 'queue'],
+    [sampled(5, tiny), 'kept'],
+    [sampled(5.5, tiny), 'queue'],
+    [sampled(2, { ...tiny, queuedMs: 0.9 }), 'kept'],
+    [sampled(2, { ...tiny, queuedMs: 1.1 }), 'queue'],
   ] as const)
     assert.deepEqual(
       VERDICTS.filter((each) => sums[each] > 0),
       [verdict],
     );
+});
+
+test('a wait in a queue is never overhead, and neither is more than an idle node needs', () => {
+  const split = (latencyMs: number, timing: Partial<CallTiming> = {}) => {
+    const { platformMs, queueMs } = sampled(latencyMs, timing);
+    return { platformMs, queueMs };
+  };
+  assert.deepEqual(split(103), { platformMs: 3, queueMs: 0 });
+  assert.deepEqual(split(103, { queuedMs: 2 }), { platformMs: 1, queueMs: 2 });
+  assert.deepEqual(split(103, { queuedMs: 9 }), { platformMs: 0, queueMs: 3 });
+  assert.deepEqual(split(110), { platformMs: 4, queueMs: 6 });
+  assert.deepEqual(split(120, { roundTripMs: 1 }), { platformMs: 9, queueMs: 11 });
+  const startup = { tookMs: 50, endedAgoMs: 0 };
+  assert.deepEqual(split(153, { startup, queuedMs: 51 }), { platformMs: 2, queueMs: 1 });
 });
 
 test('a cold start is the part of the wait in which the process was loading', () => {
@@ -66,7 +84,8 @@ test('samples count by weight, and an older node or a version without a target a
     latencySplit: {
       samples: 4,
       calls: 20,
-      queueMs: 2,
+      platformMs: 0.4,
+      queueMs: 1.6,
       coldStartMs: 0,
       cpuWaitMs: 8,
       computeMs: 60,
@@ -96,6 +115,7 @@ test('the text shows what is unknown, and never rounds a share to all or none', 
     phaseRows(split).map(({ share }) => share),
     [0.25, 0, 0, 0.75, 0],
   );
+  assert.equal(phaseRows({ ...split, platform_ms: 4 })[0]?.share, 0.5);
   assert.equal(phaseRows({ ...split, unknown_ms: 4 })[5]?.time, '4.00 ms');
   assert.deepEqual(
     [55, 200].map((calls) => numbers(describeSamples(split, calls))),
