@@ -1,7 +1,6 @@
 /** Connects the gateways to the replicated state and to this node's call path. */
 
 import { availableParallelism } from 'node:os';
-import { lineageOf } from '../../protocols/schema/tenant.ts';
 import type { CallListeners } from '../calls/gateway/gateway-pool.ts';
 import { GatewayPool } from '../calls/gateway/gateway-pool.ts';
 import { gatewayInDaemon, spawnGateway } from '../calls/gateway/spawn-gateway.ts';
@@ -25,7 +24,6 @@ export function gatewayFactory(
     directory: config.dataDir,
     peerTimeoutMs: peerTimeoutMs(config.electionTimeoutMs),
   };
-  const weightOf = (tenant: string): number => stateStore.tenants.get(tenant)?.weight ?? 1;
   return (listeners) =>
     new GatewayPool(options, listeners, {
       ...ports,
@@ -46,7 +44,7 @@ export function gatewayFactory(
       expiryOf: (id) => stateStore.tokens.api(id)?.expiresAtMs ?? null,
       charge: ({ tenant, hasTarget }, cpuMs) =>
         executor.chargeCpu(
-          { tenant: { name: tenant, weights: lineageOf(tenant).map(weightOf) } },
+          { tenant: { name: tenant, weights: stateStore.tenants.weightsOf(tenant) } },
           hasTarget,
           cpuMs,
         ),

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { supports } from '../../protocols/schema/features.ts';
 import type { Task } from '../../protocols/schema/task.ts';
-import { lineageOf, tenantOf } from '../../protocols/schema/tenant.ts';
+import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { Volume } from '../../protocols/schema/volume.ts';
 import { readSpace } from '../base/os/disk-space.ts';
 import { userOf } from '../cluster/state/volumes.ts';
@@ -37,8 +37,7 @@ export function openVolumes(context: Context, parts: StorageParts & ClusterParts
       logger: log('worker'),
     },
   );
-  const weightsOf = (tenant: string): number[] =>
-    lineageOf(tenant).map((each) => stateStore.tenants.get(each)?.weight ?? 1);
+  const weightsOf = (tenant: string): number[] => stateStore.tenants.weightsOf(tenant);
   const runTool = sandboxedTools({ ...ports, executor, topology, weightsOf });
   const standingOf = (taskId: string): Standing => {
     const task = stateStore.task(taskId);

@@ -14,6 +14,7 @@ import { MAX_REMEMBERED } from '../../node/calls/entries/lambda/retry-guard.ts';
 import { MAX_HEADER_BYTES } from '../../node/calls/entries/urls/response.ts';
 import { SITE_CACHE } from '../../node/calls/entries/urls/site-cache.ts';
 import { MAX_ANSWERS } from '../../node/calls/gateway/child/answer-cache.ts';
+import { BUFFER_BYTES, SMALL_BYTES } from '../../node/calls/gateway/clients/buffer-budget.ts';
 import { RESTING } from '../../node/calls/gateway/loans/ports.ts';
 import { MAX_ROUTES as MAX_PEER_ROUTES } from '../../node/calls/gateway/peers/peer-router.ts';
 import { MAX_LOG_BYTES, RETAINED_BYTES } from '../../node/calls/host/call-log.ts';
@@ -139,6 +140,7 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ['Cache of imported keys, per gateway', 'history', size(MAX_IMPORTED_BYTES)],
     ['Cache of functions, hosts and tokens, per gateway', 'history', count(MAX_ANSWERS)],
     ['Idle processes with open pipes, per gateway', 'history', count(RESTING.max)],
+    [`Buffered events and results over ${size(SMALL_BYTES)}, per gateway`, 'pool', size(BUFFER_BYTES)],
     ['Versions that a gateway sends directly to other nodes', 'pool', count(MAX_PEER_ROUTES)],
     [
       'Batches of event sources in memory, per node, if there are tenants',

@@ -10,6 +10,7 @@
 import type { Writable } from 'node:stream';
 import type { Clock } from './ports.ts';
 import type { Steps } from './steps.ts';
+import { NO_TENANT } from './tenant-shares.ts';
 
 export const TURN_MS = 0.15;
 /** The length of a turn and of a batch while no work needs short turns. */
@@ -44,6 +45,7 @@ export class Account {
   /** The time that the account has used. Its reader resets it. */
   usedMs = 0;
   weight = 1;
+  tenant = NO_TENANT;
   /** An urgent account need not wait for the next turn, unless it has used more than its share. */
   readonly isUrgent: boolean;
   /** Whether `Turns.pause` stops the account. */

@@ -11,7 +11,7 @@ import type { ControlResponse } from '../../../protocols/schema/messages.ts';
 import { type Answer, fail } from '../../../protocols/schema/outcome.ts';
 import type { PreloadRequest } from '../../../protocols/schema/preload.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import { type Tracing, tracedCall } from '../../base/tracing/tracing.ts';
@@ -132,7 +132,7 @@ export class Invocations implements DirectInvocations {
         const task = stateStore.task(taskId);
         const measured = stateStore.profiles(taskId).map(({ measuredAtMs }) => measuredAtMs);
         if (task === undefined) return undefined;
-        const weights = lineageOf(tenantOf(task)).map((name) => stateStore.tenants.get(name)?.weight);
+        const weights = stateStore.tenants.weightsOf(tenantOf(task));
         const revision = [task, measured.join(), weights.join(), stateStore.observations.of(taskId)];
         const rules = { ...policyOf(stateStore, task), isDrained: stateStore.isDrained(mesh.id) };
         return { task, rules, revision };

@@ -236,7 +236,15 @@ export class StateStore implements StateMachine<ApplyResult> {
   }
   get tenants(): Pick<
     State['tenants'],
-    'isEmpty' | 'get' | 'all' | 'account' | 'wayMsOn' | 'areSeveral' | 'weightOf' | 'accountsAfter'
+    | 'isEmpty'
+    | 'get'
+    | 'all'
+    | 'account'
+    | 'wayMsOn'
+    | 'areSeveral'
+    | 'weightOf'
+    | 'weightsOf'
+    | 'accountsAfter'
   > {
     return this.#state.tenants;
   }

@@ -67,6 +67,11 @@ export class TenantTable implements Table {
     return this.#tenants.get(name)?.weight ?? 1;
   }
 
+  /** The weights of `lineageOf(name)`. */
+  weightsOf(name: string): number[] {
+    return lineageOf(name).map((each) => this.weightOf(each));
+  }
+
   get(name: string): Tenant | undefined {
     return this.#tenants.get(name);
   }

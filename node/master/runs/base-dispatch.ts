@@ -4,7 +4,7 @@ import { buildsDependencies } from '../../../protocols/schema/function.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Assignment, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { openLogin } from '../access/registry-login-service.ts';
@@ -78,7 +78,7 @@ function timeLimits(
 
 function cpuSettings(spec: RunSpec, stateStore: StateStore): Pick<Dispatch, 'lowPriority' | 'tenant'> {
   const name = tenantOf(spec);
-  const weights = lineageOf(name).map((level) => stateStore.tenants.get(level)?.weight ?? 1);
+  const weights = stateStore.tenants.weightsOf(name);
   const isLow = spec.purpose === 'run' && isBestEffort(spec) && spec.needs?.cpus === undefined;
   return { tenant: { name, weights }, ...(isLow && { lowPriority: true }) };
 }

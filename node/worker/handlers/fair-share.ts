@@ -4,8 +4,7 @@
  */
 
 import { DEFAULT_IDLE_TIMEOUT_MS } from '../../../protocols/schema/function.ts';
-import { DEFAULT_TENANT, lineageOf } from '../../../protocols/schema/tenant.ts';
-import { TARGET_WEIGHT } from '../isolation/priority/cpu-shares.ts';
+import { TARGET_WEIGHT, tenantPath } from '../isolation/priority/cpu-shares.ts';
 import type { WorkloadPolicy } from '../workload.ts';
 
 /** A function's place in the hierarchy: its tenants from the outermost, and then the function itself. */
@@ -34,14 +33,12 @@ const OWN_IDLE_MS = 250;
 /** A function's only process counts as this many times less idle than the others, because its loss costs more. */
 const ONLY_PROCESS_FACTOR = 10;
 
-export function pathOf(
-  taskId: string,
-  { tenant, maxSlowdown }: Pick<WorkloadPolicy, 'tenant' | 'maxSlowdown'>,
-): Path {
-  const tenants = lineageOf(tenant?.name ?? DEFAULT_TENANT);
-  const levels = tenants.map((name, index) => ({ name, weight: tenant?.weights[index] ?? 1 }));
+export function pathOf(taskId: string, policy: Pick<WorkloadPolicy, 'tenant' | 'maxSlowdown'>): Path {
   // The slash keeps a function apart from a tenant of the same name.
-  return [...levels, { name: `/${taskId}`, weight: maxSlowdown === undefined ? 1 : TARGET_WEIGHT }];
+  return [
+    ...tenantPath(policy),
+    { name: `/${taskId}`, weight: policy.maxSlowdown === undefined ? 1 : TARGET_WEIGHT },
+  ];
 }
 
 const functionOf = (path: Path): string => path.at(-1)?.name ?? '';

@@ -1,11 +1,12 @@
 /** Builders of what a gateway and its daemon ask of each other. A method that a test does not set fails. */
 
 import { Socket } from 'node:net';
+import { TenantPool } from '../../../node/base/lib/tenant-shares.ts';
 import type { MeteredPace } from '../../../node/base/lib/turns.ts';
 import { RetryGuard } from '../../../node/calls/entries/lambda/retry-guard.ts';
 import { Accounts } from '../../../node/calls/gateway/child/accounts.ts';
 import { DaemonChannel } from '../../../node/calls/gateway/child/daemon-channel.ts';
-import { BufferBudget } from '../../../node/calls/gateway/clients/buffer-budget.ts';
+import { BUFFER_BYTES } from '../../../node/calls/gateway/clients/buffer-budget.ts';
 import { SocketExchange } from '../../../node/calls/gateway/clients/socket-exchange.ts';
 import type { GatewayControl, NodeDependencies } from '../../../node/calls/gateway/gateway-service.ts';
 import type { LoanPorts } from '../../../node/calls/gateway/loans/ports.ts';
@@ -103,7 +104,7 @@ export const aSocketExchange = (clock: FakeClock): SocketExchange =>
     aPace(clock),
     {
       socket: new Socket(),
-      buffers: new BufferBudget(),
+      buffers: new TenantPool(BUFFER_BYTES),
       keepAliveSeconds: unexpected,
       nowMs: unexpected,
       setHeld() {},

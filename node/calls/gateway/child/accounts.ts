@@ -1,6 +1,7 @@
 /** The accounts in which a gateway's event loop is shared: one for each tenant, and three for work that has none. */
 
 import { LRUCache } from 'lru-cache';
+import { lineageOf } from '../../../../protocols/schema/tenant.ts';
 import type { TurnsDependencies } from '../../../base/lib/turns.ts';
 import { Account, MeteredPace, Turns } from '../../../base/lib/turns.ts';
 import { TARGET_WEIGHT } from '../../../worker/isolation/priority/cpu-shares.ts';
@@ -81,12 +82,14 @@ export class Accounts {
 
   /** The hierarchy is that of CPU shares (worker/isolation/priority/cpu-shares.ts). */
   #open(tenant: string): TenantAccounts {
-    const parentName = tenant.slice(0, Math.max(0, tenant.lastIndexOf('.')));
-    const parent = parentName === '' ? null : (this.#tenants.get(parentName) ?? this.#open(parentName));
+    const parentName = lineageOf(tenant).at(-2);
+    const parent =
+      parentName === undefined ? null : (this.#tenants.get(parentName) ?? this.#open(parentName));
     const all = new Account(parent?.all ?? this.turns.root);
     const own = new Account(all);
     const accounts = { all, target: new Account(own, true), normal: new Account(own) };
     all.weight = this.#weights.get(tenant) ?? 1;
+    for (const account of Object.values(accounts)) account.tenant = tenant;
     accounts.target.weight = TARGET_WEIGHT;
     accounts.normal.isPausable = true;
     this.#tenants.set(tenant, accounts);

@@ -7,6 +7,7 @@ import type { Socket } from 'node:net';
 import type { ByteConsumer } from '../../../base/lib/paced-reader.ts';
 import { PacedReader } from '../../../base/lib/paced-reader.ts';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
+import type { TenantPool } from '../../../base/lib/tenant-shares.ts';
 import type { MeteredPace, Pace } from '../../../base/lib/turns.ts';
 import type { ParsedRequest } from '../../../base/net/request-parser.ts';
 import { RequestParser } from '../../../base/net/request-parser.ts';
@@ -20,7 +21,6 @@ import type { RestOptions } from '../../http/options.ts';
 import type { Transfer } from '../../http/pace.ts';
 import { framingError, isVolumeImport, normalizeTarget } from '../../http/request-target.ts';
 import { isWebSocketHandshake } from '../../http/upgrades.ts';
-import type { BufferBudget } from './buffer-budget.ts';
 import { closeWhenQuiet } from './linger.ts';
 import type { ExchangeOwner } from './socket-exchange.ts';
 import { SocketExchange } from './socket-exchange.ts';
@@ -34,13 +34,13 @@ export interface ConnectionDependencies {
   readonly serve: (exchange: SocketExchange, connection: ClientConnection) => void;
   /** Returns a pace on the account of the requests whose tenant is not known yet. */
   readonly newPace: () => MeteredPace;
-  readonly buffers: BufferBudget;
+  readonly buffers: TenantPool;
   readonly clock: Pick<Clock, 'monotonicMs' | 'nowMs' | 'after'>;
 }
 
 export class ClientConnection implements ExchangeOwner, ByteConsumer, Transfer {
   readonly socket: Socket;
-  readonly buffers: BufferBudget;
+  readonly buffers: TenantPool;
   /** Null for a connection that is being refused. */
   place: Place | null = null;
   readonly #deps: ConnectionDependencies;

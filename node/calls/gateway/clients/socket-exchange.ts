@@ -5,13 +5,13 @@ import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import type { Header } from '../../../../protocols/schema/call-stream.ts';
 import { MAX_SLICE_BYTES } from '../../../base/lib/paced-reader.ts';
-import type { Account, MeteredPace } from '../../../base/lib/turns.ts';
+import type { TenantPool } from '../../../base/lib/tenant-shares.ts';
+import type { MeteredPace } from '../../../base/lib/turns.ts';
 import type { ParsedRequest } from '../../../base/net/request-parser.ts';
 import type { Client } from '../../http/client.ts';
 import type { Exchange } from '../../http/exchange.ts';
 import { hasBody } from '../../http/http-headers.ts';
 import type { ResolvedTask } from '../../routing/types.ts';
-import type { BufferBudget } from './buffer-budget.ts';
 import { SMALL_BYTES } from './buffer-budget.ts';
 import type { BodyOwner } from './request-body.ts';
 import { RequestBody } from './request-body.ts';
@@ -27,7 +27,7 @@ const EMPTY = Buffer.alloc(0);
 /** The connection that an exchange belongs to. */
 export interface ExchangeOwner {
   readonly socket: Socket;
-  readonly buffers: BufferBudget;
+  readonly buffers: TenantPool;
   /** The keep-alive timeout to advertise, or null if the connection closes after this response. */
   keepAliveSeconds(): number | null;
   nowMs(): number;
@@ -56,7 +56,7 @@ export class SocketExchange implements Exchange, BodyOwner {
   #unwritten = '';
   #keepsAlive = false;
   #isEnded = false;
-  #buffered: { readonly owner: object; bytes: number } | null = null;
+  #buffered: { readonly tenant: string; bytes: number } | null = null;
   #onDrain: (() => void)[] | undefined;
   #onClose: (() => void)[] | undefined;
 
@@ -79,7 +79,7 @@ export class SocketExchange implements Exchange, BodyOwner {
 
   /** Whether the tenant's large bodies leave room for another call. */
   get hasRoom(): boolean {
-    return this.#owner.buffers.hasRoom(this.#payer);
+    return this.#owner.buffers.remaining(this.pace.account.tenant) > 0;
   }
 
   readBody(): Promise<Buffer> {
@@ -219,7 +219,7 @@ export class SocketExchange implements Exchange, BodyOwner {
     if (this.isClosed) return;
     this.isClosed = true;
     this.body.discard();
-    if (this.#buffered !== null) this.#owner.buffers.add(this.#buffered.owner, -this.#buffered.bytes);
+    if (this.#buffered !== null) this.#owner.buffers.add(this.#buffered.tenant, -this.#buffered.bytes);
     for (const listener of this.#onClose ?? []) listener();
   }
 
@@ -227,18 +227,11 @@ export class SocketExchange implements Exchange, BodyOwner {
     return !this.#isEnded && !this.isClosed && this.#owner.socket.writable;
   }
 
-  /** The account of the top-level tenant, because a tenant can name any number of sub-tenants. */
-  get #payer(): Account {
-    let { account } = this.pace;
-    while (account.parent?.parent) account = account.parent;
-    return account;
-  }
-
   /** Counts bytes against the budget until the exchange closes. Returns its total. */
   #buffer(bytes: number): number {
     if (this.isClosed) return 0;
-    this.#buffered ??= { owner: this.#payer, bytes: 0 };
-    this.#owner.buffers.add(this.#buffered.owner, bytes);
+    this.#buffered ??= { tenant: this.pace.account.tenant, bytes: 0 };
+    this.#owner.buffers.add(this.#buffered.tenant, bytes);
     this.#buffered.bytes += bytes;
     return this.#buffered.bytes;
   }

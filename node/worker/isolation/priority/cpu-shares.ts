@@ -1,5 +1,5 @@
 /** Divides CPUs among tenants by hierarchical weighted max-min fairness. Pure. */
-import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
+import { DEFAULT_TENANT, lineageOf } from '../../../../protocols/schema/tenant.ts';
 import type { PriorityPolicy } from './types.ts';
 
 /** The weight of work with a slowdown target beside the other work of its tenant. */
@@ -17,12 +17,20 @@ export interface Claim {
 
 export const tenantNameOf = ({ tenant }: PriorityPolicy): string => tenant?.name ?? DEFAULT_TENANT;
 
+/** The tenant and its ancestors with their weights, outermost first. */
+export const tenantPath = (policy: PriorityPolicy): Claim['path'] =>
+  lineageOf(tenantNameOf(policy)).map((name, index) => ({
+    name,
+    weight: policy.tenant?.weights[index] ?? 1,
+  }));
+
 /** The path of a part of a tenant's own work. That work has weight 1 beside its sub-tenants, as in the queue. */
 export function claimPath(policy: PriorityPolicy, part: string, hasTarget: boolean): Claim['path'] {
-  const tenants = tenantNameOf(policy)
-    .split('.')
-    .map((name, index) => ({ name, weight: policy.tenant?.weights[index] ?? 1 }));
-  return [...tenants, { name: '', weight: 1 }, { name: part, weight: hasTarget ? TARGET_WEIGHT : 1 }];
+  return [
+    ...tenantPath(policy),
+    { name: '', weight: 1 },
+    { name: part, weight: hasTarget ? TARGET_WEIGHT : 1 },
+  ];
 }
 
 /**

@@ -3,9 +3,10 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { describe, test } from 'node:test';
+import { TenantPool } from '../../../../../node/base/lib/tenant-shares.ts';
 import { Accounts } from '../../../../../node/calls/gateway/child/accounts.ts';
 import { ApiRelay, RELAY_IDLE_MS } from '../../../../../node/calls/gateway/clients/api-relay.ts';
-import { BufferBudget } from '../../../../../node/calls/gateway/clients/buffer-budget.ts';
+import { BUFFER_BYTES } from '../../../../../node/calls/gateway/clients/buffer-budget.ts';
 import { ClientConnection } from '../../../../../node/calls/gateway/clients/client-connection.ts';
 import { restDefaults as options } from '../../../../../node/calls/http/options.ts';
 import { memorySocket } from '../../../../support/builders/calls.ts';
@@ -53,7 +54,7 @@ function open() {
     options,
     clock,
     acceptsWebSockets: false,
-    buffers: new BufferBudget(),
+    buffers: new TenantPool(BUFFER_BYTES),
     newPace: () => accounts.newPace(accounts.other),
     serve: (exchange) => relay.relay(exchange),
   });

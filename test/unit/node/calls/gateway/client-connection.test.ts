@@ -3,8 +3,9 @@ import assert from 'node:assert/strict';
 import { text } from 'node:stream/consumers';
 import { describe, test } from 'node:test';
 import { FIRST_SLICE_BYTES } from '../../../../../node/base/lib/paced-reader.ts';
+import { TenantPool } from '../../../../../node/base/lib/tenant-shares.ts';
 import { Accounts } from '../../../../../node/calls/gateway/child/accounts.ts';
-import { BufferBudget } from '../../../../../node/calls/gateway/clients/buffer-budget.ts';
+import { BUFFER_BYTES } from '../../../../../node/calls/gateway/clients/buffer-budget.ts';
 import { ClientConnection } from '../../../../../node/calls/gateway/clients/client-connection.ts';
 import type { SocketExchange } from '../../../../../node/calls/gateway/clients/socket-exchange.ts';
 import { restDefaults as options } from '../../../../../node/calls/http/options.ts';
@@ -43,7 +44,7 @@ function open({ acceptsWebSockets = true } = {}) {
     options,
     clock,
     acceptsWebSockets,
-    buffers: new BufferBudget(),
+    buffers: new TenantPool(BUFFER_BYTES),
     newPace: () => accounts.newPace(accounts.arrivals),
     serve: (exchange) => void exchanges.push(exchange),
   });

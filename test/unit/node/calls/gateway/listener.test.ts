@@ -6,9 +6,10 @@ import { connect, type Socket } from 'node:net';
 import { duplexPair } from 'node:stream';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { connect as connectByTls, createSecureContext, type SecureContext } from 'node:tls';
+import { TenantPool } from '../../../../../node/base/lib/tenant-shares.ts';
 import { bindSocket } from '../../../../../node/base/net/bound-socket.ts';
 import { Accounts } from '../../../../../node/calls/gateway/child/accounts.ts';
-import { BufferBudget } from '../../../../../node/calls/gateway/clients/buffer-budget.ts';
+import { BUFFER_BYTES } from '../../../../../node/calls/gateway/clients/buffer-budget.ts';
 import {
   Listener,
   MAX_PENDING_REFUSALS,
@@ -47,7 +48,7 @@ async function listen(
     isTrusted,
     limits: { ...options, maxConnections },
     acceptsWebSockets: true,
-    buffers: new BufferBudget(),
+    buffers: new TenantPool(BUFFER_BYTES),
     paceOfHandshake: async () => UNPACED,
     secureContext: () => tls?.context ?? null,
     newPace: () => accounts.newPace(accounts.arrivals),

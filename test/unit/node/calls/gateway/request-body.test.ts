@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { buffer, text } from 'node:stream/consumers';
 import { test } from 'node:test';
-import { BUFFER_BYTES, BufferBudget } from '../../../../../node/calls/gateway/clients/buffer-budget.ts';
 import { RequestBody } from '../../../../../node/calls/gateway/clients/request-body.ts';
 import { MAX_EVENT_BYTES } from '../../../../../protocols/schema/invocation.ts';
 import { UNPACED } from '../../../../support/builders/calls.ts';
@@ -107,21 +106,4 @@ test('a body that is cut short never looks whole, whether it is wanted before or
   streamed.end();
   await settled();
   assert.equal(input.readableEnded, false);
-});
-
-test('one tenant gets two thirds of the buffers, the next two thirds of the rest, and both can return them', () => {
-  const budget = new BufferBudget();
-  const fill = (owner: object) => {
-    let bytes = 0;
-    for (; budget.hasRoom(owner); bytes += KIB * KIB) budget.add(owner, KIB * KIB);
-    return bytes;
-  };
-  const owners = [{}, {}];
-  const held = owners.map(fill);
-  assert.deepEqual(
-    held.map((bytes) => (bytes / BUFFER_BYTES).toFixed(2)),
-    ['0.67', '0.22'],
-  );
-  for (const [index, owner] of owners.entries()) budget.add(owner, -(held[index] ?? 0));
-  assert.deepEqual(owners.map(fill), held);
 });

@@ -2,12 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MAX_SLICE_BYTES } from '../../../../../node/base/lib/paced-reader.ts';
+import { TenantPool, withReserve } from '../../../../../node/base/lib/tenant-shares.ts';
 import { Accounts } from '../../../../../node/calls/gateway/child/accounts.ts';
-import {
-  BUFFER_BYTES,
-  BufferBudget,
-  SMALL_BYTES,
-} from '../../../../../node/calls/gateway/clients/buffer-budget.ts';
+import { BUFFER_BYTES, SMALL_BYTES } from '../../../../../node/calls/gateway/clients/buffer-budget.ts';
 import { SocketExchange } from '../../../../../node/calls/gateway/clients/socket-exchange.ts';
 import type { Header } from '../../../../../protocols/schema/call-stream.ts';
 import { aClient, memorySocket } from '../../../../support/builders/calls.ts';
@@ -24,7 +21,7 @@ function open({
   seconds = 5 as number | null,
   nowMs = 0,
   isTls = false,
-  buffers = new BufferBudget(),
+  buffers = new TenantPool(BUFFER_BYTES),
   accounts = new Accounts({ clock: new FakeClock(), idleMs: () => 0 }),
   tenant = 'a',
 } = {}) {
@@ -198,9 +195,9 @@ test('a large response leaves in slices, each after the previous one was taken',
   assert.deepEqual([packets.join(''), events], [String(body), ['kept']]);
 });
 
-test("large bodies count against the top-level tenant's buffers until their exchange closes", async () => {
+test("large bodies count against their tenant's share of the buffers until their exchange closes", async () => {
   const shared = {
-    buffers: new BufferBudget(),
+    buffers: new TenantPool(BUFFER_BYTES),
     accounts: new Accounts({ clock: new FakeClock(), idleMs: () => 0 }),
   };
   const upload = (tenant: string, bytes: number) => {
@@ -215,16 +212,17 @@ test("large bodies count against the top-level tenant's buffers until their exch
       )
       .finally(() => exchange.close());
   };
-  shared.buffers.add({}, BUFFER_BYTES - 3 * 2 ** 20);
+  shared.buffers.add('c', withReserve(BUFFER_BYTES) - 2.5 * 2 ** 20);
   const { exchange: unread } = open({ ...shared, tenant: 'a.x' });
   unread.send(200, [], Buffer.alloc(2 * 2 ** 20));
   assert.deepEqual(
     [
-      await upload('a.y', SMALL_BYTES + 1),
-      await upload('a', SMALL_BYTES),
-      await upload('b', SMALL_BYTES + 1),
+      await upload('a.x', SMALL_BYTES + 1),
+      await upload('a.x', SMALL_BYTES),
+      await upload('a.y', 256 * 1024),
+      await upload('b', 256 * 1024),
     ],
-    ['QUEUE_FULL', 'read', 'read'],
+    ['QUEUE_FULL', 'read', 'QUEUE_FULL', 'read'],
   );
   unread.close();
   assert.equal(await upload('a.y', 2 ** 20), 'read');
