@@ -5,7 +5,13 @@ import { orNull } from '../../node/base/lib/or-null.ts';
 import { median } from '../../protocols/schema/statistics.ts';
 import type { ApiClient } from '../api-client.ts';
 import { encodeJson } from '../api-request.ts';
-import { type Call, calibrate, PAUSE_PER_CALL, type Pace, type Rig } from '../demo/neighbours/experiment.ts';
+import {
+  type Call,
+  type CallPattern,
+  calibrate,
+  PAUSE_PER_CALL,
+  type Rig,
+} from '../demo/neighbours/experiment.ts';
 import { searchProgram } from '../demo/neighbours/programs.ts';
 import { deploy, readCacheHeader } from '../demo/neighbours/tenants.ts';
 import type { DeployFields } from '../deploy/deploy-code.ts';
@@ -26,7 +32,7 @@ export interface OwnFunction {
 export interface Subject {
   deploy(client: ApiClient, fields: DeployFields): Promise<Deployment>;
   call(client: ApiClient, name: string, steps: number): Promise<Call>;
-  pace(rig: Rig): Promise<Pace>;
+  pace(rig: Rig): Promise<CallPattern>;
 }
 
 export const builtInSubject = (mib: number): Subject => ({
@@ -56,7 +62,7 @@ export const ownSubject = ({ path, event }: OwnFunction): Subject => ({
   },
 });
 
-const bounded = ({ steps, pauseMs }: Pace): Pace => ({
+const bounded = ({ steps, pauseMs }: CallPattern): CallPattern => ({
   steps,
   pauseMs: Math.min(PAUSE.mostMs, Math.max(PAUSE.leastMs, pauseMs)),
 });

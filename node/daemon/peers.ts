@@ -137,7 +137,7 @@ export async function startMesh(
     },
     onControl: (from, request) => control.answer(from, request),
     onInvoke: (taskId, call) => parts.invocations.serve(taskId, call),
-    onCallLink: (ticket, socket) => gateways.takeLink(ticket, socket),
+    onCallLink: (passId, socket) => gateways.takeLink(passId, socket),
     onHttp: (from, stream) => rest.acceptForwarded(stream, from),
     onCapacity: (notice) => statusCache.receive(levels.screen(notice)),
     onDigest: (digest) => digests.receive(digest),

@@ -2,7 +2,7 @@
 
 import type { CacheUse } from '../../protocols/schema/run.ts';
 import type { Logger } from '../base/lib/ports.ts';
-import type { Lease, Partitions } from '../llc/partitions/types.ts';
+import type { PartitionLease, Partitions } from '../llc/partitions/types.ts';
 import type { ProcessPool } from './handlers/process-pool.ts';
 import type { UidLease } from './isolation/types.ts';
 import type { AttemptJob, Workload } from './workload.ts';
@@ -23,7 +23,7 @@ interface AllocationDependencies {
 export class Allocation {
   readonly #workload: Workload<AttemptJob>;
   readonly #deps: AllocationDependencies;
-  #lease: Lease | null = null;
+  #lease: PartitionLease | null = null;
   #user: UidLease | null = null;
 
   constructor(workload: Workload<AttemptJob>, dependencies: AllocationDependencies) {
@@ -31,7 +31,7 @@ export class Allocation {
     this.#deps = dependencies;
   }
 
-  get lease(): Lease | null {
+  get lease(): PartitionLease | null {
     return this.#lease;
   }
 

@@ -34,7 +34,7 @@ export interface AttemptContext {
   readonly bandwidthPercent: number | null;
   /**
    * The number of cache ways that the attempt had for nearly all of its life, if it was given spare ways beyond its
-   * request. See `Lease.usualWays`.
+   * request. See `PartitionLease.usualWays`.
    */
   readonly usualWays: number | null;
   /** The mean number of other programs that shared the cache (see `CoRunnerTracker`). */

@@ -2,8 +2,8 @@
  * Call links carry direct calls from a gateway on one node to a gateway on another, past both daemons. A link is a TCP
  * connection to the mesh port:
  *
- * 1. The calling daemon gets a single-use ticket and a key with the RPC `call-link`, over the authenticated mesh.
- * 2. Its gateway connects and sends the preamble with the ticket. No libp2p connection begins with a zero byte.
+ * 1. The calling daemon gets a single-use id and key with the RPC `call-link`, over the authenticated mesh.
+ * 2. Its gateway connects and sends the preamble with the id. No libp2p connection begins with a zero byte.
  * 3. The hosting daemon hands the connection to a gateway, which sends one byte.
  * 4. The two run TLS 1.3 with the pre-shared key, and then the protocol of ../invoke/ or of ../stream/.
  */
@@ -21,21 +21,21 @@ export const HANDSHAKE_MS = 5000;
 export const isPreamble = (firstBytes: Buffer): boolean => firstBytes[0] === 0;
 
 /** Returns null if the bytes are not exactly one preamble. */
-export const ticketOf = (bytes: Buffer): string | null =>
+export const passIdOf = (bytes: Buffer): string | null =>
   PREAMBLE.exec(bytes.toString('latin1'))?.[1] ?? null;
 
 /** Secures a new connection to a mesh port. Closes the socket and rejects if the other side does not know the key. */
-export async function secureOutbound(socket: Socket, { ticket, key }: LinkPass): Promise<TLSSocket> {
+export async function secureOutbound(socket: Socket, { ticket: id, key }: LinkPass): Promise<TLSSocket> {
   const failed = new AbortController();
   const signal = AbortSignal.any([failed.signal, AbortSignal.timeout(HANDSHAKE_MS)]);
   socket.on('error', () => undefined).once('close', () => failed.abort());
   try {
-    socket.write(MAGIC + ticket, 'latin1');
+    socket.write(MAGIC + id, 'latin1');
     await once(socket, 'data', { signal });
     const secure = connect({
       ...TLS,
       socket,
-      pskCallback: () => ({ psk: Buffer.from(key), identity: ticket }),
+      pskCallback: () => ({ psk: Buffer.from(key), identity: id }),
       // This runs only if the server presents a certificate in place of the key.
       checkServerIdentity: () => new Error('the server does not know the key'),
     }).on('error', () => undefined);

@@ -10,7 +10,7 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { systemClock, systemRandom } from '../../node/base/os/adapters.ts';
-import type { Lease, PartitionsView } from '../../node/llc/partitions/types.ts';
+import type { PartitionLease, PartitionsView } from '../../node/llc/partitions/types.ts';
 import { UnenforcedPartitions } from '../../node/llc/partitions/unenforced.ts';
 import { discoverTopology } from '../../node/llc/topology.ts';
 import { AttemptService } from '../../node/worker/attempt-service.ts';
@@ -33,7 +33,7 @@ class LatchedPartitions extends UnenforcedPartitions {
     return { ...super.view(), state: 'holding' };
   }
 
-  override async enter(lease: Lease) {
+  override async enter(lease: PartitionLease) {
     return { enforcement: lease.enforcement, reason: lease.reason };
   }
 }

@@ -511,7 +511,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/base/lib/paused-time.ts',
       'node/worker/isolation/priority/{activity-probe,cgroup-usage,loop-budget}.ts',
       'node/worker/isolation/priority/{call-protection,cpu-domain,cpu-shares,load-meter}.ts',
-      'node/worker/isolation/priority/{affinity,managed-process,own-cores,pause-choice,share-levels,turns}.ts',
+      'node/worker/isolation/priority/{affinity,managed-process,own-cores,pause-choice,share-levels,time-slicer}.ts',
     ],
     moreTests: [
       'node/worker/isolation/{call-protection.slow,cpu-priorities.slow,kernel-reads,protection-cost}',

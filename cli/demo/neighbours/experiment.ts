@@ -55,13 +55,13 @@ export interface Neighbour {
   start(): Promise<() => Promise<readonly number[]>>;
 }
 
-export interface Pace {
+export interface CallPattern {
   /** The amount of work in each call of the victim. */
   readonly steps: number;
   readonly pauseMs: number;
 }
 
-export interface ExperimentPlan extends Pace {
+export interface ExperimentPlan extends CallPattern {
   readonly cases: readonly Case[];
   readonly neighbours: readonly Neighbour[];
 }
@@ -85,7 +85,7 @@ export const shuffled = <T>(values: readonly T[], random: () => number): T[] =>
     .map(({ value }) => value);
 
 /** Warms both processes, and finds the number of steps that takes about `CALL_MS` on this machine. */
-export async function calibrate(rig: Rig): Promise<Pace> {
+export async function calibrate(rig: Rig): Promise<CallPattern> {
   const time = async (steps: number, pauseMs: number): Promise<number> => {
     const timesMs: number[] = [];
     for (let index = 0; index < 6; index++) {
@@ -102,7 +102,7 @@ export async function calibrate(rig: Rig): Promise<Pace> {
 }
 
 async function measureBlock(
-  { steps, pauseMs }: Pace,
+  { steps, pauseMs }: CallPattern,
   rig: Rig,
   beside: string,
   which: Case | null,

@@ -9,7 +9,7 @@ import { Encoded } from '../../api-request.ts';
 import type { DeployFields } from '../../deploy/deploy-code.ts';
 import { note } from '../../output.ts';
 import { waitFor } from '../demo-cluster.ts';
-import { type Call, calibrate, type Neighbour, type Pace, type Rig, TARGET } from './experiment.ts';
+import { type Call, type CallPattern, calibrate, type Neighbour, type Rig, TARGET } from './experiment.ts';
 import { type Program, streamProgram } from './programs.ts';
 
 /** The victim gets ordinary calls for at least this long before it is timed, and at most that long. */
@@ -99,7 +99,7 @@ export async function deployStreamers(
 export interface Victim {
   readonly client: ApiClient;
   readonly rig: Rig;
-  readonly pace: Pace;
+  readonly pace: CallPattern;
   /** The task of the copy that has a target. */
   readonly task: Deployment;
 }

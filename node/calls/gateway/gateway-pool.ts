@@ -151,8 +151,8 @@ export class GatewayPool {
   }
 
   /** Hands a call link to a gateway, or closes it. */
-  takeLink(ticket: string, socket: Socket): void {
-    const pass = this.#passes.redeem(ticket);
+  takeLink(passId: string, socket: Socket): void {
+    const pass = this.#passes.redeem(passId);
     const link = this.#next();
     if (pass === null || link === undefined) socket.destroy();
     else link.send({ type: 'link', pass }, socket);

@@ -18,8 +18,8 @@ import type { Leases } from '../routing/types.ts';
 import { HeldCalls } from './loans/held-calls.ts';
 import { Lender } from './loans/lender.ts';
 import type {
+  CacheLease,
   GatewayReport,
-  Lease,
   ListenerName,
   Queries,
   Query,
@@ -61,7 +61,7 @@ export interface NodeDependencies {
   };
   readonly gatewayCalls: Omit<GatewayCalls, 'isSending' | 'drain' | 'follow' | 'review'>;
   readonly mesh: Parameters<typeof obtainPass>[0];
-  readonly describeNode: () => Omit<Lease, 'validMs'>;
+  readonly describeNode: () => Omit<CacheLease, 'validMs'>;
   /** Returns the wall-clock time at which a token expires, or null if it never expires. */
   readonly expiryOf: (token: TokenId) => number | null;
   /** Counts CPU time against a tenant's share. */
@@ -117,7 +117,7 @@ export class GatewayService {
   }
 
   /** Grants a lease. Cached credentials are dropped first if it could outlast their trust, or the clock has been set. */
-  lease(): Lease {
+  lease(): CacheLease {
     const { invocations, describeNode, isAlone, send, clock } = this.#deps;
     const stepMs = clock.nowMs() - clock.monotonicMs() - (this.#trustedAtOffsetMs ?? 0);
     const isDoubtful = stepMs > LEASE_MS || invocations.lease.remainingMs('tokens') <= LEASE_MS;

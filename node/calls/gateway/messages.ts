@@ -43,7 +43,7 @@ export type Purpose =
   | { readonly type: 'source'; readonly tenant: string; readonly reference: string };
 
 /** Confirms that the gateway has received every invalidation up to the moment when it asked, or was pinged. */
-export interface Lease {
+export interface CacheLease {
   /** For how long after that moment the gateway may use its cached answers. 0 if the node serves no calls. */
   readonly validMs: number;
   readonly featureLevel: number;
@@ -58,7 +58,7 @@ export type CredentialKind = 'bearer' | 'accessKey';
 
 /** The queries that a gateway sends to the daemon, each with its reply. */
 export interface Queries {
-  lease: { query: null; reply: Lease };
+  lease: { query: null; reply: CacheLease };
   /**
    * Without `mayWait`, a credential that may not have replicated yet is `UNDECIDED`. `validMs` ends with the token.
    */
@@ -173,7 +173,7 @@ export type ToGateway =
   | { readonly type: 'settings'; readonly settings: GatewaySettings }
   | { readonly type: 'certificate'; readonly certificate: TlsPair['secureContext'] }
   /** `fromMs` is on the gateway's monotonic clock, and no later than the ping was sent. */
-  | { readonly type: 'ping'; readonly lease?: Lease & { readonly fromMs: number } }
+  | { readonly type: 'ping'; readonly lease?: CacheLease & { readonly fromMs: number } }
   /** The listening socket is attached to the message. */
   | { readonly type: 'listen'; readonly id: number; readonly listener: ListenerName }
   | { readonly type: 'unlisten'; readonly listener: ListenerName }

@@ -3,6 +3,7 @@
  * sample of them.
  */
 
+import assert from 'node:assert/strict';
 import { availableParallelism } from 'node:os';
 import { toleratedPressure } from '../../../predictor/interference.ts';
 import { type CallSample, MAX_CALL_SAMPLES } from '../../../protocols/schema/budget.ts';
@@ -143,7 +144,10 @@ export class CallRunner {
   /** Counts one more slot as executing, until the returned function is called. Call that function only once. */
   takeSlot(): Cancel {
     this.#executing += 1;
-    return () => void this.#executing--;
+    return () => {
+      assert(this.#executing > 0, 'more slots were freed than taken');
+      this.#executing -= 1;
+    };
   }
 
   /** Counts the site among the domain's co-runners, until the returned function is called. */

@@ -25,10 +25,10 @@ import { SiteProcesses, type StartFailure } from './site-processes.ts';
 import { type Running, SiteQueue, type SiteState } from './site-queue.ts';
 import { SiteScaler } from './site-scaler.ts';
 import {
-  type Borrower,
   type Budget,
   type Excess,
   type Loan,
+  type LoanListener,
   NO_BUDGET,
   type ProcessView,
   type RoutedCall,
@@ -184,7 +184,7 @@ export class FunctionSite {
   }
 
   /** Lends a slot to a gateway. Resolves with null if none can be spared soon. */
-  async lend(borrower: Borrower): Promise<Loan | null> {
+  async lend(borrower: LoanListener): Promise<Loan | null> {
     const loan = this.#state.running?.loans.request(borrower) ?? null;
     this.#queue.pump();
     return loan;

@@ -8,7 +8,7 @@ import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
 import type { PipeUser } from '../../worker/handlers/process-loans.ts';
 import type { Workload } from '../../worker/workload.ts';
 import { type CallContext, isColdStart } from './direct-call.ts';
-import type { Borrower, CallHolder, Grant, Loan, LoanAccess, LoanKind, RoutedCall } from './types.ts';
+import type { CallHolder, Grant, Loan, LoanAccess, LoanKind, LoanListener, RoutedCall } from './types.ts';
 
 export interface GrantedContext extends CallContext {
   readonly access: LoanAccess;
@@ -48,7 +48,7 @@ export class GrantedCall {
     return result;
   }
 
-  #lend(borrower: Borrower, cleanups: DisposableStack): Loan {
+  #lend(borrower: LoanListener, cleanups: DisposableStack): Loan {
     const process = this.#process;
     const { access, member, timeLimitMs, limitsInactivity, onLog } = this.#context;
     cleanups.defer(process.beginRequest());
@@ -88,7 +88,7 @@ export const mayPark = ({ process, policy }: Workload, kind: LoanKind): boolean 
 /** Returns how a gateway reaches a process, with a function that gives that up. Null if it cannot now. */
 export function accessTo(
   process: HandlerProcess,
-  { kind, gateway }: Pick<Borrower, 'kind' | 'gateway'>,
+  { kind, gateway }: Pick<LoanListener, 'kind' | 'gateway'>,
 ): { readonly access: LoanAccess; readonly release: Cancel } | null {
   const { server } = process;
   if (kind === 'server') {

@@ -14,7 +14,7 @@ import { errorChunk } from './call-log.ts';
 import { PlacedSite, type PlacedSiteDependencies, type SiteRole } from './placed-site.ts';
 import { combine } from './site-preload.ts';
 import type { SiteSet } from './site-set.ts';
-import type { Borrower, HostedProcess, Loan, LogWriter, RoutedCall } from './types.ts';
+import type { HostedProcess, Loan, LoanListener, LogWriter, RoutedCall } from './types.ts';
 import type { WorkerState } from './worker-state.ts';
 
 export interface HostDependencies extends PlacedSiteDependencies {
@@ -110,7 +110,7 @@ export class FunctionHost {
     return capacity > 0 ? { ...result, capacity } : result;
   }
 
-  async lend(taskId: string, borrower: Borrower): Promise<Loan | null> {
+  async lend(taskId: string, borrower: LoanListener): Promise<Loan | null> {
     const hosted = this.#state === 'running' ? this.#functions.get(taskId) : undefined;
     return (hosted && leastBusy(hosted)?.site.lend(borrower)) ?? null;
   }

@@ -17,10 +17,10 @@ import type { SiteDomains } from './site-domains.ts';
 import type { SiteHealth } from './site-health.ts';
 import type { SiteProcesses } from './site-processes.ts';
 import {
-  type Borrower,
   LOAN_IDLE_MS,
   type Loan,
   type LoanAccess,
+  type LoanListener,
   type LoanTerms,
   type LoanUse,
   type LogChunk,
@@ -44,7 +44,7 @@ interface LoanOptions {
   readonly access: LoanAccess;
   /** Gives the access up. */
   readonly release: Cancel;
-  readonly borrower: Borrower;
+  readonly borrower: LoanListener;
   readonly concurrency: number;
 }
 
@@ -128,7 +128,7 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     return this.#options.process;
   }
 
-  get gateway(): Borrower['gateway'] {
+  get gateway(): LoanListener['gateway'] {
     return this.#options.borrower.gateway;
   }
 

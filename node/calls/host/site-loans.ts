@@ -11,7 +11,7 @@ import type { CallRunner } from './call-runner.ts';
 import { accessTo, isReachable } from './granted-call.ts';
 import { type LoanDependencies, ProcessLoan } from './process-loan.ts';
 import type { SiteProcesses } from './site-processes.ts';
-import type { Borrower, Budget, Loan } from './types.ts';
+import type { Budget, Loan, LoanListener } from './types.ts';
 
 /**
  * A gateway's request to borrow a process waits this long for an idle process, which is long enough for the scaler to
@@ -38,7 +38,7 @@ export interface SiteLoansDependencies extends LoanDependencies {
 }
 
 interface Request {
-  readonly borrower: Borrower;
+  readonly borrower: LoanListener;
   readonly sinceMs: number;
   readonly resolve: (loan: Promise<Loan> | null) => void;
 }
@@ -71,7 +71,7 @@ export class SiteLoans {
   }
 
   /** Queues a request for a loan. The caller must then call `grant`, which settles the request. */
-  request(borrower: Borrower): Promise<Loan | null> {
+  request(borrower: LoanListener): Promise<Loan | null> {
     const sinceMs = this.#deps.clock.monotonicMs();
     if (!borrower.isSpare) this.recallParked();
     const isSteady = sinceMs - this.#demand.atMs <= STEADY_DEMAND.gapMs;

@@ -40,7 +40,7 @@ export interface SamplingTerms extends SampledProcess {
 export type LoanKind = 'pipes' | 'server';
 export type LoanAccess = { readonly pipes: readonly PipeReference[] } | { readonly server: ServerAddress };
 
-export interface Borrower extends ProcessBorrower {
+export interface LoanListener extends ProcessBorrower {
   readonly kind: LoanKind;
   readonly gateway: PipeUser;
   /** Set if no call waits for the loan, which must then neither wait nor start a process. */
@@ -137,7 +137,7 @@ export interface CallHolder {
   /** Resolves once the gateway has sent the response, which is after the call's result. */
   readonly latencyMs: Promise<number>;
   /** Executes the call on a process of this node. @param lend is called at once */
-  run(grant: Grant, lend: (borrower: Borrower) => Loan, onHead: () => void): Promise<HeldResult>;
+  run(grant: Grant, lend: (borrower: LoanListener) => Loan, onHead: () => void): Promise<HeldResult>;
   /** Sends the call over a call link. Resolves with NODE_UNREACHABLE if none works. */
   sendTo(to: NonNullable<Call['relay']>): Promise<CallResult>;
   /** Passes the call with its payload to another gateway, or with null to the daemon. */

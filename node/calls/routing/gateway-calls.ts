@@ -9,7 +9,7 @@ import type { Cancel } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { FunctionHost } from '../host/host.ts';
-import type { Borrower, Loan } from '../host/types.ts';
+import type { Loan, LoanListener } from '../host/types.ts';
 import { MAX_FUNCTIONS } from './call-stats.ts';
 import type { HostedWork } from './hosted-work.ts';
 import type { Lease } from './lease.ts';
@@ -105,7 +105,7 @@ export class GatewayCalls {
    * Lends a slot on this node. Resolves with null if none is available, or if the calls of this node's clients are
    * better served on another node, which only the daemon's router can weigh against this one.
    */
-  async lend(taskId: string, borrower: Borrower, isForPeers: boolean): Promise<Loan | null> {
+  async lend(taskId: string, borrower: LoanListener, isForPeers: boolean): Promise<Loan | null> {
     return isForPeers || !this.isBetterElsewhere(taskId) ? this.#deps.host.lend(taskId, borrower) : null;
   }
 

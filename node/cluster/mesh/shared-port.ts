@@ -1,13 +1,13 @@
 /** Lets call links (protocols/call-link/) share the mesh's port, so that they need no further firewall rule. */
 import type { Server, Socket } from 'node:net';
 import type { Transport } from '@libp2p/interface';
-import { isPreamble, ticketOf } from '../../../protocols/call-link/index.ts';
+import { isPreamble, passIdOf } from '../../../protocols/call-link/index.ts';
 
 /** A connection that is silent for this long goes to libp2p, which limits unfinished handshakes. */
 const FIRST_BYTES_MS = 250;
 
 /** Takes ownership of the socket, from which this process reads nothing more. */
-export type OnCallLink = (ticket: string, socket: Socket) => void;
+export type OnCallLink = (passId: string, socket: Socket) => void;
 
 /** `pause` stops reading only once the stream's buffer is full, so this uses the socket's private handle. */
 function stopReading(socket: Socket): void {
@@ -39,10 +39,10 @@ export function divertCallLinks(
         return void passOn();
       }
       endWait();
-      const ticket = ticketOf(bytes);
+      const passId = passIdOf(bytes);
       stopReading(socket);
-      if (ticket === null) socket.destroy();
-      else onCallLink(ticket, socket);
+      if (passId === null) socket.destroy();
+      else onCallLink(passId, socket);
     };
     const timer = setTimeout(passOn, FIRST_BYTES_MS);
     const endWait = (): void => {

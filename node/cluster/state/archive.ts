@@ -23,9 +23,9 @@ type ArchiveRow = RowOf<'segment' | 'expired-runs' | 'pinned-run'>;
  * after a cancellation, the deletion of output files, and the removal of an asynchronous event.
  */
 export const revisionsOf = (runs: readonly Run[]): number =>
-  runs.reduce((sum, run) => sum + revisionOf(run), 0);
+  runs.reduce((sum, run) => sum + changesOf(run), 0);
 
-function revisionOf({ spec, result, filesDeleted, isFailedEvent }: Run): number {
+function changesOf({ spec, result, filesDeleted, isFailedEvent }: Run): number {
   const ofEvent = spec.asyncEvent ? Number(!isFailedEvent) + Number(!hasEvent(spec)) : 0;
   return Number(result !== null) + Number(filesDeleted === true) + ofEvent;
 }

@@ -27,7 +27,7 @@ export function openWays(
   domains: readonly DomainState[],
   limits: PoolLimits = DEFAULT_POOL_LIMITS,
 ): WayState {
-  return { closids, limits, nextTicket: 1, domains };
+  return { closids, limits, nextArrival: 1, domains };
 }
 
 /**
@@ -148,7 +148,7 @@ export function promote(state: WayState, except: ReadonlySet<string> = new Set()
     .flatMap((domain) =>
       domain.members.filter((member) => member.waiting).map((member) => ({ domain, member })),
     )
-    .sort((a, b) => a.member.ticket - b.member.ticket);
+    .sort((a, b) => a.member.arrival - b.member.arrival);
   for (const { domain, member } of waiting) {
     if (except.has(member.id)) continue;
     // The ways of a member that has yielded may belong to other runs by now.
@@ -202,13 +202,13 @@ function joinPool(
   { id, ways, wanted, sensitive }: WayRequest,
   isScarce: boolean,
 ): Outcome<Allocation, Refusal> {
-  const { closids, limits, nextTicket } = state;
+  const { closids, limits, nextArrival } = state;
   if (closids < 1) return refuse('NO_CLOSID', 'other programs hold all classes of service');
   const member: PoolMember = {
     id,
     ways,
     waiting: sensitive,
-    ticket: nextTicket,
+    arrival: nextArrival,
     ...(wanted !== undefined && { wanted }),
   };
   const members = [...domain.members, member];
@@ -224,7 +224,7 @@ function joinPool(
   // The pool's group may be new, and the kernel gives a new group all unused ways. It needs a write even without ways.
   const isUnwritten = domain.members.length === 0 && found.domain.pool === null;
   const steps = isUnwritten ? [{ domain: domain.id, holder: null, from: null, to: null }] : found.steps;
-  return succeed(allocation({ ...state, nextTicket: nextTicket + 1 }, id, { ...found, steps }));
+  return succeed(allocation({ ...state, nextArrival: nextArrival + 1 }, id, { ...found, steps }));
 }
 
 function allocation(state: WayState, id: string, { domain, steps, span }: SpanPlacement): Allocation {

@@ -28,7 +28,7 @@ export interface PoolMember {
   readonly ways: number;
   readonly waiting: boolean;
   /** A sequence number that gives the order of arrival across all domains. */
-  readonly ticket: number;
+  readonly arrival: number;
   /** The number of cache ways that a best-effort run wants. See `Partition.wanted`. */
   readonly wanted?: number;
 }
@@ -49,7 +49,7 @@ export interface DomainState {
   readonly pool: Span | null;
   /** Whether the pool's best-effort members count for no ways. */
   readonly hasPoolYielded: boolean;
-  /** The runs in the domain's shared pool, in order of arrival (`ticket`). */
+  /** The runs in the domain's shared pool, in order of arrival. */
   readonly members: readonly PoolMember[];
 }
 
@@ -85,7 +85,7 @@ export interface WayState {
    */
   readonly closids: number;
   readonly limits: PoolLimits;
-  readonly nextTicket: number;
+  readonly nextArrival: number;
   readonly domains: readonly DomainState[];
 }
 

@@ -80,10 +80,10 @@ export class UnownedWays {
    * Returns the free cache ways of a domain that partitions have borrowed. The root group and the cache classes must
    * not use those ways.
    */
-  ownedSpare<Lease extends LeasedWays>(
+  ownedSpare<PartitionLease extends LeasedWays>(
     domain: number,
-    leases: readonly Lease[],
-    wideOf: (lease: Lease) => Span | null | undefined,
+    leases: readonly PartitionLease[],
+    wideOf: (lease: PartitionLease) => Span | null | undefined,
     pool?: Span | null,
   ): number {
     const { hasCalls } = this.demandOf(domain);

@@ -11,7 +11,7 @@ import type { Slowdowns } from '../allocation/spare.ts';
 import type { DomainState, WayState } from '../allocation/types.ts';
 import type { BestEffortRequest } from '../classes/types.ts';
 import { CounterHistory } from './counter-history.ts';
-import { ENFORCED, type EnforcementStatus, type Lease, type PartitionRequest } from './types.ts';
+import { ENFORCED, type EnforcementStatus, type PartitionLease, type PartitionRequest } from './types.ts';
 
 /**
  * A run's time is attributed to a partition size (in cache ways) only if at least this share of the samples had that
@@ -21,7 +21,7 @@ const USUAL_WIDTH_SHARE = 0.8;
 
 const STRENGTH: Readonly<Record<Enforcement, number>> = { unenforced: 0, shared: 1, enforced: 2 };
 
-export class HeldLease implements Lease {
+export class HeldLease implements PartitionLease {
   /** The lease's key in the allocator, and the name of its resctrl group. */
   readonly id: string;
   readonly runId: string;
@@ -94,7 +94,7 @@ export class HeldLease implements Lease {
   }
 
   /** @throws TypeError for a lease from another implementation */
-  static of(lease: Lease): HeldLease {
+  static of(lease: PartitionLease): HeldLease {
     if (lease instanceof HeldLease) return lease;
     throw new TypeError('this lease belongs to another holder');
   }

@@ -27,7 +27,7 @@ import type { Mount } from './mount.ts';
 import { MountMonitor, type MountMonitorDependencies } from './mount-monitor.ts';
 import {
   type EnforcementStatus,
-  type Lease,
+  type PartitionLease,
   type PartitionRefusal,
   type PartitionRequest,
   type Partitions,
@@ -134,7 +134,7 @@ export class PartitionManager implements Partitions {
     return this.stop();
   }
 
-  async acquire(request: PartitionRequest): Promise<Outcome<Lease, PartitionRefusal>> {
+  async acquire(request: PartitionRequest): Promise<Outcome<PartitionLease, PartitionRefusal>> {
     const lease = new HeldLease(this.#newId(request), request, this.#options.emulated);
     this.#accounts.asked.add(lease);
     try {
@@ -147,7 +147,7 @@ export class PartitionManager implements Partitions {
     return succeed(lease);
   }
 
-  async enter(lease: Lease, pid: number): Promise<EnforcementStatus> {
+  async enter(lease: PartitionLease, pid: number): Promise<EnforcementStatus> {
     const held = HeldLease.of(lease);
     const first = held.pids.size === 0;
     this.#classes.forget(pid);
@@ -157,7 +157,7 @@ export class PartitionManager implements Partitions {
     return held.status;
   }
 
-  async release(lease: Lease): Promise<void> {
+  async release(lease: PartitionLease): Promise<void> {
     const held = HeldLease.of(lease);
     if (held.released) return;
     held.released = true;
@@ -171,7 +171,7 @@ export class PartitionManager implements Partitions {
     this.#dependencies.onChange?.();
   }
 
-  async observe(lease: Lease): Promise<CacheUse> {
+  async observe(lease: PartitionLease): Promise<CacheUse> {
     const held = HeldLease.of(lease);
     held.noteWidth();
     await this.#sample(held);

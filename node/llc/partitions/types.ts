@@ -72,7 +72,7 @@ export const unenforced = (reason: string): EnforcementStatus => ({ enforcement:
  * The cache ways allocated to one attempt. The fields change over time, because a lease can move from the shared pool
  * to a partition, move to other ways, or lose its resctrl group.
  */
-export interface Lease extends EnforcementStatus {
+export interface PartitionLease extends EnforcementStatus {
   readonly runId: string;
   readonly attempt: number;
   readonly domain: number;
@@ -115,15 +115,15 @@ export interface Partitions extends AsyncDisposable {
   start(): Promise<void>;
   /** Releases everything. Idempotent. */
   stop(): Promise<void>;
-  acquire(request: PartitionRequest): Promise<Outcome<Lease, PartitionRefusal>>;
+  acquire(request: PartitionRequest): Promise<Outcome<PartitionLease, PartitionRefusal>>;
   /**
    * Moves a process into the lease's group and verifies the move. Ideally, call this before the process starts to run.
    */
-  enter(lease: Lease, pid: number): Promise<EnforcementStatus>;
+  enter(lease: PartitionLease, pid: number): Promise<EnforcementStatus>;
   /** Releases a lease. Idempotent. The lease's enforcement status stays readable. */
-  release(lease: Lease): Promise<void>;
+  release(lease: PartitionLease): Promise<void>;
   /** Samples the counters and summarizes the lease's life so far. A released lease returns its earlier samples. */
-  observe(lease: Lease): Promise<CacheUse>;
+  observe(lease: PartitionLease): Promise<CacheUse>;
   /**
    * Gives a function a cache class on one domain. This never fails. `CallCache` reports the cache allocation that the
    * calls actually get.

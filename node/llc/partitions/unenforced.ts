@@ -10,7 +10,7 @@ import { Accounts } from './accounts.ts';
 import { HeldLease } from './held-lease.ts';
 import {
   type EnforcementStatus,
-  type Lease,
+  type PartitionLease,
   type PartitionRefusal,
   type PartitionRequest,
   type Partitions,
@@ -62,7 +62,7 @@ export class UnenforcedPartitions implements Partitions {
     return this.stop();
   }
 
-  async acquire(request: PartitionRequest): Promise<Outcome<Lease, PartitionRefusal>> {
+  async acquire(request: PartitionRequest): Promise<Outcome<PartitionLease, PartitionRefusal>> {
     if (this.#stopped) return fail(STOPPING);
     const lease = newLease(request);
     const refusal = this.#accounts.refuse(lease, null) ?? this.#accounts.count(lease, this.#reason, null);
@@ -71,15 +71,15 @@ export class UnenforcedPartitions implements Partitions {
     return succeed(lease);
   }
 
-  async enter(lease: Lease, _pid: number): Promise<EnforcementStatus> {
+  async enter(lease: PartitionLease, _pid: number): Promise<EnforcementStatus> {
     return lease.recorded;
   }
 
-  async release(lease: Lease): Promise<void> {
+  async release(lease: PartitionLease): Promise<void> {
     if (lease instanceof HeldLease && this.#accounts.leases.delete(lease)) this.#onChange();
   }
 
-  async observe(lease: Lease): Promise<CacheUse> {
+  async observe(lease: PartitionLease): Promise<CacheUse> {
     return HeldLease.of(lease).counters.summary();
   }
 

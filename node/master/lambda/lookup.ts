@@ -69,7 +69,7 @@ export function versionsOf(stateStore: FunctionState, latest: Found): readonly F
 }
 
 /** As in Lambda, a function or alias shares its revision id with its policy. */
-export function revisionOf({ task, isLatest, alias, resource }: Found): string {
+export function revisionIdOf({ task, isLatest, alias, resource }: Found): string {
   if (alias !== null) return alias.revision;
   const digest = hash('sha256', JSON.stringify([task.id, isLatest && resource.statements]));
   return digest.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5');
@@ -82,7 +82,7 @@ export function findAt(
   revisionId: string | undefined,
 ): Answer<Found> {
   const found = find(stateStore, target);
-  if (!found.ok || revisionId === undefined || revisionId === revisionOf(found.value)) return found;
+  if (!found.ok || revisionId === undefined || revisionId === revisionIdOf(found.value)) return found;
   return fail(staleRevision(target.name));
 }
 

@@ -25,7 +25,7 @@ export const MEMORY_MS = 60_000;
 const SIMULTANEOUS_MS = 5_000;
 
 /** The times that depend on the kind of work. */
-export interface Pace {
+export interface EjectionTimes {
   readonly ejection: Readonly<Record<Failure, BackOffRange>>;
   /** The least length of an ejection that is only a trial. It must outlast the trials of the other nodes. */
   readonly trialMs: number;
@@ -43,13 +43,13 @@ export interface Ejection {
 }
 
 export class Outliers {
-  readonly #pace: Pace;
+  readonly #times: EjectionTimes;
   readonly #ejections = new Map<NodeId, Ejection>();
   readonly #truces = new Map<Failure, { readonly untilMs: number; readonly repeats: number }>();
   #loaded: { readonly node: NodeId; readonly atMs: number } | null = null;
 
-  constructor(pace: Pace = { ejection: EJECTION, trialMs: 0, leastTruceMs: () => 0 }) {
-    this.#pace = pace;
+  constructor(times: EjectionTimes = { ejection: EJECTION, trialMs: 0, leastTruceMs: () => 0 }) {
+    this.#times = times;
   }
 
   get isEmpty(): boolean {
@@ -87,7 +87,7 @@ export class Outliers {
       return false;
     }
     const repeats = isRepeat ? earlier.repeats + 1 : 0;
-    const { ejection, trialMs } = this.#pace;
+    const { ejection, trialMs } = this.#times;
     const untilMs = nowMs + Math.max(backOff(ejection[failure], repeats), isSick ? 0 : trialMs);
     this.#ejections.set(node, { failure, reason, untilMs, repeats, isSick, isProbed: false });
     return true;
@@ -102,7 +102,10 @@ export class Outliers {
     for (const each of this.#ejections.values()) {
       if (each.failure !== 'load-failed') continue;
       each.isSick = true;
-      each.untilMs = Math.min(each.untilMs, nowMs + backOff(this.#pace.ejection[each.failure], each.repeats));
+      each.untilMs = Math.min(
+        each.untilMs,
+        nowMs + backOff(this.#times.ejection[each.failure], each.repeats),
+      );
     }
   }
 
@@ -145,7 +148,7 @@ export class Outliers {
   #endTrials(failure: Failure, nowMs: number): void {
     for (const [node, each] of this.#ejections) if (each.failure === failure) this.#ejections.delete(node);
     const repeats = (this.#truces.get(failure)?.repeats ?? -1) + 1;
-    const lengthMs = Math.max(backOff(TRUCE, repeats), this.#pace.leastTruceMs());
+    const lengthMs = Math.max(backOff(TRUCE, repeats), this.#times.leastTruceMs());
     this.#truces.set(failure, { untilMs: nowMs + lengthMs, repeats });
   }
 }

@@ -3,6 +3,7 @@
  * is long because calls, durable runs and loans all depend on the same state.
  */
 
+import assert from 'node:assert/strict';
 import type { OutputStream } from '../../../protocols/schema/attempt.ts';
 import { DEFAULT_GRACE_MS, isServer } from '../../../protocols/schema/function.ts';
 import { messageOf, type Outcome } from '../../../protocols/schema/outcome.ts';
@@ -292,6 +293,7 @@ export class HandlerProcess {
   /** @param unusedMs how long ago the work ended */
   release(use: Use, unusedMs = 0): void {
     this.#usedAtMs = Math.max(this.#usedAtMs, this.#clock.monotonicMs() - unusedMs);
+    assert(this.#uses[use] > (use === 'call' ? this.#parkedSlots : 0), `the process has no ${use} to end`);
     this.#uses[use]--;
     this.#settle();
   }
@@ -302,6 +304,7 @@ export class HandlerProcess {
    */
   park(unusedMs: number, onFrozen: (frozen: Frozen) => void): (hasCall: boolean) => void {
     this.#usedAtMs = Math.max(this.#usedAtMs, this.#clock.monotonicMs() - unusedMs);
+    assert(this.#uses.call === 1, 'only the last slot of a process can be parked');
     this.#parkedSlots = 1;
     this.#rest.onFrozen = onFrozen;
     this.#settle();

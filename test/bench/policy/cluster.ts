@@ -9,7 +9,7 @@ import { NodeStatusCache } from '../../../node/cluster/membership/node-status-ca
 import type { Mesh } from '../../../node/cluster/mesh/types.ts';
 import { StateStore } from '../../../node/cluster/state/state-store.ts';
 import { HeldLease } from '../../../node/llc/partitions/held-lease.ts';
-import type { Lease } from '../../../node/llc/partitions/types.ts';
+import type { PartitionLease } from '../../../node/llc/partitions/types.ts';
 import type { Propose } from '../../../node/master/propose.ts';
 import { Dispatcher } from '../../../node/master/runs/dispatcher.ts';
 import { SchedulingLoop } from '../../../node/master/runs/scheduling-loop.ts';
@@ -86,7 +86,7 @@ export async function startCluster(
   // cache ways that are reserved for the system.
   const unallocated = 2 ** server.ways - (isEnforced ? 2 ** (server.ways - SYSTEM_WAYS) : 1);
   const byId = new Map(jobs.map((job) => [job.id, job]));
-  const leases = new Map<Job, Lease>();
+  const leases = new Map<Job, PartitionLease>();
   const orders = new Map<string, Dispatch>();
   const call: Mesh['call'] = async (_node, request) => {
     assert.ok(request.type === 'dispatch');

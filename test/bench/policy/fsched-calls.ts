@@ -11,7 +11,7 @@ import { DomainLoads } from '../../../node/calls/host/domain-loads.ts';
 import { usefulProcesses } from '../../../node/calls/host/local-scaling.ts';
 import { SiteDomains } from '../../../node/calls/host/site-domains.ts';
 import { TICK_MS } from '../../../node/calls/routing/policy.ts';
-import type { Lease } from '../../../node/llc/partitions/types.ts';
+import type { PartitionLease } from '../../../node/llc/partitions/types.ts';
 import { TRAFFIC_ROUND_MS, TrafficLimit, type TrafficSource } from '../../../node/llc/traffic-limit.ts';
 import { BudgetService } from '../../../node/master/budgets/budget-service.ts';
 import { instanceWorkload } from '../../../node/worker/workload.ts';
@@ -154,7 +154,7 @@ export const fschedCalls =
       { processesOn: ({ id }) => [...sources.values()].filter(({ domain }) => domain === id) },
     );
     if (variant.isEnforced && limitsTraffic) clock.every(TRAFFIC_ROUND_MS, () => limit.review());
-    const seatOf = (job: Job, lease: Lease): Seat => {
+    const seatOf = (job: Job, lease: PartitionLease): Seat => {
       const seat = {
         domain: lease.domain,
         isPaused: false,

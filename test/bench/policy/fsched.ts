@@ -1,7 +1,7 @@
 /** fsched's scheduler, as one of the policies that the simulation of arriving runs compares. */
 import assert from 'node:assert/strict';
 import { popCount } from '../../../node/llc/masks.ts';
-import type { Lease } from '../../../node/llc/partitions/types.ts';
+import type { PartitionLease } from '../../../node/llc/partitions/types.ts';
 import { startCluster, type Variant } from './cluster.ts';
 import type { Job } from './scenarios.ts';
 import type { Partition, PolicyFactory } from './simulate.ts';
@@ -24,7 +24,7 @@ export const fsched =
   };
 
 /** The contention model needs the masks of a domain to be equal or disjoint. */
-function byMask(leases: ReadonlyMap<Job, Lease>, unallocated: number): Partition[] {
+function byMask(leases: ReadonlyMap<Job, PartitionLease>, unallocated: number): Partition[] {
   return [...Map.groupBy(leases, ([, lease]) => lease.domain)].flatMap(([domain, own]) => {
     let used = 0;
     return [...Map.groupBy(own, ([, lease]) => lease.mask ?? unallocated)].map(([mask, members]) => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { isPreamble, secureInbound, secureOutbound, ticketOf } from '../../../protocols/call-link/index.ts';
+import { isPreamble, passIdOf, secureInbound, secureOutbound } from '../../../protocols/call-link/index.ts';
 import { memorySocket } from '../../support/builders/calls.ts';
 
 const PASS = { ticket: 'a'.repeat(32), key: Buffer.alloc(32, 1) };
@@ -21,7 +21,7 @@ test('the caller of a call link sends exactly one preamble, and fails if the hos
   const { name, cause } = await secureOutbound(socket, PASS).catch((error) => error);
   assert.deepEqual([name, cause.name], ['AbortError', 'AbortError'], 'it does not wait for the timeout');
   assert.ok(isPreamble(Buffer.from(sent)));
-  const tickets = [sent, sent.slice(0, -1), `${sent}a`].map((text) => ticketOf(Buffer.from(text)));
+  const tickets = [sent, sent.slice(0, -1), `${sent}a`].map((text) => passIdOf(Buffer.from(text)));
   assert.deepEqual(tickets, [PASS.ticket, null, null]);
 });
 

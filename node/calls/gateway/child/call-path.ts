@@ -13,7 +13,7 @@ import { LocalLinks, linkKindOf } from '../call-links.ts';
 import type { GatewayParts } from '../loans/borrowed.ts';
 import { Borrower } from '../loans/borrower.ts';
 import { WaitingCalls } from '../loans/waiting-calls.ts';
-import type { GatewaySettings, Lease } from '../messages.ts';
+import type { CacheLease, GatewaySettings } from '../messages.ts';
 import { PeerHost } from '../peers/peer-host.ts';
 import { keyOfPayer, PeerLinks } from '../peers/peer-links.ts';
 import { PeerRouter } from '../peers/peer-router.ts';
@@ -30,7 +30,7 @@ export interface CallPathDependencies extends Omit<GatewayParts, 'send'> {
   readonly answers: AnswerCache;
   readonly accounts: Accounts;
   readonly reports: Reports;
-  readonly node: () => Lease;
+  readonly node: () => CacheLease;
   readonly tracing?: Tracing | undefined;
   readonly random: Random;
   readonly logger: Logger;

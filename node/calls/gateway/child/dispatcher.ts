@@ -18,7 +18,7 @@ import type { ResolvedTask } from '../../routing/types.ts';
 import type { SocketExchange } from '../clients/socket-exchange.ts';
 import type { Borrower } from '../loans/borrower.ts';
 import type { WaitingCalls } from '../loans/waiting-calls.ts';
-import type { Lease } from '../messages.ts';
+import type { CacheLease } from '../messages.ts';
 import type { PeerRouter } from '../peers/peer-router.ts';
 import type { Reports } from './reports.ts';
 import type { TrafficPauses } from './traffic-pauses.ts';
@@ -29,7 +29,7 @@ export interface DispatcherDependencies {
   readonly waiting: Pick<WaitingCalls, 'queue'>;
   readonly reports: Pick<Reports, 'of' | 'addPath'>;
   readonly pauses: Pick<TrafficPauses, 'begin'>;
-  readonly node: () => Pick<Lease, 'featureLevel'>;
+  readonly node: () => Pick<CacheLease, 'featureLevel'>;
   readonly tracing?: Tracing | undefined;
   readonly clock: Clock;
 }

@@ -35,9 +35,9 @@ import type { SocketExchange } from '../clients/socket-exchange.ts';
 import type { GatewayParts } from '../loans/borrowed.ts';
 import type {
   Ask,
+  CacheLease,
   FromGateway,
   GatewaySettings,
-  Lease,
   ListenerName,
   Purpose,
   ToGateway,
@@ -80,7 +80,7 @@ export class Gateway {
   readonly #listeners: Readonly<Record<ListenerName, Listener>>;
   readonly #relays = new WeakMap<ClientConnection, ApiRelay>();
   readonly #stack = new DisposableStack();
-  #node: Lease = { validMs: 0, featureLevel: BASE_LEVEL, weights: new Map(), logsRequests: false };
+  #node: CacheLease = { validMs: 0, featureLevel: BASE_LEVEL, weights: new Map(), logsRequests: false };
   #secureContext: SecureContext | null = null;
   #wasCrowded = false;
 
@@ -211,7 +211,7 @@ export class Gateway {
   }
 
   /** Returns for how long the lease is valid. */
-  #follow(lease: Lease): number {
+  #follow(lease: CacheLease): number {
     this.#node = lease;
     this.#accounts.setWeights(lease.weights);
     return lease.validMs;

@@ -7,6 +7,7 @@
  * The daemon still owns the process, so the daemon kills the process and reports its exit.
  */
 
+import assert from 'node:assert/strict';
 import type {
   Call,
   CallResult,
@@ -173,6 +174,7 @@ export abstract class Borrowed {
   async execute(call: Call, queuedAtMs: number): Promise<ExecutedCall | null> {
     const { clock } = this.deps;
     const { timeLimitMs, limitsInactivity } = this.terms;
+    assert(this.freeSlots > 0, 'a call needs a free slot');
     this.#wake();
     this.tally.account(this.#pending++, clock.monotonicMs());
     this.#peak = Math.max(this.#peak, this.#pending);
@@ -287,6 +289,7 @@ export abstract class Borrowed {
   }
 
   release(): void {
+    assert(this.uses.call > 0, 'more calls have ended than have begun');
     this.uses.call -= 1;
   }
 

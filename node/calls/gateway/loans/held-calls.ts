@@ -6,12 +6,12 @@ import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Clock, Logger } from '../../../base/lib/ports.ts';
 import type { PipeUser } from '../../../worker/handlers/process-loans.ts';
 import type {
-  Borrower,
   CallHolder,
   Grant,
   HeldResult,
   Loan,
   LoanKind,
+  LoanListener,
   LoanTerms,
   RoutedCall,
 } from '../../host/types.ts';
@@ -74,7 +74,7 @@ class HeldCall implements CallHolder {
     return this.latency.promise;
   }
 
-  run(grant: Grant, lend: (borrower: Borrower) => Loan, onHead: () => void): Promise<HeldResult> {
+  run(grant: Grant, lend: (borrower: LoanListener) => Loan, onHead: () => void): Promise<HeldResult> {
     const announce = (terms: LoanTerms): void => this.#send({ type: 'run', terms, grant });
     return this.#carryOut(
       () => this.#deps.lender.grant(this.#id, this.#ticket, lend, announce),

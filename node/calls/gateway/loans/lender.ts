@@ -2,7 +2,7 @@
 
 import type { Logger } from '../../../base/lib/ports.ts';
 import type { PipeUser } from '../../../worker/handlers/process-loans.ts';
-import type { Borrower, Loan, LoanKind, LoanTerms } from '../../host/types.ts';
+import type { Loan, LoanKind, LoanListener, LoanTerms } from '../../host/types.ts';
 import type { GatewayCalls } from '../../routing/gateway-calls.ts';
 import type { LoanEvent, Ticket, ToBorrower, ToLender } from './messages.ts';
 
@@ -46,7 +46,7 @@ export class Lender {
   grant(
     id: number,
     { taskId, kind }: Pick<Ticket, 'taskId' | 'kind'>,
-    lend: (borrower: Borrower) => Loan,
+    lend: (borrower: LoanListener) => Loan,
     announce: (terms: LoanTerms) => void,
   ): void {
     const { borrower, sendEvents } = this.#borrowerOf(id, kind);
@@ -98,7 +98,7 @@ export class Lender {
   }
 
   /** The borrower's events wait until `sendEvents` is called, because the gateway must know the loan first. */
-  #borrowerOf(loan: number, kind: LoanKind): { borrower: Borrower; sendEvents: () => void } {
+  #borrowerOf(loan: number, kind: LoanKind): { borrower: LoanListener; sendEvents: () => void } {
     const { gateway, send } = this.#deps;
     let early: LoanEvent[] | null = [];
     const post = (event: LoanEvent): void => void (early === null ? send(event) : early.push(event));

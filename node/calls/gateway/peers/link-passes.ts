@@ -27,24 +27,24 @@ export class LinkPasses {
   /** Returns null if the member has too many unused passes. */
   issue(member: NodeId, kind: LinkKind): LinkPass | null {
     const nowMs = this.#clock.monotonicMs();
-    for (const [ticket, { untilMs }] of this.#issued) if (nowMs >= untilMs) this.#issued.delete(ticket);
+    for (const [passId, { untilMs }] of this.#issued) if (nowMs >= untilMs) this.#issued.delete(passId);
     if ([...this.#issued.values()].filter((each) => each.member === member).length >= MAX_UNUSED_PASSES)
       return null;
-    const ticket = randomBytes(16).toString('hex');
+    const passId = randomBytes(16).toString('hex');
     const key = randomBytes(32);
-    this.#issued.set(ticket, { member, kind, key, untilMs: nowMs + HANDSHAKE_MS });
-    return { ticket, key };
+    this.#issued.set(passId, { member, kind, key, untilMs: nowMs + HANDSHAKE_MS });
+    return { ticket: passId, key };
   }
 
-  /** Returns null for a ticket that is unknown, used or expired. */
-  redeem(ticket: string): IssuedPass | null {
-    const pass = this.#issued.get(ticket);
-    this.#issued.delete(ticket);
+  /** Returns null for a pass that is unknown, used or expired. */
+  redeem(passId: string): IssuedPass | null {
+    const pass = this.#issued.get(passId);
+    this.#issued.delete(passId);
     return pass !== undefined && this.#clock.monotonicMs() < pass.untilMs ? pass : null;
   }
 
   revoke(member: NodeId): void {
-    for (const [ticket, pass] of this.#issued) if (pass.member === member) this.#issued.delete(ticket);
+    for (const [passId, pass] of this.#issued) if (pass.member === member) this.#issued.delete(passId);
   }
 }
 

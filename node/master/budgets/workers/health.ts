@@ -10,14 +10,14 @@ import { NO_EXITS } from '../../../calls/host/restart-policy.ts';
 import { shortLine } from '../../../calls/host/site-health.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
 import { NODE_EJECTED, type SickNode } from '../../scheduler/ejections.ts';
-import { EJECTION, Outliers, type Pace, TRUCE } from '../../scheduler/outliers.ts';
+import { EJECTION, type EjectionTimes, Outliers, TRUCE } from '../../scheduler/outliers.ts';
 import type { FunctionScalerDependencies } from '../function-budget.ts';
 import { fingerprintOf } from './fingerprint.ts';
 import type { Kind } from './groups.ts';
 import type { Condition } from './plan.ts';
 
 /** A readmitted node is tested by moving a healthy worker there, so that is done rarely. */
-const PACE: Omit<Pace, 'leastTruceMs'> = {
+const EJECTION_TIMES: Omit<EjectionTimes, 'leastTruceMs'> = {
   ejection: { ...EJECTION, 'load-failed': { firstMs: 60_000, longestMs: 3_600_000 } },
   trialMs: 600_000,
 };
@@ -65,7 +65,7 @@ const steadyAfterMs = ({ failure }: History, ownRanMs = 0): number =>
 function newHistory(kind: Kind): History {
   // Code that has worked may be waiting out an outage on a sick node, so only other code rests for long.
   const leastTruceMs = (): number => (history.longestUpMs >= steadyAfterMs(history) ? 0 : TRUCE.longestMs);
-  const outliers = new Outliers({ ...PACE, leastTruceMs });
+  const outliers = new Outliers({ ...EJECTION_TIMES, leastTruceMs });
   const history: History = { kind, outliers, failure: null, unsteadyAtMs: 0, longestUpMs: 0 };
   return history;
 }

@@ -12,7 +12,7 @@ import type { NodeCandidate } from '../candidates.ts';
 import type { FunctionBudget, FunctionScalerDependencies } from '../function-budget.ts';
 import type { FunctionScaler } from '../function-scaler.ts';
 import { groupKeyOf, type Kind } from './groups.ts';
-import { type Footprint, type Place, placeOrder } from './spread.ts';
+import { type Place, placeOrder, type Reservation } from './spread.ts';
 
 /** A node gets running workers only after it has been available for this long, so that one that flaps restarts none. */
 const SETTLED_MS = 20_000;
@@ -36,7 +36,7 @@ export const keyOfBlock = memoized(({ spec, processType = '' }: BudgetBlock): st
   groupKeyOf({ ...spec, name: spec.functionName ?? '' }, processType),
 );
 
-const footprintOf = memoized((block: BudgetBlock): Place & Footprint => ({
+const reservationOf = memoized((block: BudgetBlock): Place & Reservation => ({
   ...block.assignment,
   key: keyOfBlock(block),
   cpus: block.spec.needs?.cpus ?? 0,
@@ -60,7 +60,7 @@ export class WorkerPlacer {
   withRoom(kind: Kind): NodeCandidate[] {
     const cpus = kind.task.needs?.cpus;
     if (cpus === undefined) return this.#candidates(kind);
-    const byDomain = Map.groupBy(this.#deps.ledger.workers().map(footprintOf), keyOf);
+    const byDomain = Map.groupBy(this.#deps.ledger.workers().map(reservationOf), keyOf);
     return this.#candidates(kind).filter(({ offers }) =>
       offers.some(
         (offer) =>
@@ -140,7 +140,7 @@ export class WorkerPlacer {
         others: ledger
           .workers()
           .filter(({ spec, state }) => spec.id !== moved?.spec.id && state !== 'draining')
-          .map(footprintOf),
+          .map(reservationOf),
         gap: gap(),
       },
     );

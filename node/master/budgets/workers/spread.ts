@@ -5,7 +5,7 @@ import { type DomainOffer, keyOf } from '../../scheduler/capacity/offers.ts';
 
 export type Place = Pick<DomainOffer, 'node' | 'domain'>;
 
-export interface Footprint {
+export interface Reservation {
   readonly key: string;
   /** The CPUs that the worker reserves. */
   readonly cpus: number;
@@ -14,7 +14,7 @@ export interface Footprint {
 export interface Layout {
   readonly domains: readonly (Place & Pick<DomainOffer, 'cpus'>)[];
   /** All workers but the one to place. */
-  readonly others: readonly (Place & Footprint)[];
+  readonly others: readonly (Place & Reservation)[];
   /** The CPUs that should remain unreserved on one domain, for a build or for a large worker that waits. */
   readonly gap: number;
 }
@@ -24,7 +24,7 @@ export interface Layout {
  * process type, so that the loss of a node stops few of its workers, and then nodes with fewer workers than CPUs.
  */
 export function placeOrder(
-  worker: Footprint,
+  worker: Reservation,
   { domains, others, gap }: Layout,
 ): (a: Place, b: Place) => number {
   const free = new Map(domains.map((each) => [keyOf(each), each.cpus]));

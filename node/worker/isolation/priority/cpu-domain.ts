@@ -1,6 +1,6 @@
 /**
  * Schedules the processes of one LLC domain. It measures them, lets `ShareLevels` find their levels, and applies those
- * as kernel priorities and `Turns`. `CallProtection` and `OwnCores` act on single calls. Deterministic, given a clock.
+ * as kernel priorities and `TimeSlicer`. `CallProtection` and `OwnCores` act on single calls. Deterministic, given a clock.
  */
 
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
@@ -10,7 +10,7 @@ import { type ManagedOptions, ManagedProcess } from './managed-process.ts';
 import { type Core, OwnCores } from './own-cores.ts';
 import type { Owner } from './share-levels.ts';
 import { accountOf, type Load, ShareLevels } from './share-levels.ts';
-import { Turns } from './turns.ts';
+import { TimeSlicer } from './time-slicer.ts';
 import type { PriorityControl, Work } from './types.ts';
 
 const TICK_MS = 250;
@@ -60,7 +60,7 @@ export class CpuDomain {
   readonly #active = new Set<ManagedProcess>();
   readonly #targets = new Set<ManagedProcess>();
   readonly #levels: ShareLevels;
-  readonly #turns: Turns;
+  readonly #slicer: TimeSlicer;
   readonly #protection: CallProtection;
   readonly #cores: OwnCores | undefined;
   readonly #ended: ((intervalMs: number) => Load)[] = [];
@@ -81,7 +81,7 @@ export class CpuDomain {
     this.#deps = dependencies;
     this.#levels = new ShareLevels(options);
     const parts = { processes: this.#active, levels: this.#levels, clock: dependencies.clock };
-    this.#turns = new Turns(parts);
+    this.#slicer = new TimeSlicer(parts);
     const { polls } = dependencies.budgets;
     this.#protection = new CallProtection(options, { ...parts, polls });
     this.#cores = options.cores && new OwnCores(options.cores, { ...parts, polls });
@@ -129,7 +129,7 @@ export class CpuDomain {
     this.#cancelTick?.();
     this.#cancelTick = null;
     this.#isDozing = false;
-    this.#turns.stop();
+    this.#slicer.stop();
     this.#protection.stop();
     this.#cores?.stop();
   }
@@ -143,7 +143,7 @@ export class CpuDomain {
     if (isFirstTarget) this.#deps.onChange();
     this.#noteCalls(nowMs);
     this.#prioritize(process);
-    this.#turns.onBegin(process);
+    this.#slicer.onBegin(process);
     this.#protection.onBegin(process);
     this.#cores?.onBegin(process);
     if (this.#isDozing && !this.#isLone) this.#rouse();
@@ -246,7 +246,7 @@ export class CpuDomain {
       this.#prioritize(each);
       each.recheck();
     }
-    this.#turns.refresh();
+    this.#slicer.refresh();
     this.#protection.refresh();
     this.#cores?.refresh();
     this.load = active.filter(({ work }) => work !== null).length / cpus;

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import type { CallSpan, ClassRequest } from '../../../../node/llc/classes/types.ts';
 import { popCount } from '../../../../node/llc/masks.ts';
-import type { Lease } from '../../../../node/llc/partitions/types.ts';
+import type { PartitionLease } from '../../../../node/llc/partitions/types.ts';
 import { cases } from '../../../support/thorough.ts';
 import { asking, groupWith, type Hosted, host, idle, maskOf, observed, SENSITIVE } from './classes-rig.ts';
 import { Rig } from './partitions-rig.ts';
@@ -54,7 +54,7 @@ test('cache classes never share exclusive ways or get only reserved ways, and ca
       await using rig = new Rig({ machine });
       const functions: Called['hosted'][] = [];
       const calls: Called[] = [];
-      const runs: { readonly lease: Lease; readonly isExclusive: boolean }[] = [];
+      const runs: { readonly lease: PartitionLease; readonly isExclusive: boolean }[] = [];
       const overlaps: string[] = [];
       const isOverlapped = async (group: string, domain: number): Promise<boolean> => {
         const mask = await rig.mask(group, domain);

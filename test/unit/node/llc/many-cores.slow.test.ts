@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { popCount } from '../../../../node/llc/masks.ts';
-import type { Lease } from '../../../../node/llc/partitions/types.ts';
+import type { PartitionLease } from '../../../../node/llc/partitions/types.ts';
 import { freeWaysOf, inGroupOf, Rig, take } from './partitions-rig.ts';
 
 const BEST_EFFORT = { ways: 1, yields: { wanted: 1, waiting: 0 } };
@@ -49,7 +49,7 @@ describe('more best-effort runs than ways', () => {
     test(`40 ${name} runs share all allocatable ways, and make room for a guarantee`, async () => {
       await using rig = new Rig();
       const node = await rig.node();
-      const leases: Lease[] = [];
+      const leases: PartitionLease[] = [];
       for (let i = 0; i < 40; i++) leases.push(await take(rig, node, request));
       for (const { group, enforcement } of leases)
         assert.deepEqual([await rig.mask(group ?? ''), enforcement], [0x3ff, 'shared']);
@@ -70,7 +70,7 @@ describe('more best-effort runs than ways', () => {
     const property = fc.asyncProperty(steps, fc.constantFrom(3, 4, 8), async (all, closids) => {
       await using rig = new Rig({ machine: { closids } });
       const node = await rig.node('node-a', rig.fs);
-      const live: { lease: Lease; isGuaranteed: boolean }[] = [];
+      const live: { lease: PartitionLease; isGuaranteed: boolean }[] = [];
       for (const [index, { kind, ways, domain, ends }] of all.entries()) {
         const [ended] = ends === null ? [] : live.splice(ends % (live.length + 1), 1);
         if (ended) await node.release(ended.lease);

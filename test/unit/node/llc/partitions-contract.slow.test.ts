@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import type { Lease, PartitionRequest, Partitions } from '../../../../node/llc/partitions/types.ts';
+import type { PartitionLease, PartitionRequest, Partitions } from '../../../../node/llc/partitions/types.ts';
 import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced.ts';
 import { ResctrlError, type ResctrlFs } from '../../../../node/llc/resctrl/port.ts';
 import { KernelDirectory } from '../../../external/resctrl/kernel-directory.ts';
@@ -14,8 +14,8 @@ interface Implementation {
   readonly name: string;
   readonly open: (rig: Rig) => Promise<Partitions>;
   /** The expected status of a cache-sensitive run (`own`) and of an insensitive one (`shared`). */
-  readonly own: Pick<Lease, 'hold' | 'enforcement'>;
-  readonly shared: Pick<Lease, 'hold' | 'enforcement'>;
+  readonly own: Pick<PartitionLease, 'hold' | 'enforcement'>;
+  readonly shared: Pick<PartitionLease, 'hold' | 'enforcement'>;
   /** The expected reason why a lease is not enforced. */
   readonly why: RegExp | null;
 }
@@ -81,7 +81,7 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
     const allocate = async (
       partitions: Partitions,
       change: Partial<PartitionRequest> = {},
-    ): Promise<Lease> => {
+    ): Promise<PartitionLease> => {
       const answer = await partitions.acquire({ ...request, ...change });
       assert.ok(answer.ok, answer.ok ? '' : answer.error.message);
       return answer.value;
@@ -152,7 +152,7 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
     });
 
     check('the pool holds four cache-insensitive runs per way, up to four ways', async (partitions) => {
-      const leases: Lease[] = [];
+      const leases: PartitionLease[] = [];
       const free: number[] = [];
       for (let run = 0; run < 16; run++) {
         leases.push(await allocate(partitions, { runId: `s${run}`, ways: 1, sensitive: false }));
@@ -203,7 +203,7 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
     });
 
     check('concurrent requests and releases never allocate a way twice', async (partitions, rig) => {
-      const leases: Lease[] = [];
+      const leases: PartitionLease[] = [];
       for (let round = 0; round < 3; round++) {
         const back = leases.splice(0, 3).map((lease) => partitions.release(lease));
         const asked = Array.from({ length: 8 }, (_, index) =>
@@ -277,7 +277,7 @@ describe('PartitionManager', () => {
       async (actions, closids) => {
         await using rig = new Rig({ machine: { closids } });
         const node = await rig.node();
-        const held: Lease[] = [];
+        const held: PartitionLease[] = [];
         for (const step of actions) {
           if ('take' in step) {
             const { take: ways, domain, sensitive } = step;
@@ -330,9 +330,9 @@ describe('PartitionManager', () => {
       'node-a',
       faulty(watched(rig), (path, text) => refuse && path.includes('late') && text.startsWith('L3')),
     );
-    const held: Lease[] = [];
+    const held: PartitionLease[] = [];
     for (const ways of [3, 2, 3, 2]) held.push(await take(rig, node, { ways }));
-    for (const index of [0, 2]) await node.release(held[index] as Lease);
+    for (const index of [0, 2]) await node.release(held[index] as PartitionLease);
     const before = [held[1]?.mask, held[3]?.mask];
     refuse = true;
     const late = await take(rig, node, { runId: 'late', ways: 6 });
@@ -340,7 +340,7 @@ describe('PartitionManager', () => {
     assert.match(late.reason ?? '', /EINVAL/);
     assert.deepEqual([held[1]?.mask, held[3]?.mask], before);
     for (const lease of [held[1], held[3]])
-      assert.equal((await redetect(node, lease as Lease)).enforcement, 'enforced');
+      assert.equal((await redetect(node, lease as PartitionLease)).enforcement, 'enforced');
     assert.equal((await rig.groups()).length, 2);
   });
 
@@ -448,7 +448,7 @@ describe('PartitionManager', () => {
 });
 
 /** Checks that the kernel has exactly the leases' groups, with their reported masks, and that no two masks overlap. */
-async function agree(rig: Rig, node: Partitions, held: readonly Lease[]): Promise<void> {
+async function agree(rig: Rig, node: Partitions, held: readonly PartitionLease[]): Promise<void> {
   const ours = (await rig.groups()).filter((name) => name.startsWith('fsched-'));
   const told = new Set(held.map(({ group }) => group).filter((group) => group !== null));
   assert.deepEqual(ours, [...told].sort(), 'groups');

@@ -1,7 +1,7 @@
 /** Hundreds of runs on a small machine must leak no group, CLOSID, monitoring id, way, thread or lease. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Lease } from '../../../../node/llc/partitions/types.ts';
+import type { PartitionLease } from '../../../../node/llc/partitions/types.ts';
 import { IS_THOROUGH } from '../../../support/thorough.ts';
 import { freeWaysOf, Rig } from './partitions-rig.ts';
 
@@ -12,7 +12,7 @@ test(`${RUNS} runs of all kinds leave resctrl in its original state`, async () =
   const before = await Promise.all(['schemata', 'info/L3/bit_usage'].map((path) => rig.fs.read(path)));
   // Use the emulator directly, because `watched` would scan all groups after each write.
   const node = await rig.node('node-a', rig.fs);
-  const held: { readonly lease: Lease; readonly pid: number }[] = [];
+  const held: { readonly lease: PartitionLease; readonly pid: number }[] = [];
   const seen = new Map<string, number>();
   const end = async (index: number): Promise<void> => {
     const [over] = held.splice(index, 1);

@@ -7,7 +7,7 @@ import type { EmulatedMachine } from '../../../../node/llc/emulator/machine.ts';
 import { PartitionManager, type PartitionManagerOptions } from '../../../../node/llc/partitions/manager.ts';
 import type {
   EnforcementStatus,
-  Lease,
+  PartitionLease,
   PartitionRequest,
   Partitions,
 } from '../../../../node/llc/partitions/types.ts';
@@ -196,7 +196,7 @@ export const freeWaysOf = (partitions: Pick<Partitions, 'view'>, domain: number)
   partitions.view().domains.find(({ id }) => id === domain)?.freeWays ?? 0;
 
 /** A lease's enforcement status after the next maintenance round. */
-export async function redetect(manager: PartitionManager, lease: Lease): Promise<EnforcementStatus> {
+export async function redetect(manager: PartitionManager, lease: PartitionLease): Promise<EnforcementStatus> {
   await manager.maintain();
   return { enforcement: lease.enforcement, reason: lease.reason };
 }
@@ -207,7 +207,7 @@ export async function take(
   rig: Rig,
   manager: PartitionManager,
   request: Partial<PartitionRequest> = {},
-): Promise<Lease> {
+): Promise<PartitionLease> {
   const full = { runId: `run${runs++}`, attempt: 1, domain: 0, ways: 2, sensitive: true, ...request };
   const answer = await rig.drive(manager.acquire(full));
   assert.ok(answer.ok, answer.ok ? '' : answer.error.message);
@@ -256,6 +256,6 @@ export function watched(rig: Rig): ResctrlFs {
 }
 
 /** Threads in the group of a lease. */
-export async function inGroupOf(rig: Rig, lease: Lease): Promise<number[]> {
+export async function inGroupOf(rig: Rig, lease: PartitionLease): Promise<number[]> {
   return (await rig.fs.read(`${lease.group}/tasks`)).split('\n').filter(Boolean).map(Number);
 }

@@ -3,7 +3,7 @@
  * sent to the kernel in their order, its warnings, and the leases that changed.
  */
 import assert from 'node:assert/strict';
-import type { Lease } from '../../../../node/llc/partitions/types.ts';
+import type { PartitionLease } from '../../../../node/llc/partitions/types.ts';
 import { ERRNOS, ResctrlError, type ResctrlFs } from '../../../../node/llc/resctrl/port.ts';
 import { call, host, observed } from './classes-rig.ts';
 import { Rig } from './partitions-rig.ts';
@@ -56,7 +56,7 @@ export async function play([machine = '', ...commands]: readonly string[]): Prom
   });
   const sent: string[] = [];
   const faults = new Map<string, string[]>();
-  const leases = new Map<string, Lease>();
+  const leases = new Map<string, PartitionLease>();
   const shown = new Map<string, string>();
   const node = await rig.node('node-a', recording(rig, sent, faults));
   const leaseOf = (name: string) => leases.get(name) ?? assert.fail(`no lease ${name}`);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { DEFAULT_POOL_LIMITS } from '../../../../node/llc/allocation/types.ts';
-import type { Lease } from '../../../../node/llc/partitions/types.ts';
+import type { PartitionLease } from '../../../../node/llc/partitions/types.ts';
 import { ResctrlError } from '../../../../node/llc/resctrl/port.ts';
 import { freeWaysOf, inGroupOf, Rig, type RigOptions, redetect, take } from './partitions-rig.ts';
 
@@ -227,7 +227,7 @@ describe('the memory bandwidth of a run', () => {
   const rigWith = (options: RigOptions = {}): Rig =>
     new Rig({ manager: { runBandwidth: true }, ...options, machine: { mba: MBA, ...options.machine } });
 
-  const bandwidth = async (rig: Rig, { group }: Lease) =>
+  const bandwidth = async (rig: Rig, { group }: PartitionLease) =>
     /MB:0=\s*(\d+);8=\s*(\d+)/
       .exec(await rig.fs.read(`${group}/schemata`))
       ?.slice(1)

@@ -15,7 +15,7 @@ import {
 } from '../../../../node/llc/allocation/yielding.ts';
 import { domainState, span } from '../../../support/builders/ways.ts';
 
-const POOLED: PoolMember = { id: 'p', ways: 1, waiting: false, ticket: 0 };
+const POOLED: PoolMember = { id: 'p', ways: 1, waiting: false, arrival: 0 };
 const LIMITS = { ...DEFAULT_POOL_LIMITS, membersPerWay: 1, maxWays: 9 };
 const stepTo = (to: Step['to'], domain = 0): Step => ({ domain, holder: 'g', from: null, to });
 const demandOf = (need: number, waiting: number) => ({

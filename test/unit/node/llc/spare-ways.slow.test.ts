@@ -5,7 +5,7 @@ import { allocate, openWays } from '../../../../node/llc/allocation/allocator.ts
 import { openDomain } from '../../../../node/llc/allocation/domain.ts';
 import { mayKeepSpare, spareSpans } from '../../../../node/llc/allocation/spare.ts';
 import type { DomainState } from '../../../../node/llc/allocation/types.ts';
-import type { Lease } from '../../../../node/llc/partitions/types.ts';
+import type { PartitionLease } from '../../../../node/llc/partitions/types.ts';
 import { ResctrlError } from '../../../../node/llc/resctrl/port.ts';
 import { cases } from '../../../support/thorough.ts';
 import { freeWaysOf, Rig, redetect, take } from './partitions-rig.ts';
@@ -153,7 +153,7 @@ describe('a partition', () => {
         // The rig checks all masks after each write, and again when the rig is disposed of.
         await using rig = new Rig();
         const node = await rig.node();
-        const leases: Lease[] = [];
+        const leases: PartitionLease[] = [];
         for (const { ways, sensitive, gives, foreign } of steps) {
           const [oldest] = leases;
           if (gives && oldest !== undefined) await node.release(leases.shift() ?? oldest);

@@ -6,7 +6,7 @@ import { openDomain, unreservedWays } from '../../../../node/llc/allocation/doma
 import { rebase } from '../../../../node/llc/allocation/rebase.ts';
 import type { WayRequest, WayState } from '../../../../node/llc/allocation/types.ts';
 import { sharedSpans } from '../../../../node/llc/allocation/yielding.ts';
-import type { Lease, PartitionRequest } from '../../../../node/llc/partitions/types.ts';
+import type { PartitionLease, PartitionRequest } from '../../../../node/llc/partitions/types.ts';
 import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced.ts';
 import { cases } from '../../../support/thorough.ts';
 import { checkState, checkSteps } from './allocation-model.ts';
@@ -178,7 +178,7 @@ describe('best-effort runs with too few ways', () => {
     await using rig = new Rig();
     const node = await rig.node();
     const pooled = { ways: 1, sensitive: false };
-    const others: Lease[] = [];
+    const others: PartitionLease[] = [];
     for (const request of [yields(3), yields(3), yields(3), pooled])
       others.push(await start(rig, node, request));
     const threads = () => Promise.all(others.map((lease) => inGroupOf(rig, lease)));
@@ -256,7 +256,7 @@ describe('best-effort runs with too few ways', () => {
         // The rig checks all masks after each write, and again when the rig is disposed of.
         await using rig = new Rig();
         const node = await rig.node();
-        const leases: Lease[] = [];
+        const leases: PartitionLease[] = [];
         for (const [index, { ways, does, sensitive, gives, foreign }] of steps.entries()) {
           const [oldest] = leases;
           if (gives && oldest !== undefined) await node.release(leases.shift() ?? oldest);

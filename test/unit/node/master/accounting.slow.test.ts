@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { AllocatedWays, type Holder, holderOf } from '../../../../node/cluster/state/allocated-ways.ts';
-import type { Lease, Partitions } from '../../../../node/llc/partitions/types.ts';
+import type { PartitionLease, Partitions } from '../../../../node/llc/partitions/types.ts';
 import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced.ts';
 import { Offers } from '../../../../node/master/scheduler/capacity/offer-index.ts';
 import { type DomainOffer, offersOf } from '../../../../node/master/scheduler/capacity/offers.ts';
@@ -17,7 +17,7 @@ import { freeWaysOf, Rig, take, watched } from '../llc/partitions-rig.ts';
 const place = (demand: WayDemand, domains: readonly DomainOffer[]) => new Offers(domains).place(demand);
 
 interface Held {
-  readonly lease: Lease;
+  readonly lease: PartitionLease;
   readonly holder: Holder;
 }
 

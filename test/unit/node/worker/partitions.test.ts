@@ -5,7 +5,7 @@ import { describe, test } from 'node:test';
 import { HeldLease } from '../../../../node/llc/partitions/held-lease.ts';
 import {
   type EnforcementStatus,
-  type Lease,
+  type PartitionLease,
   type PartitionRefusal,
   type PartitionRequest,
   unenforced,
@@ -33,7 +33,7 @@ class RecordingPartitions extends UnenforcedPartitions {
     super({ reason: 'noted' }, { topology: { domains: [{ id: 0, cpus: [], ways: 64, wayBytes: 1 }] } });
   }
 
-  override async acquire(request: PartitionRequest): Promise<Outcome<Lease, PartitionRefusal>> {
+  override async acquire(request: PartitionRequest): Promise<Outcome<PartitionLease, PartitionRefusal>> {
     const answer = await super.acquire(request);
     if (!answer.ok) return answer;
     const lease = HeldLease.of(answer.value);
@@ -44,7 +44,7 @@ class RecordingPartitions extends UnenforcedPartitions {
     return answer;
   }
 
-  override async enter(lease: Lease, pid: number): Promise<EnforcementStatus> {
+  override async enter(lease: PartitionLease, pid: number): Promise<EnforcementStatus> {
     // Records whether the exec is still to come. It reads cmdline, because only root may read the process's `exe`
     // link.
     const [command] = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
@@ -58,7 +58,7 @@ class RecordingPartitions extends UnenforcedPartitions {
     return USE;
   }
 
-  override async release(lease: Lease): Promise<void> {
+  override async release(lease: PartitionLease): Promise<void> {
     this.calls.push(`release ${lease.runId}`);
     return super.release(lease);
   }

@@ -1,7 +1,7 @@
 /** Operations on functions and their versions. */
 
 import { ApiError } from '../../../../calls/http/errors.ts';
-import { type Found, LATEST, revisionOf } from '../../../../master/lambda/lookup.ts';
+import { type Found, LATEST, revisionIdOf } from '../../../../master/lambda/lookup.ts';
 import { changeTags } from '../../../../master/lambda/resources.ts';
 import { destinationArn } from './event-configs.ts';
 import {
@@ -67,7 +67,7 @@ function present(call: Call, found: Found, qualifier: string | null) {
     CodeSize: task.size,
     CodeSha256: image === undefined ? Buffer.from(task.sha256, 'hex').toString('base64') : task.sha256,
     LastModified: timestampOf(task.createdAtMs),
-    RevisionId: revisionOf({ ...found, ...(found.alias && { alias: null }) }),
+    RevisionId: revisionIdOf({ ...found, ...(found.alias && { alias: null }) }),
     State: 'Active',
     LastUpdateStatus: 'Successful',
     PackageType: image === undefined ? 'Zip' : 'Image',

@@ -5,7 +5,7 @@ import type { Value } from '../../../../../protocols/schema/fields.ts';
 import { AuthType, type Statement } from '../../../../../protocols/schema/lambda.ts';
 import { notFound } from '../../../../../protocols/schema/outcome.ts';
 import { tokenRecipe } from '../../../../base/lib/token-advice.ts';
-import { type Found, isVersionNumber, revisionOf, type Target } from '../../../../master/lambda/lookup.ts';
+import { type Found, isVersionNumber, revisionIdOf, type Target } from '../../../../master/lambda/lookup.ts';
 import { addStatement, removeStatement } from '../../../../master/lambda/resources.ts';
 import { RevisionId } from './function-requests.ts';
 import { arnOf, type Call, type Operation, parse, resultOf, targetOf, unsupported } from './operation.ts';
@@ -76,7 +76,7 @@ function get(call: Call): object {
   if (Statement.length === 0) resultOf(notFound(`${found.task.name} has no policy`));
   return {
     Policy: JSON.stringify({ Version: '2012-10-17', Id: 'default', Statement }),
-    RevisionId: revisionOf(found),
+    RevisionId: revisionIdOf(found),
   };
 }
 

@@ -17,7 +17,7 @@ export const EXITED = { exitStatus: 3, signal: null, outOfMemoryAtBytes: null, o
 export const RECALL = { type: 'recalled', loan: 7 } as const;
 export const callOf = (requestId: string) => ({ requestId, event: Buffer.from('1') });
 
-/** Does for one process what a `Borrower` does for all. */
+/** Does for one process what a `LoanListener` does for all. */
 export function reviewUntilReturned(process: Borrowed, clock: FakeClock): void {
   const cancel = clock.every(REPORT_MS, () => {
     if (!process.isReturned) process.review(clock.monotonicMs(), 0);

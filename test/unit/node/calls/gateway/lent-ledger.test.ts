@@ -12,7 +12,12 @@ import {
   SiteLoans,
   STEADY_DEMAND,
 } from '../../../../../node/calls/host/site-loans.ts';
-import { type Borrower, type Loan, type LoanUse, NO_BUDGET } from '../../../../../node/calls/host/types.ts';
+import {
+  type Loan,
+  type LoanListener,
+  type LoanUse,
+  NO_BUDGET,
+} from '../../../../../node/calls/host/types.ts';
 import { A_FAULT, unexpected } from '../../../../support/builders/calls.ts';
 import { aLoan, NO_USE } from '../../../../support/builders/calls-gateway.ts';
 import {
@@ -48,7 +53,7 @@ function recorder() {
 function lenderOf() {
   const { note, taken } = recorder();
   const sent: ToBorrower[] = [];
-  const world = { isFailing: false, borrowers: [] as Borrower[] };
+  const world = { isFailing: false, borrowers: [] as LoanListener[] };
   const loan = aLoan({ close: note('close'), kill: note('kill'), report: note('report') });
   const lender = new Lender({
     gateway: GATEWAY,
@@ -100,7 +105,7 @@ test('a gateway learns of a standing or granted loan before it learns of its ear
   const borrowing = borrow();
   world.borrowers[0]?.onRecall();
   assert.partialDeepStrictEqual(await borrowing, [{ type: 'lent' }, { type: 'recalled' }]);
-  const lend = (borrower: Borrower) => {
+  const lend = (borrower: LoanListener) => {
     borrower.onPause(true);
     return loan;
   };
@@ -224,7 +229,7 @@ function siteOf(busy: number, concurrency: number) {
     return settled();
   };
   /** The result's `loan` is undefined while the request waits. */
-  function request(kind: Borrower['kind'], name = '') {
+  function request(kind: LoanListener['kind'], name = '') {
     const result: { loan?: Loan | null } = {};
     const borrower = {
       kind,
@@ -238,7 +243,7 @@ function siteOf(busy: number, concurrency: number) {
       .then((loan) => (result.loan = loan));
     return result;
   }
-  async function borrow(kind: Borrower['kind'], name = '') {
+  async function borrow(kind: LoanListener['kind'], name = '') {
     const result = request(kind, name);
     await grant();
     return result.loan;

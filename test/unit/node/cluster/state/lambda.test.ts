@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { encodeCommand } from '../../../../../node/cluster/state/commands.ts';
 import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
-import { find, revisionOf } from '../../../../../node/master/lambda/lookup.ts';
+import { find, revisionIdOf } from '../../../../../node/master/lambda/lookup.ts';
 import { createUrl, deleteUrl, urlOf } from '../../../../../node/master/lambda/resources.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import type { LambdaResource, LambdaVersion } from '../../../../../protocols/schema/lambda.ts';
@@ -120,7 +120,7 @@ test('a function URL is deleted with its function or alias, and an alias shows w
 
 test('the revision of $LATEST changes on an update or policy change, but published versions keep theirs', () => {
   const { add, put, lookUp } = setUp();
-  const revisions = () => [null, '1'].map((qualifier) => revisionOf(lookUp(qualifier) ?? assert.fail()));
+  const revisions = () => [null, '1'].map((qualifier) => revisionIdOf(lookUp(qualifier) ?? assert.fail()));
   add('a', 'published');
   const seen = revisions();
   put(PUBLIC);

@@ -5,14 +5,14 @@ import { accountOf, runningShare, type ShareLevels } from './share-levels.ts';
 
 const TURN_MS = 20;
 
-interface TurnsDependencies {
+interface TimeSlicerDependencies {
   readonly processes: ReadonlySet<ManagedProcess>;
   readonly levels: Pick<ShareLevels, 'levelOf'>;
   readonly clock: Clock;
 }
 
-export class Turns {
-  readonly #deps: TurnsDependencies;
+export class TimeSlicer {
+  readonly #deps: TimeSlicerDependencies;
   /** The processes of the accounts that take turns. */
   readonly #held = new Set<ManagedProcess>();
   /** By account, the turns that it has earned but not taken. */
@@ -23,7 +23,7 @@ export class Turns {
   #lastEnded = 0;
   #cancel: Cancel | null = null;
 
-  constructor(dependencies: TurnsDependencies) {
+  constructor(dependencies: TimeSlicerDependencies) {
     this.#deps = dependencies;
   }
 
