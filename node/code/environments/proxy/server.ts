@@ -14,7 +14,11 @@ import { socketAddressOf } from '../../../base/os/presence.ts';
 import { type Dialer, Refusal } from './dialer.ts';
 import { PROBLEMS_PATH } from './relay-address.ts';
 
-const MAX_CONNECTIONS = 512;
+/**
+ * One more closes the connection that has been quiet for longest. Yarn 1 opens a tunnel for each package, and closes
+ * none of them.
+ */
+export const MAX_CONNECTIONS = 512;
 const MAX_PROBLEMS = 5;
 const MAX_HOST_LENGTH = 255;
 const HOP_BY_HOP = /^(?:connection|keep-alive|proxy-.*|te|trailer|upgrade|expect)$/;
@@ -42,6 +46,8 @@ export class BuildProxy implements Disposable {
    * Refused and failed connections. Installers hide proxy errors, so the build program fetches and prints this list.
    */
   readonly #problems = new Set<string>();
+  /** The connection that has last received data is at the end. */
+  readonly #clients = new Set<Duplex>();
 
   constructor(dialer: Dialer) {
     this.#dialer = dialer;
@@ -52,13 +58,14 @@ export class BuildProxy implements Disposable {
    */
   async listen(path: string, owner: { readonly uid: number; readonly gid: number } | null): Promise<void> {
     const address = this.#resources.use(socketAddressOf(path));
-    const clients = new Set<Duplex>();
+    const clients = this.#clients;
     const server = createServer((incoming, response) => void this.#forward(incoming, response));
-    server.maxConnections = MAX_CONNECTIONS;
-    // Idle connections are never closed, because an installer might be sending a request at that moment.
+    // Idle connections have no time limit, because an installer might be sending a request at that moment.
     server.keepAliveTimeout = 0;
     server.on('connect', ({ url = '' }, client, head) => void this.#tunnel(url, client, head));
     server.on('connection', (client) => {
+      const [quietest] = clients;
+      if (quietest && clients.size >= MAX_CONNECTIONS) clients.delete(quietest.destroy());
       clients.add(client);
       client.on('error', () => undefined).once('close', () => clients.delete(client));
     });
@@ -87,6 +94,7 @@ export class BuildProxy implements Disposable {
       remote.write(head);
       remote.on('error', () => client.destroy());
       client.pipe(remote).pipe(client);
+      remote.on('data', () => this.#touch(client));
     } catch (error) {
       if (!client.destroyed) this.#record(url, error);
       refuse(error instanceof Refusal ? '403 Forbidden' : '502 Bad Gateway');
@@ -100,6 +108,8 @@ export class BuildProxy implements Disposable {
     // A pipelined request has no socket yet. Serving it would evade the limit on connections.
     if (response.socket === null) return void incoming.socket.destroy();
     const signal = untilClosed(response);
+    const client = incoming.socket;
+    this.#touch(client);
     try {
       const { socket, path, headers } = await this.#dialer.http(url, signal);
       const outgoing = request({
@@ -110,11 +120,16 @@ export class BuildProxy implements Disposable {
       });
       incoming.pipe(outgoing.on('error', () => undefined));
       const [answer] = (await once(outgoing, 'response', { signal })) as [IncomingMessage];
+      answer.on('data', () => this.#touch(client));
       await pipeline(answer, response.writeHead(answer.statusCode ?? 502, endToEnd(answer)));
     } catch (error) {
       if (signal.aborted || response.headersSent) response.destroy();
       else response.writeHead(error instanceof Refusal ? 403 : 502).end(this.#record(url, error));
     }
+  }
+
+  #touch(client: Duplex): void {
+    if (this.#clients.delete(client)) this.#clients.add(client);
   }
 
   #record(url: URL, error: unknown): string {

@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer as createHttpServer, type IncomingMessage, request } from 'node:http';
-import { type AddressInfo, createServer, type Server } from 'node:net';
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import { DialRules } from '../../../../../node/base/net/dial-rules.ts';
 import { Dialer } from '../../../../../node/code/environments/proxy/dialer.ts';
 import { PROBLEMS_PATH } from '../../../../../node/code/environments/proxy/relay-address.ts';
-import { BuildProxy } from '../../../../../node/code/environments/proxy/server.ts';
+import { BuildProxy, MAX_CONNECTIONS } from '../../../../../node/code/environments/proxy/server.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
 
 /**
@@ -31,11 +31,16 @@ async function behind(t: TestContext, scheme: string, upstream: Server) {
     proxy[Symbol.dispose]();
     upstream.close();
   });
-  return async (method: string, path: string): Promise<string> => {
+  const ask = async (method: string, path: string): Promise<string> => {
     const asked = request({ socketPath, method, path, agent: false }).end();
     const [response, socket, head = ''] = await once(asked, method === 'CONNECT' ? 'connect' : 'response');
     return `${response.statusCode} ${head}${await text(socket ?? response)}`;
   };
+  const tunnel = async (): Promise<Socket> => {
+    const asked = request({ socketPath, method: 'CONNECT', path: 'a.test:443', agent: false }).end();
+    return (await once(asked, 'connect'))[1];
+  };
+  return Object.assign(ask, { tunnel });
 }
 
 test("a build's requests and tunnels go through an HTTP proxy with the operator's credentials", async (t) => {
@@ -65,4 +70,23 @@ test("a build's tunnels go through a SOCKS proxy", async (t) => {
   });
   const ask = await behind(t, 'socks5h', upstream);
   assert.equal(await ask('CONNECT', 'a.test:443'), '200 a.test');
+});
+
+test('a client that never closes its tunnels loses the quiet ones, but not a download in progress', async (t) => {
+  const upstream = createHttpServer().on('connect', (_, socket) => {
+    socket.on('error', () => {}).write('HTTP/1.1 200 \r\n\r\n');
+    socket.pipe(socket);
+  });
+  const { tunnel } = await behind(t, 'http', upstream);
+  const echo = async (socket: Socket) => {
+    socket.write('a');
+    return String(await Promise.race([once(socket, 'data'), once(socket, 'end')]));
+  };
+  const busy = await tunnel();
+  const quiet = text(await tunnel());
+  for (let count = 2; count < MAX_CONNECTIONS; count++) await tunnel();
+  await echo(busy);
+  assert.equal(await echo(await tunnel()), 'a');
+  assert.equal(await echo(busy), 'a');
+  assert.equal(await quiet, '');
 });
