@@ -154,6 +154,16 @@ const strictInstall: Rule = async ({ project, build, output }) => {
     : { source: 'the packages that npm rejects, but their versions may change', build: changed };
 };
 
+/** Projects used the field `devEngines` for their own checks, before npm gave it another format. */
+const oldDevEngines: Rule = ({ build, output }) => {
+  if (!output.includes('Invalid property "devEngines.') || build.includes('devEngines')) return undefined;
+  const remove = `node -e "p=require('./package.json');delete p.devEngines;fs.writeFileSync('package.json',JSON.stringify(p))"`;
+  return {
+    source: 'the devEngines of package.json, which npm rejects',
+    build: chain(remove, 'npm install --include=dev', build),
+  };
+};
+
 /** The message is that of ../environments/command/build.ts. */
 const otherOutput: Rule = ({ output }) => {
   const [, directory] = /but it made (\w[\w./-]{0,200})\/index\.html/.exec(output) ?? [];
@@ -169,6 +179,7 @@ export const BUILD_RULES: readonly Rule[] = [
   otherOutput,
   buildVariable,
   strictInstall,
+  oldDevEngines,
   pythonPackage,
   nodeTool,
   developmentPackage,

@@ -15,6 +15,9 @@ const MAX_NOTED = 3;
 /** The template or the source of a front page. An API may have templates too, for its mail, and pages in its docs. */
 const FRONT_PAGE =
   /(?:^|\/)(?:templates|views)\/(?:[\w-]+\/)?(?:index|home|login)\.\w+$|^(?!docs?\/|tests?\/|coverage\/|htmlcov\/)(?:[\w-]+\/){1,2}index\.html$/;
+/** The front page of a router that follows the file system: Next.js, Nuxt, Astro, SvelteKit or Remix. */
+const FRONT_ROUTE =
+  /^(?!(?:docs?|tests?|examples?|website)\/)(?:[\w-]+\/){0,3}(?:app\/(?:[[(][\w-]+[)\]]\/){0,2}page\.[jt]sx?|pages\/index\.(?:[jt]sx|vue|astro)|routes\/(?:\([\w-]+\)\/)?\+page\.svelte|routes\/_index\.[jt]sx)$/;
 const MAX_MANIFEST_BYTES = 256 * 1024;
 
 const offered = (candidate: Candidate): OfferedCandidate => ({
@@ -168,7 +171,7 @@ export function guessOf(
   return {
     isDeclared: chosen.evidence === 'procfile',
     ...(isGiven && { isGiven }),
-    ...(paths.some((path) => FRONT_PAGE.test(path)) && { hasPages: true }),
+    ...(paths.some((path) => FRONT_PAGE.test(path) || FRONT_ROUTE.test(path)) && { hasPages: true }),
     others: offersAmong(candidates.filter(isOffered)),
   };
 }

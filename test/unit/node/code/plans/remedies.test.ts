@@ -171,6 +171,10 @@ test("a Node build gets the variable or the installation that its tool's message
     (await remedy('Run "npm help ci"', {}, { build: '(cd a && npm ci --include=dev)' }))?.build,
     '(cd a && npm install --force --include=dev)',
   );
+  const engines = 'npm error Invalid property "devEngines.node"';
+  const { build = '' } = (await remedy(engines)) ?? {};
+  assert.match(build, /^node -e .*delete p\.devEngines.* && npm install --include=dev && B$/);
+  assert.equal(await remedy(engines, {}, { build }), undefined);
   assert.equal(await remedy(rejected.replace('error code', 'warn')), undefined);
   assert.equal(
     (await remedy(`${UNBUILT}sh: vite: not found`, WEB))?.build,

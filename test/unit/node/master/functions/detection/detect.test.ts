@@ -237,6 +237,16 @@ test("a guess knows whether the project has a front page's template", async () =
   assert.equal(hasPages('shop/templates/auth/login.html'), true);
   assert.equal(hasPages('frontend/index.html'), true);
   assert.equal(hasPages('docs/index.html'), undefined);
+  for (const path of [
+    'frontend/app/page.tsx',
+    'apps/web/src/app/[locale]/(home)/page.tsx',
+    'client/pages/index.vue',
+    'ui/src/routes/+page.svelte',
+    'web/app/routes/_index.tsx',
+  ])
+    assert.equal(hasPages(path), true, path);
+  for (const path of ['docs/src/pages/index.tsx', 'src/pages/index.ts', 'app/models/page.ts'])
+    assert.equal(hasPages(path), undefined, path);
   assert.equal(hasPages('templates/welcome-mail.html'), undefined);
 });
 
