@@ -123,7 +123,7 @@ test('a server that has ended takes no request, and a slot that is lent meanwhil
   assert.deepEqual([server.slots, server.server, server.fault, server.isStopped()], [0, null, A_FAULT, true]);
   await settled();
   assert.deepEqual(seen.returned, ['1 unusable', '2 unusable']);
-  assert.equal(await begin()(), null);
+  await assert.rejects(begin()(), { code: 'ERR_ASSERTION' });
 });
 
 test('a failed request is reported with its times and its error, and only a successful one is a sample', async () => {

@@ -27,6 +27,8 @@ test('CPUs are divided by weight at each tenant level, and CPUs that one tenant 
 
 test('priorities are reviewed less often only while that is slow more than once', async () => {
   const { clock, node, start, pass } = modelNode();
+  // A lone process is reviewed only once a second anyway.
+  start('best-effort', 1);
   start('best-effort', 1);
   const waitAfterTick = async (tickMs: number) => {
     node.tickMs = tickMs;
