@@ -2,12 +2,14 @@
  * Sends ordinary traffic to real daemons with default settings, and prints each figure beside its goal. Needs two CPUs
  * and an otherwise idle machine. The scenario `guarantee` needs valgrind, and `logging` needs wrk.
  *
- *     npm run bench -- traffic [SCENARIO...] [--json] [--checkout DIRECTORY] [--seed 1] [--rounds 1] [--scale 1]
+ *     npm run bench -- traffic [SCENARIO...] [--json] [--checkout DIRECTORY] [--baseline DIRECTORY] [--seed 1]
+ *                              [--rounds 1] [--scale 1]
  *     npm run bench -- traffic trace FILE [OPTIONS]      (see trace.ts)
  *
  * A SCENARIO such as `burst` selects all scenarios whose names start with it. `--checkout` measures another built
- * checkout. `--rounds` repeats the scenarios with consecutive seeds. `--scale 0.1` is a smoke test, to which the goals
- * do not apply. The exit status is 1 if a scenario could not finish.
+ * checkout, and `--baseline` adds such a checkout's figures in parentheses. `--rounds` repeats the scenarios with
+ * consecutive seeds. `--scale 0.1` is a smoke test, to which the goals do not apply. The exit status is 1 if a scenario
+ * could not finish.
  */
 import { existsSync } from 'node:fs';
 import { cpus } from 'node:os';
@@ -59,12 +61,16 @@ function select(wanted: string): string[] {
   return names.length > 0 ? names : refuse(`${wanted} is not one of ${all.join(', ')}`);
 }
 
-function formatFigure({ name, value, unit, goal, met }: Figure & { readonly met: boolean | null }): string {
-  const isWhole = value !== null && (Number.isInteger(value) || value >= 100);
-  const shown = value === null ? 'unknown' : value.toFixed(isWhole ? 0 : 2);
+type Judged = Figure & { readonly met: boolean | null; readonly baseline: Figure['value'] | undefined };
+
+const formatValue = (value: Figure['value']): string =>
+  value === null ? 'unknown' : value.toFixed(Number.isInteger(value) || value >= 100 ? 0 : 2);
+
+function formatFigure({ name, value, baseline, unit, goal, met }: Judged): string {
+  const beside = baseline === undefined ? '' : ` (${formatValue(baseline)})`.padEnd(10);
   const verdict = met === null ? '' : met ? 'met' : 'MISSED';
   const target = goal === undefined ? '' : `goal ${goal.relation} ${goal.value}`;
-  return `  ${name.padEnd(38)} ${shown.padStart(8)} ${unit.padEnd(6)} ${target.padEnd(12)} ${verdict}`.trimEnd();
+  return `  ${name.padEnd(38)} ${formatValue(value).padStart(8)}${beside} ${unit.padEnd(6)} ${target.padEnd(12)} ${verdict}`.trimEnd();
 }
 
 const { values, positionals } = parseArgs({
@@ -72,6 +78,7 @@ const { values, positionals } = parseArgs({
   options: {
     json: { type: 'boolean', default: false },
     checkout: { type: 'string' },
+    baseline: { type: 'string' },
     seed: { type: 'string', default: '1' },
     rounds: { type: 'string', default: '1' },
     scale: { type: 'string', default: '1' },
@@ -83,8 +90,9 @@ const settings: Settings = {
   seed: Number(values.seed),
   scale: Number(values.scale),
 };
-if (!existsSync(settings.bundle))
-  refuse(`${settings.bundle} is missing: run "npm run build" in its checkout`);
+const baseline = values.baseline && resolve(values.baseline, 'dist/fsched.js');
+for (const bundle of [settings.bundle, baseline])
+  if (bundle && !existsSync(bundle)) refuse(`${bundle} is missing: run "npm run build" in its checkout`);
 if (!Number.isSafeInteger(settings.seed)) refuse('--seed must be a whole number');
 if (!/^[1-9]\d*$/.test(values.rounds)) refuse('--rounds must be a whole number of at least 1');
 if (!(settings.scale > 0 && Number.isFinite(settings.scale))) refuse('--scale must be a positive number');
@@ -105,8 +113,14 @@ const seeds = Array.from({ length: Number(values.rounds) }, (_, round) => settin
 for (const { name, seed } of seeds.flatMap((seed) => [...names].map((name) => ({ name, seed })))) {
   const startMs = performance.now();
   try {
-    const { setup, figures } = await (SCENARIOS[name] as Scenario)({ ...settings, seed });
-    const judged = figures.map((each) => ({ ...each, met: settings.scale === 1 ? isMet(each) : null }));
+    const scenario = SCENARIOS[name] as Scenario;
+    const { setup, figures } = await scenario({ ...settings, seed });
+    const other = baseline ? await scenario({ ...settings, seed, bundle: baseline }) : null;
+    const judged = figures.map((each) => ({
+      ...each,
+      met: settings.scale === 1 ? isMet(each) : null,
+      baseline: other?.figures.find((its) => its.name === each.name)?.value,
+    }));
     scenarios.push({ name, seed, setup, seconds: (performance.now() - startMs) / 1000, figures: judged });
     print([`\n${name}: ${setup}`, ...judged.map(formatFigure)].join('\n'));
   } catch (error) {

@@ -62,6 +62,28 @@ test('a call after a pause needs no answer from the daemon, which then counts it
   assert.equal(process.session.served, 3);
 });
 
+test('a thousand warm calls in a second cost few messages, kernel reads and timers', async (t) => {
+  using rig = await parked();
+  const { own, resident, clock } = rig;
+  const reads = t.mock.method(resident, 'sample').mock;
+  const timers = t.mock.method(clock, 'after').mock;
+  own.toDaemon.count = 0;
+  own.toGateway.count = 0;
+  for (let count = 0; count < 1000; count++) {
+    const call = own.call(`c${count}`);
+    await rig.answer(`c${count}`);
+    assert.equal(call.outcome, 'value');
+    clock.advance(1);
+  }
+  const costs = {
+    toDaemon: own.toDaemon.count,
+    toGateway: own.toGateway.count,
+    reads: reads.callCount(),
+    timers: timers.callCount(),
+  };
+  assert.deepEqual(costs, { toDaemon: 5, toGateway: 0, reads: 84, timers: 38 });
+});
+
 test('the daemon thaws a process that it has frozen just as a call began', async () => {
   using rig = await parked();
   rig.own.toDaemon.isHeld = true;
