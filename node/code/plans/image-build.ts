@@ -132,7 +132,8 @@ export class ImageBuild {
       );
       if (NODE_TOOL.test(name))
         await this.#node(directory, { ...command, assignments: [...given, ...assignments] });
-      else if (name === 'go') this.#go(directory, command.words);
+      // Images for several platforms use the cross-compiling wrapper of tonistiigi/xx.
+      else if (name === 'go' || name === 'xx-go') this.#go(directory, command.words.with(0, 'go'));
       else await this.#other(directory, command);
     }
   }

@@ -60,6 +60,12 @@ async function adminNotes(project: Project, { installed }: Packages): Promise<st
   return [];
 }
 
+/** Flask projects have a manage.py too, with other commands. */
+export async function isOfFlask(project: Project, manage: string): Promise<boolean> {
+  const text = await project.text(manage);
+  return /flask/i.test(text) && !/django/i.test(text);
+}
+
 /** Serves the project whose manage.py is in `root`. The files of the preferred protocol come first. */
 export async function djangoIn(project: Project, root: string): Promise<Finding[]> {
   const manage = join(root, 'manage.py');
@@ -108,5 +114,13 @@ export async function djangoIn(project: Project, root: string): Promise<Finding[
   return [...preferred, ...others.map((each) => ({ ...each, ...grade }))];
 }
 
-export const django = async (project: Project): Promise<readonly Finding[]> =>
-  project.has('manage.py') ? djangoIn(project, '.') : [];
+export async function django(project: Project): Promise<readonly Finding[]> {
+  if (!project.has('manage.py')) return [];
+  const findings = await djangoIn(project, '.');
+  if (!(await isOfFlask(project, 'manage.py'))) return findings;
+  // Django's command works for such a project too, if that has the object.
+  for (const path of project.paths.filter((each) => /(?:^|\/)[aw]sgi\.py$/.test(each)).slice(0, MAX_FILES))
+    if (/\bapplication\b|import \*/.test(await project.text(path)))
+      return findings.map((each) => ({ ...each, notes: [] }));
+  return [];
+}

@@ -10,7 +10,7 @@ import { GO_RULES } from './go-remedies.ts';
 import { buildScriptOf } from './node.ts';
 import { managerOf } from './node-install.ts';
 import { migrationScriptOf } from './node-notes.ts';
-import { staticFilesBuild } from './python-django.ts';
+import { isOfFlask, staticFilesBuild } from './python-django.ts';
 import { type Attempt, chain, LACKS_PAGES, type Remedy, type Rule } from './remedy.ts';
 import { within } from './shell-commands.ts';
 import { USAGE_RULES } from './usage-remedies.ts';
@@ -115,7 +115,7 @@ const migrations: Rule = async ({ project, release, serve, output }) => {
   ];
   for (const [name, command] of tools) {
     const file = near(name);
-    if (file !== undefined)
+    if (file !== undefined && !(name === 'manage.py' && (await isOfFlask(project, file))))
       return {
         source: `the migrations of ${file}, but the database must be in a volume or on a server`,
         flags: ['--release', within(join(file.slice(0, -name.length), '.'), command)],

@@ -24,6 +24,8 @@ const backend = async (incoming, response) => {
   else setTimeout(answer, event.wait_ms);
 };
 
-const server = createServer(port === undefined ? backend : proxy).listen(Number(process.env.PORT ?? 0), '127.0.0.1', () =>
-  console.log(String(/** @type {import('node:net').AddressInfo} */ (server.address()).port)),
+const server = createServer(port === undefined ? backend : proxy).listen(
+  Number(process.env.PORT ?? 0),
+  '127.0.0.1',
+  () => console.log(String(/** @type {import('node:net').AddressInfo} */ (server.address()).port)),
 );

@@ -177,6 +177,15 @@ test('the Go program that the image starts is built with its tags and linked val
   assert.equal(made.serve, 'out/shop');
 });
 
+test('a cross-compiling wrapper builds like Go', async () => {
+  const files = { ...GO, 'cmd/web/main.go': GO['main.go'] };
+  const found = await translate(
+    'FROM golang\nCOPY . .\nRUN set -x ; xx-go build -o /w ./cmd/web\nCMD /w',
+    files,
+  );
+  assert.equal(found.build, 'go build -o bin/server ./cmd/web');
+});
+
 test('a program that was compiled beforehand gets the detected build and the arguments', async () => {
   for (const text of [
     'CMD ["/shop", "-db", "a"]',

@@ -109,6 +109,13 @@ check('asgi.py may import its application', { 'asgi.py': 'from a import b, app' 
 check('a manage.py need not be of Django', { 'manage.py': '', 'app.py': FLASK }, [
   'fallback: gunicorn app:app',
 ]);
+const OF_FLASK = { 'manage.py': 'from flask.cli import FlaskGroup', 'wsgi.py': FLASK };
+check("Flask's manage.py does not make wsgi.py Django's", OF_FLASK, ['fallback: gunicorn wsgi:app']);
+test("a Flask project keeps the object that Django's rule finds, without Django's advice", async () => {
+  const [first] = await findingsOf({ ...OF_FLASK, 'wsgi.py': `${FLASK}application = wrap(app)` });
+  assert.equal(first && lineOf(first), 'plain: gunicorn wsgi:application');
+  assert.deepEqual(first?.notes, []);
+});
 
 check('a package runs as a module', { 'a/__init__.py': '', 'a/__main__.py': SERVER }, [
   'fallback: python -m a',

@@ -202,6 +202,7 @@ test('missing tables lead to a release command', async () => {
   const releaseFor = async (file: string, used = {}) =>
     (await remedy('no such table: a', { [file]: '' }, used))?.flags?.[1];
   assert.equal(await releaseFor('src/manage.py'), '(cd src && python manage.py migrate)');
+  assert.equal(await remedy('no such table: a', { 'manage.py': 'import flask' }), undefined);
   assert.equal(
     await releaseFor('migrations/alembic.ini', { serve: 'gunicorn -b 127.0.0.1:$PORT a.b:app' }),
     'flask --app a.b:app db upgrade',
