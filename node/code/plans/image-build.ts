@@ -181,7 +181,10 @@ export class ImageBuild {
   }
 
   #go(directory: string, all: readonly string[]): void {
-    const [, verb = '', ...words] = all.flatMap((word) => word.split(/(?<=^--?(?:o|tags|ldflags))=/));
+    const [, verb = '', ...words] = all
+      .flatMap((word) => word.split(/(?<=^--?(?:o|tags|ldflags))=/))
+      // An empty value is missing from the words.
+      .filter((word, at, rest) => !/^--?tags$/.test(word) || /^[^-.]/.test(rest[at + 1] ?? ''));
     const line = lineOf({ assignments: [], words: all });
     // Before Go 1.18, `go get` installed programs too.
     const tool = words.find((word) => word.includes('@') || GENERATOR.test(basename(word)));

@@ -180,7 +180,7 @@ test('the Go program that the image starts is built with its tags and linked val
 test('a cross-compiling wrapper builds like Go', async () => {
   const files = { ...GO, 'cmd/web/main.go': GO['main.go'] };
   const found = await translate(
-    'FROM golang\nCOPY . .\nRUN set -x ; xx-go build -o /w ./cmd/web\nCMD /w',
+    'FROM golang\nCOPY . .\nRUN set -x ; xx-go build -tags "" -a -o /w ./cmd/web\nCMD /w',
     files,
   );
   assert.equal(found.build, 'go build -o bin/server ./cmd/web');
