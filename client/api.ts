@@ -1612,9 +1612,9 @@ export type FunctionStats = {
     samples: number;
     /** The estimated number of calls for which the samples stand. */
     calls: number;
-    /** The platform's own work and the hop to another node, up to what an idle node needs. Older versions count it as queue. */
+    /** The platform's own work and the hop to another node. Older versions count it as queue. */
     platform_ms?: number | undefined;
-    /** Waiting for a free instance, or for a busy gateway or node. */
+    /** Waiting for a free instance or for a gateway. */
     queue_ms: number;
     /** Waiting for the process to load. */
     cold_start_ms: number;
@@ -1635,7 +1635,7 @@ export type FunctionStats = {
     kept: number;
     /** The share of calls that missed it. */
     missed: number;
-    /** The share of calls whose wait for a CPU is too uncertain to tell. */
+    /** The share of calls whose wait for a CPU or for a node is too uncertain to tell. */
     unknown: number;
     main_cause: "queue" | "cold_start" | "cpu_wait" | null;
   } | undefined;

@@ -20,7 +20,7 @@ export const CallTiming = Type.Object({
   ...handlerPhases,
   mostCpuWaitMs: time('The longest wait for a CPU that the counters allow.'),
   overheadMs: time('The latency that the measurement added.'),
-  /** The time in the queues for an instance or a node, including a cold start. Older versions omit this field. */
+  /** The time in the queues for an instance, a node or a gateway, including a cold start. Older versions omit this field. */
   queuedMs: Type.Optional(amount({ maximum: MAX_FACTOR })),
   /** The start of the call's process. Absent for a process that a gateway has borrowed. */
   startup: Type.Optional(Type.Object({ tookMs: amount(), endedAgoMs: amount() })),
@@ -52,11 +52,9 @@ export const LatencySplit = Type.Object(
     samples: whole({ description: 'Calls that were measured.' }),
     calls: whole({ description: 'The estimated number of calls for which the samples stand.' }),
     platformMs: Type.Optional(
-      time(
-        "The platform's own work and the hop to another node, up to what an idle node needs. Older versions count it as queue.",
-      ),
+      time("The platform's own work and the hop to another node. Older versions count it as queue."),
     ),
-    queueMs: time('Waiting for a free instance, or for a busy gateway or node.'),
+    queueMs: time('Waiting for a free instance or for a gateway.'),
     coldStartMs: time('Waiting for the process to load.'),
     ...handlerPhases,
   },
@@ -70,7 +68,7 @@ export const TargetOutcome = Type.Object(
     samples: whole({ description: 'Calls with a target that were measured.' }),
     kept: share('The share of calls that kept their target.'),
     missed: share('The share of calls that missed it.'),
-    unknown: share('The share of calls whose wait for a CPU is too uncertain to tell.'),
+    unknown: share('The share of calls whose wait for a CPU or for a node is too uncertain to tell.'),
     mainCause: nullable(oneOf([...MISS_CAUSES], { description: 'The longest delay of most misses.' })),
   },
   {

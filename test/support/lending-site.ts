@@ -321,7 +321,7 @@ export async function lendingSite({
     const queue = async (call: Call, isFromClient = true): Promise<CallResult> => {
       const queued = waiting.queue(task, call, { isFromClient, inputSize: 7 });
       const answer = await queued.answer;
-      if (answer.ok && isFromClient) queued.record(1);
+      if (answer.ok && isFromClient) queued.record(1, 0);
       return answer.ok ? answer.value : { type: 'not-started', message: answer.error.message };
     };
     hosts.set(user.address, (call) => queue(call, false));

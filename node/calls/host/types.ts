@@ -136,6 +136,8 @@ export interface CallHolder {
   readonly isAbandoned: boolean;
   /** Resolves once the gateway has sent the response, which is after the call's result. */
   readonly latencyMs: Promise<number>;
+  /** The part of that latency in which the call has waited in the gateway. It is known at the same time. */
+  readonly waitedMs: number;
   /** Executes the call on a process of this node. @param lend is called at once */
   run(grant: Grant, lend: (borrower: LoanListener) => Loan, onHead: () => void): Promise<HeldResult>;
   /** Sends the call over a call link. Resolves with NODE_UNREACHABLE if none works. */

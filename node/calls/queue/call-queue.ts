@@ -20,7 +20,7 @@ const hasBegun = ({ holder, stream }: Queueable): boolean =>
   holder?.hasBegun ?? stream?.beganAtMs !== undefined;
 
 /** A sampled call sums its waits in all queues that it passes. */
-function withWait(result: ExecutedCall, waitedMs: number): ExecutedCall {
+export function withWait(result: ExecutedCall, waitedMs: number): ExecutedCall {
   const { timing } = result;
   return timing ? { ...result, timing: { ...timing, queuedMs: (timing.queuedMs ?? 0) + waitedMs } } : result;
 }

@@ -8,7 +8,7 @@ import type { NodeId } from '../../../protocols/schema/fields.ts';
 import { lacksWebProcess } from '../../../protocols/schema/function.ts';
 import type { Call, CallResult, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
-import { type Answer, fail } from '../../../protocols/schema/outcome.ts';
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { PreloadRequest } from '../../../protocols/schema/preload.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -23,6 +23,7 @@ import { FunctionHost, type HostDependencies, type HostedProcesses } from '../ho
 import type { CallMaster } from '../host/placed-site.ts';
 import type { SiteSet } from '../host/site-set.ts';
 import type { RoutedCall } from '../host/types.ts';
+import { withWait } from '../queue/call-queue.ts';
 import { ClusterActivity, type DirectInvocations } from './activity.ts';
 import { type CallHistory, CallStats } from './call-stats.ts';
 import { GatewayCalls } from './gateway-calls.ts';
@@ -278,8 +279,11 @@ export class Invocations implements DirectInvocations {
     if (lacksWebProcess(task)) return fail(onlyWorkers(task));
     const answer = await this.invokeUncounted(task, call, isAbandoned);
     if (!answer.ok && (answer.error.code === 'NOT_FOUND' || 'successor' in answer.error)) return answer;
-    if (answer.ok && call.holder)
-      void call.holder.latencyMs.then((latencyMs) => this.#record({ task, answer, latencyMs }));
+    const { holder } = call;
+    if (answer.ok && holder)
+      void holder.latencyMs.then((latencyMs) =>
+        this.#record({ task, answer: succeed(withWait(answer.value, holder.waitedMs)), latencyMs }),
+      );
     else this.#record({ task, answer, latencyMs: clock.monotonicMs() - startedMs });
     return answer;
   }

@@ -10,8 +10,8 @@ import {
 import type { FunctionStats } from '../../../protocols/schema/function-activity.ts';
 
 /**
- * A call can spend this long outside its handler and its queues on each idle node that it passes. Most of it is the
- * wake-up of CPUs and processes after a pause. Any more is taken for a wait for a busy node.
+ * A call usually spends at most this long outside its handler and its queues on each idle node that it passes. Any more
+ * may be a slow wake-up or a busy node, so it is neither excused nor counted as a miss.
  */
 const IDLE_NODE_MS = 4;
 /** Scheduling delays of this length occur on an idle node too. */
@@ -32,26 +32,23 @@ export const sumTimings = (parts: readonly (Partial<TimingSums> | undefined)[]):
 export const NO_TIMINGS = sumTimings([]);
 
 function phasesOf(timing: CallTiming, latencyMs: number): Phases {
-  const { cpuWaitMs, computeMs, ownWaitMs, unknownMs, overheadMs, startup, roundTripMs } = timing;
+  const { cpuWaitMs, computeMs, ownWaitMs, unknownMs, overheadMs, startup } = timing;
   const outsideMs = Math.max(0, latencyMs - overheadMs - cpuWaitMs - computeMs - ownWaitMs - unknownMs);
   // Every call that arrived before its process was ready has waited for the start, not only the first.
   const coldStartMs = startup ? Math.min(startup.tookMs, Math.max(0, outsideMs - startup.endedAgoMs)) : 0;
-  const unexplainedMs = Math.max(0, outsideMs - Math.max(coldStartMs, timing.queuedMs ?? 0));
-  const platformMs = Math.min(
-    unexplainedMs,
-    roundTripMs === undefined ? IDLE_NODE_MS : 2 * IDLE_NODE_MS + roundTripMs,
-  );
+  const platformMs = Math.max(0, outsideMs - Math.max(coldStartMs, timing.queuedMs ?? 0));
   const queueMs = outsideMs - coldStartMs - platformMs;
   return { platformMs, queueMs, coldStartMs, cpuWaitMs, computeMs, ownWaitMs, unknownMs };
 }
 
 function verdictOf(phases: Phases, timing: CallTiming, maxSlowdown: number): (typeof VERDICTS)[number] {
-  const { mostCpuWaitMs } = timing;
-  const { queueMs, coldStartMs, cpuWaitMs } = phases;
+  const { mostCpuWaitMs, roundTripMs } = timing;
+  const { platformMs, queueMs, coldStartMs, cpuWaitMs } = phases;
+  const usualMs = roundTripMs === undefined ? IDLE_NODE_MS : 2 * IDLE_NODE_MS + roundTripMs;
   const latencyMs = PHASES.reduce((sum, phase) => sum + phases[phase], 0);
   const spareMs = Math.max(NOISE_MS, latencyMs - latencyMs / maxSlowdown) - queueMs - coldStartMs;
   if (cpuWaitMs > spareMs) return largest({ queue: queueMs, cold_start: coldStartMs, cpu_wait: cpuWaitMs });
-  return mostCpuWaitMs > spareMs ? 'unknown' : 'kept';
+  return mostCpuWaitMs + Math.max(0, platformMs - usualMs) > spareMs ? 'unknown' : 'kept';
 }
 
 /** Returns the sums with one more sampled call. */

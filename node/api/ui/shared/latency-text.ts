@@ -45,7 +45,9 @@ export function describeTarget(target: FunctionStats['target']): string {
     `kept by about ${formatShare(kept)} of calls (${plural(samples, 'sample')})`,
     ...(cause === null ? [] : [`missed by ${formatShare(missed)}, main cause: ${LABELS[cause]}`]),
     ...(unknown > 0
-      ? [`cannot tell for ${formatShare(unknown)} (short-lived threads, or work that overlaps)`]
+      ? [
+          `cannot tell for ${formatShare(unknown)} (short-lived threads, work that overlaps, or unusual overhead)`,
+        ]
       : []),
   ].join('; ');
 }

@@ -12,6 +12,7 @@ import { inTurns } from '../../../base/lib/turns.ts';
 import type { Tracing } from '../../../base/tracing/tracing.ts';
 import { tracedCall } from '../../../base/tracing/tracing.ts';
 import { mayHaveSize, sampleSizeInSteps } from '../../../code/runtimes/event-size.ts';
+import { withWait } from '../../queue/call-queue.ts';
 import { callFor } from '../../routing/policy.ts';
 import { type OnFollow, successorOf } from '../../routing/successor.ts';
 import type { ResolvedTask } from '../../routing/types.ts';
@@ -83,8 +84,8 @@ export class Dispatcher {
       reports.of(task.id).addSize(inputSize);
     }
     reports.addPath(local === null ? 'sent' : 'borrowed');
-    this.#measure(task, call, caller, sinceMs, (latencyMs) =>
-      reports.of(task.id).groups.add(result, latencyMs),
+    this.#measure(task, call, caller, sinceMs, (latencyMs, waitedMs) =>
+      reports.of(task.id).groups.add(withWait(result, waitedMs), latencyMs),
     );
     return succeed(result);
   }
@@ -99,10 +100,14 @@ export class Dispatcher {
     const inputSize = await inTurns(sampleSizeInSteps(task, call.event), caller.pace);
     // The daemon could start the call before it learns that the client has gone.
     if (caller.isClosed) return fail({ code: 'UNAVAILABLE', message: 'the client has disconnected' });
+    const forwardedMs = this.#deps.clock.monotonicMs() - sinceMs - caller.pace.waitedMs;
     const queued = this.#deps.waiting.queue(task, call, { isFromClient: true, inputSize });
     caller.onClose(queued.abandon);
     const answer = (await queued.answer) as Answer<ExecutedCall>;
-    if (answer.ok) this.#measure(task, call, caller, sinceMs, queued.record);
+    if (answer.ok)
+      this.#measure(task, call, caller, sinceMs, (latencyMs, waitedMs) =>
+        queued.record(latencyMs, waitedMs + Math.max(0, forwardedMs)),
+      );
     const successor = answer.ok ? null : successorOf(task, answer.error);
     if (successor === null) return answer;
     onFollow?.(successor);
@@ -115,12 +120,13 @@ export class Dispatcher {
     { stream }: Call,
     caller: Caller,
     sinceMs: number,
-    record: (latencyMs: number) => void,
+    record: (latencyMs: number, waitedMs: number) => void,
   ): void {
     const latencyMs = (stream?.beganAtMs ?? this.#deps.clock.monotonicMs()) - sinceMs;
+    const { pace } = caller;
+    const beforeMs = pace.waitedMs;
     if (stream?.beganAtMs !== undefined || caller.isClosed || caller.task !== task)
-      return void record(latencyMs);
-    const beforeMs = caller.pace.waitedMs;
-    caller.onClose(() => record(latencyMs + caller.pace.waitedMs - beforeMs));
+      return void record(latencyMs, beforeMs);
+    caller.onClose(() => record(latencyMs + pace.waitedMs - beforeMs, pace.waitedMs));
   }
 }

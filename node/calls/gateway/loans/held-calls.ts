@@ -48,6 +48,7 @@ class HeldCall implements CallHolder {
   readonly inputSize: number | null;
   readonly queuedAtMs: number;
   readonly latency = Promise.withResolvers<number>();
+  waitedMs = 0;
   hasBegun = false;
   isAbandoned = false;
   isLost = false;
@@ -127,6 +128,7 @@ export class HeldCalls {
       call.order?.resolve(message.held);
     } else {
       this.#calls.delete(message.call);
+      call.waitedMs = message.waitedMs;
       call.latency.resolve(message.latencyMs);
     }
   }

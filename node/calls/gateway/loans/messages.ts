@@ -81,7 +81,7 @@ export type FromHolder = { readonly call: number } & (
   /** The reply to each order. */
   | { readonly type: 'done'; readonly held: HeldResult; readonly hasBegun: boolean }
   /** The last message of a call from a client. */
-  | { readonly type: 'latency'; readonly latencyMs: number }
+  | { readonly type: 'latency'; readonly latencyMs: number; readonly waitedMs: number }
 );
 
 /** A call may get several orders, one after the other, as long as it has not started. */

@@ -41,8 +41,8 @@ export interface Queued {
   readonly answer: Promise<Answer<CallResult>>;
   /** Tells the daemon that the client has gone. */
   readonly abandon: () => void;
-  /** Must be called once for a client's call that has a result. */
-  readonly record: (latencyMs: number) => void;
+  /** Must be called once for a client's call that has a result. @param waitedMs its waits in this gateway */
+  readonly record: (latencyMs: number, waitedMs: number) => void;
 }
 
 export class WaitingCalls {
@@ -78,7 +78,7 @@ export class WaitingCalls {
     return {
       answer: promise,
       abandon: () => void (this.#calls.has(id) && send({ type: 'abandon', call: id })),
-      record: (latencyMs) => send({ type: 'latency', call: id, latencyMs }),
+      record: (latencyMs, waitedMs) => send({ type: 'latency', call: id, latencyMs, waitedMs }),
     };
   }
 

@@ -17,6 +17,15 @@ const TASK = {
   deployment: { handler: { runtime: 'node', file: 'a.js', name: 'h' }, dependencies: null },
   settings: { sizeFrom: 'n' },
 } as const;
+const TIMING = {
+  weight: 1,
+  computeMs: 10,
+  cpuWaitMs: 0,
+  ownWaitMs: 0,
+  unknownMs: 0,
+  mostCpuWaitMs: 0,
+  overheadMs: 0,
+};
 const PLACES = ['borrowed', 'remote', 'queued'] as const;
 
 /** Each call takes 10 ms in the first of the places that takes it. */
@@ -25,12 +34,20 @@ function setUp(...places: (typeof PLACES)[number][]) {
   const tally = new CallTally();
   const events: string[] = [];
   const recorded: number[] = [];
-  const world = { isPlaced: false, leavesInCall: false, refusal: null as Answer<CallResult> | null };
+  const waits: number[] = [];
+  const world = {
+    isSampled: false,
+    refusesAfterMs: 0,
+    isPlaced: false,
+    leavesInCall: false,
+    refusal: null as Answer<CallResult> | null,
+  };
   const executeIn = (place: (typeof PLACES)[number]): ExecutedCall | null => {
+    if (place === 'borrowed') clock.advance(world.refusesAfterMs);
     if (!places.includes(place)) return null;
     clock.advance(10);
     if (world.leavesInCall) exchange.close();
-    return returning(place);
+    return world.isSampled ? { ...returning(place), timing: TIMING } : returning(place);
   };
   const dispatcher = new Dispatcher({
     clock,
@@ -50,7 +67,7 @@ function setUp(...places: (typeof PLACES)[number][]) {
         return {
           answer: settled().then(() => world.refusal ?? succeed(executeIn('queued') ?? assert.fail())),
           abandon: () => events.push('abandon'),
-          record: (latencyMs) => recorded.push(latencyMs),
+          record: (latencyMs, waitedMs) => recorded.push(latencyMs) + waits.push(waitedMs),
         };
       },
     },
@@ -63,6 +80,7 @@ function setUp(...places: (typeof PLACES)[number][]) {
     events,
     world,
     exchange,
+    waits: () => [...waits, ...tally.groups.take().map(({ timing }) => timing?.queuedMs)],
     invoke: (call: Partial<Call> = {}) => dispatcher.invoke(TASK, { ...A_CALL, ...call }, exchange),
     latencies: () => [...recorded.splice(0), ...tally.groups.take().map(({ latencyMs }) => latencyMs)],
   };
@@ -112,6 +130,22 @@ for (const place of PLACES) {
     );
   });
 }
+
+test('the waits for turns count as queue, and so does a wait for a slot before a ticket', async () => {
+  for (const [place, refusesAfterMs, queuedMs] of [
+    ['borrowed', 0, 7],
+    ['remote', 0, 7],
+    ['queued', 50, 57],
+  ] as const) {
+    const { world, exchange, invoke, waits } = setUp(place);
+    Object.assign(world, { isSampled: true, refusesAfterMs });
+    exchange.pace.waitedMs = 3;
+    await invoke();
+    exchange.pace.waitedMs += 4;
+    exchange.close();
+    assert.deepEqual(waits(), [queuedMs], place);
+  }
+});
 
 test('a queued call is abandoned with its client, and a refusal has no latency', async () => {
   const { world, exchange, events, invoke, latencies } = setUp();

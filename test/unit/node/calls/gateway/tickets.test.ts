@@ -89,8 +89,9 @@ test('the daemon learns the latency of a call after its result, and both ends th
   );
   assert.deepEqual(await queued.answer, succeed(returning('1')));
   answer.resolve(succeed(returning('')));
-  queued.record(12);
+  queued.record(12, 5);
   assert.deepEqual([await holder.latencyMs, events], [12, ['queue', 'done', 'sent', 'latency']]);
+  assert.equal(holder.waitedMs, 5);
   await assertForgotten();
 });
 

@@ -31,17 +31,17 @@ test('a call misses its target by the sum of its delays, and the longest is the 
   const tiny = { computeMs: 0.1, ownWaitMs: 0, unknownMs: 0 };
   for (const [sums, verdict] of [
     [sampled(129), 'kept'],
-    [sampled(131), 'queue'],
+    [sampled(131), 'unknown'],
     [sampled(124, { queuedMs: 24 }), 'kept'],
     [sampled(126, { queuedMs: 26 }), 'queue'],
     [sampled(131, { overheadMs: 2 }), 'kept'],
-    [sampled(131, { cpuWaitMs: 14 }), 'cpu_wait'],
-    [sampled(131, { startup: { tookMs: 20, endedAgoMs: 0 } }), 'cold_start'],
+    [sampled(127, { cpuWaitMs: 14, queuedMs: 13 }), 'cpu_wait'],
+    [sampled(127, { startup: { tookMs: 20, endedAgoMs: 0 }, queuedMs: 27 }), 'cold_start'],
     [sampled(120, { mostCpuWaitMs: 9 }), 'unknown'],
     [sampled(138, { roundTripMs: 3 }), 'kept'],
-    [sampled(139, { roundTripMs: 3 }), 'queue'],
+    [sampled(139, { roundTripMs: 3 }), 'unknown'],
     [sampled(5, tiny), 'kept'],
-    [sampled(5.5, tiny), 'queue'],
+    [sampled(5.5, tiny), 'unknown'],
     [sampled(2, { ...tiny, queuedMs: 0.9 }), 'kept'],
     [sampled(2, { ...tiny, queuedMs: 1.1 }), 'queue'],
   ] as const)
@@ -51,7 +51,7 @@ test('a call misses its target by the sum of its delays, and the longest is the 
     );
 });
 
-test('a wait in a queue is never overhead, and neither is more than an idle node needs', () => {
+test('only a measured wait counts as queue', () => {
   const split = (latencyMs: number, timing: Partial<CallTiming> = {}) => {
     const { platformMs, queueMs } = sampled(latencyMs, timing);
     return { platformMs, queueMs };
@@ -59,8 +59,7 @@ test('a wait in a queue is never overhead, and neither is more than an idle node
   assert.deepEqual(split(103), { platformMs: 3, queueMs: 0 });
   assert.deepEqual(split(103, { queuedMs: 2 }), { platformMs: 1, queueMs: 2 });
   assert.deepEqual(split(103, { queuedMs: 9 }), { platformMs: 0, queueMs: 3 });
-  assert.deepEqual(split(110), { platformMs: 4, queueMs: 6 });
-  assert.deepEqual(split(120, { roundTripMs: 1 }), { platformMs: 9, queueMs: 11 });
+  assert.deepEqual(split(110), { platformMs: 10, queueMs: 0 });
   const startup = { tookMs: 50, endedAgoMs: 0 };
   assert.deepEqual(split(153, { startup, queuedMs: 51 }), { platformMs: 2, queueMs: 1 });
 });
@@ -75,7 +74,7 @@ test('samples count by weight, and an older node or a version without a target a
   const doubtful = sampled(100, { mostCpuWaitMs: 40 });
   const parts = [
     sampled(100, { weight: 7 }),
-    sampled(200, { weight: 2, cpuWaitMs: 80 }),
+    sampled(200, { weight: 2, cpuWaitMs: 80, queuedMs: 16 }),
     doubtful,
     plain,
     undefined,
