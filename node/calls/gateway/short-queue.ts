@@ -25,11 +25,17 @@ interface Waiting extends Pick<Call, 'event'> {
   readonly isAbandoned: (() => boolean) | undefined;
 }
 
+/** The wait for a version's first slot is overhead, because an idle node has it too. */
+const withoutWait = (result: ExecutedCall | NotStarted): ExecutedCall | NotStarted =>
+  result.type === 'not-started' || !result.timing
+    ? result
+    : { ...result, timing: { ...result.timing, queuedMs: 0 } };
+
 /** The borrowed processes of a version, or its nodes. */
 export interface Supply {
   /** Returns a function that executes one call, and resolves with null if the call has certainly not started. */
   readonly acquire: () => ((call: Call, sinceMs: number) => Promise<ExecutedCall | null>) | null;
-  /** Called when a call has to wait. Returns how many slots can soon take calls. */
+  /** Called when a call has to wait. Returns how many slots can soon take calls, or infinity before the first. */
   readonly expectSlots: () => number;
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
 }
@@ -80,7 +86,7 @@ export class ShortQueue {
     if (slots === 0 || this.length * this.#duration.meanMs > slots * WAIT_MS)
       this.#queue.refuseNewest(FORWARD);
     else this.#limitWaits();
-    return result;
+    return slots === Number.POSITIVE_INFINITY ? result.then(withoutWait) : result;
   }
 
   #acquire(): Target<NotStarted, Waiting> | null {

@@ -56,6 +56,8 @@ export interface QueueOwner<Refusal, Item = Call> {
 
 interface Entry<Refusal, Item> extends QueuedCall<Item> {
   returns: number;
+  /** The queue's count of stalls when the call arrived. */
+  readonly stalls: number;
   readonly isAbandoned: (() => boolean) | undefined;
   readonly resolve: (result: ExecutedCall | Refusal) => void;
   readonly reject: (error: unknown) => void;
@@ -67,6 +69,8 @@ export class CallQueue<Refusal extends object, Item extends Queueable = Call> {
   /** In order of arrival. */
   #entries: Entry<Refusal, Item>[] = [];
   #bytes = 0;
+  /** How often a dispatch has found no target. The time until a call's first dispatch is no wait. */
+  #stalls = 0;
 
   constructor(owner: QueueOwner<Refusal, Item>) {
     this.#owner = owner;
@@ -99,7 +103,7 @@ export class CallQueue<Refusal extends object, Item extends Queueable = Call> {
     const sinceMs = this.#owner.clock.monotonicMs();
     this.#bytes += bytesOf(call);
     return new Promise((resolve, reject) =>
-      this.#entries.push({ call, sinceMs, returns: 0, isAbandoned, resolve, reject }),
+      this.#entries.push({ call, sinceMs, returns: 0, stalls: this.#stalls, isAbandoned, resolve, reject }),
     );
   }
 
@@ -114,7 +118,7 @@ export class CallQueue<Refusal extends object, Item extends Queueable = Call> {
       else if (at > 0 && this.#entries[at]?.isAbandoned?.()) this.#abandon(this.#take(at));
       else {
         const target = this.#owner.acquire((this.#entries[at] as Entry<Refusal, Item>).call);
-        if (target === null) return;
+        if (target === null) return void this.#stalls++;
         void this.#execute(this.#take(at), target);
       }
     }
@@ -140,7 +144,8 @@ export class CallQueue<Refusal extends object, Item extends Queueable = Call> {
   }
 
   async #execute(entry: Entry<Refusal, Item>, target: Target<Refusal, Item>): Promise<void> {
-    const waitedMs = this.#owner.clock.monotonicMs() - entry.sinceMs;
+    const hasWaited = entry.stalls < this.#stalls || entry.returns > 0;
+    const waitedMs = hasWaited ? this.#owner.clock.monotonicMs() - entry.sinceMs : 0;
     try {
       const result = await target.execute(entry);
       if (result === null) this.#putBack(entry);

@@ -120,3 +120,13 @@ export function memorySocket(
     onPacket(chunks.map(({ chunk }) => chunk.toString('latin1')).join(''), done);
   return socket;
 }
+
+export const TIMING = {
+  weight: 1,
+  computeMs: 10,
+  cpuWaitMs: 0,
+  ownWaitMs: 0,
+  unknownMs: 0,
+  mostCpuWaitMs: 0,
+  overheadMs: 0,
+};

@@ -21,6 +21,7 @@ import type { Borrower } from '../loans/borrower.ts';
 import type { WaitingCalls } from '../loans/waiting-calls.ts';
 import type { CacheLease } from '../messages.ts';
 import type { PeerRouter } from '../peers/peer-router.ts';
+import { WAIT_MS } from '../short-queue.ts';
 import type { Reports } from './reports.ts';
 import type { TrafficPauses } from './traffic-pauses.ts';
 
@@ -100,13 +101,14 @@ export class Dispatcher {
     const inputSize = await inTurns(sampleSizeInSteps(task, call.event), caller.pace);
     // The daemon could start the call before it learns that the client has gone.
     if (caller.isClosed) return fail({ code: 'UNAVAILABLE', message: 'the client has disconnected' });
+    // A shorter time is no wait for a slot, but the gateway's own work.
     const forwardedMs = this.#deps.clock.monotonicMs() - sinceMs - caller.pace.waitedMs;
     const queued = this.#deps.waiting.queue(task, call, { isFromClient: true, inputSize });
     caller.onClose(queued.abandon);
     const answer = (await queued.answer) as Answer<ExecutedCall>;
     if (answer.ok)
       this.#measure(task, call, caller, sinceMs, (latencyMs, waitedMs) =>
-        queued.record(latencyMs, waitedMs + Math.max(0, forwardedMs)),
+        queued.record(latencyMs, waitedMs + (forwardedMs >= WAIT_MS ? forwardedMs : 0)),
       );
     const successor = answer.ok ? null : successorOf(task, answer.error);
     if (successor === null) return answer;

@@ -7,7 +7,7 @@ import { CallTally } from '../../../../../node/calls/gateway/child/reports.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import type { Call, CallResult, ExecutedCall } from '../../../../../protocols/schema/invocation.ts';
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
-import { A_CALL, aStream, returning } from '../../../../support/builders/calls.ts';
+import { A_CALL, aStream, returning, TIMING } from '../../../../support/builders/calls.ts';
 import { aSocketExchange } from '../../../../support/builders/calls-gateway.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
@@ -17,15 +17,6 @@ const TASK = {
   deployment: { handler: { runtime: 'node', file: 'a.js', name: 'h' }, dependencies: null },
   settings: { sizeFrom: 'n' },
 } as const;
-const TIMING = {
-  weight: 1,
-  computeMs: 10,
-  cpuWaitMs: 0,
-  ownWaitMs: 0,
-  unknownMs: 0,
-  mostCpuWaitMs: 0,
-  overheadMs: 0,
-};
 const PLACES = ['borrowed', 'remote', 'queued'] as const;
 
 /** Each call takes 10 ms in the first of the places that takes it. */
@@ -135,6 +126,7 @@ test('the waits for turns count as queue, and so does a wait for a slot before a
   for (const [place, refusesAfterMs, queuedMs] of [
     ['borrowed', 0, 7],
     ['remote', 0, 7],
+    ['queued', 2, 7],
     ['queued', 50, 57],
   ] as const) {
     const { world, exchange, invoke, waits } = setUp(place);

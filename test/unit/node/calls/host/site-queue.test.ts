@@ -222,6 +222,7 @@ test('a queued call whose client has disconnected returns to its router, and tak
     hasBegun: false,
     isAbandoned: false,
     latencyMs: Promise.resolve(0),
+    waitedMs: 0,
     run: () => assert.fail(),
     sendTo: () => assert.fail(),
     passTo: () => assert.fail(),

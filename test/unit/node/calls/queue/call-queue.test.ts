@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { CallQueue, type DropCause, MAX_QUEUED_BYTES } from '../../../../../node/calls/queue/call-queue.ts';
 import type { ExecutedCall } from '../../../../../protocols/schema/invocation.ts';
 import { prng } from '../../../../model/simulation/prng.ts';
-import { aStream, returning } from '../../../../support/builders/calls.ts';
+import { aStream, returning, TIMING } from '../../../../support/builders/calls.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 type Refusal = { readonly cause: DropCause };
@@ -193,12 +193,21 @@ test('a burst from patient clients is served in full, also among impatient clien
 
 test('a sampled call adds its wait to that in the later queues', async () => {
   const { clock, queue, submit, end } = setUp();
-  const times = { computeMs: 1, cpuWaitMs: 0, ownWaitMs: 0, unknownMs: 0, mostCpuWaitMs: 0, overheadMs: 0 };
   await submit('a');
   const second = queue.submit({ requestId: 'b', event: Buffer.of() });
+  queue.dispatch();
   clock.advance(7);
   await end();
   clock.advance(100);
-  await end({ ...returning('1'), timing: { ...times, weight: 1, queuedMs: 2 } });
+  await end({ ...returning('1'), timing: { ...TIMING, queuedMs: 2 } });
   assert.partialDeepStrictEqual(await second, { timing: { queuedMs: 9 } });
+});
+
+test('a call that finds a target at once has not waited, however slow its dispatch', async () => {
+  const { clock, queue, end } = setUp();
+  const result = queue.submit({ requestId: 'a', event: Buffer.of() });
+  clock.advance(7);
+  queue.dispatch();
+  await end({ ...returning('1'), timing: TIMING });
+  assert.partialDeepStrictEqual(await result, { timing: { queuedMs: 0 } });
 });
