@@ -18,3 +18,5 @@ export const PING_BYTES = 8;
 export const MAX_PAYLOAD_BYTES = 8 * 1024 * 1024;
 /** The limit of the send queue per peer. Further frames are dropped, and Raft resends them. */
 export const MAX_QUEUED_BYTES = 8 * 1024 * 1024;
+/** In a small cluster, each member sends its status at this interval even if nothing has changed. */
+export const HEARTBEAT_MS = 1_000;

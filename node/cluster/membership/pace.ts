@@ -3,6 +3,7 @@
  * 2,000 members publishes at most 100 messages per second in total. The master does not depend on gossip to know what
  * the master itself has allocated.
  */
+import { HEARTBEAT_MS } from '../../../protocols/link/index.ts';
 
 const SHORTEST_MS = 250;
 const MESSAGES_PER_SECOND = 100;
@@ -11,8 +12,6 @@ const MESSAGES_PER_SECOND = 100;
  * `mesh/connection-watch.ts` aborts a connection after a minute without gossip.
  */
 export const LONGEST_GOSSIP_MS = 20_000;
-/** In a small cluster, each member publishes at this interval even if nothing has changed. */
-export const HEARTBEAT_MS = 1_000;
 /** A larger cluster gossips its heartbeats, so that a node need not write to every member each second. */
 export const MAX_DIRECT_MEMBERS = 32;
 /** Number of consecutive capacity reports that may be lost or late. */

@@ -5,12 +5,11 @@
  * Only gossip gets around a broken link. Each heartbeat therefore says whether its sender receives those of all
  * members, like OSPF's two-way check (RFC 2328, section 10.5). Unless all say so, the status must be gossiped.
  */
-import { FrameKind } from '../../../protocols/link/index.ts';
+import { FrameKind, HEARTBEAT_MS } from '../../../protocols/link/index.ts';
 import { Heartbeat } from '../../../protocols/schema/capacity.ts';
 import { decode, encode } from '../../../protocols/wire/codec.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { NodeId } from '../consensus/types.ts';
-import { HEARTBEAT_MS } from '../membership/pace.ts';
 import type { GossipGuard } from './gossip-guard.ts';
 import type { RaftLinks } from './raft-links.ts';
 import type { MeshHandlers, NodeStatus } from './types.ts';

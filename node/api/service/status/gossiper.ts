@@ -3,15 +3,11 @@
  * supersedes the previous one. Between changes, a small cluster sends both as heartbeats instead.
  */
 
+import { HEARTBEAT_MS } from '../../../../protocols/link/index.ts';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import type { Signal } from '../../../base/lib/signal.ts';
 import type { NodeStatusCache } from '../../../cluster/membership/node-status-cache.ts';
-import {
-  HEARTBEAT_MS,
-  LONGEST_GOSSIP_MS,
-  MAX_DIRECT_MEMBERS,
-  spacingMs,
-} from '../../../cluster/membership/pace.ts';
+import { LONGEST_GOSSIP_MS, MAX_DIRECT_MEMBERS, spacingMs } from '../../../cluster/membership/pace.ts';
 import type { Mesh, NodeStatus } from '../../../cluster/mesh/types.ts';
 import type { NodeStatusReporter } from './node-status.ts';
 

@@ -2,8 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Gossiper, type GossiperDependencies } from '../../../../../node/api/service/status/gossiper.ts';
 import { Signal } from '../../../../../node/base/lib/signal.ts';
-import { HEARTBEAT_MS, silenceMs, spacingMs } from '../../../../../node/cluster/membership/pace.ts';
+import { silenceMs, spacingMs } from '../../../../../node/cluster/membership/pace.ts';
 import type { NodeStatus } from '../../../../../node/cluster/mesh/types.ts';
+import { HEARTBEAT_MS } from '../../../../../protocols/link/index.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
 test('a node counts as unresponsive only after three lost capacity reports, for any cluster size', () => {

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { HEARTBEAT_MS, silenceMs } from '../../../../../node/cluster/membership/pace.ts';
+import { silenceMs } from '../../../../../node/cluster/membership/pace.ts';
 import { GossipGuard } from '../../../../../node/cluster/mesh/gossip-guard.ts';
 import { Heartbeats } from '../../../../../node/cluster/mesh/heartbeats.ts';
+import { HEARTBEAT_MS } from '../../../../../protocols/link/index.ts';
 import { Heartbeat } from '../../../../../protocols/schema/capacity.ts';
 import { encode } from '../../../../../protocols/wire/codec.ts';
 import { noticeOf, peerId } from '../../../../support/builders/entities.ts';
