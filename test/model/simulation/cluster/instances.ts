@@ -79,7 +79,7 @@ export class SimulatedHandlers {
       process.sample = () => ({ cpuMs, queuedMs: 0, memoryBytes: 0, isRunnable: false });
       process.onCall = (id, event) => {
         onStart(id);
-        const durationMs = random.between(1, 150) * (event.startsWith(HOT.prefix) ? HOT.slowness : 1);
+        const durationMs = random.between(1, 150) * (event.includes(HOT.prefix) ? HOT.slowness : 1);
         clock.after(durationMs, () => {
           cpuMs += durationMs;
           if (random.chance(0.01)) process.exit();
@@ -185,11 +185,12 @@ export class Callers {
 
   async #call(node: WholeNode, task: Task, prefix = ''): Promise<void> {
     const requestId = `${prefix}${++this.#calls}`;
+    const event = JSON.stringify(requestId);
     this.#open.set(requestId, { node, task });
     const answer = await invokeByName(
       node.invocations,
       { name: task.name, tenant: tenantOf(task) },
-      { requestId, event: Buffer.from(requestId) },
+      { requestId, event: Buffer.from(event) },
       // The storm has no canaries.
       { next: () => 1 },
     );
@@ -201,7 +202,7 @@ export class Callers {
       if (this.#started.has(requestId)) this.#fail('a refused call never starts', requestId);
       this.#refused.add(requestId);
     } else if (answer.value.result.type === 'value') {
-      if (Buffer.from(answer.value.result.value).toString() === requestId) this.answered += 1;
+      if (Buffer.from(answer.value.result.value).toString() === event) this.answered += 1;
       else this.#fail('a call gets its own result', requestId);
     }
   }
