@@ -11,7 +11,7 @@ import type { FinishedCall } from '../../../../../node/calls/routing/types.ts';
 import type { Call, CallResult } from '../../../../../protocols/schema/invocation.ts';
 import { NO_INSTANCE } from '../../../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
-import { aHistory, unexpected } from '../../../../support/builders/calls.ts';
+import { aHistory, returning, TIMING, unexpected } from '../../../../support/builders/calls.ts';
 import { aCallReport } from '../../../../support/builders/calls-gateway.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
@@ -154,6 +154,31 @@ test('every call and rejection is recorded with its latency, except a call whose
   stopHearing();
   node.gateways.record(aCallReport({ rejected: 1 }));
   assert.deepEqual([heard.length, world.stored.map(({ latencyMs }) => latencyMs)], [2, [30, 30, 0]]);
+});
+
+test("a ticket is recorded with its gateway's latency and waits", async () => {
+  const { node, place, world } = entryNode();
+  place();
+  await node.invoke(f, {
+    ...CALL,
+    holder: {
+      gateway: { address: '' },
+      kind: 'pipes',
+      eventBytes: 0,
+      inputSize: null,
+      hasBegun: false,
+      isAbandoned: false,
+      latencyMs: Promise.resolve(20),
+      waitedMs: 6,
+      run: unexpected,
+      sendTo: async () => ({ ...returning('1'), timing: TIMING }),
+      passTo: unexpected,
+    },
+  });
+  await settled();
+  assert.partialDeepStrictEqual(world.stored, [
+    { latencyMs: 20, answer: { value: { timing: { queuedMs: 6 } } } },
+  ]);
 });
 
 test('a stopped node refuses its queued calls and leaves no timer', async () => {
