@@ -14,7 +14,7 @@ import { changesCalls } from './stored-state.ts';
 
 export function gatewayFactory(
   { config, ports, log, options: { logger } }: Context,
-  { stateStore, mesh, invocations, executor }: StorageParts & ClusterParts & InvocationParts,
+  { stateStore, mesh, invocations, executor, gatewayAddress }: StorageParts & ClusterParts & InvocationParts,
 ): (listeners: CallListeners) => GatewayPool {
   const { gateways, otlpEndpoint: endpoint } = config;
   const options = {
@@ -24,8 +24,8 @@ export function gatewayFactory(
     directory: config.dataDir,
     peerTimeoutMs: peerTimeoutMs(config.electionTimeoutMs),
   };
-  return (listeners) =>
-    new GatewayPool(options, listeners, {
+  return (listeners) => {
+    const pool = new GatewayPool(options, listeners, {
       ...ports,
       mesh,
       invocations,
@@ -60,4 +60,7 @@ export function gatewayFactory(
         };
       },
     });
+    gatewayAddress.next = () => pool.nextAddress;
+    return pool;
+  };
 }

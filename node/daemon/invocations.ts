@@ -3,6 +3,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { supports } from '../../protocols/schema/features.ts';
+import { notStarted } from '../../protocols/schema/invocation.ts';
 import { writeDurably } from '../base/os/durable-file.ts';
 import { readNodeMemory } from '../base/os/node-memory.ts';
 import { LocalLinks } from '../calls/gateway/call-links.ts';
@@ -25,6 +26,8 @@ import { isStoredStateWhole } from './stored-state.ts';
 
 export interface InvocationParts {
   readonly invocations: Invocations;
+  /** The gateways need the invocations, so they set this later. */
+  readonly gatewayAddress: { next: () => string | null };
 }
 
 export async function openInvocations(
@@ -60,7 +63,12 @@ export async function openInvocations(
   const links = new LocalLinks(ports.clock);
   stack.defer(() => links.close());
   const cpus = parts.topology.domains.reduce((sum, domain) => sum + domain.cpus.length, 0);
+  const gatewayAddress = { next: (): string | null => null };
   const invocations = new Invocations(config, {
+    async handOver(taskId, call) {
+      const address = gatewayAddress.next();
+      return address === null ? notStarted('its node has no gateway now') : links.call(address, taskId, call);
+    },
     callGateway: (address, taskId, call) => links.call(address, taskId, call),
     ...common,
     ...traces,
@@ -94,7 +102,7 @@ export async function openInvocations(
   reloader.start();
   stack.defer(() => reloader.stop());
   shutdown.onDrain((signal) => invocations.drain(signal));
-  return { invocations };
+  return { invocations, gatewayAddress };
 }
 
 /** Opens the OTLP log exporter. Returns null, without loading the library, if no collector is configured. */

@@ -536,11 +536,12 @@ export const AREAS: Readonly<Record<string, Area>> = {
   loans: {
     sources: [
       'node/calls/gateway/loans/*.ts',
-      'node/calls/host/{granted-call,process-loan,process-view,site-loans}.ts',
-      'node/calls/host/server-{call,log,time-limit}.ts',
+      'node/calls/host/{loan-access,process-loan,process-view,server-log,site-loans}.ts',
       'node/worker/exec/resident/{bridge-frames,server-connection,server-port}.ts',
     ],
-    moreTests: ['node/calls/gateway/{granted-calls,paced-pipes,ticket-routing,tickets}'],
+    moreTests: [
+      'node/calls/gateway/{granted-calls,paced-pipes,server-call-states,server-resends,ticket-routing,tickets}',
+    ],
   },
   classes: {
     sources: ['node/llc/classes/!(root-group).ts', 'node/llc/traffic-limit.ts'],

@@ -4,7 +4,7 @@ import type {
   ProcessListener,
   ProcessSample,
   ResidentProcess,
-  ServerPort,
+  ServerAddress,
 } from '../../node/worker/process/process-port.ts';
 
 const NO_OUTPUT = { bytes: new Uint8Array(), truncated: false };
@@ -97,7 +97,7 @@ export class FakeResident implements ResidentProcess {
     this.isLent = false;
   }
 
-  server: ServerPort | null = null;
+  server: ServerAddress | null = null;
   drainOutput(): void {}
   countRun(): void {}
   unreadBytes = (): number => this.unread;

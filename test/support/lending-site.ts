@@ -152,7 +152,7 @@ export async function lendingSite({
   const send = (frame: Buffer) => void pipes.sent.push(frame.toString());
   const launchResident: Executor['launchResident'] = async (spec, listener, kill) => {
     const resident = Object.assign(new FakeResident(spec, reader, kill), { send });
-    if (runtime === 'http') resident.server = new PooledServerPort(address, clock);
+    if (runtime === 'http') resident.server = address;
     pipes.daemon = listener;
     residents.push(resident);
     clock.after(1, () => resident.write('-', 'ready'));
@@ -324,12 +324,14 @@ export async function lendingSite({
       if (answer.ok && isFromClient) queued.record(1, 0);
       return answer.ok ? answer.value : { type: 'not-started', message: answer.error.message };
     };
-    hosts.set(user.address, (call) => queue(call, false));
+    const serve = (call: Call) => queue(call, false);
+    hosts.set(user.address, serve);
     // A gateway borrows from a function's second call on.
     const stream = new RecordedStream(runtime === 'http' ? {} : null, clock);
     void borrower.invoke(task, { requestId: '', event: Buffer.of(), stream }, false);
     return {
       borrower,
+      serve,
       loans,
       toDaemon,
       toGateway,
@@ -345,6 +347,12 @@ export async function lendingSite({
       },
     };
   }
+
+  let serveFromMesh: ((call: Call) => Promise<CallResult>) | undefined;
+  const serveRequest = (call: Call) => {
+    serveFromMesh ??= gateway().serve;
+    return serveFromMesh(call);
+  };
 
   return {
     clock,
@@ -362,7 +370,8 @@ export async function lendingSite({
     passed,
     gateway,
     resident: residents[0] ?? assert.fail(),
-    call: caller((call) => site.call(call)),
+    /** Calls that have come over the mesh. The daemon executes an event itself, as it does beside a durable run. */
+    call: caller((call) => (call.stream?.request ? serveRequest(call) : site.call(call))),
     print: (text: string) => reader.onOutput('stderr', Buffer.from(text)),
     logOf: (id: string | null) =>
       logs.flatMap(({ requestId, text }) => (requestId === id ? text : [])).join(''),

@@ -1,6 +1,6 @@
 /**
- * Executes the calls of one site (a function version on one node) in the site's cache ways, and measures a
- * sample of them.
+ * Gives each queued call of one site (a function version on one node) a loan, and measures a sample of them. The call's
+ * gateway executes it. The daemon does so only if it cannot lend the pipes, as beside a durable run.
  */
 
 import assert from 'node:assert/strict';
@@ -8,7 +8,7 @@ import { availableParallelism } from 'node:os';
 import { toleratedPressure } from '../../../predictor/interference.ts';
 import { type CallSample, MAX_CALL_SAMPLES } from '../../../protocols/schema/budget.ts';
 import type { CallTiming } from '../../../protocols/schema/call-timing.ts';
-import { type CallResult, type FinishedCache, notStarted } from '../../../protocols/schema/invocation.ts';
+import { type CallResult, notStarted } from '../../../protocols/schema/invocation.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { CoRunnerTracker } from '../../worker/co-runners.ts';
 import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
@@ -16,13 +16,21 @@ import type { PipeUser } from '../../worker/handlers/process-loans.ts';
 import type { Workload } from '../../worker/workload.ts';
 import type { QueuedCall } from '../queue/call-queue.ts';
 import { DirectCall } from './direct-call.ts';
-import { accessTo, GrantedCall, isReachable, kindOf } from './granted-call.ts';
+import { accessTo, isReachable, kindOf } from './loan-access.ts';
+import { ProcessLoan } from './process-loan.ts';
 import type { CallSampler } from './sampling/call-sampler.ts';
 import { Measurement, type ProcessReading } from './sampling/measurement.ts';
-import { ServerCall } from './server-call.ts';
 import type { SiteDomains } from './site-domains.ts';
 import type { SiteProcesses } from './site-processes.ts';
-import type { Budget, MeasuredCall, RoutedCall, SamplingTerms, SiteListener } from './types.ts';
+import type {
+  Budget,
+  Grant,
+  HeldResult,
+  MeasuredCall,
+  RoutedCall,
+  SamplingTerms,
+  SiteListener,
+} from './types.ts';
 
 export interface CallRunnerDependencies extends Pick<SiteListener, 'onLog' | 'sizeOf' | 'passTo'> {
   readonly domains: SiteDomains;
@@ -35,7 +43,7 @@ export interface CallRunnerDependencies extends Pick<SiteListener, 'onLog' | 'si
 export class CallRunner {
   readonly #deps: CallRunnerDependencies;
   readonly #samples: CallSample[] = [];
-  /** The input sizes of the calls that the daemon itself has in each process. */
+  /** The input sizes of the calls that the daemon counts itself in each process. */
   readonly #ownCalls = new WeakMap<HandlerProcess, number[]>();
   #executing = 0;
   /** By domain: the site's calls there, which together count as one co-runner. */
@@ -54,91 +62,71 @@ export class CallRunner {
     { call, sinceMs }: QueuedCall<RoutedCall>,
     process: HandlerProcess,
     workload: Workload,
-    budget: Budget,
+    { concurrency }: Budget,
   ): Promise<CallResult> {
-    const { domains, processes, onLog, passTo, sizeOf, sampler, clock } = this.#deps;
-    const { holder } = call;
-    const { timeLimitMs, limitsInactivity } = workload.policy;
-    const { domain } = process.workload;
+    const { passTo, sizeOf, sampler, clock } = this.#deps;
+    const { holder, traceparent } = call;
+    const { policy } = workload;
     const kind = kindOf(call);
-    if (!isReachable(process, kind, holder?.gateway ?? null))
+    const user = holder?.gateway ?? null;
+    if (!isReachable(process, kind, user))
       return holder ? holder.passTo(process.pipeUser ?? null) : passTo(process.pipeUser as PipeUser, call);
-    const lent = holder && accessTo(process, holder);
+    const lent = accessTo(process, kind, user);
     // Pipes cannot be lent while a frame is partly read, or after the handler has closed one of them.
     if (holder && lent === null && kind === 'pipes') return holder.passTo(null);
     if (lent === null) {
       process.retire();
       return notStarted("the function's process cannot take calls any more");
     }
-    const release = lent?.release ?? (kind === 'pipes' ? process.claimPipes(null)?.release : undefined);
-    const freeSlot = this.takeSlot();
-    const vacate = this.occupy(domain);
-    const priority = process.resident?.priority;
-    priority?.follow(workload.policy);
+    const isFirst = process.session.served === 0 && process.uses.call === 0;
+    // Until a process is first used, `usedAtMs` is the time when it became ready.
+    const coldStartMs = isFirst && process.usedAtMs >= sinceMs ? process.startupMs : null;
     const inputSize = holder ? holder.inputSize : sizeOf(call.event);
     const endOwn = this.#beginOwn(process, workload, inputSize ?? 0);
+    // The loan pauses the neighbours, so this must come before it.
     const wasTimeShared =
-      workload.policy.maxSlowdown === undefined ? undefined : priority?.watchTimeSharing();
-    let measurement: Measurement | undefined;
-    const context = {
-      pauses: priority,
-      clock,
-      timeLimitMs,
-      limitsInactivity,
-      queuedAtMs: sinceMs,
-      onLog,
-      onHead: () => measurement?.noteHead(),
-      initOutput: processes.beginCall(process),
-    };
-    const direct =
-      holder && lent
-        ? new GrantedCall(holder, process, {
-            ...context,
-            access: lent.access,
-            member: domains.at(domain).member,
-          })
-        : call.stream?.request
-          ? new ServerCall(
-              { stream: call.stream, head: call.stream.request, traceparent: call.traceparent },
-              process,
-              context,
-            )
-          : new DirectCall(call, process, context);
-    const endLog = processes.serverLogOf(process)?.begin();
-    const { span: begun, leave } = domains.enterCall(domains.at(domain), process);
-    const span = begun instanceof Promise ? await begun : begun;
-    // Always sample a cold start. Random sampling would miss most, and they weigh heavily in the mean.
-    const isFirst = process.session.served === 0 && process.uses.call === 1;
+      policy.maxSlowdown === undefined ? undefined : process.resident?.priority?.watchTimeSharing();
+    const borrower = holder?.borrow();
+    const loan = new ProcessLoan(
+      { process, ...lent, borrower, concurrency },
+      { ...this.#deps, runner: this },
+    );
+    await loan.ready;
+    // Always sample a first call. Random sampling would miss most, and cold starts weigh heavily in the mean.
     const weight = isFirst ? 1 : sampler.draw(workload.taskId);
-    const terms = weight === null ? undefined : this.samplingTerms(process, workload, budget.concurrency);
+    const terms = weight === null ? undefined : this.samplingTerms(process, workload, concurrency);
     const startup = terms && startupOf(process, clock.nowMs());
-    if (terms && weight !== null)
-      measurement = new Measurement(
-        { ...terms, weight },
-        { read: () => this.#read(process), sampler, clock },
-      );
-    const result = await direct.start({
-      traceparent: call.traceparent,
-      isSampled: measurement !== undefined,
-      needsAnswer:
-        workload.policy.guaranteedWays !== undefined ||
-        (wasTimeShared !== undefined && Number.isFinite(toleratedPressure(workload.policy))),
-    });
-    release?.();
-    endOwn();
+    const read = (): ProcessReading => this.#read(process);
+    const measurement =
+      terms && weight ? new Measurement({ ...terms, weight }, { read, sampler, clock }) : null;
+    const needsAnswer =
+      policy.guaranteedWays !== undefined ||
+      (wasTimeShared !== undefined && Number.isFinite(toleratedPressure(policy)));
+    const grant = {
+      traceparent,
+      initOutput: loan.initOutput,
+      coldStartMs,
+      isSampled: !!measurement,
+      needsAnswer,
+    };
+    const { result, handlerMs } = await this.#execute(call, loan, grant, () => measurement?.noteHead());
     const cpuMs = measurement?.stop() ?? 0;
-    const cache: FinishedCache = wasTimeShared?.() ? { ...span.end(), timeShared: true } : span.end();
-    leave();
-    endLog?.(result.type === 'error' ? call.requestId : null);
+    endOwn();
+    const timeShared = wasTimeShared?.();
+    const cache = {
+      ...loan.end(result.type === 'error' ? call.requestId : null),
+      ...(timeShared && { timeShared }),
+    };
+    if (result.type === 'not-started') return result;
     if (terms && result.type === 'value')
       this.addSample({ inputSize, cpuMs, cache }, terms.wantsCpuTime && !isFirst);
-    freeSlot();
-    vacate();
-    if (result.type === 'not-started') return result;
-    const timing = measurement?.timing(
-      ('handlerMs' in direct ? direct.handlerMs : null) ?? result.durationMs,
-    );
-    return timing ? { ...result, cache, timing: { ...timing, ...startup } } : { ...result, cache };
+    const timing = measurement?.timing(handlerMs);
+    return {
+      ...result,
+      cache,
+      ...(coldStartMs !== null && { coldStartMs }),
+      ...(timing && { timing: { ...timing, ...startup } }),
+    };
   }
 
   /** Counts one more slot as executing, until the returned function is called. Call that function only once. */
@@ -183,6 +171,16 @@ export class CallRunner {
     const wantsCpuTime = concurrency === 1 && (slowdowns ?? guaranteedWays) !== undefined;
     const cpus = resident.cpus.length || availableParallelism();
     return { taskId, pid: resident.pid, cpus, concurrency, wantsCpuTime };
+  }
+
+  async #execute(call: RoutedCall, loan: ProcessLoan, grant: Grant, onHead: () => void): Promise<HeldResult> {
+    const { process } = loan;
+    if (process.isStopped())
+      return { result: notStarted("the function's process ended before it got the call"), handlerMs: 0 };
+    if (call.holder) return call.holder.run(loan, grant, onHead).finally(process.beginRequest());
+    const context = { ...this.#deps, ...loan.terms, ...grant, pauses: process.resident?.priority, onHead };
+    const result = await new DirectCall(call, process, context).start();
+    return { result, handlerMs: result.type === 'not-started' ? 0 : result.durationMs };
   }
 
   #beginOwn(process: HandlerProcess, workload: Workload, inputSize: number): Cancel {

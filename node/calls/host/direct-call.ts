@@ -36,11 +36,10 @@ export interface CallContext {
   readonly timeLimitMs: number;
   /** See `WorkloadPolicy`. */
   readonly limitsInactivity?: boolean | undefined;
-  /** Whether the daemon has found that the call waited for its process to start. A gateway cannot tell. */
+  /** Whether the call has waited for its process to start. */
   readonly isCold?: boolean | undefined;
   /** The pauses of the process, which do not count against the time limit. */
   readonly pauses?: Pick<PausedTime, 'pausedMs'> | undefined;
-  readonly queuedAtMs: number;
   /** The output that the process wrote while loading the handler, if this is the first call of the process. */
   readonly initOutput: Uint8Array;
   readonly onLog: (chunk: LogChunk) => void;
@@ -51,16 +50,8 @@ export interface CallContext {
   readonly clock: Pick<Clock, 'after' | 'monotonicMs' | 'nowMs' | 'systemMs'>;
 }
 
-/** The parts of a handler process that a call needs.  A gateway implements them for the slots that it has borrowed. */
-export interface CallProcess
-  extends Pick<
-    HandlerProcess,
-    'session' | 'resident' | 'startupMs' | 'usedAtMs' | 'fault' | 'end' | 'retire'
-  > {
-  readonly uses: { readonly call: number };
-  acquire(use: 'call'): void;
-  release(use: 'call'): void;
-}
+/** The parts of a handler process that a call needs. A gateway implements them for the slots that it has borrowed. */
+export type CallProcess = Pick<HandlerProcess, 'session' | 'fault' | 'end' | 'retire'>;
 
 /**
  * Returns why a process ended without loading its handler. Returns null if the handler did load, or if the function is
@@ -72,19 +63,6 @@ export function initFaultOf({ startupMs, launchFailure, fault, end }: HandlerPro
   const cause = fault ?? faultOf(end);
   return end.killed && cause.failure === 'crash' ? null : { failure: 'init', error: cause.error };
 }
-
-/**
- * Whether the call is a cold start. Check this before the call reserves the process. Until a process is first used,
- * `usedAtMs` is the time when it became ready.
- */
-export const isColdStart = (
-  {
-    session,
-    uses,
-    usedAtMs,
-  }: Pick<CallProcess, 'uses' | 'usedAtMs'> & { readonly session: { readonly served: number } },
-  { queuedAtMs }: CallContext,
-): boolean => session.served === 0 && uses.call === 0 && usedAtMs >= queuedAtMs;
 
 export class DirectCall implements Exchange {
   readonly id: string;
@@ -100,11 +78,8 @@ export class DirectCall implements Exchange {
   #log: CallLog | null = null;
   #tail: Uint8Array | null;
   #sentAtMs: number | null = null;
-  readonly #isCold: boolean;
-  #endPriority: Cancel | undefined;
   #cancelLimit: Cancel | null = null;
 
-  /** Reserves the process. The caller must call `start`. */
   constructor(call: Call, process: CallProcess, context: CallContext) {
     this.id = headerField(call.requestId);
     this.event = call.event;
@@ -116,13 +91,10 @@ export class DirectCall implements Exchange {
     this.#tail = call.wantsLogTail ? context.initOutput : null;
     this.#process = process;
     this.#context = context;
-    this.#isCold = isColdStart(process, context);
-    process.acquire('call');
   }
 
   start(): Promise<CallResult> {
-    const { session, resident } = this.#process;
-    this.#endPriority = resident?.priority?.begin('call');
+    const { session } = this.#process;
     if (session.has(this.id)) this.#finish(notStarted(`request ${this.id} is already in progress`));
     else session.submit(this);
     return this.#result.promise;
@@ -186,16 +158,12 @@ export class DirectCall implements Exchange {
     this.#cancelLimit?.();
     this.#log?.endLines();
     this.#stream?.close();
-    this.#endPriority?.();
-    this.#process.release('call');
     this.#result.resolve(result);
   }
 
-  #measurements(): { durationMs: number; coldStartMs?: number; logTail?: Uint8Array } {
-    const { startupMs } = this.#process;
+  #measurements(): { durationMs: number; logTail?: Uint8Array } {
     return {
       durationMs: this.#sentAtMs === null ? 0 : this.#context.clock.monotonicMs() - this.#sentAtMs,
-      ...(this.#isCold && startupMs !== null && { coldStartMs: startupMs }),
       ...(this.#tail !== null && { logTail: this.#tail }),
     };
   }

@@ -1,6 +1,9 @@
 /**
- * One call slot that a gateway uses for as many calls as it has. The loan is counted like a call in progress, so
- * budgets, cache classes and freezing treat it as they treat any call. A parked loan counts only for the budget.
+ * One call slot of a process, with all that a call needs: the function's budget, cache class and priority, and a process
+ * that is not frozen. Every call executes on a loan.
+ *
+ * A loan for a call that has queued ends with that call, which the daemon counts. On a standing loan, a gateway executes
+ * as many calls as it has, and reports them. While it is parked, it counts only for the budget.
  */
 
 import type { FinishedCache } from '../../../protocols/schema/invocation.ts';
@@ -10,8 +13,8 @@ import type { ClassMember } from '../../llc/classes/types.ts';
 import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
 import type { ProcessBorrower } from '../../worker/handlers/process-loans.ts';
 import type { Fault } from '../../worker/process/faults.ts';
-import type { CallRunner } from './call-runner.ts';
-import { mayPark } from './granted-call.ts';
+import type { Workload } from '../../worker/workload.ts';
+import { mayPark } from './loan-access.ts';
 import type { ServerLog } from './server-log.ts';
 import type { SiteDomains } from './site-domains.ts';
 import type { SiteHealth } from './site-health.ts';
@@ -24,31 +27,49 @@ import {
   type LoanTerms,
   type LoanUse,
   type LogChunk,
+  type MeasuredCall,
+  type SamplingTerms,
 } from './types.ts';
 
 /** Each message wakes the gateway, so only one in this many reports is answered with the use of the process. */
 const REPORTS_PER_USE = 8;
 
 export interface LoanDependencies {
-  readonly domains: Pick<SiteDomains, 'workload' | 'at' | 'enter' | 'hasGuaranteedWays' | 'sleepsOnWays'>;
+  readonly domains: Pick<
+    SiteDomains,
+    'workload' | 'at' | 'enter' | 'enterCall' | 'hasGuaranteedWays' | 'sleepsOnWays'
+  >;
   readonly processes: Pick<SiteProcesses, 'beginCall' | 'serverLogOf'>;
-  readonly runner: Pick<CallRunner, 'takeSlot' | 'occupy' | 'samplingTerms' | 'addSample'>;
-  readonly health: Pick<SiteHealth, 'record'>;
+  /** See `CallRunner`. */
+  readonly runner: {
+    takeSlot(): Cancel;
+    occupy(domain: number): Cancel;
+    samplingTerms(
+      process: HandlerProcess,
+      workload: Workload,
+      concurrency: number,
+    ): SamplingTerms | undefined;
+    addSample(call: MeasuredCall, wantsCpuTime: boolean): void;
+  };
   readonly onLog: (chunk: LogChunk) => void;
-  /** Called when a borrower has given a slot back. */
-  readonly onReturn: () => void;
 }
 
-interface LoanOptions {
+export interface LoanOptions {
   readonly process: HandlerProcess;
   readonly access: LoanAccess;
   /** Gives the access up. */
   readonly release: Cancel;
-  readonly borrower: LoanListener;
+  /** Absent if the daemon has the pipes, and executes the call itself. */
+  readonly borrower: LoanListener | undefined;
   readonly concurrency: number;
+  /** Absent if the loan is for one call. */
+  readonly standing?: StandingEvents;
 }
 
-export interface LoanEvents {
+export interface StandingEvents {
+  readonly health: Pick<SiteHealth, 'record'>;
+  /** Called when the borrower has given the slot back. */
+  onReturn(): void;
   /** Called when the loan has been recalled or has ended. */
   onClosing(loan: ProcessLoan): void;
   /** Whether the site has no other loan, and none is asked for. */
@@ -60,18 +81,19 @@ export interface LoanEvents {
 export class ProcessLoan implements Loan, ProcessBorrower {
   /** Resolves when the function's cache class is ready for the borrower's calls. */
   readonly ready: Promise<void>;
-
+  /** The output of the process before its first call. */
+  readonly initOutput: Uint8Array;
   /** Counts the loan as this share of a call in its domain's load. */
   weigh: (share: number) => void = () => undefined;
   /** Whether the slot had no call at the borrower's latest report. A borrower without calls sends no report. */
   isIdle = true;
   readonly #options: LoanOptions;
-  readonly #deps: LoanDependencies & LoanEvents;
+  readonly #deps: LoanDependencies;
   readonly #member: ClassMember;
   readonly #serverLog: ServerLog | null;
   readonly #cleanups: Cancel[];
   /** Ends what the loan has only while it is not parked. */
-  #endWork: Cancel | null = null;
+  #endWork: ((failedId: string | null) => FinishedCache | undefined) | null = null;
   #unpark: ((hasCall: boolean) => void) | null = null;
   /** The cache allocation that the borrower knows. Null until the loan is ready. */
   #cache: FinishedCache | null = null;
@@ -80,13 +102,12 @@ export class ProcessLoan implements Loan, ProcessBorrower {
   #isRecalled = false;
   #isPaused = false;
 
-  constructor(options: LoanOptions, dependencies: LoanDependencies & LoanEvents) {
-    const { process, borrower } = options;
+  constructor(options: LoanOptions, dependencies: LoanDependencies) {
+    const { process, borrower, standing } = options;
     const { domains, processes, runner } = dependencies;
     this.#options = options;
     this.#deps = dependencies;
-
-    processes.beginCall(process);
+    this.initOutput = processes.beginCall(process);
     process.acquire('call');
     this.#member = domains.at(process.workload.domain).member;
     this.#serverLog = processes.serverLogOf(process);
@@ -97,7 +118,7 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     ];
     this.ready = this.#beginWork().then(() => {
       this.#cache = this.#member.current;
-      borrower.onUse(process.uses.call);
+      if (standing || process.uses.call > 1) borrower?.onUse(process.uses.call);
     });
   }
 
@@ -106,10 +127,10 @@ export class ProcessLoan implements Loan, ProcessBorrower {
   }
 
   get terms(): LoanTerms {
-    const { process, access, concurrency, borrower } = this.#options;
+    const { process, access, concurrency, standing } = this.#options;
     const { workload } = this.#deps.domains;
     const cache = this.#cache ?? this.#member.current;
-    const sampling = this.#deps.runner.samplingTerms(process, workload, concurrency);
+    const sampling = standing && this.#deps.runner.samplingTerms(process, workload, concurrency);
     const { timeLimitMs, limitsInactivity, maxSlowdown, guaranteedWays } = workload.policy;
     const idleMs = LOAN_IDLE_MS[(maxSlowdown ?? guaranteedWays) === undefined ? 'bestEffort' : 'guaranteed'];
     return {
@@ -117,10 +138,10 @@ export class ProcessLoan implements Loan, ProcessBorrower {
       process: process.id,
       timeLimitMs,
       limitsInactivity,
-      idleMs,
+      idleMs: standing ? idleMs : 0,
       cache,
       sampling,
-      mayPark: mayPark(workload, borrower.kind),
+      mayPark: mayPark(workload, 'server' in access ? 'server' : 'pipes'),
     };
   }
 
@@ -128,8 +149,8 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     return this.#options.process;
   }
 
-  get gateway(): LoanListener['gateway'] {
-    return this.#options.borrower.gateway;
+  get gateway(): LoanListener['gateway'] | undefined {
+    return this.#options.borrower?.gateway;
   }
 
   get isStopped(): boolean {
@@ -137,36 +158,37 @@ export class ProcessLoan implements Loan, ProcessBorrower {
   }
 
   onRecall(): void {
-    if (this.#isRecalled) return;
+    const { borrower, standing } = this.#options;
+    if (this.#isRecalled || !standing) return;
     this.#isRecalled = true;
-    this.#deps.onClosing(this);
-    this.#options.borrower.onRecall();
+    standing.onClosing(this);
+    borrower?.onRecall();
   }
 
-  readonly onEnd: ProcessBorrower['onEnd'] = (end) => this.#options.borrower.onEnd(end);
+  readonly onEnd: ProcessBorrower['onEnd'] = (end) => this.#options.borrower?.onEnd(end);
 
   /** Tells the borrower if the cache allocation of its calls has changed. */
   reviewCache(): void {
     const { current } = this.#member;
     if (this.#cache === null || isSameCache(current, this.#cache)) return;
     this.#cache = current;
-    this.#options.borrower.onCache(current);
+    this.#options.borrower?.onCache(current);
     // The next call may have to wait for a mask.
     if (this.isParked) this.onRecall();
   }
 
   park(unusedMs: number): void {
-    const { process, borrower } = this.#options;
-    if (this.#isRecalled || process.uses.call > 1 || !this.#deps.isOnly()) return void this.onRecall();
+    const { process, borrower, standing } = this.#options;
+    if (this.#isRecalled || process.uses.call > 1 || !standing?.isOnly()) return void this.onRecall();
     this.isIdle = true;
-    this.#endWork?.();
+    this.#endWork?.(null);
     // The time limit of the next call would not run otherwise.
-    if (this.#isPaused) borrower.onPause(false);
+    if (this.#isPaused) borrower?.onPause(false);
     this.#isPaused = false;
     this.#unpark = process.park(unusedMs, (frozen) => {
       // The next call's output can arrive before the news of it, and must find its limit renewed.
       this.#deps.processes.beginCall(process);
-      borrower.onFrozen(frozen);
+      borrower?.onFrozen(frozen);
     });
   }
 
@@ -188,17 +210,18 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     inputSize,
     ...activity
   }: LoanUse): void {
-    const { process, borrower } = this.#options;
-    const { processes, runner, health, onLog, onReport } = this.#deps;
-    process.addActivity(activity);
+    const { process, borrower, standing } = this.#options;
+    const { processes, runner, onLog } = this.#deps;
     for (const chunk of logs) onLog(chunk);
+    if (!standing) return;
+    process.addActivity(activity);
     if (this.isParked) return;
     for (const failure of failures) this.#serverLog?.link(failure);
     if (sample !== null) runner.addSample(sample, this.terms.sampling?.wantsCpuTime === true);
-    health.record(activity.calls, failedCalls, activity.callMs / Math.max(1, activity.calls));
-    onReport(this, activity.callMs / Math.max(1, periodMs), idleSlots);
+    standing.health.record(activity.calls, failedCalls, activity.callMs / Math.max(1, activity.calls));
+    standing.onReport(this, activity.callMs / Math.max(1, periodMs), idleSlots);
     if (process.resident?.priority?.pausesNeighbours) this.onRecall();
-    if (++this.#reports % REPORTS_PER_USE === 0) borrower.onUse(process.uses.call);
+    if (++this.#reports % REPORTS_PER_USE === 0) borrower?.onUse(process.uses.call);
     if (activity.calls > 0) processes.beginCall(process);
     if (activity.calls > 0 || inputSize > 0)
       process.resident?.observed?.noteWork(this.#deps.domains.workload, inputSize, true);
@@ -209,45 +232,60 @@ export class ProcessLoan implements Loan, ProcessBorrower {
   }
 
   close(state: 'usable' | 'unusable', unusedMs = 0): void {
-    const { process, release } = this.#options;
-    this.#deps.onClosing(this);
-    for (const cleanup of this.#cleanups) cleanup();
-    this.#endWork?.();
-    this.#unpark?.(false);
+    const { process, standing } = this.#options;
+    this.#isRecalled = true;
+    standing?.onClosing(this);
     if (state === 'unusable') process.retire();
+    if (!standing) return;
+    this.end(null, unusedMs);
+    standing.onReturn();
+  }
+
+  /**
+   * Frees the slot, and returns the least cache allocation that it has had.
+   * @param failedId the id of the loan's one call, if that has failed
+   */
+  end(failedId: string | null, unusedMs = 0): FinishedCache {
+    const { process, release } = this.#options;
+    for (const cleanup of this.#cleanups) cleanup();
+    const cache = this.#endWork?.(failedId) ?? this.#member.current;
+    this.#unpark?.(false);
     release();
     process.release('call', unusedMs);
-    this.#deps.onReturn();
+    return cache;
   }
 
   /** Resolves when the function's cache class is ready. */
-  #beginWork(): Promise<unknown> {
-    const { process, borrower } = this.#options;
+  async #beginWork(): Promise<void> {
+    const { process, borrower, standing } = this.#options;
     const { domains, runner } = this.#deps;
-    const { workload } = this.#deps.domains;
+    const { workload } = domains;
     const domain = domains.at(process.workload.domain);
     const vacate = runner.occupy(domain.id);
     const endLog = this.#serverLog?.begin();
     const priority = process.resident?.priority;
     priority?.follow(workload.policy);
     const endPriority = priority?.begin('call');
-    process.resident?.observed?.noteWork(workload, undefined, true);
-    const unwatch = priority?.watchPauses((isPaused) => {
-      this.#isPaused = isPaused;
-      borrower.onPause(isPaused);
-    });
-    const { span, leave, weigh } = domains.enter(domain, process);
-    this.weigh = weigh;
-    this.#endWork = () => {
+    if (standing) process.resident?.observed?.noteWork(workload, undefined, true);
+    const unwatch =
+      borrower &&
+      priority?.watchPauses((isPaused) => {
+        this.#isPaused = isPaused;
+        borrower.onPause(isPaused);
+      });
+    const stay = standing ? domains.enter(domain, process) : domains.enterCall(domain, process);
+    let { span } = stay;
+    this.weigh = stay.weigh;
+    this.#endWork = (failedId) => {
       this.#endWork = null;
-      if (span instanceof Promise) void span.then((begun) => begun.end());
-      else span.end();
+      const cache = span instanceof Promise ? void span.then((begun) => begun.end()) : span.end();
       vacate();
-      leave();
-      endLog?.(null);
+      stay.leave();
+      endLog?.(failedId);
       unwatch?.();
       endPriority?.();
+      return cache;
     };
-    return Promise.resolve(span);
+    span = await span;
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Lends the call slots of one site (a function version on one node) to gateways, which then call the processes
+ * Gives standing loans on the call slots of one site (a function version on one node) to gateways, which then call the processes
  * without the daemon.
  *
  * Calls that queue at the site take precedence: the site recalls loans for them, and lends fewer slots for a while.
@@ -8,8 +8,8 @@
 import type { Clock } from '../../base/lib/ports.ts';
 import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
 import type { CallRunner } from './call-runner.ts';
-import { accessTo, isReachable } from './granted-call.ts';
-import { type LoanDependencies, ProcessLoan } from './process-loan.ts';
+import { accessTo, isReachable } from './loan-access.ts';
+import { type LoanDependencies, type LoanOptions, ProcessLoan, type StandingEvents } from './process-loan.ts';
 import type { SiteProcesses } from './site-processes.ts';
 import type { Budget, Loan, LoanListener } from './types.ts';
 
@@ -31,7 +31,7 @@ const RECALL_GAP_MS = 10;
  */
 export const STEADY_DEMAND = { forMs: 500, gapMs: 350 };
 
-export interface SiteLoansDependencies extends LoanDependencies {
+export interface SiteLoansDependencies extends LoanDependencies, Pick<StandingEvents, 'health' | 'onReturn'> {
   readonly processes: LoanDependencies['processes'] & Pick<SiteProcesses, 'choose'>;
   readonly runner: LoanDependencies['runner'] & Pick<CallRunner, 'executing'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -102,7 +102,10 @@ export class SiteLoans {
       const process = isRefused || mustWait ? null : processes.choose(concurrency, isUsable);
       if (process === null && !isRefused && !borrower.isSpare) return;
       this.#requests.shift();
-      const lent = process && !process.resident?.priority?.pausesNeighbours && accessTo(process, borrower);
+      const lent =
+        process &&
+        !process.resident?.priority?.pausesNeighbours &&
+        accessTo(process, borrower.kind, borrower.gateway);
       const loan = process && lent && this.#lend({ process, ...lent, borrower, concurrency });
       first.resolve(loan ? loan.ready.then(() => loan) : null);
     }
@@ -132,8 +135,8 @@ export class SiteLoans {
     for (const { resolve } of this.#requests.splice(0)) resolve(null);
   }
 
-  #lend(options: ConstructorParameters<typeof ProcessLoan>[0]): ProcessLoan {
-    const loan = new ProcessLoan(options, {
+  #lend(options: LoanOptions): ProcessLoan {
+    const standing: StandingEvents = {
       ...this.#deps,
       onClosing: (closing) => this.#open.delete(closing),
       isOnly: () => this.#open.size + this.#requests.length === 1,
@@ -147,7 +150,8 @@ export class SiteLoans {
         // A cache class notifies only when it loses ways, so poll here for gains.
         for (const each of this.#open) each.reviewCache();
       },
-    });
+    };
+    const loan = new ProcessLoan({ ...options, standing }, this.#deps);
     this.#open.add(loan);
     return loan;
   }

@@ -15,7 +15,7 @@ import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
 import type { Workload } from '../../worker/workload.ts';
 import { CallQueue, type QueuedCall, type Target } from '../queue/call-queue.ts';
 import type { CallRunner } from './call-runner.ts';
-import { isReachable, kindOf } from './granted-call.ts';
+import { isReachable, kindOf } from './loan-access.ts';
 import type { SiteDomains } from './site-domains.ts';
 import type { SiteHealth } from './site-health.ts';
 import { LOAN_WAIT_MS, type SiteLoans } from './site-loans.ts';

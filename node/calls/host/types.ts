@@ -91,9 +91,9 @@ export interface Loan {
   readonly isStopped: boolean;
   report(use: LoanUse): void;
   /** Until `wake`, the slot stays lent, but its process counts as unused. Only a standing loan can be parked. */
-  park?(unusedMs: number): void;
-  wake?(): void;
-  readonly isParked?: boolean;
+  park(unusedMs: number): void;
+  wake(): void;
+  readonly isParked: boolean;
   kill(fault: Fault): void;
   /**
    * Ends the loan. Call this once. An `unusable` process is retired.
@@ -138,15 +138,17 @@ export interface CallHolder {
   readonly latencyMs: Promise<number>;
   /** The part of that latency in which the call has waited in the gateway. It is known at the same time. */
   readonly waitedMs: number;
-  /** Executes the call on a process of this node. @param lend is called at once */
-  run(grant: Grant, lend: (borrower: LoanListener) => Loan, onHead: () => void): Promise<HeldResult>;
+  /** Returns the listener of the loan that `run` will get. */
+  borrow(): LoanListener;
+  /** Executes the call on a process of this node. */
+  run(loan: Loan, grant: Grant, onHead: () => void): Promise<HeldResult>;
   /** Sends the call over a call link. Resolves with NODE_UNREACHABLE if none works. */
   sendTo(to: NonNullable<Call['relay']>): Promise<CallResult>;
   /** Passes the call with its payload to another gateway, or with null to the daemon. */
   passTo(user: PipeUser | null, relay?: Call['relay']): Promise<CallResult>;
 }
 
-/** A call in the daemon. Without a `holder`, the daemon has the payload, because the call came over libp2p. */
+/** A call in the daemon. Without a `holder`, the daemon has the payload. */
 export type RoutedCall = Call & { readonly holder?: CallHolder | undefined };
 
 /** The resources that the master allows one function version to use at one site. */

@@ -53,6 +53,8 @@ export interface InvocationsDependencies
   readonly mesh: Pick<Mesh, 'id' | 'call' | 'invoke'>;
   readonly sites: HostDependencies['sites'] & Pick<SiteSet, 'takeUses' | 'takeCharges' | 'holdAwake'>;
   readonly callGateway: HostDependencies['callGateway'];
+  /** Sends a call to any gateway of this node. */
+  readonly handOver: (taskId: string, call: Call) => Promise<CallResult>;
   /** The number of CPUs on which this node runs handlers. */
   readonly cpus: number;
   /** The stored logs and statistics of calls. Absent in simulations, which keep no logs. */
@@ -306,25 +308,25 @@ export class Invocations implements DirectInvocations {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Executes a call from any router on an instance of this node. The result carries this node's load. */
+  /** Serves a call from any router on this node. A call from the mesh or from the daemon goes to a gateway first. */
   async serve(taskId: string, call: RoutedCall): Promise<CallResult> {
     if (taskId === PROBE_TASK) return answerProbe(call);
     if (call.relay !== undefined) return this.#peers.passOn(call.relay, taskId, call);
-    this.#work.begin(taskId);
-    const result = await this.#execute(taskId, call);
-    const load = this.#work.end(taskId);
-    return result.type === 'not-started' ? result : { ...result, load };
+    return call.holder ? this.#execute(taskId, call) : this.#deps.handOver(taskId, call);
   }
 
   /** Executes a call that a gateway of this node has passed on with its payload. */
   servePassed(taskId: string, { relay, ...call }: Call): Promise<CallResult> {
-    return relay === undefined ? this.serve(taskId, call) : this.#peers.call(relay, taskId, call);
+    return relay === undefined ? this.#execute(taskId, call) : this.#peers.call(relay, taskId, call);
   }
 
-  #execute(taskId: string, call: RoutedCall): Promise<CallResult> {
-    if (call.traceparent === undefined) return this.#host.call(taskId, call);
+  /** The result carries this node's load. */
+  async #execute(taskId: string, call: RoutedCall): Promise<CallResult> {
     const name = this.#deps.stateStore.task(taskId)?.name ?? taskId;
-    return tracedCall(this.#deps, name, call, (child) => this.#host.call(taskId, child));
+    this.#work.begin(taskId);
+    const result = await tracedCall(this.#deps, name, call, (child) => this.#host.call(taskId, child));
+    const load = this.#work.end(taskId);
+    return result.type === 'not-started' ? result : { ...result, load };
   }
 
   /** Loads a version that the cluster state assigns to this node or is about to assign. */

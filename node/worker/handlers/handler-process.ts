@@ -15,7 +15,7 @@ import type { UidLease } from '../isolation/types.ts';
 import type { Executor } from '../process/executor.ts';
 import { EVICTED, explainAbort, type Fault } from '../process/faults.ts';
 import { type LaunchFailure, notStarted, type ProcessEnd } from '../process/launch.ts';
-import type { Frozen, ResidentProcess, ServerPort } from '../process/process-port.ts';
+import type { Frozen, ResidentProcess, ServerAddress } from '../process/process-port.ts';
 import { Session } from '../process/session.ts';
 import type { Workload } from '../workload.ts';
 import type { LoadGate } from './load-gate.ts';
@@ -242,8 +242,8 @@ export class HandlerProcess {
     return this.#resident;
   }
 
-  /** The port of a web server. Null for any other process, and once the process is stopped. */
-  get server(): ServerPort | null {
+  /** Null unless the process is a web server that has not been stopped. */
+  get server(): ServerAddress | null {
     return this.isStopped() ? null : (this.#resident?.server ?? null);
   }
 
@@ -264,14 +264,12 @@ export class HandlerProcess {
     this.#owner = owner;
   }
 
-  /** Counts a request to a web server, which bypasses the session, until the returned function is called. */
+  /** Counts a call that a gateway executes, which bypasses the session, until the returned function is called. */
   beginRequest(): Cancel {
-    const endPriority = this.#resident?.priority?.begin('call');
     this.#countExecuting(1);
     return () => {
       this.#countExecuting(-1);
       this.session.served += 1;
-      endPriority?.();
     };
   }
 

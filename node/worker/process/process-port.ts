@@ -108,7 +108,6 @@ export interface ServerConnection {
  * process may be frozen.
  */
 export interface ServerPort {
-  readonly address: ServerAddress;
   /** Returns an idle connection, or opens one. */
   take(): ServerConnection;
   /** Closes the idle connections beyond `count`. A single-threaded server serves no other while one is open. */
@@ -129,8 +128,8 @@ export interface ResidentProcess
     LaunchedProcess,
     'pid' | 'cpus' | 'isolation' | 'priority' | 'observed' | 'preparedAtMs' | 'terminate' | 'exited' | 'ended'
   > {
-  /** The connection point of a web server, or null for any other process. */
-  readonly server: ServerPort | null;
+  /** Null unless the process is a web server. */
+  readonly server: ServerAddress | null;
   send(frame: Buffer): void;
   /** Passes all output that the process has written so far to the listener. */
   drainOutput(): void;

@@ -134,6 +134,9 @@ export const PIPE_TERMS = {
 export const aLoan = (changes: Partial<Loan> = {}): Loan => ({
   terms: PIPE_TERMS,
   isStopped: false,
+  isParked: false,
+  park: unexpected,
+  wake() {},
   report: unexpected,
   kill: unexpected,
   close: unexpected,

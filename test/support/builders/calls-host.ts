@@ -43,7 +43,6 @@ export const aHostedProcess = (changes: Partial<HostedProcess> = {}): HostedProc
 });
 
 export const aServerPort = (changes: Partial<ServerPort> = {}): ServerPort => ({
-  address: { path: 's', uid: 0 },
   take: unexpected,
   keepIdle: unexpected,
   ...changes,

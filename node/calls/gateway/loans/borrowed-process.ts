@@ -19,7 +19,6 @@ import type { LentPipes } from './paced-pipes.ts';
 
 export class BorrowedProcess extends Borrowed implements CallProcess {
   readonly session: Session;
-  readonly resident = null;
   readonly #pace: MeteredPace;
   /** Null once the pipes are closed. */
   #pipes: LentPipes | null;
@@ -82,7 +81,7 @@ export class BorrowedProcess extends Borrowed implements CallProcess {
 
   protected start(call: Call, context: CallContext): Promise<CallResult> {
     this.#background?.resetLimits();
-    if (this.uses.call === 0) {
+    if (this.calls === 1) {
       this.#background?.endLines();
       this.session.endLines();
     }

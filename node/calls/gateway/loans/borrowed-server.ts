@@ -2,22 +2,17 @@
 
 import type { Call, CallResult, FailedCall } from '../../../../protocols/schema/invocation.ts';
 import { notStarted } from '../../../../protocols/schema/invocation.ts';
-import type { Cancel } from '../../../base/lib/ports.ts';
 import type { MeteredPace } from '../../../base/lib/turns.ts';
 import type { Fault } from '../../../worker/process/faults.ts';
 import type { ServerAddress, ServerPort } from '../../../worker/process/process-port.ts';
 import type { CallContext } from '../../host/direct-call.ts';
-import type { ServerProcess } from '../../host/server-call.ts';
-import { ServerCall } from '../../host/server-call.ts';
 import type { LoanTerms } from '../../host/types.ts';
 import type { BorrowedDependencies } from './borrowed.ts';
 import { Borrowed } from './borrowed.ts';
-
-const NOTHING: Cancel = () => undefined;
+import type { ServerProcess } from './server-call.ts';
+import { ServerCall } from './server-call.ts';
 
 export class BorrowedServer extends Borrowed implements ServerProcess {
-  /** The daemon counts the requests. */
-  readonly session = { served: 1 };
   readonly #port: ServerPort;
 
   constructor(terms: LoanTerms & { readonly server: ServerAddress }, dependencies: BorrowedDependencies) {
@@ -31,10 +26,6 @@ export class BorrowedServer extends Borrowed implements ServerProcess {
 
   get fault(): Fault | null {
     return this.ended?.fault ?? null;
-  }
-
-  beginRequest(): Cancel {
-    return NOTHING;
   }
 
   isStopped(): boolean | Promise<boolean> {

@@ -78,8 +78,6 @@ function leastSince({ cache, next }: CachePeriod): FinishedCache {
 }
 
 export abstract class Borrowed {
-  readonly uses = { call: 0 };
-  readonly startupMs = null;
   usedAtMs: number;
   /** Each is called when the process loses standing loans for any reason other than a lack of calls. */
   readonly onChange = new Set<() => void>();
@@ -157,6 +155,10 @@ export abstract class Borrowed {
     return this.ended?.end ?? null;
   }
 
+  protected get calls(): number {
+    return this.#pending + this.#granted.size;
+  }
+
   /** The loan under which the process reports. Only a standing loan can report calls. */
   protected get loan(): number {
     return this.#open[0] ?? this.#due[0] ?? this.#granted.values().next().value ?? 0;
@@ -181,13 +183,7 @@ export abstract class Borrowed {
     const isWarm = this.tally.totalCallMs > 0;
     const measurement = this.#measure();
     const onHead = measurement ? () => measurement.noteHead() : undefined;
-    const running = this.#run(call, {
-      timeLimitMs,
-      limitsInactivity,
-      queuedAtMs,
-      onHead,
-      initOutput: NO_OUTPUT,
-    });
+    const running = this.#run(call, { timeLimitMs, limitsInactivity, onHead, initOutput: NO_OUTPUT });
     const endSize = mayHaveSize(this.deps.task, call.event)
       ? this.tally.addSize((await this.#sizeOf(call.event)) ?? 0)
       : null;
@@ -222,7 +218,6 @@ export abstract class Borrowed {
       timeLimitMs: terms.timeLimitMs,
       limitsInactivity: terms.limitsInactivity,
       isCold: coldStartMs !== null,
-      queuedAtMs: 0,
       onHead: isSampled ? onHead : undefined,
       initOutput,
     });
@@ -284,15 +279,6 @@ export abstract class Borrowed {
     this.deps.send({ type: 'report', loan: this.loan, use });
   }
 
-  acquire(): void {
-    this.uses.call += 1;
-  }
-
-  release(): void {
-    assert(this.uses.call > 0, 'more calls have ended than have begun');
-    this.uses.call -= 1;
-  }
-
   retire(): void {
     this.state = 'unusable';
     this.recall();
@@ -351,14 +337,13 @@ export abstract class Borrowed {
         handlerMs ??= elapsedMs();
         given.onHead?.();
       });
-    const { timeLimitMs, limitsInactivity, isCold, queuedAtMs, initOutput } = given;
+    const { timeLimitMs, limitsInactivity, isCold, initOutput } = given;
     const context = {
       clock: this.#callClock,
       timeLimitMs,
       limitsInactivity,
       isCold,
       pauses: this.#pauses,
-      queuedAtMs,
       onLog: this.onLog,
       onHead,
       initOutput,

@@ -8,7 +8,7 @@ import { GRID_MS, onGrid } from '../../../base/lib/grid.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
 import type { MeteredPace } from '../../../base/lib/turns.ts';
-import { kindOf } from '../../host/granted-call.ts';
+import { kindOf } from '../../host/loan-access.ts';
 import { CallSampler } from '../../host/sampling/call-sampler.ts';
 import type { HeldResult, LoanKind, LoanTerms } from '../../host/types.ts';
 import { CALLS_PER_REPORT, REPORT_MS, reportPeriodMs } from '../call-groups.ts';

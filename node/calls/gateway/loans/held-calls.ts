@@ -12,7 +12,6 @@ import type {
   Loan,
   LoanKind,
   LoanListener,
-  LoanTerms,
   RoutedCall,
 } from '../../host/types.ts';
 import type { Invocations } from '../../routing/invocations.ts';
@@ -35,7 +34,7 @@ const GATEWAY_LOST: HeldResult = {
 export interface HeldCallsDependencies {
   readonly gateway: PipeUser;
   readonly send: (message: ToHolder) => void;
-  readonly lender: Pick<Lender, 'grant'>;
+  readonly lender: Pick<Lender, 'prepare'>;
   readonly invocations: Pick<Invocations, 'invoke' | 'serve' | 'resolveId'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly logger: Pick<Logger, 'error'>;
@@ -56,6 +55,7 @@ class HeldCall implements CallHolder {
   hasResult = false;
   order: { readonly resolve: (held: HeldResult) => void; readonly onHead: (() => void) | undefined } | null =
     null;
+  #prepared: ReturnType<Lender['prepare']> | undefined;
   readonly #id: number;
   readonly #ticket: Ticket;
   readonly #deps: HeldCallsDependencies;
@@ -75,13 +75,17 @@ class HeldCall implements CallHolder {
     return this.latency.promise;
   }
 
-  run(grant: Grant, lend: (borrower: LoanListener) => Loan, onHead: () => void): Promise<HeldResult> {
-    const announce = (terms: LoanTerms): void => this.#send({ type: 'run', terms, grant });
-    return this.#carryOut(
-      () => this.#deps.lender.grant(this.#id, this.#ticket, lend, announce),
-      grant.needsAnswer,
-      onHead,
-    );
+  borrow(): LoanListener {
+    this.#prepared = this.#deps.lender.prepare(this.#id, this.#ticket);
+    return this.#prepared.borrower;
+  }
+
+  run(loan: Loan, grant: Grant, onHead: () => void): Promise<HeldResult> {
+    const give = (): void => {
+      this.#send({ type: 'run', terms: loan.terms, grant });
+      this.#prepared?.open(loan);
+    };
+    return this.#carryOut(give, grant.needsAnswer, onHead);
   }
 
   async sendTo(to: Destination): Promise<CallResult> {

@@ -2,7 +2,7 @@
 
 import type { Logger } from '../../../base/lib/ports.ts';
 import type { PipeUser } from '../../../worker/handlers/process-loans.ts';
-import type { Loan, LoanKind, LoanListener, LoanTerms } from '../../host/types.ts';
+import type { Loan, LoanListener } from '../../host/types.ts';
 import type { GatewayCalls } from '../../routing/gateway-calls.ts';
 import type { LoanEvent, Ticket, ToBorrower, ToLender } from './messages.ts';
 
@@ -30,8 +30,8 @@ export class Lender {
     else if (message.type === 'check') send({ type: 'checked', isStopped: open?.loan.isStopped ?? true });
     else if (open === undefined) return;
     else if (message.type === 'fault') open.loan.kill(message.fault);
-    else if (message.type === 'parked') open.loan.park?.(message.unusedMs);
-    else if (message.type === 'woken') open.loan.wake?.();
+    else if (message.type === 'parked') open.loan.park(message.unusedMs);
+    else if (message.type === 'woken') open.loan.wake();
     else if (message.type === 'report') {
       open.loan.report(message.use);
       if (message.use.callMs > 0) gatewayCalls.addLentWork(open.taskId, message.use.callMs);
@@ -42,63 +42,11 @@ export class Lender {
     }
   }
 
-  /** Opens the loan of one call. `announce` must tell the gateway its terms. */
-  grant(
-    id: number,
+  /** Returns the listener of a new loan. Its events wait for `open`, because the gateway must know the loan first. */
+  prepare(
+    loan: number,
     { taskId, kind }: Pick<Ticket, 'taskId' | 'kind'>,
-    lend: (borrower: LoanListener) => Loan,
-    announce: (terms: LoanTerms) => void,
-  ): void {
-    const { borrower, sendEvents } = this.#borrowerOf(id, kind);
-    const loan = lend(borrower);
-    this.#loans.set(id, { taskId, loan });
-    announce(loan.terms);
-    sendEvents();
-  }
-
-  /** Ends all loans. Call this once the gateway's process has ended. */
-  close(): void {
-    this.#isClosed = true;
-    // The processes cannot be reused, because the state of their pipes and of their requests is unknown. A parked
-    // server has at most lost a connection.
-    for (const { loan } of this.#loans.values()) {
-      const isUsable = loan.isParked && 'server' in loan.terms;
-      // The gateway may have thawed the process without saying so.
-      loan.wake?.();
-      loan.close(isUsable ? 'usable' : 'unusable');
-    }
-    this.#loans.clear();
-  }
-
-  async #lend({
-    loan: id,
-    taskId,
-    kind,
-    isForPeers,
-    isSpare = false,
-  }: Extract<ToLender, { type: 'borrow' }>): Promise<void> {
-    const { gatewayCalls, send, logger } = this.#deps;
-    const { borrower, sendEvents } = this.#borrowerOf(id, kind);
-    const loan = await gatewayCalls
-      .lend(taskId, { ...borrower, isSpare }, isForPeers)
-      .catch((error: unknown) => {
-        logger.error({ err: error, taskId }, 'a process could not be lent to a gateway');
-        return null;
-      });
-    if (this.#isClosed) return loan?.close('usable');
-    send({
-      type: 'lent',
-      loan: id,
-      terms: loan?.terms ?? null,
-      ...(isForPeers && gatewayCalls.isBetterElsewhere(taskId) && { isOnlyForPeers: true }),
-    });
-    if (loan === null) return;
-    this.#loans.set(id, { taskId, loan });
-    sendEvents();
-  }
-
-  /** The borrower's events wait until `sendEvents` is called, because the gateway must know the loan first. */
-  #borrowerOf(loan: number, kind: LoanKind): { borrower: LoanListener; sendEvents: () => void } {
+  ): { readonly borrower: LoanListener; open(opened: Loan): void } {
     const { gateway, send } = this.#deps;
     let early: LoanEvent[] | null = [];
     const post = (event: LoanEvent): void => void (early === null ? send(event) : early.push(event));
@@ -113,11 +61,51 @@ export class Lender {
         onRecall: () => post({ type: 'recalled', loan }),
         onEnd: (end) => post({ type: 'ended', loan, end }),
       },
-      sendEvents(): void {
+      open: (opened) => {
+        this.#loans.set(loan, { taskId, loan: opened });
         early?.forEach(send);
         early = null;
       },
     };
+  }
+
+  /** Ends all loans. Call this once the gateway's process has ended. */
+  close(): void {
+    this.#isClosed = true;
+    // The processes cannot be reused, because the state of their pipes and of their requests is unknown. A parked
+    // server has at most lost a connection.
+    for (const { loan } of this.#loans.values()) {
+      const isUsable = loan.isParked && 'server' in loan.terms;
+      // The gateway may have thawed the process without saying so.
+      loan.wake();
+      loan.close(isUsable ? 'usable' : 'unusable');
+    }
+    this.#loans.clear();
+  }
+
+  async #lend({
+    loan: id,
+    taskId,
+    kind,
+    isForPeers,
+    isSpare = false,
+  }: Extract<ToLender, { type: 'borrow' }>): Promise<void> {
+    const { gatewayCalls, send, logger } = this.#deps;
+    const { borrower, open } = this.prepare(id, { taskId, kind });
+    const loan = await gatewayCalls
+      .lend(taskId, { ...borrower, isSpare }, isForPeers)
+      .catch((error: unknown) => {
+        logger.error({ err: error, taskId }, 'a process could not be lent to a gateway');
+        return null;
+      });
+    if (this.#isClosed) return loan?.close('usable');
+    send({
+      type: 'lent',
+      loan: id,
+      terms: loan?.terms ?? null,
+      ...(isForPeers && gatewayCalls.isBetterElsewhere(taskId) && { isOnlyForPeers: true }),
+    });
+    if (loan !== null) open(loan);
   }
 
   #warnOnce(): void {

@@ -8,7 +8,7 @@ import type { Answer } from '../../../../protocols/schema/outcome.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../../protocols/schema/tenant.ts';
-import { kindOf } from '../../host/granted-call.ts';
+import { kindOf } from '../../host/loan-access.ts';
 import type { HeldResult } from '../../host/types.ts';
 import type { Destination } from '../../routing/node-links.ts';
 import type { CallPath } from '../messages.ts';

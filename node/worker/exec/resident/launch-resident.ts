@@ -13,7 +13,6 @@ import { type ExecutionServices, execute } from '../execute.ts';
 import { Freezer } from './freezer.ts';
 import { openPipes, type ResidentPipes } from './pipes.ts';
 import { sampleTree } from './sample.ts';
-import { PooledServerPort } from './server-port.ts';
 import { readUsage } from './usage.ts';
 
 interface Connection {
@@ -69,9 +68,7 @@ export async function launchResident(
     state.pid = null;
   });
   const path = join(workDirectoryOf(isolator.root, launch.name, launch.attempt), SOCKET_NAME);
-  const server = isServer(launch.process)
-    ? new PooledServerPort({ path, uid: launch.user.user.uid }, clock)
-    : null;
+  const server = isServer(launch.process) ? { path, uid: launch.user.user.uid } : null;
   return succeed({
     ...launched.value,
     server,
@@ -96,7 +93,6 @@ export async function launchResident(
       })),
     ended: ended.finally(() => {
       freezer.forget();
-      server?.keepIdle(0);
       state.unreadBytes = pipes.close();
     }),
   });

@@ -220,6 +220,7 @@ export class WholeNode implements Listener {
       sites: this.#worker.attach((resources) => new SiteSet(resources)),
       cpus: TOPOLOGY.domains.flatMap(({ cpus }) => cpus).length,
       sizeOf: () => 0,
+      handOver: (taskId, call) => this.invocations.servePassed(taskId, call),
       callGateway: () => Promise.reject(new Error('gateways are not simulated')),
     });
     const refused: ControlResponse = {

@@ -144,6 +144,7 @@ export function gatewayCluster(task: Task, { ids = [NODE_A, NODE_B], level = SUP
     stack.defer(() => parts.local.close());
     stack.defer(() => parts.links.drop(null));
     return {
+      address: own.path,
       parts,
       service,
       toDaemon,

@@ -20,12 +20,7 @@ import {
 } from '../../../../../node/calls/host/types.ts';
 import { A_FAULT, unexpected } from '../../../../support/builders/calls.ts';
 import { aLoan, NO_USE } from '../../../../support/builders/calls-gateway.ts';
-import {
-  aClassMember,
-  aServerPort,
-  aSiteDomain,
-  UnlaunchedProcess,
-} from '../../../../support/builders/calls-host.ts';
+import { aClassMember, aSiteDomain, UnlaunchedProcess } from '../../../../support/builders/calls-host.ts';
 import { aLaunch, anInstance } from '../../../../support/builders/workloads.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { FakeResident } from '../../../../support/fake-resident.ts';
@@ -105,13 +100,10 @@ test('a gateway learns of a standing or granted loan before it learns of its ear
   const borrowing = borrow();
   world.borrowers[0]?.onRecall();
   assert.partialDeepStrictEqual(await borrowing, [{ type: 'lent' }, { type: 'recalled' }]);
-  const lend = (borrower: LoanListener) => {
-    borrower.onPause(true);
-    return loan;
-  };
-  lender.grant(2, { taskId: 'f', kind: 'pipes' }, lend, (terms) =>
-    sent.push({ type: 'lent', loan: 2, terms }),
-  );
+  const { borrower, open } = lender.prepare(2, { taskId: 'f', kind: 'pipes' });
+  borrower.onPause(true);
+  sent.push({ type: 'lent', loan: 2, terms: loan.terms });
+  open(loan);
   assert.deepEqual(sent, [
     { type: 'lent', loan: 2, terms: loan.terms },
     { type: 'paused', loan: 2, isPaused: true },
@@ -177,7 +169,7 @@ function siteOf(busy: number, concurrency: number) {
     override retire = note('retire');
     override kill = note('kill');
     override get server() {
-      return aServerPort({ keepIdle: note('keepIdle') });
+      return { path: 's', uid: 0 };
     }
     override get resident() {
       return resident;
@@ -212,6 +204,7 @@ function siteOf(busy: number, concurrency: number) {
       },
       at: () => aSiteDomain(member),
       workload: anInstance({ timeLimitMs: 5 }),
+      enterCall: unexpected,
       enter: () => ({
         span: { end: noteAndReturn('end span', cache) },
         leave: note('leave'),
@@ -253,10 +246,9 @@ function siteOf(busy: number, concurrency: number) {
 
 for (const kind of ['pipes', 'server'] as const)
   test(`the slots of a site are lent one by one, up to its budget: ${kind}`, async () => {
-    const { borrow, loans, world, taken } = siteOf(2, 3);
+    const { borrow, loans, world } = siteOf(2, 3);
     for (let slot = 0; slot < 6; slot++) assert.ok(kind in ((await borrow(kind))?.terms ?? {}));
     assert.deepEqual([await borrow(kind), loans.slots, world.freeSlots], [null, 6, 3]);
-    assert.equal(taken().includes('keepIdle 0'), kind === 'server');
   });
 
 test("a request for a loan waits behind the site's own calls, until its time is up or the site recalls all", async () => {
@@ -336,7 +328,7 @@ test("a loan passes the gateway's reports to its site, and tells the gateway of 
     sample: { inputSize: 1, cpuMs: 1, cache },
   });
   world.watcher();
-  assert.deepEqual(taken(), ['activity', 'log', 'link', 'sample false', 'cache', 'beginCall']);
+  assert.deepEqual(taken(), ['log', 'activity', 'link', 'sample false', 'cache', 'beginCall']);
   member.current = cache;
   world.watcher();
   loan.kill(A_FAULT);
@@ -354,7 +346,7 @@ test('a loan counts as one call, and its end releases everything', async () => {
   const slot = (await borrow('server')) ?? assert.fail();
   taken();
   slot.close('unusable');
-  assert.deepEqual([[...new Set(taken())], loans.slots], [[...cleanups, 'retire', 'return'], 0]);
+  assert.deepEqual([[...new Set(taken())], loans.slots], [['retire', ...cleanups, 'return'], 0]);
 });
 
 test('a site whose calls sleep on guaranteed ways recalls its loans, and lends no more', async () => {

@@ -4,13 +4,13 @@ import { test } from 'node:test';
 import { GRID_MS } from '../../../../../node/base/lib/grid.ts';
 import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
 import { DEMAND_MS } from '../../../../../node/calls/gateway/loans/borrowed.ts';
-import { EXIT_WAIT_MS } from '../../../../../node/calls/host/server-call.ts';
+import { EXIT_WAIT_MS } from '../../../../../node/calls/gateway/loans/server-call.ts';
 import { HEADINGS, LATE_OUTPUT_MS } from '../../../../../node/calls/host/server-log.ts';
 import { AFTER_RESPONSE_MS } from '../../../../../node/worker/handlers/after-response.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { lendingSite, TIME_LIMIT_MS, until } from '../../../../support/lending-site.ts';
 
-test("gateways and the daemon share a server's slots, and never exceed its concurrency", async () => {
+test("standing loans and queued calls share a server's slots, and never exceed its concurrency", async () => {
   using rig = await lendingSite();
   const first = rig.gateway();
   const second = rig.gateway();
@@ -160,7 +160,7 @@ test('a 500 is linked to the output before it, even if the gateway is deschedule
 
 test('a call that has waited for a server to start fails if it is gone, and starts no other', async () => {
   using rig = await lendingSite();
-  rmSync(rig.resident.server?.address.path ?? assert.fail());
+  rmSync(rig.resident.server?.path ?? assert.fail());
   rig.site.stopProcess(rig.site.processes()[0]?.id ?? assert.fail());
   const call = rig.gateway().queue('a');
   await until(() => {

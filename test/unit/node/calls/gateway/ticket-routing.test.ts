@@ -178,3 +178,19 @@ test('a gateway gives up a call on a node that is silent after the time limit, a
   await rig.pass(100);
   assert.deepEqual([rig.recorded.length, rig.state.started], [1, 1]);
 });
+
+test('a gateway executes the calls that its daemon gets from the mesh, or makes itself', async () => {
+  using rig = gatewayCluster(single);
+  await rig.warm();
+  const { address, orders } = await rig.gatewayOn(0);
+  rig.gateways.set(NODE_A, address);
+  for (const entry of [0, 1]) {
+    const call = { outcome: 'pending' };
+    void rig.call(single, 10, entry).then((outcome) => Object.assign(call, { outcome }));
+    await rig.started(entry + 1);
+    assert.notEqual(rig.launched[0]?.process.reader, null, 'the gateway reads the pipes');
+    assert.equal(await rig.outcomeOf(call), 'value');
+  }
+  assert.equal(orders[0], 'run');
+  assert.deepEqual(rig.passed, []);
+});

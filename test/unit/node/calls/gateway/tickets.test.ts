@@ -25,7 +25,7 @@ function setUp(sendTo: WaitingCallsDependencies['sendTo'] = unexpected) {
   const held = new HeldCalls({
     clock,
     gateway: { address: 'g' },
-    lender: { grant: unexpected },
+    lender: { prepare: unexpected },
     logger: { error: () => events.push('error') },
     send: (message) => wire.post(message, (copy) => waiting.receive(copy)),
     invocations: {

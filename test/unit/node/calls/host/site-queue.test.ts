@@ -223,6 +223,7 @@ test('a queued call whose client has disconnected returns to its router, and tak
     isAbandoned: false,
     latencyMs: Promise.resolve(0),
     waitedMs: 0,
+    borrow: () => assert.fail(),
     run: () => assert.fail(),
     sendTo: () => assert.fail(),
     passTo: () => assert.fail(),

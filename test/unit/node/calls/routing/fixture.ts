@@ -190,6 +190,8 @@ export function cluster(
       wayBytes: 1,
     })),
   };
+  /** By node, the address of the gateway that gets the daemon's calls. */
+  const gateways = new Map<string, string>();
   const pools: ProcessPool[] = [];
   const nodes: Invocations[] = ids.map((id) => {
     const executor = Object.assign(new FakeExecutor(), {
@@ -251,6 +253,13 @@ export function cluster(
       },
       sizeOf: (_task, event) => Number(event),
       callGateway,
+      // Without a gateway, a call takes the path of one that a gateway passes back.
+      handOver: (taskId, call) => {
+        const address = gateways.get(id);
+        return address
+          ? callGateway(address, taskId, call)
+          : (nodes[ids.indexOf(id)] as Invocations).servePassed(taskId, call);
+      },
       ...(history && { history }),
     });
   });
@@ -304,6 +313,7 @@ export function cluster(
     master,
     nodes,
     pools,
+    gateways,
     launched,
     alive,
     call,

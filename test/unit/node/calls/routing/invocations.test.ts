@@ -53,6 +53,7 @@ function entryNode(staleMs: number | null = 0) {
       mesh: { id: 'entry', invoke, call: async () => succeed({ type: 'ok' }) },
       cpus: 1,
       callGateway: unexpected,
+      handOver: unexpected,
       peerTimeoutMs: 1000,
       sites: {
         takeUses: () => [],
@@ -170,6 +171,7 @@ test("a ticket is recorded with its gateway's latency and waits", async () => {
       isAbandoned: false,
       latencyMs: Promise.resolve(20),
       waitedMs: 6,
+      borrow: unexpected,
       run: unexpected,
       sendTo: async () => ({ ...returning('1'), timing: TIMING }),
       passTo: unexpected,

@@ -1,8 +1,8 @@
 /** The time limit of one request to a web server. Pauses of the server's process do not count. */
 
-import { afterUnpaused } from '../../base/lib/paused-time.ts';
-import type { Cancel } from '../../base/lib/ports.ts';
-import type { CallContext } from './direct-call.ts';
+import { afterUnpaused } from '../../../base/lib/paused-time.ts';
+import type { Cancel } from '../../../base/lib/ports.ts';
+import type { CallContext } from '../../host/direct-call.ts';
 
 /**
  * How long a response may wait for its client. The kernel's buffers can hide a slow client's progress for that long. The

@@ -1,9 +1,12 @@
-/** The time limit of a web server's requests, on a real site, in the daemon and in a gateway. */
+/** The time limit of a web server's requests, on a real site. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PausedTime } from '../../../../../node/base/lib/paused-time.ts';
+import {
+  MAX_CLIENT_WAIT_MS,
+  ServerTimeLimit,
+} from '../../../../../node/calls/gateway/loans/server-time-limit.ts';
 import { budgetOf } from '../../../../../node/calls/host/budget.ts';
-import { MAX_CLIENT_WAIT_MS, ServerTimeLimit } from '../../../../../node/calls/host/server-time-limit.ts';
 import { siteWorkload } from '../../../../../node/worker/workload.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { lendingSite, TIME_LIMIT_MS, until } from '../../../../support/lending-site.ts';
@@ -32,12 +35,11 @@ async function trickle(rig: Rig, call: ReturnType<Rig['call']>, count: number) {
   return response;
 }
 
-for (const path of ['daemon', 'standing loan', 'granted loan'] as const)
+for (const path of ['standing loan', 'granted loan'] as const)
   test(`a steady download outlasts the default time limit (${path})`, async () => {
     using rig = await siteWith();
-    const gateway = path === 'daemon' ? null : rig.gateway();
-    const call =
-      gateway === null ? rig.call('a') : path === 'granted loan' ? gateway.queue('a') : gateway.call('a');
+    const gateway = rig.gateway();
+    const call = path === 'granted loan' ? gateway.queue('a') : gateway.call('a');
     (await trickle(rig, call, 5)).end();
     await until(() => call.outcome !== 'pending');
     assert.equal(call.outcome, 'value');

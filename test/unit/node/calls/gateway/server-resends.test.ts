@@ -2,8 +2,12 @@
 import assert from 'node:assert/strict';
 import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
+import {
+  EXIT_WAIT_MS,
+  ServerCall,
+  type ServerProcess,
+} from '../../../../../node/calls/gateway/loans/server-call.ts';
 import type { CallContext } from '../../../../../node/calls/host/direct-call.ts';
-import { EXIT_WAIT_MS, ServerCall, type ServerProcess } from '../../../../../node/calls/host/server-call.ts';
 import type { RequestFate } from '../../../../../node/worker/process/process-port.ts';
 import type { RequestHead } from '../../../../../protocols/schema/call-stream.ts';
 import { aStream, GET_ROOT, unexpected } from '../../../../support/builders/calls.ts';
@@ -42,21 +46,14 @@ async function play(steps: readonly (RequestFate | 'connected' | 'head' | 'leave
   });
   const process: ServerProcess = {
     server,
-    session: { served: 1 },
-    uses: { call: 0 },
-    usedAtMs: 0,
-    startupMs: 7,
     fault: null,
     end: null,
     isStopped: () => false,
-    beginRequest: () => () => {},
-    acquire() {},
-    release: note('release'),
     retire: note('retire'),
     ...setting.process,
   };
   const stream = aStream({ attach() {}, begin() {}, openInput: () => new PassThrough() });
-  const context = { clock, timeLimitMs: 60_000, queuedAtMs: -1, initOutput: Buffer.of(), onLog: unexpected };
+  const context = { clock, timeLimitMs: 60_000, initOutput: Buffer.of(), onLog: unexpected };
   const request = { stream, head: { ...GET_ROOT, ...setting.head }, traceparent: undefined };
   const call = new ServerCall(request, process, { ...context, ...setting.context });
   void call.start().then(({ type }) => events.push(type));
@@ -73,20 +70,14 @@ async function play(steps: readonly (RequestFate | 'connected' | 'head' | 'leave
 const POST = { head: { method: 'POST', input: 'body' } } as const;
 const UPLOAD = { ...POST, isStreamed: true };
 const WARM = { isWarm: true };
-const MOVED = 'retire release not-started';
-const FAILED = 'release error';
+const MOVED = 'retire not-started';
+const FAILED = 'error';
 
 for (const [title, steps, setting, expected] of [
   ['a refused POST goes to another instance', ['refused'], POST, `send ${MOVED}`],
   ['so does an upload, whose body is still with its client', ['refused'], UPLOAD, `send ${MOVED}`],
   ['so does a request whose bridge has ended', ['gone'], POST, `send ${MOVED}`],
-  [
-    'unless the instance was started for it',
-    ['gone'],
-    { process: { session: { served: 0 } } },
-    `send ${FAILED}`,
-  ],
-  ['which a gateway learns from the daemon', ['gone'], { context: { isCold: true } }, `send ${FAILED}`],
+  ['unless the instance was started for it', ['gone'], { context: { isCold: true } }, `send ${FAILED}`],
   ['an unread POST is sent on a new connection', ['unread'], { ...POST, ...WARM }, 'send send'],
   ['and moves if that is refused', ['unread', 'refused'], { ...POST, ...WARM }, `send send ${MOVED}`],
   ['resends are limited', ['unread', 'unread', 'unread'], POST, `send send send ${FAILED}`],

@@ -6,12 +6,11 @@ import type {
   RequestHead,
   ResponseHead,
   StreamProducer,
-} from '../../../protocols/schema/call-stream.ts';
-import { type CallResult, notStarted, STREAMED_VALUE } from '../../../protocols/schema/invocation.ts';
-import { afterUnpaused } from '../../base/lib/paused-time.ts';
-import type { Cancel } from '../../base/lib/ports.ts';
-import type { Pace } from '../../base/lib/turns.ts';
-import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
+} from '../../../../protocols/schema/call-stream.ts';
+import { type CallResult, notStarted, STREAMED_VALUE } from '../../../../protocols/schema/invocation.ts';
+import { afterUnpaused } from '../../../base/lib/paused-time.ts';
+import type { Cancel } from '../../../base/lib/ports.ts';
+import type { Pace } from '../../../base/lib/turns.ts';
 import {
   type Fault,
   faultOf,
@@ -19,15 +18,15 @@ import {
   serverFailed,
   stalled,
   timedOut,
-} from '../../worker/process/faults.ts';
+} from '../../../worker/process/faults.ts';
 import type {
   RequestFate,
   ResponseListener,
   ServerConnection,
   ServerPort,
-} from '../../worker/process/process-port.ts';
-import { type CallContext, type CallProcess, isColdStart } from './direct-call.ts';
-import { CANCEL_GRACE_MS } from './handler-stream.ts';
+} from '../../../worker/process/process-port.ts';
+import type { CallContext, CallProcess } from '../../host/direct-call.ts';
+import { CANCEL_GRACE_MS } from '../../host/handler-stream.ts';
 import { ServerTimeLimit } from './server-time-limit.ts';
 
 /**
@@ -48,11 +47,10 @@ interface ServerRequest {
   readonly traceparent: string | undefined;
 }
 
-/** The parts of a server's process that a request needs. A gateway implements them for the slots it has borrowed. */
-export interface ServerProcess
-  extends Omit<CallProcess, 'session' | 'resident'>,
-    Pick<HandlerProcess, 'server' | 'beginRequest'> {
-  readonly session: { readonly served: number };
+/** The parts of a server's process that a request needs. */
+export interface ServerProcess extends Omit<CallProcess, 'session'> {
+  /** Null once the process has ended. */
+  readonly server: ServerPort | null;
   /** Whether the process was killed or has ended. */
   isStopped(): boolean | Promise<boolean>;
 }
@@ -65,7 +63,6 @@ export class ServerCall implements StreamProducer, ResponseListener {
   readonly #request: ServerRequest;
   readonly #process: ServerProcess;
   readonly #context: CallContext;
-  readonly #isCold: boolean;
   readonly #result = Promise.withResolvers<CallResult>();
   readonly #cleanups: Cancel[] = [];
   /** `concluding`: the connection has ended, and the result depends on the fate of the process. */
@@ -85,23 +82,17 @@ export class ServerCall implements StreamProducer, ResponseListener {
   #sentAtMs = 0;
   #interims = 0;
 
-  /** Reserves the process. The caller must call `start`. */
   constructor(request: ServerRequest, process: ServerProcess, context: CallContext) {
     this.#request = request;
     this.#process = process;
     this.#context = context;
-    this.#isCold = isColdStart(process, context);
-    process.acquire('call');
   }
 
   start(): Promise<CallResult> {
     const { server } = this.#process;
-    if (server === null) {
-      this.#process.release('call');
+    if (server === null)
       return Promise.resolve(notStarted("the server's process ended before it got the request"));
-    }
     this.#sentAtMs = this.#context.clock.monotonicMs();
-    this.#cleanups.push(this.#process.beginRequest());
     this.#limit = new ServerTimeLimit(this.#context, () => this.#onTimeLimit());
     this.#request.stream.attach(this);
     if (this.#state === 'open') this.#send(server);
@@ -175,7 +166,7 @@ export class ServerCall implements StreamProducer, ResponseListener {
     const { server } = this.#process;
     const isUnanswered = this.#response === undefined && !this.#hasInput;
     // A call that has waited for this very process to start would start one after another.
-    const isRefused = fate === 'refused' || (fate === 'gone' && !this.#isCold && !this.#context.isCold);
+    const isRefused = fate === 'refused' || (fate === 'gone' && !this.#context.isCold);
     if (isUnanswered && isRefused && !this.#wasRead) return void this.#decline();
     if (!isUnanswered || server === null || !this.#mayResend(fate)) return void this.#onBroken(cause);
     this.#wasRead ||= fate === 'unknown';
@@ -275,18 +266,16 @@ export class ServerCall implements StreamProducer, ResponseListener {
     this.#limit?.cancel();
     for (const cleanup of this.#cleanups) cleanup();
     this.#connection?.release();
-    this.#process.release('call');
   }
 
   #finish(fault: Fault | null): void {
     if (this.#state === 'finished') return;
     this.#release();
-    const { startupMs } = this.#process;
     const durationMs = this.#context.clock.monotonicMs() - this.#sentAtMs;
-    const result: CallResult =
+    this.#result.resolve(
       fault === null
         ? { type: 'value', value: STREAMED_VALUE, durationMs }
-        : { type: 'error', ...fault, durationMs };
-    this.#result.resolve(this.#isCold && startupMs !== null ? { ...result, coldStartMs: startupMs } : result);
+        : { type: 'error', ...fault, durationMs },
+    );
   }
 }

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
+import { EXIT_WAIT_MS, MAX_DISCARDED_BYTES } from '../../../../../node/calls/gateway/loans/server-call.ts';
 import { CANCEL_GRACE_MS } from '../../../../../node/calls/host/handler-stream.ts';
-import { EXIT_WAIT_MS, MAX_DISCARDED_BYTES } from '../../../../../node/calls/host/server-call.ts';
 import { HEADINGS, LATE_OUTPUT_MS } from '../../../../../node/calls/host/server-log.ts';
 import { IDLE_MS } from '../../../../../node/worker/exec/resident/server-port.ts';
 import { settled } from '../../../../support/fake-clock.ts';
@@ -34,7 +34,6 @@ test("each form of a server's response is passed on, or fails its call", async (
     ['HTTP/1.1 101 Other\r\nConnection: Upgrade\r\nUpgrade: x\r\n\r\n', BROKEN, ''],
     ['SSH-2.0\r\n', BROKEN, ''],
   ] as const) {
-    rig.resident.server?.keepIdle(0);
     const call = rig.call('a', { method });
     const { socket } = (await rig.arrived(rig.requests.length)).request;
     socket.on('error', () => {}).end(raw, 'latin1');
@@ -65,10 +64,11 @@ test('a request that could be read as two is not sent', async () => {
 
 test('bodies are framed, and a connection is reused until it has been idle for too long', async () => {
   using rig = await lendingSite();
+  const gateway = rig.gateway();
   const large = 'x'.repeat(2 ** 20);
   for (const [index, length] of [[], [['Content-Length', `${large.length}`] as const], []].entries()) {
     if (index === 2) rig.clock.advance(IDLE_MS);
-    const call = rig.call('a', { method: 'PUT', input: 'body', headers: [['Host', 'f'], ...length] });
+    const call = gateway.call('a', { method: 'PUT', input: 'body', headers: [['Host', 'f'], ...length] });
     call.stream.input.write(large.slice(1));
     call.stream.input.end('x');
     const { request, response } = await rig.arrived(index);
@@ -86,10 +86,11 @@ test('a GET is sent again if the server closes a reused connection, and a POST i
     ['POST', BROKEN],
   ] as const) {
     using rig = await lendingSite();
-    const first = rig.call('a');
+    const gateway = rig.gateway();
+    const first = gateway.call('a');
     (await rig.arrived(0)).response.end();
     await until(() => first.outcome === 'value');
-    const call = rig.call('b', { method });
+    const call = gateway.call('b', { method });
     (await rig.arrived(1)).request.socket.destroy();
     if (method === 'GET') (await rig.arrived(2)).response.end();
     else await rig.clock.pass(2 * EXIT_WAIT_MS);
@@ -99,7 +100,7 @@ test('a GET is sent again if the server closes a reused connection, and a POST i
 
 test('a connection with data beyond its response is not reused', async () => {
   using rig = await lendingSite();
-  const call = rig.call('a');
+  const call = rig.gateway().call('a');
   const { socket } = (await rig.arrived(0)).request;
   socket.write(`${OK}Content-Length: 0\r\n\r\n${OK}Set-Cookie: for=a\r\n`);
   await until(() => call.outcome === 'value' && socket.closed);
@@ -107,7 +108,8 @@ test('a connection with data beyond its response is not reused', async () => {
 
 test('a connection is not reused if the response came before the whole request', async () => {
   using rig = await lendingSite();
-  const early = rig.call('a', {
+  const gateway = rig.gateway();
+  const early = gateway.call('a', {
     method: 'PUT',
     input: 'body',
     headers: [
@@ -119,7 +121,7 @@ test('a connection is not reused if the response came before the whole request',
   (await rig.arrived(0)).response.end();
   await until(() => early.outcome === 'value');
   // A reused connection would make this request part of the first one's body. A GET would then be sent again.
-  rig.call('b', { method: 'POST', target: '/next' });
+  gateway.call('b', { method: 'POST', target: '/next' });
   assert.equal((await rig.arrived(1)).request.url, '/next');
 });
 
