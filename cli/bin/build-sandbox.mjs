@@ -48,7 +48,14 @@ const filesIn = (folder) => readdirSync(join(root, folder)).map((name) => join(r
 function bridges() {
   const lambda = filesIn('node/code/runtimes/provided');
   const shared = lambda.filter((path) => !['main.c', 'calls.c'].includes(basename(path)));
-  return { 'lambda-bridge': lambda, 'server-bridge': [...shared, ...filesIn('node/code/runtimes/http')] };
+  return {
+    'lambda-bridge': lambda,
+    'server-bridge': [
+      ...shared,
+      ...filesIn('node/code/runtimes/http'),
+      join(root, 'node/worker/launcher/dialer.h'),
+    ],
+  };
 }
 
 /** Compiles a bridge for each architecture that has a compiler here. Returns the file names. */

@@ -537,7 +537,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'node/calls/gateway/loans/*.ts',
       'node/calls/host/{loan-access,process-loan,process-view,server-log,site-loans}.ts',
-      'node/worker/exec/resident/{bridge-frames,server-connection,server-port}.ts',
+      'node/worker/exec/resident/{dialer,server-connection,server-port}.ts',
     ],
     moreTests: [
       'node/calls/gateway/{granted-calls,paced-pipes,server-call-states,server-resends,ticket-routing,tickets}',

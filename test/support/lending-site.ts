@@ -4,8 +4,10 @@
  */
 
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
@@ -37,13 +39,13 @@ import type { CallTiming } from '../../protocols/schema/call-timing.ts';
 import type { Call, CallResult, FinishedCache } from '../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../protocols/schema/outcome.ts';
 import { FakeExecutor } from '../unit/node/worker/fakes.ts';
-import { behindBridge } from './bridge-frames.ts';
 import { unexpected } from './builders/calls.ts';
 import { aPace } from './builders/calls-gateway.ts';
 import { dispatchOf } from './builders/entities.ts';
 import { handlerTask } from './builders/handler-task.ts';
 import { FakeClock, settled } from './fake-clock.ts';
 import { FakeResident } from './fake-resident.ts';
+import { plainSockets } from './plain-sockets.ts';
 import { silentLogger as logger } from './silent-logger.ts';
 
 export const TIME_LIMIT_MS = 5000;
@@ -131,10 +133,12 @@ export async function lendingSite({
   const deployment = { handler: { runtime, file: 'a', name: 'a' }, dependencies: null, revision: 3 };
   const task = { ...handlerTask('f'), deployment, settings: { sizeFrom: 'n' } };
   const directory = mkdtempSync(join(tmpdir(), 'fsched-loans-'));
-  const address = { path: join(directory, 's'), uid: process.getuid?.() ?? 0 };
+  const address = join(directory, 's');
   const requests: { request: IncomingMessage; response: ServerResponse }[] = [];
   const server = createServer((request, response) => requests.push({ request, response }));
-  const bridge = await behindBridge(server, address.path);
+  const sockets: Socket[] = [];
+  server.on('connection', (socket) => sockets.push(socket));
+  await once(server.listen(address), 'listening');
 
   const residents: FakeResident[] = [];
   /** The readers of the process's pipes. The gateway's takes precedence. */
@@ -300,7 +304,7 @@ export async function lendingSite({
         }),
       ports: {
         thaw: () => residents[0]?.thaw(),
-        openServer: (given) => new PooledServerPort(given, clock),
+        openServer: (given) => new PooledServerPort(() => plainSockets(given), clock),
         sample: () =>
           residents[0]?.sample() ?? { cpuMs: cache.cpuMs, queuedMs: 0, memoryBytes: 0, isRunnable: false },
         openPipes(_terms, { session }) {
@@ -385,7 +389,8 @@ export async function lendingSite({
       if (isAnnounced) for (const watcher of cache.watchers) watcher();
     },
     [Symbol.dispose]() {
-      bridge.close();
+      server.close();
+      for (const socket of sockets) socket.destroy();
       rmSync(directory, { recursive: true });
     },
   };

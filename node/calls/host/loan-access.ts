@@ -22,7 +22,7 @@ export function accessTo(
   user: PipeUser | null,
 ): { readonly access: LoanAccess; readonly release: Cancel } | null {
   const { server } = process;
-  if (kind === 'server') return server && { access: { server }, release: () => undefined };
+  if (kind === 'server') return server === null ? null : { access: { server }, release: () => undefined };
   const pipes = process.claimPipes(user);
   return pipes && { access: { pipes: pipes.references }, release: pipes.release };
 }

@@ -65,8 +65,6 @@ export interface HandlerOptions extends Code {
    * process, which uses pipes.
    */
   readonly responsePath: string | null;
-  /** A directory that the process may write to, as the sandbox sees it. */
-  readonly runDirectory: string;
   /** Whether the function is on the node's network. */
   readonly isNetworkShared: boolean;
   /** A web server's port, if the sandbox keeps it private on that network. */

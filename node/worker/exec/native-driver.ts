@@ -66,6 +66,7 @@ async function startNatively(
     isWarm: prepared.isWarm,
     countsFile: launch.instrument == null ? null : countsFileOf(directory),
     ...(launch.resident && { onPipes: launch.resident.connect }),
+    ...(launch.resident?.dialerPath && { dialerPath: launch.resident.dialerPath }),
   });
   const ready = started.ok ? await waitForStart(started.value, launch, kill) : notStarted(started.error);
   if (!started.ok || !ready.ok) {

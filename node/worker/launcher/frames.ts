@@ -61,6 +61,8 @@ export interface ProgramSpec {
    * private even before it is bound.
    */
   readonly privatePort?: number;
+  /** If set, the program is a web server's bridge, and its dialer listens at this path. */
+  readonly dialerPath?: string;
   /** Whether the launcher delays the program's exec until the daemon sends a `go` frame. */
   readonly isHeld: boolean;
   /**
@@ -132,7 +134,7 @@ export type LauncherMessage =
   | { readonly kind: 'ended'; readonly id: number; readonly ending: ProgramExit };
 
 /** The protocol version. It must equal VERSION in `launcher.c`. */
-export const VERSION = 14;
+export const VERSION = 15;
 
 const STEPS = {
   f: 'fork',
@@ -212,6 +214,7 @@ export function startFrames(id: number, spec: ProgramSpec): Buffer {
     ...(groupFile === null ? [] : [item('g', groupFile)]),
     ...(filter === null ? [] : [item('f', filter)]),
     ...(spec.privatePort === undefined ? [] : [item('P', String(spec.privatePort))]),
+    ...(spec.dialerPath === undefined ? [] : [item('S', spec.dialerPath)]),
     ...(spec.isHeld ? [item('h', '')] : []),
     ...(spec.onPipes === undefined ? [] : [item('R', '')]),
     ...(spec.isWarm ? [item('w', '')] : []),

@@ -4,6 +4,8 @@
  */
 #include "launcher.h"
 
+#include "dialer.h"
+
 #include <fcntl.h>
 #include <linux/capability.h>
 #include <linux/seccomp.h>
@@ -144,7 +146,7 @@ static void drop_to_owner(const char *user) {
   MUST(prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, CAP_DAC_OVERRIDE, 0, 0));
 }
 
-static int group_fd = -1;
+static int group_fd = -1, dialer = -1;
 
 /*
  * Runs in the child process and ends by calling exec. Until then the child shares the memory of init, which is
@@ -176,6 +178,7 @@ static int start_program(void *argument) {
   MUST(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0));
   const char *cwd = spec->cwd != NULL ? spec->cwd : spec->directory;
   MUST_AT(cwd, chdir(cwd));
+  if (dialer >= 0) MUST(dup2(dialer, DIALER_FD));
   if (spec->filter.len > 0) MUST(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &spec->filter, 0, 0));
   send_report((struct report){.kind = 'h'});
   step = KILLED;
@@ -277,12 +280,15 @@ _Noreturn void run_init(struct spec *spec, int namespaces, uid_t uid, gid_t gid)
   if (directory < 0 && errno == ENOENT && spec->file != NULL) directory = create_directory(spec);
   if (spec->file != NULL || spec->entries[0] != NULL) fill_directory(spec, directory);
   int settings = spec->private_port == NULL ? -1 : open_settings();
+  int listener = spec->dialer_path == NULL ? -1 : listen_for_gateways(spec->dialer_path);
   isolate(spec, namespaces);
   /* Init may have the same uid as the program, and the program must not be able to read init's memory. */
   prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
+  step = FORK;
+  if (listener >= 0) dialer = start_dialer(spec, listener);
   step = PORTS;
   /* The server bridge finds the supervisor by its pid, which must be the one before the program's. */
-  if (spec->private_port != NULL) start_port_supervisor(spec, group_fd, settings);
+  if (spec->private_port != NULL) start_port_supervisor(spec, group_fd, settings, dialer);
   static char stack[65536] __attribute__((aligned(16)));
   step = FORK;
   MUST(program = clone(start_program, stack + sizeof stack, CLONE_VM | CLONE_VFORK | SIGCHLD, spec));
@@ -290,6 +296,7 @@ _Noreturn void run_init(struct spec *spec, int namespaces, uid_t uid, gid_t gid)
   if (is_killed) on_kill(KILL_SIGNAL);
   send_report((struct report){.kind = 's'});
   for (int fd = 0; fd < CHANNEL_FD; fd++) close(fd);
+  if (dialer >= 0) close(dialer);
   struct report report = {.kind = 'z'};
   /* `before` is the resource usage of a warm program at the end of its warm-up. */
   struct rusage usage = {0}, before = {0};

@@ -31,7 +31,7 @@
 #include <unistd.h>
 
 /* The protocol version. It must equal VERSION in frames.ts. */
-#define VERSION 14
+#define VERSION 15
 #define MAX_FRAME (4 << 20)
 /* How often to poll for init processes that are about to exit. */
 #define REAP_POLL_MS 20

@@ -85,6 +85,7 @@ struct spec {
   char *is_warm;     /* the program stops itself after warming up, and resumes when it has a request */
   char *is_resident; /* the program gets CALLS_FD and RESPONSES_FD, and the daemon reads its output directly */
   char *private_port; /* keep this TCP port, and all that the program binds, off the node's network */
+  char *dialer_path;  /* the Unix socket at which gateways get connections to a web server */
   struct sock_fprog filter;
 };
 
@@ -112,8 +113,15 @@ void make_mount_point(const char *path, const char *user);
 /* freeze.c: a mode of its own. Returns the exit status. */
 int freeze_programs(int count, char **pids);
 
-/* private-ports.c. `group` is a descriptor of the cgroup.procs file to join, or -1. */
-void start_port_supervisor(const struct spec *spec, int group, int settings);
+/* private-ports.c. `group` is a descriptor of the cgroup.procs file to join, and `dialer` the link to it. Both may be -1. */
+void start_port_supervisor(const struct spec *spec, int group, int settings, int dialer);
+
+/* dialer.c. Call this before the mounts change. */
+int listen_for_gateways(const char *path);
+/* Takes the listener over, and returns the bridge's end of the link to the dialer. */
+int start_dialer(const struct spec *spec, int listener);
+/* Sends a number on a Unix socket, with the descriptor unless that is negative. */
+void send_descriptor(int to, int32_t number, int fd);
 
 /* mounts.c: builds the sandbox inside the namespaces of init. */
 void map_user(uid_t uid, gid_t gid);

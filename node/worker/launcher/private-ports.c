@@ -173,9 +173,10 @@ static _Noreturn void supervise(void) {
   }
 }
 
-static void enter_private_network(const struct spec *spec, int group, int settings) {
+static void enter_private_network(const struct spec *spec, int group, int settings, int dialer) {
   MUST_AT("network namespace", unshare(CLONE_NEWNET));
   open_private_network(settings);
+  if (dialer >= 0) send_descriptor(dialer, 0, open("/proc/self/ns/net", O_RDONLY));
   int probe = socket(AF_INET, SOCK_STREAM, 0);
   own_network = option_of(probe, NETWORK_COOKIE);
   MUST_AT("SO_NETNS_COOKIE of Linux 5.14", own_network == 0 ? -1 : close(probe));
@@ -192,7 +193,7 @@ static void enter_private_network(const struct spec *spec, int group, int settin
   if (!may_inspect) fail_start_at("access to the program's sockets");
 }
 
-void start_port_supervisor(const struct spec *spec, int group, int settings) {
+void start_port_supervisor(const struct spec *spec, int group, int settings, int dialer) {
   /* The program's own filter ends calls of other architectures. Neither init nor the supervisor makes these calls. */
   struct sock_filter rules[] = {
       BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
@@ -212,7 +213,7 @@ void start_port_supervisor(const struct spec *spec, int group, int settings) {
   pid_t supervisor = fork();
   MUST(supervisor);
   if (supervisor == 0) {
-    enter_private_network(spec, group, settings);
+    enter_private_network(spec, group, settings, dialer);
     (void)!write(ready[1], "", 1);
     notifications = dup2(notifications, 0);
     syscall(SYS_close_range, 1, ~0U, 0);

@@ -61,6 +61,7 @@ int parse_spec(struct spec *spec, char *frame, char *end) {
       .cpus = item_of('c', frame, end),
       .limits = item_of('l', frame, end),
       .private_port = item_of('P', frame, end),
+      .dialer_path = item_of('S', frame, end),
       .is_held = item_of('h', frame, end),
       .is_warm = item_of('w', frame, end),
       .is_resident = item_of('R', frame, end),

@@ -44,6 +44,8 @@ export interface LaunchSpec<Own extends Job = Job>
 
 /** How a driver connects a resident process to the daemon. */
 export interface ResidentHooks {
+  /** Null unless the process is a web server. */
+  readonly dialerPath: string | null;
   /** Opens the pipes for calls, responses, standard output and standard error. Never throws. */
   connect(paths: readonly string[]): void;
   /** Called when the process exists. */

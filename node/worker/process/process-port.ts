@@ -3,6 +3,7 @@
 import type { Readable } from 'node:stream';
 import type { OutputStream } from '../../../protocols/schema/attempt.ts';
 import type { RequestHead, ResponseHead } from '../../../protocols/schema/call-stream.ts';
+import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
 import type { Pace } from '../../base/lib/turns.ts';
 import type { Collected, LaunchedProcess } from './launch.ts';
@@ -48,26 +49,26 @@ export interface ProcessSample {
   readonly threads?: ThreadTimes;
 }
 
-/** The Unix socket of a web server's bridge, and the user that must own it. */
-export interface ServerAddress {
-  readonly path: string;
-  readonly uid: number;
-}
+/** The path of the Unix socket of a web server's dialer. */
+export type ServerAddress = string;
 
 /**
  * What became of a request whose connection has ended without any response.
  * - `refused`: the server no longer listens, and has not read the request.
- * - `gone`: the same, because its bridge has ended. The server may never have taken a request.
+ * - `gone`: the same, but the server may never have taken any request.
  * - `unread`: the server closed the connection before the request arrived.
  * - `reset`: it reset the connection, as happens both if it closes with unread bytes and if it aborts a request.
  */
 export type RequestFate = 'refused' | 'gone' | 'unread' | 'reset' | 'unknown';
 
+export interface ConnectionFailure {
+  readonly cause: string;
+  readonly fate: RequestFate;
+}
+
 export interface ResponseListener {
   /** Absent if the response is read as it arrives. */
   readonly pace?: Pace | undefined;
-  /** Called when the server's port has taken a new connection. */
-  onConnected(): void;
   /** Also called for interim heads. After the status 101, the data is that of the upgraded connection. */
   onHead(head: ResponseHead): void;
   onData(chunk: Buffer): void;
@@ -108,10 +109,13 @@ export interface ServerConnection {
  * process may be frozen.
  */
 export interface ServerPort {
-  /** Returns an idle connection, or opens one. */
-  take(): ServerConnection;
+  /** Returns an idle connection, if one suits the request. */
+  take(hasSideEffects: boolean): ServerConnection | null;
+  open(hasSideEffects: boolean): Promise<Outcome<ServerConnection, ConnectionFailure>>;
   /** Closes the idle connections beyond `count`. A single-threaded server serves no other while one is open. */
   keepIdle(count: number): void;
+  /** Call this after the last request. */
+  close(): void;
 }
 
 /** One of the daemon's descriptors. The inode shows that the descriptor number has not been reused. */

@@ -8,7 +8,7 @@ import { backOff } from '../../base/lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import { removeTree } from '../../base/os/remove-tree.ts';
 import { liesAside, moveAside, removeAside } from '../isolation/aside.ts';
-import { countsFileOf } from '../isolation/work-directory.ts';
+import { countsFileOf, dialerPathOf } from '../isolation/work-directory.ts';
 
 export interface CleanupRetryDependencies {
   readonly clock: Clock;
@@ -40,7 +40,7 @@ export class CleanupRetry {
   }
 
   /**
-   * Removes a run directory, or one that was moved aside, and its `.pid` and `.counts` files. Never rejects. Returns
+   * Removes a run directory, or one that was moved aside, and the files beside it. Never rejects. Returns
    * whether the directory is now gone or out of reach of programs.
    */
   async remove(directory: string): Promise<boolean> {
@@ -50,6 +50,7 @@ export class CleanupRetry {
       isAside ? this.#removeAside(directory) : this.#deps.remove(directory, signal),
       rm(`${directory}.pid`, { force: true }),
       rm(countsFileOf(directory), { force: true }),
+      rm(dialerPathOf(directory), { force: true }),
     ]);
     if (tree.status === 'fulfilled') return true;
     if (signal.aborted) return isAside;

@@ -62,7 +62,6 @@ export const handlerStep: StepFactory = (run, services) => {
         graceMs: hasBehaviour(process, 'gracefulStop') ? process.graceMs : undefined,
         healthPath: process.healthPath,
         processType: processTypeOf(run),
-        runDirectory: directory,
         codeDirectory: plan.codeDirectory,
         environmentDirectory: plan.environmentDirectory,
         revision: plan.revision,

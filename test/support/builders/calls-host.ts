@@ -44,6 +44,8 @@ export const aHostedProcess = (changes: Partial<HostedProcess> = {}): HostedProc
 
 export const aServerPort = (changes: Partial<ServerPort> = {}): ServerPort => ({
   take: unexpected,
+  open: unexpected,
+  close: unexpected,
   keepIdle: unexpected,
   ...changes,
 });

@@ -9,6 +9,7 @@ import type { CallContext } from '../../host/direct-call.ts';
 import type { LoanTerms } from '../../host/types.ts';
 import type { BorrowedDependencies } from './borrowed.ts';
 import { Borrowed } from './borrowed.ts';
+import type { LoanEvent } from './messages.ts';
 import type { ServerProcess } from './server-call.ts';
 import { ServerCall } from './server-call.ts';
 
@@ -26,6 +27,12 @@ export class BorrowedServer extends Borrowed implements ServerProcess {
 
   get fault(): Fault | null {
     return this.ended?.fault ?? null;
+  }
+
+  override receive(event: LoanEvent): void {
+    // A frozen server runs its keep-alive timers when it thaws, just as the next request arrives.
+    if (event.type === 'frozen') this.#port.keepIdle(0);
+    super.receive(event);
   }
 
   isStopped(): boolean | Promise<boolean> {
@@ -51,7 +58,8 @@ export class BorrowedServer extends Borrowed implements ServerProcess {
     super.onError(requestId, result, queuedAtMs);
   }
 
-  protected shrink(): void {
-    this.#port.keepIdle(Math.max(0, this.freeSlots));
+  protected shrink(isLast: boolean): void {
+    if (isLast) this.#port.close();
+    else this.#port.keepIdle(Math.max(0, this.freeSlots));
   }
 }

@@ -2,6 +2,7 @@
 
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import { TenantLru } from '../../../base/lib/tenant-shares.ts';
+import { Dialer } from '../../../worker/exec/resident/dialer.ts';
 import { thaw } from '../../../worker/exec/resident/freezer.ts';
 import { openLentPipes } from '../../../worker/exec/resident/pipes.ts';
 import { sampleTree } from '../../../worker/exec/resident/sample.ts';
@@ -84,7 +85,7 @@ export function systemLoanPorts(daemonPid: number, clock: Clock): LoanPorts & Di
       resting.delete(process);
       return pipes;
     },
-    openServer: (address) => new PooledServerPort(address, clock),
+    openServer: (address) => new PooledServerPort(() => new Dialer(address), clock),
     thaw,
     sample: sampleTree,
     [Symbol.dispose]: () => resting.clear(),

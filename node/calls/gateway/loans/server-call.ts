@@ -55,6 +55,9 @@ export interface ServerProcess extends Omit<CallProcess, 'session'> {
   isStopped(): boolean | Promise<boolean>;
 }
 
+/** Whether a request may be sent again although the server may have read it (RFC 9110, section 9.2). */
+const isSafe = ({ method, input }: RequestHead): boolean => input !== 'body' && SAFE_METHODS.has(method);
+
 const isEndless = ({ status, headers }: ResponseHead): boolean =>
   status === 101 ||
   headers.some(([name, value]) => name === 'content-type' && /^text\/event-stream/i.test(value));
@@ -120,12 +123,6 @@ export class ServerCall implements StreamProducer, ResponseListener {
     if (this.#response !== undefined) this.#discard(this.#response);
   }
 
-  /** A body stays with its client until now, so that a request which the port refuses can go to another instance. */
-  onConnected(): void {
-    if (this.#discardedBytes === null && this.#connection?.isRequestSent === false)
-      this.#pipe(this.#request.stream.openInput());
-  }
-
   onHead(response: ResponseHead): void {
     if (response.status < 200 && response.status !== 101) return void this.#inform(response);
     this.#response = response;
@@ -176,13 +173,11 @@ export class ServerCall implements StreamProducer, ResponseListener {
     this.#send(server);
   }
 
-  /** A request that the server may have read is sent again only if it has no side effects (RFC 9110, section 9.2). */
   #mayResend(fate: RequestFate): boolean {
-    const { method, input } = this.#request.head;
     if (this.#resends >= MAX_RESENDS) return false;
     if (fate === 'unread') return true;
     const isStale = fate === 'reset' || this.#connection?.isReused === true;
-    return isStale && input !== 'body' && SAFE_METHODS.has(method);
+    return isStale && isSafe(this.#request.head);
   }
 
   /** The node itself answers `Expect`. A server could otherwise send interim responses without end. */
@@ -192,12 +187,29 @@ export class ServerCall implements StreamProducer, ResponseListener {
   }
 
   #send(server: ServerPort): void {
+    const hasSideEffects = !isSafe(this.#request.head);
+    this.#connection = undefined;
+    const idle = server.take(hasSideEffects);
+    if (idle !== null) return void this.#write(idle);
+    void server.open(hasSideEffects).then((opened) => {
+      if (!opened.ok) this.onError(opened.error.cause, opened.error.fate);
+      else if (this.#state === 'open') this.#write(opened.value);
+      else opened.value.release();
+    });
+  }
+
+  /** A body stays with its client until now, so that a request which the port refuses can go to another instance. */
+  #write(connection: ServerConnection): void {
     const { stream, head, traceparent } = this.#request;
+    this.#connection = connection;
     try {
-      this.#connection = server.take();
-      const body = head.input === 'body' ? (stream.wholeInput?.() ?? null) : null;
-      this.#connection.send(head, traceparent, this, body);
-      if (this.#connection.isReused) this.onConnected();
+      connection.send(
+        head,
+        traceparent,
+        this,
+        head.input === 'body' ? (stream.wholeInput?.() ?? null) : null,
+      );
+      if (!connection.isRequestSent) this.#pipe(stream.openInput());
     } catch (error) {
       this.#finish(serverDisconnected(String(error)));
     }
@@ -242,7 +254,7 @@ export class ServerCall implements StreamProducer, ResponseListener {
   #onTimeLimit(): void {
     // A server that does not respond to a complete request may be stuck, so retire its process. A long stream or a
     // slow upload is no sign of a stuck server.
-    const isStuck = this.#state === 'open' && !this.#response && this.#connection?.isRequestSent === true;
+    const isStuck = this.#state === 'open' && !this.#response && this.#connection?.isRequestSent !== false;
     if (isStuck) this.#process.retire();
     const { timeLimitMs, limitsInactivity } = this.#context;
     // A quiet WebSocket or event stream, and a client that does not read, are no faults of the function.

@@ -40,7 +40,7 @@ FILE *take_connection(void) {
     stream = NULL;
   }
   pthread_mutex_unlock(&lock);
-  return stream ?: fdopen(connect_to_server(0), "r");
+  return stream ?: fdopen(connect_to_server(), "r");
 }
 
 void return_connection(FILE *stream) {

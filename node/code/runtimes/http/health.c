@@ -14,7 +14,7 @@
 
 /* Returns the status. A connection that is refused or closed counts as a failure, but one that is silent does not. */
 static int probe(const char *path) {
-  int fd = connect_to_server(0);
+  int fd = connect_to_server();
   FILE *stream = fd < 0 ? NULL : fdopen(fd, "r");
   if (stream == NULL) return NO_CONNECTION;
   setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){.tv_sec = RESPONSE_SECONDS}, sizeof(struct timeval));

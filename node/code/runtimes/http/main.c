@@ -1,12 +1,13 @@
 /*
  * Starts and stops the web server.
  * Usage: server-bridge CALLS RESPONSES MAX_VALUE_BYTES private|supervised|shared DECLARED_PORT PRIVATE_PORT GRACE_MS
- *        EVENT_PATH HEALTH_PATH|listening|worker DIRECTORY PROGRAM...
+ *        EVENT_PATH HEALTH_PATH|listening|worker PROGRAM...
  * A worker has no port, and is ready as soon as it runs. Any call frame asks it to stop.
  */
 #include "server.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <signal.h>
 #include <spawn.h>
@@ -21,7 +22,7 @@
 
 static const char *event_path;
 static char *health_path;
-static bool is_resident, is_worker;
+static bool is_resident, is_worker, has_dialer;
 static pid_t child;
 static double grace_seconds;
 static atomic_int exchanges;
@@ -77,7 +78,7 @@ static void *serve(void *unused) {
   await_server();
   if (health_path != NULL) await_health(health_path);
   announce();
-  if (is_resident) start_thread(run_relay, NULL);
+  if (has_dialer) serve_dialer();
   if (is_resident && health_path != NULL) start_thread(watch_health, health_path);
   serve_events(event_path);
   return unused;
@@ -116,11 +117,10 @@ static int conclude(int status) {
                                         : "see its output");
     fail_to_start("Runtime.ExitError", message);
   }
-  bool has_relay = is_ready && is_resident && !is_worker;
   pthread_mutex_unlock(&lock);
   /* A retired process would be stopped, which would hide a worker's own exit status. */
   if (!is_worker) retire();
-  if (has_relay) close_relay();
+  if (has_dialer) dismiss_dialer();
   for (double end = monotonic_seconds() + DRAIN_SECONDS; exchanges > 0 && monotonic_seconds() < end;) usleep(1000);
   return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
@@ -135,7 +135,7 @@ static void survive(int number) {
 
 int main(int count, char **words) {
   errno = EINVAL;
-  if (count < 12) die("read its arguments");
+  if (count < 11) die("read its arguments");
   open_channel(words[1], words[2]);
   is_resident = words[2][0] != '/';
   max_value_bytes = strtoul(words[3], NULL, 10);
@@ -148,15 +148,15 @@ int main(int count, char **words) {
   event_path = words[8];
   health_path = words[9][0] == '/' ? words[9] : NULL;
   is_worker = strcmp(words[9], "worker") == 0;
-  if (is_resident && !is_worker) open_relay(words[10]);
+  has_dialer = is_resident && !is_worker && fcntl(DIALER_FD, F_SETFD, FD_CLOEXEC) == 0;
   signal(SIGPIPE, survive);
   signal(SIGTERM, survive);
   // Adopt orphaned processes, because the check of the port's owner accepts only descendants of the bridge.
   prctl(PR_SET_CHILD_SUBREAPER, 1);
-  int error = posix_spawnp(&child, words[11], NULL, NULL, words + 11, environ);
+  int error = posix_spawnp(&child, words[10], NULL, NULL, words + 10, environ);
   if (error != 0) {
     char message[512];
-    snprintf(message, sizeof message, "%.256s cannot be executed (%s); check its path and architecture", words[11],
+    snprintf(message, sizeof message, "%.256s cannot be executed (%s); check its path and architecture", words[10],
              strerror(error));
     fail_to_start("Runtime.InvalidEntrypoint", message);
   }

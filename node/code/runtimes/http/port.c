@@ -6,7 +6,6 @@
 #include "server.h"
 
 #include <errno.h>
-#include <netinet/tcp.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stddef.h>
@@ -89,10 +88,7 @@ static bool find_server(int port) {
   return true;
 }
 
-/*
- * Finds the server's listening socket, or returns false. While the socket listens, no other user can bind its address.
- */
-static bool locate(struct listener *found) {
+bool locate(struct listener *found) {
   pthread_mutex_lock(&lock);
   bool is_own = !is_network_shared || is_socket_at(server_link, server.inode) || find_server(given_port) ||
                 (declared_port != 0 && find_server(declared_port));
@@ -101,27 +97,12 @@ static bool locate(struct listener *found) {
   return is_own;
 }
 
-static int dial(int port, bool is_ipv6, int flags) {
-  struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
-  struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons(port), .sin6_addr = IN6ADDR_LOOPBACK_INIT};
-  int fd = socket(is_ipv6 ? AF_INET6 : AF_INET, SOCK_STREAM | SOCK_CLOEXEC | flags, 0);
-  if (fd < 0) return -1;
-  setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
-  if (connect(fd, is_ipv6 ? (struct sockaddr *)&v6 : (struct sockaddr *)&v4, is_ipv6 ? sizeof v6 : sizeof v4) == 0 ||
-      errno == EINPROGRESS)
-    return fd;
-  int error = errno;
-  close(fd);
-  errno = error;
-  return -1;
-}
+bool is_port_private(void) { return !is_network_shared; }
 
-int connect_to_server(int flags) {
+int connect_to_server(void) {
   struct listener target, after;
   if (!locate(&target)) return -1;
-  int fd = dial(target.port, target.is_ipv6, flags);
-  // Where IPv6 is disabled, a listener on [::] still takes IPv4.
-  if (fd < 0 && target.is_ipv6 && target.is_wildcard && errno != ECONNREFUSED) fd = dial(target.port, false, flags);
+  int fd = dial_loopback(target.port, target.is_ipv6, target.is_wildcard, 0);
   // Check the listener again, because another process could have taken the port between the first check and the
   // connection.
   if (fd < 0 || (locate(&after) && after.inode == target.inode)) return fd;
@@ -180,8 +161,8 @@ static bool await_accept(int fd) {
 void await_server(void) {
   double start = monotonic_seconds(), check_at = start + CHECK_SECONDS;
   for (int resets = 0;;) {
-    int fd = connect_to_server(0);
-    if (fd < 0 && !is_network_shared) server.is_ipv6 = (fd = dial(given_port, true, 0)) >= 0;
+    int fd = connect_to_server();
+    if (fd < 0 && !is_network_shared) server.is_ipv6 = (fd = dial_loopback(given_port, true, false, 0)) >= 0;
     if (fd >= 0) {
       bool is_served = await_accept(fd) || ++resets == MAX_RESETS;
       close(fd);

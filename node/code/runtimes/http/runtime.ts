@@ -1,4 +1,4 @@
-/** The runtime for web servers. A bridge process starts the server and connects the node to the server's port. */
+/** The runtime for web servers. A bridge process starts the server, finds its port and posts events to it. */
 
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -10,8 +10,6 @@ import { LAUNCHER, PROGRAM_DIRECTORY, programPath } from '../programs.ts';
 import type { Code, HandlerOptions, HandlerRuntime, Interpreter, SandboxCommand } from '../types.ts';
 
 const BRIDGE = join(PROGRAM_DIRECTORY, `server-bridge-${process.arch}`);
-/** The relay's Unix socket in the run directory. Must match SOCKET_NAME in relay.c. */
-export const SOCKET_NAME = 'server.sock';
 /** The default PORT without network access. Must match PRIVATE_PORT in port.c. */
 export const PRIVATE_PORT = 8080;
 /** The default PORT with network access. It hides the node's port of that number, so it is not a common one. */
@@ -46,7 +44,7 @@ export function serverCommand(
   options: HandlerOptions,
   server: readonly string[],
 ): Outcome<SandboxCommand, string> {
-  const { handler, isNetworkShared, privatePort, graceMs = DEFAULT_GRACE_MS, runDirectory } = options;
+  const { handler, isNetworkShared, privatePort, graceMs = DEFAULT_GRACE_MS } = options;
   const { processType, healthPath } = options;
   if (!existsSync(BRIDGE))
     return fail(
@@ -60,7 +58,6 @@ export function serverCommand(
       ...[network, handler.port ?? 0, privatePort ?? 0, graceMs].map(String),
       handler.eventPath ?? '/',
       processType === undefined ? (healthPath ?? 'listening') : 'worker',
-      runDirectory,
       ...server,
     ],
     variables: { ...serverVariables(options.function), FSCHED_PROCESS_TYPE: processType ?? 'web' },

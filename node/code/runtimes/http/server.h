@@ -1,9 +1,11 @@
 /*
  * The bridge between a web server and the node. The bridge starts the server and posts the event of each call frame
- * (../protocol.ts) to it. It also relays the node's own connections from a Unix socket to the server's port, which
- * is usually in a private network namespace. The bridge runs as the function's user, so the node does not trust it.
+ * (../protocol.ts) to it. HTTP requests bypass it: it only tells the launcher's dialer where the server listens. The
+ * bridge runs as the function's user, so the node does not trust it.
  */
 #include "../provided/bridge.h"
+
+#include "../../../worker/launcher/dialer.h"
 
 /* main.c */
 double monotonic_seconds(void);
@@ -25,11 +27,12 @@ void stop_server(bool has_failed);
 int choose_port(bool is_shared, int declared, int assigned);
 /* Returns when the server accepts connections. */
 void await_server(void);
-/*
- * Returns a socket to the server, or -1 if the server no longer listens. With SOCK_NONBLOCK, the connection may still
- * be in progress.
- */
-int connect_to_server(int flags);
+/* Returns a socket to the server, or -1 if the server no longer listens. */
+int connect_to_server(void);
+struct listener;
+/* Finds the server's listening socket, or returns false. While it listens, no other user can bind its address. */
+bool locate(struct listener *found);
+bool is_port_private(void);
 bool is_listening(void);
 
 /* unread.c. Whether a server that has closed the connection in order did so before the last `sent` bytes arrived. */
@@ -69,9 +72,6 @@ void *sweep_connections(void *unused);
 /* events.c */
 void serve_events(const char *path);
 
-/* relay.c. An ending says what became of the bytes that the node has sent since the server's last output. */
-enum ending { MAYBE_READ = 0, REFUSED = -1, UNREAD = -2, RESET = -3 };
-void open_relay(const char *directory);
-void *run_relay(void *unused);
-/* Refuses further connections. Those that already wait count as an exchange until they have been accepted. */
-void close_relay(void);
+/* answers.c. The dialer counts as an exchange until it ends, which it does once dismissed and without connections. */
+void serve_dialer(void);
+void dismiss_dialer(void);

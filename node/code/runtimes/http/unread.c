@@ -5,11 +5,9 @@
 #include "server.h"
 
 #include <linux/sockios.h>
-#include <poll.h>
 #include <stdatomic.h>
 #include <sys/ioctl.h>
 
-#define RESET_WAIT_MS 10
 #define COUNT_WAIT_US 1000
 #define RECOUNT_SECONDS 5
 
@@ -23,7 +21,7 @@ static bool is_unacknowledged(int fd, size_t sent) {
  * still read later bytes, so they must also have met a reset.
  */
 bool was_closed_before(int fd, size_t sent) {
-  return is_unacknowledged(fd, sent) && poll(&(struct pollfd){.fd = fd}, 1, RESET_WAIT_MS) == 1 && is_unacknowledged(fd, sent);
+  return is_unacknowledged(fd, sent) && meets_reset(fd) && is_unacknowledged(fd, sent);
 }
 
 /*

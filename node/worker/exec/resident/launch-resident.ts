@@ -1,9 +1,8 @@
 /** Starts a resident process through the same workspace, driver and supervisor as a run. */
-import { join } from 'node:path';
+import { rm } from 'node:fs/promises';
 import { isServer } from '../../../../protocols/schema/function.ts';
 import { messageOf, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
-import { SOCKET_NAME } from '../../../code/runtimes/http/runtime.ts';
-import { workDirectoryOf } from '../../isolation/work-directory.ts';
+import { dialerPathOf, workDirectoryOf } from '../../isolation/work-directory.ts';
 import type { Driver } from '../../process/driver.ts';
 import { type LaunchFailure, type LaunchSpec, notStarted, type ResidentHooks } from '../../process/launch.ts';
 import type { ProcessListener, ResidentProcess } from '../../process/process-port.ts';
@@ -40,7 +39,14 @@ export async function launchResident(
     state.pid === null ? [] : (state.group?.members() ?? membersOf(state.pid, uid));
   const setFrozen = (isFrozen: boolean): boolean => state.group?.setFrozen(isFrozen) ?? false;
   const freezer = new Freezer({ members, setFrozen, clock, onEscape: () => stop.abort() });
-  const resident = hooksOf(state, freezer, (paths) => openPipes(paths, listener, clock));
+  const dialerPath =
+    isServer(launch.process) && launch.job.kind !== 'worker'
+      ? dialerPathOf(workDirectoryOf(isolator.root, launch.name, launch.attempt))
+      : null;
+  const removeDialer = async (): Promise<void> => {
+    if (dialerPath !== null) await rm(dialerPath).catch(() => undefined);
+  };
+  const resident = { dialerPath, ...hooksOf(state, freezer, (paths) => openPipes(paths, listener, clock)) };
   const request = {
     ...launch,
     resident,
@@ -51,6 +57,7 @@ export async function launchResident(
   const { pipes } = state;
   if (!launched.ok) {
     pipes?.close();
+    await removeDialer();
     // On a full disk, a start can fail for a reason that does not name the disk, such as code that was not fetched.
     const { code, message } = launched.error;
     const shortage = services.shortage();
@@ -60,18 +67,16 @@ export async function launchResident(
   const { pid, exited, ended } = launched.value;
   if (pipes === null) {
     stop.abort();
-    await ended;
+    await ended.finally(removeDialer);
     return notStarted(`the pipes of the handler's process could not be opened: ${state.problem}`);
   }
   state.pid = pid;
   void exited?.then(() => {
     state.pid = null;
   });
-  const path = join(workDirectoryOf(isolator.root, launch.name, launch.attempt), SOCKET_NAME);
-  const server = isServer(launch.process) ? { path, uid: launch.user.user.uid } : null;
   return succeed({
     ...launched.value,
-    server,
+    server: dialerPath,
     members,
     send: pipes.send,
     drainOutput: pipes.drainOutput,
@@ -94,6 +99,7 @@ export async function launchResident(
     ended: ended.finally(() => {
       freezer.forget();
       state.unreadBytes = pipes.close();
+      return removeDialer();
     }),
   });
 }
@@ -102,7 +108,7 @@ function hooksOf(
   state: Connection,
   freezer: Freezer,
   open: (paths: readonly string[]) => ResidentPipes,
-): ResidentHooks {
+): Omit<ResidentHooks, 'dialerPath'> {
   return {
     connect(paths) {
       try {

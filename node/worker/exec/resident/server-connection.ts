@@ -1,6 +1,6 @@
 /** One HTTP/1.1 connection to a function's web server. It carries one request at a time. */
 
-import type { OnReadOpts, Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import type { Header, RequestHead } from '../../../../protocols/schema/call-stream.ts';
 import type { ByteConsumer } from '../../../base/lib/paced-reader.ts';
@@ -11,10 +11,11 @@ import { type BodyLength, isNamed } from '../../../base/net/hop-by-hop.ts';
 import { RequestWriter } from '../../../base/net/request-writer.ts';
 import { ResponseParser } from '../../../base/net/response-parser.ts';
 import type { RequestFate, ResponseListener, ServerConnection } from '../../process/process-port.ts';
-import { BridgeFrames } from './bridge-frames.ts';
+import type { ServerSocket } from './dialer.ts';
 
 /** Reads are synchronous and the parser copies what it passes on, so all connections share this buffer. */
 const BUFFER = Buffer.allocUnsafe(65_536);
+const CLOSED = 'it closed the connection';
 
 /** Returns the length that the entry node has announced for the input, which the writer then enforces. */
 function lengthOf({ method, headers, input }: RequestHead): BodyLength {
@@ -40,13 +41,14 @@ export class HttpConnection implements ServerConnection, ByteConsumer {
   readonly #socket: Socket;
   readonly #parser: ResponseParser;
   readonly #reader: PacedReader;
-  readonly #frames = new BridgeFrames();
+  readonly #server: ServerSocket;
   readonly #onIdle: (connection: HttpConnection) => void;
   #listener: ResponseListener | null = null;
   #writer: RequestWriter | null = null;
   /** Whether the server was told to close the connection after its response. */
   #isLast = false;
-  #hasReachedBridge = false;
+  /** The bytes of the requests before the current one. */
+  #earlierBytes = 0;
   /** Whether the server has sent anything since the current request began. */
   #hasOutput = false;
   /** Whether the server has closed its side, and whether all bytes before that have been parsed. */
@@ -56,7 +58,7 @@ export class HttpConnection implements ServerConnection, ByteConsumer {
   #detachInput: Cancel | null = null;
 
   /** @param onIdle called when the connection can take another request */
-  constructor(dial: (onread: OnReadOpts) => Socket, onIdle: (connection: HttpConnection) => void) {
+  constructor(server: ServerSocket, onIdle: (connection: HttpConnection) => void) {
     this.#onIdle = onIdle;
     const parser = new ResponseParser({
       onHead: (head) => this.#listener?.onHead(head),
@@ -65,28 +67,19 @@ export class HttpConnection implements ServerConnection, ByteConsumer {
     });
     this.#parser = parser;
     const callback = (length: number): boolean => {
-      this.#receive(BUFFER.subarray(0, length));
+      this.#hasOutput = true;
+      this.#reader.push(BUFFER.subarray(0, length), true);
       return true;
     };
-    const onEnd = (): void => {
-      this.#hasEnded = true;
-      if (this.#isDestroyed) return;
-      parser.finish();
-      this.#fail('it closed the connection', this.#hasOutput ? 'unknown' : this.#frames.fate);
-    };
-    this.#socket = dial({ buffer: BUFFER, callback })
-      .on('connect', () => {
-        this.#hasReachedBridge = true;
-      })
+    this.#server = server;
+    this.#socket = server
+      .attach({ buffer: BUFFER, callback })
       .on('error', ({ message, code }: NodeJS.ErrnoException) => {
-        const isGone = !this.#hasReachedBridge && (code === 'ECONNREFUSED' || code === 'ENOENT');
-        this.#reader.whenEmpty(() => this.#fail(message, isGone ? 'gone' : 'unknown'));
+        // A server that closes with unread input resets the connection, even after a whole response.
+        if (code === 'ECONNRESET' || code === 'ECONNREFUSED') this.#onClosed(code);
+        else this.#reader.whenEmpty(() => this.#fail(message));
       })
-      .on('end', () => {
-        this.#isDone = true;
-        this.#reader.whenEmpty(onEnd);
-      })
-      .on('close', () => this.#reader.whenEmpty(() => this.#fail('the connection was closed')));
+      .on('end', () => this.#onClosed(undefined));
     this.#reader = new PacedReader(this.#socket, this);
   }
 
@@ -121,6 +114,7 @@ export class HttpConnection implements ServerConnection, ByteConsumer {
     // Many servers do not read the body of a GET or HEAD, and would take it for the next request.
     this.#isLast = input === 'body' && (method === 'GET' || method === 'HEAD');
     const headers = headersOf(head, traceparent, this.#isLast);
+    this.#earlierBytes = this.isReused ? this.#socket.bytesWritten : 0;
     listener.pace?.gather?.(this.#socket);
     this.#writer = new RequestWriter(this.#socket, {
       method,
@@ -171,19 +165,22 @@ export class HttpConnection implements ServerConnection, ByteConsumer {
     if (this.#isDestroyed) return;
     this.#isDestroyed = true;
     this.#socket.destroy();
+    this.#server.close();
     // This may run inside an event of the parser.
     queueMicrotask(() => this.#parser.close());
   }
 
-  #receive(framed: Buffer): void {
-    const wasConnected = this.#frames.isConnected;
-    const bytes = this.#frames.read(framed);
-    if (bytes === null) return void this.#fail('its bridge sent an invalid frame');
-    this.#isDone ||= this.#frames.fate !== 'unknown';
-    if (!wasConnected && this.#frames.isConnected && !this.#isDone) this.#listener?.onConnected();
-    if (bytes.length === 0) return;
-    this.#hasOutput = true;
-    this.#reader.push(bytes, true);
+  /** @param code that of the socket's error, if it has not simply ended */
+  #onClosed(code: string | undefined): void {
+    this.#isDone = true;
+    this.#reader.whenEmpty(() => {
+      this.#hasEnded = true;
+      if (this.#isDestroyed) return;
+      this.#parser.finish();
+      const isUnanswered = this.#listener !== null && !this.#hasOutput;
+      if (!isUnanswered) return void this.#fail(CLOSED);
+      void this.#server.explain(code, this.#earlierBytes).then((fate) => this.#fail(CLOSED, fate));
+    });
   }
 
   #fail(cause: string, fate: RequestFate = 'unknown'): void {

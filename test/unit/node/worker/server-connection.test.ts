@@ -1,17 +1,18 @@
 /** One connection to a web server, on a socket in memory, and the pool of such connections. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdtempDisposableSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdtempDisposableSync } from 'node:fs';
 import { createServer, type OnReadOpts, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Duplex, PassThrough } from 'node:stream';
 import { test } from 'node:test';
 import { HttpConnection } from '../../../../node/worker/exec/resident/server-connection.ts';
-import { dial, IDLE_MS, PooledServerPort } from '../../../../node/worker/exec/resident/server-port.ts';
+import { FRESH_MS, PooledServerPort } from '../../../../node/worker/exec/resident/server-port.ts';
+import type { RequestFate } from '../../../../node/worker/process/process-port.ts';
 import type { RequestHead } from '../../../../protocols/schema/call-stream.ts';
-import { frameOf } from '../../../support/bridge-frames.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
+import { plainSockets } from '../../../support/plain-sockets.ts';
 
 const GET: RequestHead = { method: 'GET', target: '/', headers: [], input: 'none' };
 const OK = 'HTTP/1.1 200 OK\r\n';
@@ -20,7 +21,13 @@ const EMPTY = `${OK}Content-Length: 0\r\n\r\n`;
 function open(head: Partial<RequestHead> = {}, traceparent?: string, body: Buffer | null = null) {
   const packets: string[] = [];
   const events: string[] = [];
-  const server = { isReading: true, connects: 0, resume() {} };
+  const server = {
+    isReading: true,
+    closes: 0,
+    fate: 'unknown' as RequestFate,
+    asked: [] as unknown[],
+    resume() {},
+  };
   const socket = new Duplex({
     highWaterMark: 100,
     read() {},
@@ -32,9 +39,16 @@ function open(head: Partial<RequestHead> = {}, traceparent?: string, body: Buffe
   }).resume();
   let onread = {} as OnReadOpts;
   const connection = new HttpConnection(
-    (given) => {
-      onread = given;
-      return socket as Socket;
+    {
+      attach(given = assert.fail()) {
+        onread = given;
+        return socket as Socket;
+      },
+      async explain(code, earlierBytes) {
+        server.asked.push([code, earlierBytes]);
+        return server.fate;
+      },
+      close: () => void server.closes++,
     },
     () => events.push('idle'),
   );
@@ -46,15 +60,14 @@ function open(head: Partial<RequestHead> = {}, traceparent?: string, body: Buffe
         onHead: ({ status, headers }) => events.push([status, ...headers.map(([name]) => name)].join(' ')),
         onData: (chunk) => events.push(String(chunk)),
         onEnd: (isByClose) => events.push(isByClose ? 'closed' : 'end'),
-        onConnected: () => void server.connects++,
         onError: (cause, fate) => events.push(fate === 'unknown' ? cause : fate),
       },
       body,
     );
   send();
-  const receive = (content: string | number) => {
+  const receive = (content: string) => {
     const buffer = onread.buffer as Buffer;
-    assert.ok(onread.callback(frameOf(content).copy(buffer), buffer));
+    assert.ok(onread.callback(buffer.write(content), buffer));
   };
   return { connection, socket, server, packets, events, send, receive };
 }
@@ -217,7 +230,6 @@ test('each way in which a response fails is reported once, with its cause', asyn
     [`${EMPTY}${OK}Content-Length: 1\r\n\r\nb`, /^200 content-length\|end\|it sent data without a request$/],
     [(socket: Duplex) => socket.push(null), /^it closed the connection$/],
     [(socket: Duplex) => socket.destroy(new Error('reset')), /^reset$/],
-    [(socket: Duplex) => socket.destroy(), /^the connection was closed$/],
   ] as const) {
     const { socket, events, receive } = open();
     if (typeof end === 'string') receive(end);
@@ -228,42 +240,41 @@ test('each way in which a response fails is reported once, with its cause', asyn
   }
 });
 
-test("a request's fate is reported only if the server has sent nothing for it", async () => {
-  for (const [contents, expected] of [
-    [[-1], 'refused'],
-    [[0, -2], 'unread'],
-    [['HTTP/1.1 1', -3], 'it closed the connection'],
-    [[-9], 'its bridge sent an invalid frame'],
+test("a request's fate is asked for only if the server has sent nothing for it", async () => {
+  const reset = Object.assign(new Error('reset'), { code: 'ECONNRESET' });
+  for (const [output, error, asked, expected] of [
+    ['', null, [[undefined, 0]], 'unread'],
+    ['', reset, [['ECONNRESET', 0]], 'unread'],
+    ['HTTP/1.1 1', reset, [], 'it closed the connection'],
   ] as const) {
-    const { connection, socket, events, receive } = open();
-    for (const content of contents) receive(content);
-    assert.equal(connection.isOpen, false);
-    socket.push(null);
+    const { connection, socket, server, events, receive } = open();
+    server.fate = 'unread';
+    if (output) receive(output);
+    if (error) socket.destroy(error);
+    else socket.push(null);
     await settled();
-    assert.deepEqual(events, [expected]);
+    assert.deepEqual([server.asked, events], [asked, [expected]]);
+    assert.deepEqual([connection.isOpen, server.closes], [false, 1]);
   }
-  const reused = open();
-  reused.receive(EMPTY);
-  reused.send();
-  reused.receive(-2);
-  reused.socket.push(null);
-  await settled();
-  assert.equal(reused.events.at(-1), 'unread');
-  assert.equal(reused.server.connects, 1);
 });
 
-test('only a connection that never reached the bridge finds it gone', () => {
-  for (const [hasConnected, code, expected] of [
-    [false, 'ECONNREFUSED', 'gone'],
-    [false, 'ENOENT', 'gone'],
-    [false, 'EMFILE', 'failed'],
-    [true, 'ECONNREFUSED', 'failed'],
-  ] as const) {
-    const { socket, events } = open();
-    if (hasConnected) socket.emit('connect');
-    socket.emit('error', Object.assign(new Error('failed'), { code }));
-    assert.deepEqual(events, [expected]);
-  }
+test('the fate of a later request is asked for with the bytes of the earlier ones', async () => {
+  const { connection, socket, server, send, receive } = open();
+  receive(EMPTY);
+  connection.release();
+  Object.assign(socket, { bytesWritten: 42 });
+  send();
+  socket.push(null);
+  await settled();
+  assert.deepEqual(server.asked, [[undefined, 42]]);
+});
+
+test('a reset ends a response that has no length, as it follows one to a request whose body is unread', async () => {
+  const { socket, events, receive } = open();
+  receive(`${OK}\r\nbody`);
+  socket.destroy(Object.assign(new Error('reset'), { code: 'ECONNRESET' }));
+  await settled();
+  assert.deepEqual(events.slice(0, 3), ['200', 'body', 'closed']);
 });
 
 test('trailers, and the headers that any Connection header names, are not passed on', () => {
@@ -275,61 +286,37 @@ test('trailers, and the headers that any Connection header names, are not passed
   assert.deepEqual(events, ['200', 'end', '200 set-cookie c']);
 });
 
-async function listen() {
-  const directory = mkdtempDisposableSync(join(tmpdir(), 'fsched-port-'));
-  const address = { path: join(directory.path, 's'), uid: process.getuid?.() ?? 0 };
-  const server = createServer((socket) =>
-    socket.on('data', () => socket.write(frameOf(EMPTY))).on('error', () => {}),
+test('the warmest idle connection is taken first, and an old one only by a request without side effects', async () => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'fsched-port-'));
+  const path = join(directory.path, 's');
+  await using server = createServer((socket) =>
+    socket.on('data', () => socket.write(EMPTY)).on('error', () => {}),
   );
-  await once(server.listen(address.path), 'listening');
-  return {
-    address,
-    [Symbol.dispose]() {
-      server.close();
-      directory.remove();
-    },
-  };
-}
-
-test("a server's socket is refused if it is a link, a file, or another user's", async () => {
-  using server = await listen();
-  const { path, uid } = server.address;
-  symlinkSync(path, `${path}-link`);
-  writeFileSync(`${path}-file`, '');
-  for (const address of [
-    { path: `${path}-link`, uid },
-    { path: `${path}-file`, uid },
-    { path, uid: uid + 1 },
-  ])
-    await assert.rejects(once(dial(address), 'connect'), /replaced/);
-});
-
-test('idle connections close in the order of their last use, and the warmest is taken first', async () => {
-  using server = await listen();
+  await once(server.listen(path), 'listening');
   const clock = new FakeClock();
-  const port = new PooledServerPort(server.address, clock);
-  const connections = Array.from({ length: 5 }, () => port.take());
-  const openOnes = () => connections.map((each) => Number((each as HttpConnection).isOpen)).join('');
+  const port = new PooledServerPort(() => plainSockets(path), clock);
+  const connections: HttpConnection[] = [];
+  const openOnes = () => connections.map((each) => Number(each.isOpen)).join('');
   try {
-    for (const connection of connections) {
+    for (let count = 0; count < 5; count++) {
+      const opened = await port.open(false);
+      const connection = opened.ok ? (opened.value as HttpConnection) : assert.fail();
+      connections.push(connection);
       await new Promise((onEnd, onError) =>
-        connection.send(GET, undefined, { onConnected() {}, onHead() {}, onData() {}, onEnd, onError }, null),
+        connection.send(GET, undefined, { onHead() {}, onData() {}, onEnd, onError }, null),
       );
       connection.release();
-      clock.advance(100);
     }
     port.keepIdle(4);
-    assert.deepEqual([openOnes(), clock.pending().length], ['01111', 1]);
-    clock.advance(IDLE_MS - 401);
-    assert.equal(openOnes(), '01111');
+    assert.deepEqual([openOnes(), clock.pending()], ['01111', []]);
+    connections[4]?.destroy();
+    clock.advance(FRESH_MS - 1);
+    assert.equal(port.take(true), connections[3]);
     clock.advance(1);
-    assert.equal(openOnes(), '00111');
-    (connections[4] as HttpConnection).destroy();
-    assert.equal(port.take(), connections[3]);
-    port.keepIdle(0);
-    assert.deepEqual([openOnes(), clock.pending()], ['00010', []]);
+    assert.equal(port.take(false), connections[2]);
+    assert.deepEqual([port.take(true), openOnes()], [null, '00110']);
   } finally {
-    for (const connection of connections) (connection as HttpConnection).destroy();
+    for (const connection of connections) connection.destroy();
   }
 });
 

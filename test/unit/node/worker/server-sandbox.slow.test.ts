@@ -2,10 +2,13 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { readdirSync } from 'node:fs';
+import { fstatSync, globSync, readdirSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
+import { Dialer } from '../../../../node/worker/exec/resident/dialer.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import type { Handler } from '../../../../protocols/schema/function.ts';
 import { dispatchOf } from '../../../support/builders/entities.ts';
@@ -142,6 +145,33 @@ test('with network access, ports are private and the services of the node stay r
   await one.value('inner = socket.create_server(("127.0.0.1", 90))');
   assert.deepEqual([await one.value(dial(90)), await other.value(dial(90))], ['ok', 'Connection refused']);
 });
+
+for (const network of [false, true])
+  test(`a gateway's socket is its own, and belongs to the server's user (network: ${network})`, {
+    skip,
+  }, async () => {
+    await using node = await serverBench();
+    const dialers = () =>
+      ['work', 'open'].flatMap((root) => globSync(join(node.bench.directory, root, '*.sock')));
+    const server = await node.start({ network });
+    const uid = await server.value('r = os.getuid()');
+    const [path = assert.fail()] = dialers();
+    const dialer = new Dialer(path);
+    const opened = await dialer.open(true);
+    const socket = (opened.ok ? opened.value : assert.fail(opened.error.cause)).attach();
+    const { ino, uid: owner } = fstatSync(Object(socket)._handle.fd);
+    const event = JSON.stringify(`import glob
+def link(path):
+    try: return os.readlink(path)
+    except OSError: return None
+r = ["socket:[${ino}]" in map(link, glob.glob("/proc/*/fd/*")), os.path.exists("${path}")]`);
+    socket.write(`POST / HTTP/1.0\r\nContent-Length: ${event.length}\r\n\r\n${event}`);
+    assert.match(await text(socket), /\r\n\[false, false\]$/);
+    assert.equal(owner, uid);
+    dialer.close();
+    await server[Symbol.asyncDispose]();
+    assert.deepEqual(dialers(), []);
+  });
 
 test('a port that a server binds for IPv6 is private too', { skip }, async () => {
   await using node = await serverBench();

@@ -169,7 +169,7 @@ function siteOf(busy: number, concurrency: number) {
     override retire = note('retire');
     override kill = note('kill');
     override get server() {
-      return { path: 's', uid: 0 };
+      return 's';
     }
     override get resident() {
       return resident;

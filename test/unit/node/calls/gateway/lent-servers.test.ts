@@ -160,7 +160,7 @@ test('a 500 is linked to the output before it, even if the gateway is deschedule
 
 test('a call that has waited for a server to start fails if it is gone, and starts no other', async () => {
   using rig = await lendingSite();
-  rmSync(rig.resident.server?.path ?? assert.fail());
+  rmSync(rig.resident.server ?? assert.fail());
   rig.site.stopProcess(rig.site.processes()[0]?.id ?? assert.fail());
   const call = rig.gateway().queue('a');
   await until(() => {
@@ -169,4 +169,22 @@ test('a call that has waited for a server to start fails if it is gone, and star
   });
   assert.equal(call.outcome, 'Server.ConnectionError');
   assert.equal(rig.residents.length, 2);
+});
+
+test('a gateway keeps its connection while the server is awake, and closes it when the server is frozen', async () => {
+  using rig = await lendingSite();
+  const gateway = rig.gateway();
+  const socketOf = async (index: number) => {
+    const call = gateway.call(`r${index}`);
+    const { request, response } = await rig.arrived(index);
+    response.end();
+    await until(() => call.outcome === 'value');
+    return request.socket;
+  };
+  const first = await socketOf(0);
+  await rig.clock.pass(5000);
+  assert.equal(await socketOf(1), first);
+  await rig.clock.until(() => rig.resident.state === 'frozen', 2 * AFTER_RESPONSE_MS);
+  await until(() => first.closed);
+  assert.equal(gateway.loans.size, 1);
 });

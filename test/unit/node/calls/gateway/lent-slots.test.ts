@@ -19,7 +19,7 @@ import { reviewUntilReturned } from './borrowed-fixture.ts';
 const cache = { class: 'guaranteed', ways: 16, mask: null, enforcement: 'unenforced' } as const;
 const sampling = { taskId: 'f', pid: 7, cpus: 1, concurrency: 1, wantsCpuTime: true };
 const TERMS = {
-  server: { path: 's', uid: 0 },
+  server: 's',
   process: 'p',
   timeLimitMs: 60_000,
   idleMs: REPORT_MS,

@@ -10,6 +10,7 @@ import {
 import type { CallContext } from '../../../../../node/calls/host/direct-call.ts';
 import type { RequestFate } from '../../../../../node/worker/process/process-port.ts';
 import type { RequestHead } from '../../../../../protocols/schema/call-stream.ts';
+import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aStream, GET_ROOT, unexpected } from '../../../../support/builders/calls.ts';
 import { aServerConnection, aServerPort } from '../../../../support/builders/calls-host.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
@@ -31,14 +32,15 @@ async function play(steps: readonly (RequestFate | 'connected' | 'head' | 'leave
   const note = (name: string) => () => void events.push(name);
   let isReused = setting.isWarm === true;
   const isRequestSent = !setting.isStreamed;
+  const connection = () =>
+    aServerConnection({ isReused, isRequestSent, send: note('send'), pipe: note('pipe') });
+  let connect = () => {};
   const server = aServerPort({
-    take: () =>
-      aServerConnection({
-        isReused,
-        isRequestSent,
-        send: note('send'),
-        pipe: note('pipe'),
-        breakOffRequest() {},
+    take: () => (isReused ? connection() : null),
+    open: () =>
+      new Promise((resolve) => {
+        events.push('open');
+        connect = () => resolve(succeed(connection()));
       }),
     keepIdle(count) {
       isReused &&= count > 0;
@@ -57,11 +59,13 @@ async function play(steps: readonly (RequestFate | 'connected' | 'head' | 'leave
   const request = { stream, head: { ...GET_ROOT, ...setting.head }, traceparent: undefined };
   const call = new ServerCall(request, process, { ...context, ...setting.context });
   void call.start().then(({ type }) => events.push(type));
-  for (const step of steps)
-    if (step === 'connected') call.onConnected();
+  for (const step of steps) {
+    if (step === 'connected') connect();
     else if (step === 'head') call.onHead({ status: 200, headers: [] });
     else if (step === 'leave') call.onCancel();
     else call.onError('closed', step);
+    await settled();
+  }
   clock.advance(EXIT_WAIT_MS);
   await settled();
   return events.join(' ');
@@ -73,30 +77,47 @@ const WARM = { isWarm: true };
 const MOVED = 'retire not-started';
 const FAILED = 'error';
 
+const NEW = 'open send';
+
 for (const [title, steps, setting, expected] of [
-  ['a refused POST goes to another instance', ['refused'], POST, `send ${MOVED}`],
-  ['so does an upload, whose body is still with its client', ['refused'], UPLOAD, `send ${MOVED}`],
-  ['so does a request whose bridge has ended', ['gone'], POST, `send ${MOVED}`],
-  ['unless the instance was started for it', ['gone'], { context: { isCold: true } }, `send ${FAILED}`],
-  ['an unread POST is sent on a new connection', ['unread'], { ...POST, ...WARM }, 'send send'],
-  ['and moves if that is refused', ['unread', 'refused'], { ...POST, ...WARM }, `send send ${MOVED}`],
-  ['resends are limited', ['unread', 'unread', 'unread'], POST, `send send send ${FAILED}`],
+  ['a refused POST goes to another instance', ['refused'], POST, `open ${MOVED}`],
+  ['so does an upload, whose body is still with its client', ['refused'], UPLOAD, `open ${MOVED}`],
+  ['so does a request whose dialer has ended', ['gone'], POST, `open ${MOVED}`],
+  ['unless the instance was started for it', ['gone'], { context: { isCold: true } }, `open ${FAILED}`],
+  [
+    'an unread POST is sent on a new connection',
+    ['unread', 'connected'],
+    { ...POST, ...WARM },
+    `send ${NEW}`,
+  ],
+  ['and moves if that is refused', ['unread', 'refused'], { ...POST, ...WARM }, `send open ${MOVED}`],
+  ['resends are limited', ['unread', 'unread', 'unread'], POST, `open open open ${FAILED}`],
   ['a POST that was reset may have been read', ['reset'], { ...POST, ...WARM }, `send ${FAILED}`],
-  ['so may a DELETE', ['reset'], { head: { method: 'DELETE' } }, `send ${FAILED}`],
-  ['a GET with a body is treated like them', ['reset'], { head: { input: 'body' } }, `send ${FAILED}`],
-  ['a GET that was reset is resent, and moves', ['reset', 'refused'], {}, `send send ${MOVED}`],
+  ['so may a DELETE', ['connected', 'reset'], { head: { method: 'DELETE' } }, `${NEW} ${FAILED}`],
+  [
+    'a GET with a body is treated like them',
+    ['connected', 'reset'],
+    { head: { input: 'body' } },
+    `${NEW} ${FAILED}`,
+  ],
+  [
+    'a GET that was reset is resent, and moves',
+    ['connected', 'reset', 'refused'],
+    {},
+    `${NEW} open ${MOVED}`,
+  ],
   [
     'a GET that was read is resent only from an old connection',
-    ['unknown', 'unknown'],
+    ['unknown', 'connected', 'unknown'],
     WARM,
-    `send send ${FAILED}`,
+    `send ${NEW} ${FAILED}`,
   ],
-  ['and does not go on to crash the next instance', ['unknown', 'refused'], WARM, `send send ${FAILED}`],
-  ['an upload begins once its new connection is taken', ['connected'], UPLOAD, 'send pipe'],
+  ['and does not go on to crash the next instance', ['unknown', 'refused'], WARM, `send open ${FAILED}`],
+  ['an upload begins once its new connection is taken', ['connected'], UPLOAD, `${NEW} pipe`],
   ['and at once on an old connection', [], { ...UPLOAD, ...WARM }, 'send pipe'],
-  ['but not after its client has left', ['leave', 'connected'], UPLOAD, 'send'],
-  ['an upload that has begun is not resent', ['connected', 'unread'], UPLOAD, `send pipe ${FAILED}`],
-  ['and does not move', ['connected', 'refused'], UPLOAD, `send pipe ${FAILED}`],
+  ['but not after its client has left', ['leave', 'connected'], UPLOAD, 'open value'],
+  ['an upload that has begun is not resent', ['connected', 'unread'], UPLOAD, `${NEW} pipe ${FAILED}`],
+  ['and does not move', ['connected', 'refused'], UPLOAD, `${NEW} pipe ${FAILED}`],
   ['a request with a response is not resent', ['head', 'unread'], WARM, `send ${FAILED}`],
 ] as const)
   test(title, async () => assert.equal(await play(steps, setting), expected));

@@ -122,7 +122,6 @@ export async function run(
       handler: { runtime: kind, file, name },
       responsePath,
       isNetworkShared: false,
-      runDirectory: cwd,
       function: { name: 'demo', version: 3, memoryBytes: 128 * 1024 ** 2 },
     });
     assert.ok(command.ok);

@@ -30,7 +30,6 @@ function start(script: string, isNetworkShared = false) {
     codeDirectory: cwd,
     environmentDirectory: null,
     interpreter: null,
-    runDirectory: cwd,
     handler: { runtime: 'provided', file: 'bootstrap', name: 'main' },
     function: { name: 'f', version: 1, memoryBytes: null },
   });

@@ -5,7 +5,6 @@ import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { after, before, describe, test } from 'node:test';
 import { compileProgram } from '../../../../../node/worker/launcher/compile.ts';
 import { WITHOUT_COMPILER } from '../../../../support/hung-disk.ts';
@@ -61,9 +60,9 @@ describe('a bridge with a stalled thread', { skip: WITHOUT_COMPILER }, () => {
   test('retires before it fails a call, so that the node sends it no further call', async () => {
     await using server = startStalled(IDLE_SERVER, { STALL_BEFORE: 'retire' });
     await server.stopListening();
-    const relayed = text(server.connect().end());
+    const dialled = server.send('GET /');
     await once(server.stdout, 'data');
     assert.deepEqual([await server.call({}), server.isRetired()], ['Server.ConnectionError', true]);
-    assert.equal(await relayed, '');
+    assert.equal(await dialled, 'gone');
   });
 });

@@ -7,16 +7,16 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
-import { SOCKET_NAME, serverCommand } from '../../../../../node/code/runtimes/http/runtime.ts';
+import { serverCommand } from '../../../../../node/code/runtimes/http/runtime.ts';
 import {
   CALLS_DESCRIPTOR,
   type HandlerResponse,
   RESPONSES_DESCRIPTOR,
 } from '../../../../../node/code/runtimes/protocol.ts';
-import { dial } from '../../../../../node/worker/exec/resident/server-port.ts';
+import { Dialer } from '../../../../../node/worker/exec/resident/dialer.ts';
+import { compileProgram } from '../../../../../node/worker/launcher/compile.ts';
 import { Session } from '../../../../../node/worker/process/session.ts';
 import type { HandlerException } from '../../../../../protocols/schema/function.ts';
-import { unframed } from '../../../../support/bridge-frames.ts';
 
 /** The event selects the response. `raw` is written to the socket as Latin-1. */
 export const SERVER = `
@@ -42,8 +42,10 @@ console.log(process.pid);
 setInterval(() => {}, 1000);`;
 export const TRACE = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
 
-export const connectTo = (directory: string) =>
-  dial({ path: join(directory, SOCKET_NAME), uid: process.getuid?.() ?? 0 });
+const programs = mkdtempSync(join(tmpdir(), 'fsched-dialer-'));
+const WITH_DIALER = join(programs, 'with-dialer');
+process.once('exit', () => rmSync(programs, { recursive: true }));
+await compileProgram('cc', [join(import.meta.dirname, 'with-dialer.c')], WITH_DIALER);
 
 /** Runs a command in a new network namespace, whose counters no other test changes. */
 const IN_OWN_NETWORK = ['--map-root-user', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', '-'];
@@ -61,7 +63,6 @@ export function start(source = SERVER, program = process.execPath, env = {}, opt
   writeFileSync(join(directory, 'server.cjs'), source);
   const command = serverCommand(
     {
-      runDirectory: directory,
       codeDirectory: directory,
       environmentDirectory: null,
       interpreter: null,
@@ -75,9 +76,11 @@ export function start(source = SERVER, program = process.execPath, env = {}, opt
   );
   assert.ok(command.ok);
   const [bridge, ...words] = command.value.words;
+  const dialerPath = join(directory, 'dialer');
   const stdio = ['ignore', 'pipe', 'ignore', 'ignore', 'ignore', 'pipe', 'pipe'] as const;
   const [file = '', ...args] = [
     ...(options.hasOwnNetwork ? ['unshare', ...IN_OWN_NETWORK] : []),
+    ...(options.processType ? [] : [WITH_DIALER, dialerPath]),
     options.bridge ?? bridge,
     ...words,
   ];
@@ -107,11 +110,38 @@ export function start(source = SERVER, program = process.execPath, env = {}, opt
   session.connect({ send: (frame) => calls.write(frame), drainOutput() {}, unreadBytes: () => 0 });
   child.stdio.at(RESPONSES_DESCRIPTOR)?.on('data', (bytes) => session.onResponse(bytes));
   const closed = once(child, 'close').finally(() => session.close());
-  const connect = () => unframed(connectTo(directory));
+  let dialer: Dialer | undefined;
+  const open = (hasSideEffects = false) => {
+    dialer ??= new Dialer(dialerPath);
+    return dialer.open(hasSideEffects);
+  };
+  async function connect() {
+    const opened = await open();
+    const server = opened.ok ? opened.value : assert.fail(opened.error.cause);
+    return { ...server, socket: server.attach() };
+  }
+  /** Sends a line on a new connection, and returns the response, or else the request's fate. */
+  async function send(line: string) {
+    const opened = await open(line.startsWith('POST'));
+    if (!opened.ok) return opened.error.fate;
+    const socket = opened.value.attach();
+    let response = '';
+    socket.on('data', (bytes) => (response += bytes)).write(`${line}\n`);
+    const code = await once(socket, 'end').then(
+      () => undefined,
+      (error) => error.code,
+    );
+    const outcome = response || (await opened.value.explain(code, 0));
+    socket.destroy();
+    opened.value.close();
+    return outcome;
+  }
   let count = 0;
   return {
     directory,
+    dialerPath,
     connect,
+    send,
     closed,
     faults,
     stdout: child.stdout as Duplex,
@@ -145,6 +175,7 @@ export function start(source = SERVER, program = process.execPath, env = {}, opt
     },
     async [Symbol.asyncDispose]() {
       if (child.pid && child.exitCode === null) process.kill(-child.pid, 'SIGKILL');
+      dialer?.close();
       await closed;
       rmSync(directory, { recursive: true });
     },

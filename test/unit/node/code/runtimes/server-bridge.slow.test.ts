@@ -3,18 +3,17 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
 import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer, text } from 'node:stream/consumers';
 import { test } from 'node:test';
-import { SOCKET_NAME } from '../../../../../node/code/runtimes/http/runtime.ts';
+import { Dialer } from '../../../../../node/worker/exec/resident/dialer.ts';
 import { eventually } from '../../../../support/eventually.ts';
-import { connectTo, IDLE_SERVER, SERVER, start, TRACE, WITHOUT_NETWORK } from './server-bridge-rig.ts';
+import { IDLE_SERVER, SERVER, start, TRACE, WITHOUT_NETWORK } from './server-bridge-rig.ts';
 
-test('the bridge delivers events and relays connections to a web server', async (t) => {
+test('a web server gets events through its bridge, and connections from its dialer', async (t) => {
   await using server = start();
   assert.equal(await server.started, null);
 
@@ -57,19 +56,38 @@ test('the bridge delivers events and relays connections to a web server', async 
     assert.deepEqual(values.sort(), [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
   });
 
-  await t.test('a relayed body that exceeds all buffers comes back unchanged', async () => {
+  await t.test('a body that exceeds all buffers comes back unchanged', async () => {
     const body = randomBytes(8 * 1024 ** 2);
-    const sent = request({ createConnection: server.connect, method: 'PUT', path: '/echo' }).end(body);
+    const { socket, close } = await server.connect();
+    const sent = request({ createConnection: () => socket, method: 'PUT', path: '/echo' }).end(body);
     const [response] = (await once(sent, 'response')) as [IncomingMessage];
     assert.ok(body.equals(await buffer(response)));
+    socket.destroy();
+    close();
   });
 
-  await t.test('the server sees the end of a relayed connection', async () => {
-    const socket = server.connect();
-    socket.write('GET /forever HTTP/1.1\r\nHost: a\r\n\r\n');
-    assert.match(String(await once(socket, 'data')), /first/);
-    socket.destroy();
-    assert.equal(String(await once(server.stdout, 'data')), 'closed\n');
+  await t.test('the server sees the end of a connection, also if its gateway has died', async () => {
+    for (const hasDied of [false, true]) {
+      const dialer = new Dialer(server.dialerPath);
+      const opened = await dialer.open(false);
+      const connection = opened.ok ? opened.value : assert.fail();
+      const socket = connection.attach();
+      socket.write('GET /forever HTTP/1.1\r\nHost: a\r\n\r\n');
+      assert.match(String(await once(socket, 'data')), /first/);
+      socket.destroy();
+      (hasDied ? dialer : connection).close();
+      assert.equal(String(await once(server.stdout, 'data')), 'closed\n');
+      dialer.close();
+    }
+  });
+
+  await t.test('each of many simultaneous requests gets a socket of its own', async () => {
+    const all = await Promise.all(Array.from({ length: 300 }, server.connect));
+    assert.equal(new Set(all.map(({ socket }) => socket.localPort)).size, 300);
+    for (const { socket, close } of all) {
+      socket.destroy();
+      close();
+    }
   });
 
   await t.test(
@@ -92,7 +110,7 @@ test("the bridge sends no traffic to another process that takes the server's por
   }).listen(port, '127.0.0.1');
   await once(other, 'listening');
   assert.equal(await server.call({}), 'unread');
-  assert.equal(await text(server.connect().end()), '');
+  assert.equal(await server.send('GET /'), 'refused');
   assert.equal(connections, 0);
   await server.retired;
 });
@@ -107,17 +125,15 @@ test('a server that stops listening during its first call declines the next one'
   assert.equal(await server.call({}), 'unread');
 });
 
-test('a server that stops listening while a relayed connection is open declines the next call', async () => {
+test('a server that stops listening during a request declines the next call', async () => {
   await using server = start(`const server = require('node:http').createServer(() => {
   server.close();
   console.log('closed');
 }).listen(process.env.PORT, '127.0.0.1');`);
   await server.started;
-  await using socket = server.connect();
+  await using socket = (await server.connect()).socket;
   socket.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n');
   await once(server.stdout, 'data');
-  // The relay has one thread, so it has noted the request by the time that it refuses a connection.
-  await text(server.connect().end());
   assert.equal(await server.call({}), 'unread');
 });
 
@@ -127,23 +143,16 @@ test('a server that stops listening before its first request fails that call', a
   assert.equal(await server.call({}), 'Server.ConnectionError');
 });
 
-test('a relayed request that a private port refuses does not count as taken', async () => {
+test('a request that a private port refuses does not count as taken', async () => {
   // This bridge keeps the port reserved.
   await using holder = start();
   const { port } = await holder.call({ stop: true });
   const handler = { runtime: 'http', file: 'server.cjs', name: 'server', port } as const;
   await using server = start(IDLE_SERVER, process.execPath, {}, { isNetworkShared: false, handler });
   await server.stopListening();
-  assert.equal(await text(server.connect().end('GET / HTTP/1.0\r\n\r\n')), '');
+  assert.equal(await server.send('GET /'), 'gone');
   assert.equal(await server.call({}), 'Server.ConnectionError');
 });
-
-/** Sends a request on a relayed connection, and returns the bridge's ending. */
-async function fateOf(socket: ReturnType<ReturnType<typeof start>['connect']>, path: string) {
-  socket.write(`${path}\n`);
-  await text(socket);
-  return socket.frames.fate;
-}
 
 /** Each line names what the server does once it has read it. */
 const SCRIPTED = `const server = require('node:net').createServer({ allowHalfOpen: true }, (socket) => {
@@ -158,24 +167,60 @@ const SCRIPTED = `const server = require('node:net').createServer({ allowHalfOpe
 }).listen(process.env.PORT, '127.0.0.1');
 setInterval(() => {}, 1000);`;
 
-test('the bridge calls a request unread only if the server cannot have read it', async () => {
+test('a request is called unread only if the server cannot have read it', async () => {
   await using server = start(SCRIPTED);
   await server.started;
-  assert.equal(await fateOf(server.connect(), 'close'), 'unknown');
-  assert.equal(await fateOf(server.connect(), 'half'), 'unknown');
-  assert.equal(await fateOf(server.connect(), 'abort'), 'reset');
-  assert.equal(await fateOf(server.connect(), 'answer'), 'unread');
+  assert.equal(await server.send('close'), 'unknown');
+  assert.equal(await server.send('half'), 'unknown');
+  assert.equal(await server.send('abort'), 'reset');
   assert.equal(server.isRetired(), false);
-  await fateOf(server.connect(), 'recycle');
-  assert.equal(await fateOf(server.connect(), 'close'), 'refused');
+  assert.equal(await server.send('recycle'), 'a');
+  assert.equal(await server.send('close'), 'refused');
   await server.retired;
+});
+
+test('a request is unread if it arrives after the server has closed its connection, but not only its side', async () => {
+  await using server = start(SCRIPTED);
+  await server.started;
+  for (const [word, fate] of [
+    ['answer', 'unread'],
+    ['half', 'unknown'],
+  ]) {
+    const { socket, explain } = await server.connect();
+    socket.write(`${word}\n`);
+    await once(socket.resume(), 'end');
+    const earlierBytes = socket.bytesWritten;
+    socket.write('half\n');
+    assert.equal(await explain(undefined, earlierBytes), fate, word);
+    socket.destroy();
+  }
+});
+
+test('a response is read although the server has closed before the end of an upload', async () => {
+  await using server = start(SCRIPTED);
+  await server.started;
+  const { socket } = await server.connect();
+  socket.pause().write('answer\n');
+  const write = () => new Promise((resolve) => socket.write('half\n', resolve));
+  await eventually('the response', () => socket.readableLength > 0);
+  for (let count = 0; count < 3; count++) await write();
+  assert.equal(await text(socket), 'a');
 });
 
 test('a request that was reset does not count as taken, so it cannot move from instance to instance', async () => {
   await using server = start(SCRIPTED.replace('const word', 'server.close();\nconst word'));
   await server.started;
-  assert.equal(await fateOf(server.connect(), 'abort'), 'reset');
-  assert.equal(await fateOf(server.connect(), 'abort'), 'unknown');
+  assert.equal(await server.send('abort'), 'reset');
+  assert.equal(await server.send('abort'), 'gone');
+});
+
+test('a dialer that has ended, or never existed, has sent no request', async () => {
+  await using server = start();
+  await server.call({ exit: 1 });
+  await server.closed;
+  assert.equal(await server.send('GET /'), 'gone');
+  assert.partialDeepStrictEqual(await new Dialer('/nonexistent').open(false), { error: { fate: 'gone' } });
+  assert.partialDeepStrictEqual(await new Dialer('/dev/null/a').open(false), { error: { fate: 'unknown' } });
 });
 
 /** Answers one request. `ENDING` runs once the next connection waits. `take` accepts it, and waits for its request. */
@@ -209,10 +254,10 @@ test('a reset proves a request unread only if its connection was never accepted'
     ['take(); c.recv(4096); import ctypes; ctypes.CDLL(None).connect(c.fileno(), bytes(16), 16)', /^reset$/],
   ] as const) {
     const env = { ENDING, PATH: process.env.PATH };
-    await using relayed = start(SECOND_ARRIVES, 'python3', env, { hasOwnNetwork: true });
-    await relayed.started;
-    await fateOf(relayed.connect(), 'GET /');
-    assert.match(await fateOf(relayed.connect(), 'POST /'), fate, ENDING);
+    await using dialled = start(SECOND_ARRIVES, 'python3', env, { hasOwnNetwork: true });
+    await dialled.started;
+    await dialled.send('GET /');
+    assert.match(await dialled.send('POST /'), fate, ENDING);
 
     await using posted = start(SECOND_ARRIVES, 'python3', env, { hasOwnNetwork: true });
     await posted.call({});
@@ -235,15 +280,6 @@ test("the bridge repeats a benchmark's call and times each repetition", async ()
   assert.equal((await server.call({})).method, 'POST');
   const durations = readFileSync(join(server.directory, 'calls'), 'utf8').split(' ').map(Number);
   assert.ok(durations.length >= 2 && durations.every((seconds) => seconds > 0), String(durations));
-});
-
-test("the daemon does not follow a symbolic link that replaces the bridge's socket", async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'fsched-socket-'));
-  await using other = createServer((socket) => socket.destroy()).listen(join(directory, 'other'));
-  await once(other, 'listening');
-  symlinkSync('other', join(directory, SOCKET_NAME));
-  await assert.rejects(once(connectTo(directory), 'connect'), /replaced/);
-  rmSync(directory, { recursive: true });
 });
 
 test('a server that exits before it accepts a connection never becomes ready', async () => {
