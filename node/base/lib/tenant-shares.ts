@@ -19,7 +19,11 @@ export const NO_TENANT = '';
  * (dynamic thresholds; Choudhury and Hahne, 1998). The separate products are exact, also for a `withReserve` capacity.
  */
 export const shareOf = (capacity: number, heldByOthers: number): number =>
-  Math.ceil(SHARE * capacity - SHARE * heldByOthers);
+  Math.ceil(partOf(capacity, heldByOthers, SHARE));
+
+/** The rule behind every share. A group's part is in turn the capacity of its members. */
+export const partOf = (capacity: number, heldByOthers: number, share: number): number =>
+  share * capacity - share * heldByOthers;
 
 /** The capacity at which the share of a single tenant is `limit`. Together, tenants can hold a third more. */
 export const withReserve = (limit: number): number => limit / SHARE;

@@ -3,17 +3,16 @@
  * transfers. These requests may use three quarters of the connections, so that probes, operators and short requests
  * can always connect.
  *
- * There are no fixed quotas. A request is admitted while the number of free connections exceeds a fraction of the
- * number that its tenant and its function already hold (dynamic thresholds: Choudhury and Hahne, 1998). One function
- * alone can take two thirds of the pool, and competing functions converge on equal shares as their requests end.
+ * As with other limits, each holder gets a part of what the others leave. One function alone can take two thirds of the
+ * pool, and competing functions converge on equal shares as their requests end.
  */
 
 import type { FastifyReply } from 'fastify';
-import { sumOf } from '../../../protocols/schema/statistics.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf, topTenantOf } from '../../../protocols/schema/tenant.ts';
 import { memoized } from '../../base/lib/memoized.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
+import { partOf } from '../../base/lib/tenant-shares.ts';
 import { isLoopback, networkOf } from '../../base/net/addresses.ts';
 import type { ConnectionLimits } from './connections.ts';
 import { ApiError } from './errors.ts';
@@ -54,7 +53,7 @@ export const overShare = ({ subject }: Holder, closesConnection: boolean): ApiEr
 
 interface Account {
   readonly key: string;
-  readonly weight: number;
+  readonly share: number;
 }
 
 /**
@@ -62,9 +61,9 @@ interface Account {
  * any number of sub-tenants.
  */
 const accountsOf = memoized(({ tenant, subject }: Holder): readonly Account[] => [
-  { key: `${topTenantOf(tenant)}.`, weight: 1 / 8 },
-  { key: tenant, weight: 1 / 8 },
-  { key: `${tenant} ${subject}`, weight: 1 / 4 },
+  { key: `${topTenantOf(tenant)}.`, share: 8 / 9 },
+  { key: tenant, share: 9 / 10 },
+  { key: `${tenant} ${subject}`, share: 5 / 6 },
 ]);
 
 class Pool {
@@ -83,7 +82,14 @@ class Pool {
 
   admits(accounts: readonly Account[]): boolean {
     if (!this.isCrowded) return true;
-    return this.#size - this.used > sumOf(accounts, ({ key, weight }) => weight * (this.#held.get(key) ?? 0));
+    let limit = this.#size;
+    let held = this.used;
+    for (const { key, share } of accounts) {
+      const own = this.#held.get(key) ?? 0;
+      limit = partOf(limit, held - own, share);
+      held = own;
+    }
+    return held < Math.fround(limit);
   }
 
   add(accounts: readonly Account[], change: 1 | -1): void {
