@@ -268,11 +268,10 @@ export class Observer {
     const sample = taken === null ? briefSample(member) : { ...taken, ...(counted && { counted }) };
     group.sampling = null;
     group.budget.charge(group.tenant, Math.max(0, costMs - ADVANCE_MS), this.#competitors);
-    group.series.add(sample, {
-      nowMs: clock.monotonicMs(),
-      busyCpus: priority.busyCpus,
-      draw: random.next(),
-    });
+    const moment = { nowMs: clock.monotonicMs(), busyCpus: priority.busyCpus, draw: random.next() };
+    // A failed sample, or that of a single run, says nothing about how much work there is.
+    const isQuiet = taken !== null && !member.isOneRun && !group.hasTarget && cpuMs < costMs;
+    group.series.add(sample, moment, isQuiet);
     const inputSize = endSizes === null ? member.inputSize : await endSizes();
     if (sample !== null && !this.#isStopped) this.#publish({ ...member, inputSize }, sample);
   }

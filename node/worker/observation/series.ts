@@ -9,6 +9,8 @@ import type { FootprintSample } from '../../../protocols/schema/observation.ts';
 
 /** The mean interval starts short, and doubles with each sample once the series has settled. */
 const INTERVAL = { shortestMs: 500, longestMs: 10_000 };
+/** It doubles up to this many times more, while each sample costs more than the work that it covers. */
+const QUIET_DOUBLINGS = 5;
 /** A process that uses this many more CPUs than during its last sample is doing something else. */
 const BUSIER = { factor: 2, cpus: 0.25 };
 
@@ -16,6 +18,7 @@ export class Series {
   samples: readonly FootprintSample[] = [];
   /** The samples and failed attempts since the series began, or was last surprised. */
   #routine = 0;
+  #quietSamples = 0;
   #dueAtMs = Number.NEGATIVE_INFINITY;
   #busyCpus = Number.POSITIVE_INFINITY;
 
@@ -32,6 +35,7 @@ export class Series {
   add(
     sample: FootprintSample | null,
     { nowMs, busyCpus, draw }: Readonly<Record<'nowMs' | 'busyCpus' | 'draw', number>>,
+    isQuiet = false,
   ): void {
     this.#routine++;
     if (sample !== null) {
@@ -41,7 +45,8 @@ export class Series {
     }
     const doublings = Math.max(0, this.#routine + 1 - SETTLED_SAMPLES);
     const meanMs = Math.min(INTERVAL.longestMs, INTERVAL.shortestMs * 2 ** doublings);
-    this.#dueAtMs = nowMs - meanMs * Math.log(1 - draw);
+    this.#quietSamples = isQuiet && !this.isLearning ? Math.min(QUIET_DOUBLINGS, this.#quietSamples + 1) : 0;
+    this.#dueAtMs = nowMs - meanMs * 2 ** this.#quietSamples * Math.log(1 - draw);
     this.#busyCpus = busyCpus;
   }
 }

@@ -88,6 +88,22 @@ test('a new version or input size is sampled often, and a steady one seldom', as
   assert.deepEqual(process.followed, []);
 });
 
+test('a function that costs less than its samples is sampled rarely, unless it has a target', async () => {
+  const samplesOf = async (costMs: number, changes: Partial<Dispatch> = {}) => {
+    // Each sample covers 64 ms of work.
+    const { observer, requests, launch, pass } = setUp(() => costMs);
+    launch(1).noteWork(site(changes));
+    await pass(300_000);
+    const before = requests.length;
+    await pass(600_000);
+    observer.stop();
+    return requests.length - before;
+  };
+  assert.ok((await samplesOf(65)) <= 3);
+  assert.ok((await samplesOf(63)) > 15);
+  assert.ok((await samplesOf(65, { maxSlowdown: 1.1 })) > 15);
+});
+
 test('a surprising sample, or a busier process, brings the next sample forward', () => {
   const series = new Series();
   const add = (mib: number) => series.add(sampleOf(mib), { nowMs: 0, busyCpus: 0.1, draw: 0.5 });
