@@ -100,7 +100,7 @@ export class ProcessSupervisor {
       readWrittenBytes: () => group?.readWrittenBytes() ?? 0,
       startBytes: bytes,
       allowance,
-      isIdle: launch.resident?.isIdle ?? program.isIdle,
+      isIdle: launch.resident?.isFrozen ?? program.isIdle,
       woken: launch.resident?.woken,
       isResident: launch.resident !== undefined,
       end,

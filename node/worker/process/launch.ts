@@ -50,9 +50,10 @@ export interface ResidentHooks {
   connect(paths: readonly string[]): void;
   /** Called when the process exists. */
   attach(group: Pick<RunCgroup, 'members' | 'setFrozen' | 'freezeFile'> | null): void;
-  /** Whether the process has been frozen for so long that its memory and disk use need no regular checks. */
+  /** Whether the process has been frozen for so long that its memory needs no regular checks. */
   readonly isIdle: () => boolean;
-  /** Raised when `isIdle` becomes false. */
+  readonly isFrozen: () => boolean;
+  /** Raised when `isFrozen` becomes false. */
   readonly woken: Pick<Signal, 'on'>;
 }
 

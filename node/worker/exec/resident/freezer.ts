@@ -56,7 +56,9 @@ export class Freezer {
   memoryBytes = 0;
   /** Whether the process has been frozen for at least one check interval. */
   isIdle = false;
-  /** Raised when the process stops being idle. */
+  /** Whether all of its processes have been told to stop. */
+  isFrozen = false;
+  /** Raised when a frozen process is thawed. */
   readonly woken = new Signal();
   readonly #deps: FreezerDependencies;
   readonly #stopped = new Set<number>();
@@ -85,7 +87,8 @@ export class Freezer {
     this.#frozen?.abort(null);
     this.#frozen = null;
     this.#stopped.clear();
-    if (!this.isIdle) return;
+    if (!this.isFrozen) return;
+    this.isFrozen = false;
     this.isIdle = false;
     this.woken.raise();
   }
@@ -94,7 +97,10 @@ export class Freezer {
     const { members, setFrozen, onEscape, clock } = this.#deps;
     const hasCgroup = setFrozen(true);
     const pids = hasCgroup ? await members() : await this.#stopAll(thawed);
-    if (!thawed.aborted) onFrozen?.([...this.#stopped]);
+    if (!thawed.aborted) {
+      this.isFrozen = true;
+      onFrozen?.([...this.#stopped]);
+    }
     this.memoryBytes = sum(pids.map(readMemoryBytes));
     let usages = pids.map(readCpuUsage);
     const allowedNs = cpuNs(usages) + TOLERANCE_NS;

@@ -121,6 +121,7 @@ function hooksOf(
       state.group = group;
     },
     isIdle: () => freezer.isIdle,
+    isFrozen: () => freezer.isFrozen,
     woken: freezer.woken,
   };
 }

@@ -34,7 +34,7 @@ test('a stopped process is rarely searched for children, but is caught at the ne
   assert.equal(seen.escapes, 1);
 });
 
-test('the checks of frozen processes share their wake-ups, and a thaw is announced only after an idle time', async () => {
+test('the checks of frozen processes share their wake-ups, and a thaw is announced only if they had stopped', async () => {
   const clock = new FakeClock(0);
   const freezers: Freezer[] = [];
   let wakes = 0;
@@ -121,4 +121,21 @@ test('a measurement that a call has interrupted does not change the charge', asy
   const processes = await readTreeMemory(pids);
   await readProportionalMemory([...processes, ...processes]);
   assert.equal(freezer.memoryBytes, charged);
+});
+
+test('a process counts as frozen at once, but as idle only after its memory has had time to be checked', async () => {
+  const clock = new FakeClock();
+  const freezer = new Freezer({
+    clock,
+    members: async () => [],
+    setFrozen: () => true,
+    onEscape: assert.fail,
+  });
+  let wakes = 0;
+  freezer.woken.on(() => wakes++);
+  freezer.freeze();
+  await settled();
+  assert.deepEqual({ isFrozen: freezer.isFrozen, isIdle: freezer.isIdle }, { isFrozen: true, isIdle: false });
+  freezer.thaw();
+  assert.deepEqual({ isFrozen: freezer.isFrozen, wakes }, { isFrozen: false, wakes: 1 });
 });
