@@ -4,9 +4,11 @@
  */
 import type { Cancel, Clock } from './ports.ts';
 
+const CANCELLED = (): void => undefined;
+
 export class Deadlines {
   readonly #clock: Pick<Clock, 'after' | 'monotonicMs'>;
-  readonly #entries = new Set<{ readonly dueMs: number; readonly task: (nowMs: number) => void }>();
+  readonly #entries = new Set<{ readonly dueMs: number; task: (nowMs: number) => void }>();
   #timer: { readonly dueMs: number; readonly cancel: Cancel } | null = null;
 
   constructor(clock: Pick<Clock, 'after' | 'monotonicMs'>) {
@@ -20,7 +22,11 @@ export class Deadlines {
     const entry = { dueMs, task };
     this.#entries.add(entry);
     this.#wakeBy(dueMs);
-    return () => void this.#entries.delete(entry);
+    return () => {
+      this.#entries.delete(entry);
+      // V8 chains a set's outgrown tables until a major collection, and they would keep each task's whole call alive.
+      entry.task = CANCELLED;
+    };
   }
 
   /** Stops the real timer if nothing waits for it. */

@@ -10,10 +10,12 @@ export const RECHECK_MS = 1000;
 const CHECKED_AT_ONCE = 64;
 
 export interface OpenResponse {
-  isAllowed(): Promise<boolean>;
+  readonly isAllowed: () => Promise<boolean>;
   /** Ends the response in a way that its client must notice. */
-  abort(): void;
+  readonly abort: () => void;
 }
+
+const ENDED: OpenResponse = { isAllowed: async () => true, abort: () => undefined };
 
 interface Dependencies {
   readonly clock: Pick<Clock, 'every' | 'soon'>;
@@ -32,13 +34,15 @@ export class OpenResponses {
   }
 
   /** The response is also checked periodically, because an expiry is no change of the cluster state. */
-  watch(response: OpenResponse): Cancel {
+  watch({ isAllowed, abort }: OpenResponse): Cancel {
+    const response = { isAllowed, abort };
     this.#open.add(response);
     this.#stopChecks ??= this.#deps.clock.every(
       RECHECK_MS,
       () => void (this.#open.size === 0 ? this.stop() : this.check()),
     );
-    return () => void this.#open.delete(response);
+    // The set's outgrown tables must not keep the request alive, as in `Deadlines`.
+    return () => void this.#open.delete(Object.assign(response, ENDED));
   }
 
   stop(): void {

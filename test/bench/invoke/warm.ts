@@ -61,7 +61,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   'python-other-node': { peer: 'python', setup: 'two nodes', start: python },
   node: { peer: 'workerd', goal: 0.6, start: (setup) => setup.invoke('node', 'double.mjs') },
   'node-url': { peer: 'node', goal: 0.8, start: (setup) => setup.url('node-web', 'web.mjs') },
-  'server-url': { peer: 'nginx', goal: 0.5, start: server },
+  'server-url': { peer: 'nginx', goal: 0.6, start: server },
 };
 
 const PEERS = { granian: startGranian, workerd: startWorkerd, nginx: startProxiedServer };

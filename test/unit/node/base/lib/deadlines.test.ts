@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { Deadlines } from '../../../../../node/base/lib/deadlines.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
@@ -48,4 +50,24 @@ test('time limits that are cancelled share one timer, which stops only when none
   after(100)();
   deadlines.rest();
   assert.deepEqual(timers, { set: 3, cleared: 1 });
+});
+
+test('a cancelled task is freed by a minor collection, although its set is old', () => {
+  setFlagsFromString('--expose-gc');
+  const collect: NodeJS.GCFunction = runInNewContext('gc');
+  const deadlines = new Deadlines(new FakeClock());
+  const add = () => {
+    const call = new Array(10_000).fill(0);
+    return deadlines.after(1000, () => call.pop());
+  };
+  const open = Array.from({ length: 16 }, add);
+  for (let round = 0; round < 2; round++) collect();
+  const before = getHeapStatistics().used_heap_size;
+  for (let count = 0; count < 200; count++) {
+    open.shift()?.();
+    open.push(add());
+  }
+  collect({ type: 'minor' });
+  const keptMib = (getHeapStatistics().used_heap_size - before) / 2 ** 20;
+  assert.ok(keptMib < 8, `${keptMib} MiB of 15 were kept`);
 });
