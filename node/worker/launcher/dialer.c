@@ -20,6 +20,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/un.h>
+#include <time.h>
 
 /* The dialer's first descriptors. */
 #define LISTENER 0
@@ -84,7 +85,11 @@ static enum fate refuse(void) { return ask(REFUSAL, 0).is_yes ? REFUSED : GONE; 
 /* Returns a connection, or a fate. */
 static int open_connection(int gateway, int has_side_effects) {
   static struct answer server;
-  if (!server.is_private || has_side_effects) server = ask(has_side_effects ? LOCATE_AND_COUNT : LOCATE, 0);
+  static time_t counted_at;
+  /* An older count of aborts only makes a request seem read. */
+  int needs_count = has_side_effects && (server.aborts < 0 || time(NULL) != counted_at || !server.is_private);
+  if (needs_count) counted_at = time(NULL);
+  if (needs_count || !server.is_private) server = ask(needs_count ? LOCATE_AND_COUNT : LOCATE, 0);
   int fd = server.is_yes ? dial_loopback(server.port, server.is_ipv6, server.is_wildcard, SOCK_NONBLOCK) : -1, error = 0;
   if (fd < 0) return refuse();
   /* On loopback, the handshake has ended by now unless the server's backlog is full. */

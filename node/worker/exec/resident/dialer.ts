@@ -85,6 +85,7 @@ export class Dialer implements ServerSockets {
   readonly #channel: Socket;
   /** The requests that wait for their replies, oldest first. */
   readonly #waiting: ((reply: Reply) => void)[] = [];
+  readonly #unsent: number[] = [];
   #isClosed = false;
   #failure: ConnectionFailure = { cause: 'its process has ended', fate: 'gone' };
 
@@ -160,7 +161,14 @@ export class Dialer implements ServerSockets {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
+  /** Each write wakes the dialer, so the requests of one turn of the event loop share one. */
   #send(kind: number, socket: number, argument: number): void {
-    if (this.isOpen) this.#channel.write(new Uint8Array(Uint32Array.of(kind, socket, argument).buffer));
+    if (this.#unsent.length === 0) setImmediate(this.#flush);
+    this.#unsent.push(kind, socket, argument);
   }
+
+  readonly #flush = (): void => {
+    const { buffer } = Uint32Array.from(this.#unsent.splice(0));
+    if (this.isOpen) this.#channel.write(new Uint8Array(buffer));
+  };
 }
