@@ -183,6 +183,27 @@ test('a granted call fails at its time limit, which excludes pauses, and its pro
   await assertReleased(rig, gateway);
 });
 
+test('a granted call with a target says so if its start has paused its neighbours', async () => {
+  using rig = await handlerSite({ order: { maxSlowdown: 1.1 } });
+  let pauses = 0;
+  const priority = Object.assign(new PausedTime(rig.clock), {
+    follow() {},
+    begin() {
+      pauses += 1;
+      return () => {};
+    },
+    watchTimeSharing() {
+      const before = pauses;
+      return () => pauses > before;
+    },
+  });
+  Object.assign(rig.resident, { priority });
+  rig.gateway().queue('a');
+  await settled();
+  await respond(rig, 'a');
+  assert.partialDeepStrictEqual(rig.routed, [{ cache: { timeShared: true } }]);
+});
+
 test('a gateway starts no call on a process that it has given up, although the daemon has not heard that', async () => {
   for (const cause of ['timeout', 'retire']) {
     using rig = await handlerSite();

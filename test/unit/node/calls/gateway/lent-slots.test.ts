@@ -59,6 +59,7 @@ function borrow(slots: number) {
         aServerPort({
           take: () => connection,
           keepIdle: (idle: number) => Object.assign(seen, { idle }),
+          close: () => Object.assign(seen, { idle: 0 }),
         }),
     },
   });

@@ -118,6 +118,12 @@ for (const [title, steps, expected, changes, leavesAt] of [
     { isStopped: () => new Promise<boolean>(() => {}) },
   ],
   ['retires a server that never responds', 'late exit', `retire ${TIMED_OUT}`],
+  [
+    'retires a server to which no connection opens',
+    'late exit',
+    `retire ${TIMED_OUT}`,
+    { server: aServerPort({ take: () => null, open: () => new Promise(() => {}) }) },
+  ],
   ['keeps a server that streams past the time limit', 'head late exit', TIMED_OUT],
   ['keeps a server whose connection broke just before the time limit', 'late break exit', TIMED_OUT],
   ['does not time out a response that has no client', 'head late leave exit', 'resume value'],
