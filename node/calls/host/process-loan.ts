@@ -118,7 +118,8 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     ];
     this.ready = this.#beginWork().then(() => {
       this.#cache = this.#member.current;
-      if (standing || process.uses.call > 1) borrower?.onUse(process.uses.call);
+      // Any use recalls a parked slot, which is then back before the borrower hears this.
+      if (standing || process.uses.call > 1) borrower?.onUse(process.uses.call - process.parkedSlots);
     });
   }
 

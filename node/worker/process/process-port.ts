@@ -109,8 +109,8 @@ export interface ServerConnection {
  * process may be frozen.
  */
 export interface ServerPort {
-  /** Returns an idle connection, if one suits the request. */
-  take(hasSideEffects: boolean): ServerConnection | null;
+  /** Returns an idle connection. */
+  take(): ServerConnection | null;
   open(hasSideEffects: boolean): Promise<Outcome<ServerConnection, ConnectionFailure>>;
   /** Closes the idle connections beyond `count`. A single-threaded server serves no other while one is open. */
   keepIdle(count: number): void;

@@ -42,7 +42,8 @@ export class BorrowedProcess extends Borrowed implements CallProcess {
           this.retire();
         },
         // Only a web server has calls that bypass its pipes. Other uses are loans that this gateway has just returned.
-        hasOtherWork: () => isServer(dependencies.task) && this.otherCalls > 0,
+        hasOtherWork: () =>
+          isServer(dependencies.task) && this.otherCalls + (dependencies.requestSlots?.()?.calls ?? 0) > 0,
         onOutput: (stream, bytes) => {
           this.#background ??= new CallLog(null, { onLog: this.onLog, clock });
           if (this.state === 'usable' && !this.#background.write(stream, bytes)) this.retire();

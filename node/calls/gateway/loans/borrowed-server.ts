@@ -9,7 +9,6 @@ import type { CallContext } from '../../host/direct-call.ts';
 import type { LoanTerms } from '../../host/types.ts';
 import type { BorrowedDependencies } from './borrowed.ts';
 import { Borrowed } from './borrowed.ts';
-import type { LoanEvent } from './messages.ts';
 import type { ServerProcess } from './server-call.ts';
 import { ServerCall } from './server-call.ts';
 
@@ -27,12 +26,6 @@ export class BorrowedServer extends Borrowed implements ServerProcess {
 
   get fault(): Fault | null {
     return this.ended?.fault ?? null;
-  }
-
-  override receive(event: LoanEvent): void {
-    // A frozen server runs its keep-alive timers when it thaws, just as the next request arrives.
-    if (event.type === 'frozen') this.#port.keepIdle(0);
-    super.receive(event);
   }
 
   isStopped(): boolean | Promise<boolean> {

@@ -55,6 +55,8 @@ export interface BorrowedDependencies extends GatewayParts {
   readonly newPace: () => MeteredPace;
   readonly onReturned: (loan: number) => void;
   readonly reviewSoon: () => void;
+  /** For the pipes of a web server, returns the slots that this gateway has for that process's HTTP requests. */
+  readonly requestSlots?: () => { readonly loans: number; readonly calls: number } | undefined;
   /** Asks the daemon whether the process of a loan has been stopped. */
   readonly check: (loan: number) => Promise<boolean>;
   readonly sampler: CallSampler;
@@ -136,7 +138,11 @@ export abstract class Borrowed {
   }
 
   get isReturned(): boolean {
-    return this.#open.length + this.#due.length + this.#granted.size === 0;
+    return this.loans === 0;
+  }
+
+  get loans(): number {
+    return this.#open.length + this.#due.length + this.#granted.size;
   }
 
   get isParked(): boolean {
@@ -155,7 +161,7 @@ export abstract class Borrowed {
     return this.ended?.end ?? null;
   }
 
-  protected get calls(): number {
+  get calls(): number {
     return this.#pending + this.#granted.size;
   }
 
@@ -223,7 +229,7 @@ export abstract class Borrowed {
     });
     if (coldStartMs !== null && held.result.type !== 'not-started')
       Object.assign(held.result, { coldStartMs });
-    this.shrink(this.#open.length + this.#due.length + this.#granted.size === 1);
+    this.shrink(this.loans === 1);
     this.report();
     this.#granted.delete(loan);
     this.#giveBack(loan);
@@ -235,7 +241,7 @@ export abstract class Borrowed {
     else if (event.type === 'frozen') this.#parked &&= { ...this.#parked, frozen: event.frozen };
     else if (event.type === 'cache') this.#setCache(event.cache);
     else if (event.type === 'use')
-      this.otherCalls = Math.max(0, event.uses - this.#open.length - this.#due.length - this.#granted.size);
+      this.otherCalls = Math.max(0, event.uses - this.loans - (this.deps.requestSlots?.()?.loans ?? 0));
     else if (event.type === 'ended') {
       this.ended = event.end;
       this.retire();

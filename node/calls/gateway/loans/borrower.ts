@@ -164,7 +164,7 @@ export class Borrower {
 
   /** Returns the process of a new loan. If it cannot be used, gives the loan back and returns null. */
   #open(loan: number, terms: LoanTerms, task: Task): Borrowed | null {
-    const key = `${'pipes' in terms} ${terms.process}`;
+    const key = `${'pipes' in terms ? 'pipes' : 'server'} ${terms.process}`;
     const known = this.#processes.get(key);
     const isRetired = known?.isUsable === false || this.#retired.has(key);
     const process = isRetired ? null : (known ?? orNull(() => this.#create(key, terms, task)));
@@ -195,8 +195,11 @@ export class Borrower {
       check: this.#check,
       sampler: this.#sampler,
     };
-    const process =
-      'pipes' in terms ? new BorrowedProcess(terms, dependencies) : new BorrowedServer(terms, dependencies);
+    const requestSlots = (): Borrowed | undefined => this.#processes.get(`server ${terms.process}`);
+    const process: Borrowed =
+      'pipes' in terms
+        ? new BorrowedProcess(terms, { ...dependencies, requestSlots })
+        : new BorrowedServer(terms, dependencies);
     return process;
   }
 

@@ -187,11 +187,10 @@ export class ServerCall implements StreamProducer, ResponseListener {
   }
 
   #send(server: ServerPort): void {
-    const hasSideEffects = !isSafe(this.#request.head);
     this.#connection = undefined;
-    const idle = server.take(hasSideEffects);
+    const idle = server.take();
     if (idle !== null) return void this.#write(idle);
-    void server.open(hasSideEffects).then((opened) => {
+    void server.open(!isSafe(this.#request.head)).then((opened) => {
       if (!opened.ok) this.onError(opened.error.cause, opened.error.fate);
       else if (this.#state === 'open') this.#write(opened.value);
       else opened.value.release();

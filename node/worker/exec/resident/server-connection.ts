@@ -51,6 +51,7 @@ export class HttpConnection implements ServerConnection, ByteConsumer {
   #earlierBytes = 0;
   /** Whether the server has sent anything since the current request began. */
   #hasOutput = false;
+  #hasInput = false;
   /** Whether the server has closed its side, and whether all bytes before that have been parsed. */
   #isDone = false;
   #hasEnded = false;
@@ -75,7 +76,6 @@ export class HttpConnection implements ServerConnection, ByteConsumer {
     this.#socket = server
       .attach({ buffer: BUFFER, callback })
       .on('error', ({ message, code }: NodeJS.ErrnoException) => {
-        // A server that closes with unread input resets the connection, even after a whole response.
         if (code === 'ECONNRESET' || code === 'ECONNREFUSED') this.#onClosed(code);
         else this.#reader.whenEmpty(() => this.#fail(message));
       })
@@ -125,6 +125,7 @@ export class HttpConnection implements ServerConnection, ByteConsumer {
     });
     this.#listener = listener;
     this.#hasOutput = false;
+    this.#hasInput = input !== 'none';
     this.#parser.expects = input === 'websocket' ? 'upgrade' : method === 'HEAD' ? 'head' : 'body';
   }
 
@@ -176,6 +177,9 @@ export class HttpConnection implements ServerConnection, ByteConsumer {
     this.#reader.whenEmpty(() => {
       this.#hasEnded = true;
       if (this.#isDestroyed) return;
+      // A server that closes with unread input resets the connection, even after a whole response.
+      if (code !== undefined && this.#hasOutput && !this.#hasInput)
+        return void this.#fail('it reset the connection');
       this.#parser.finish();
       const isUnanswered = this.#listener !== null && !this.#hasOutput;
       if (!isUnanswered) return void this.#fail(CLOSED);

@@ -1,33 +1,34 @@
 /** A gateway's connections to one process of a web server. */
 
 import { type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
-import type { Clock } from '../../../base/lib/ports.ts';
+import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import type { ConnectionFailure, ServerConnection, ServerPort } from '../../process/process-port.ts';
 import type { ServerSockets } from './dialer.ts';
 import { HttpConnection } from './server-connection.ts';
 
 /**
- * A server's keep-alive timer may close a connection just as a request arrives. Such timers last at least a second, so
- * a request that cannot be sent again takes only a connection that has been idle for less than this.
+ * How long an idle connection is kept. A server's keep-alive timer lasts at least a second, and may close the connection
+ * just as a request arrives. Meanwhile a single-threaded server answers nobody else, not even its health check.
  */
-export const FRESH_MS = 900;
+export const IDLE_MS = 900;
 
 export class PooledServerPort implements ServerPort {
   readonly #connect: () => ServerSockets;
-  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #clock: Pick<Clock, 'monotonicMs' | 'after'>;
   /** The most recently used connection is last. */
   readonly #idle: { readonly connection: HttpConnection; readonly sinceMs: number }[] = [];
   #sockets: ServerSockets | undefined;
+  #cancelSweep: Cancel | null = null;
 
-  constructor(connect: () => ServerSockets, clock: Pick<Clock, 'monotonicMs'>) {
+  constructor(connect: () => ServerSockets, clock: Pick<Clock, 'monotonicMs' | 'after'>) {
     this.#connect = connect;
     this.#clock = clock;
   }
 
-  take(hasSideEffects: boolean): ServerConnection | null {
+  take(): ServerConnection | null {
+    const oldestMs = this.#clock.monotonicMs() - IDLE_MS;
     for (let last = this.#idle.pop(); last !== undefined; last = this.#idle.pop()) {
-      const isRisky = hasSideEffects && this.#clock.monotonicMs() - last.sinceMs >= FRESH_MS;
-      if (last.connection.isOpen && !isRisky) return last.connection;
+      if (last.connection.isOpen && last.sinceMs > oldestMs) return last.connection;
       last.connection.destroy();
     }
     return null;
@@ -41,6 +42,9 @@ export class PooledServerPort implements ServerPort {
 
   keepIdle(count: number): void {
     for (const { connection } of this.#idle.splice(0, this.#idle.length - count)) connection.destroy();
+    if (this.#idle.length > 0) return;
+    this.#cancelSweep?.();
+    this.#cancelSweep = null;
   }
 
   close(): void {
@@ -50,5 +54,13 @@ export class PooledServerPort implements ServerPort {
 
   readonly #onIdle = (connection: HttpConnection): void => {
     this.#idle.push({ connection, sinceMs: this.#clock.monotonicMs() });
+    this.#cancelSweep ??= this.#clock.after(IDLE_MS, () => this.#sweep());
   };
+
+  #sweep(): void {
+    const oldestMs = this.#clock.monotonicMs() - IDLE_MS;
+    this.keepIdle(this.#idle.filter(({ sinceMs }) => sinceMs > oldestMs).length);
+    const [first] = this.#idle;
+    if (first) this.#cancelSweep = this.#clock.after(first.sinceMs - oldestMs, () => this.#sweep());
+  }
 }

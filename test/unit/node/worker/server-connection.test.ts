@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { Duplex, PassThrough } from 'node:stream';
 import { test } from 'node:test';
 import { HttpConnection } from '../../../../node/worker/exec/resident/server-connection.ts';
-import { FRESH_MS, PooledServerPort } from '../../../../node/worker/exec/resident/server-port.ts';
+import { IDLE_MS, PooledServerPort } from '../../../../node/worker/exec/resident/server-port.ts';
 import type { RequestFate } from '../../../../node/worker/process/process-port.ts';
 import type { RequestHead } from '../../../../protocols/schema/call-stream.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
@@ -245,7 +245,7 @@ test("a request's fate is asked for only if the server has sent nothing for it",
   for (const [output, error, asked, expected] of [
     ['', null, [[undefined, 0]], 'unread'],
     ['', reset, [['ECONNRESET', 0]], 'unread'],
-    ['HTTP/1.1 1', reset, [], 'it closed the connection'],
+    ['HTTP/1.1 1', reset, [], 'it reset the connection'],
   ] as const) {
     const { connection, socket, server, events, receive } = open();
     server.fate = 'unread';
@@ -269,12 +269,21 @@ test('the fate of a later request is asked for with the bytes of the earlier one
   assert.deepEqual(server.asked, [[undefined, 42]]);
 });
 
-test('a reset ends a response that has no length, as it follows one to a request whose body is unread', async () => {
-  const { socket, events, receive } = open();
-  receive(`${OK}\r\nbody`);
-  socket.destroy(Object.assign(new Error('reset'), { code: 'ECONNRESET' }));
-  await settled();
-  assert.deepEqual(events.slice(0, 3), ['200', 'body', 'closed']);
+test('a reset breaks a response without a length, unless an unread body can have caused it', async () => {
+  for (const [body, last] of [
+    [null, 'it reset the connection'],
+    [Buffer.from('a'), 'closed'],
+  ] as const) {
+    const { socket, events, receive } = open(
+      { method: 'POST', input: body ? 'body' : 'none' },
+      undefined,
+      body,
+    );
+    receive(`${OK}\r\nbody`);
+    socket.destroy(Object.assign(new Error('reset'), { code: 'ECONNRESET' }));
+    await settled();
+    assert.deepEqual(events.slice(0, 3), ['200', 'body', last]);
+  }
 });
 
 test('trailers, and the headers that any Connection header names, are not passed on', () => {
@@ -286,7 +295,7 @@ test('trailers, and the headers that any Connection header names, are not passed
   assert.deepEqual(events, ['200', 'end', '200 set-cookie c']);
 });
 
-test('the warmest idle connection is taken first, and an old one only by a request without side effects', async () => {
+test('idle connections close in the order of their last use, and the warmest is taken first', async () => {
   using directory = mkdtempDisposableSync(join(tmpdir(), 'fsched-port-'));
   const path = join(directory.path, 's');
   await using server = createServer((socket) =>
@@ -306,15 +315,18 @@ test('the warmest idle connection is taken first, and an old one only by a reque
         connection.send(GET, undefined, { onHead() {}, onData() {}, onEnd, onError }, null),
       );
       connection.release();
+      clock.advance(100);
     }
     port.keepIdle(4);
-    assert.deepEqual([openOnes(), clock.pending()], ['01111', []]);
-    connections[4]?.destroy();
-    clock.advance(FRESH_MS - 1);
-    assert.equal(port.take(true), connections[3]);
+    assert.deepEqual([openOnes(), clock.pending().length], ['01111', 1]);
+    clock.advance(IDLE_MS - 401);
+    assert.equal(openOnes(), '01111');
     clock.advance(1);
-    assert.equal(port.take(false), connections[2]);
-    assert.deepEqual([port.take(true), openOnes()], [null, '00110']);
+    assert.equal(openOnes(), '00111');
+    connections[4]?.destroy();
+    assert.equal(port.take(), connections[3]);
+    port.close();
+    assert.deepEqual([openOnes(), clock.pending()], ['00010', []]);
   } finally {
     for (const connection of connections) connection.destroy();
   }

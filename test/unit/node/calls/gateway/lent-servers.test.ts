@@ -6,6 +6,7 @@ import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
 import { DEMAND_MS } from '../../../../../node/calls/gateway/loans/borrowed.ts';
 import { EXIT_WAIT_MS } from '../../../../../node/calls/gateway/loans/server-call.ts';
 import { HEADINGS, LATE_OUTPUT_MS } from '../../../../../node/calls/host/server-log.ts';
+import { IDLE_MS } from '../../../../../node/worker/exec/resident/server-port.ts';
 import { AFTER_RESPONSE_MS } from '../../../../../node/worker/handlers/after-response.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { lendingSite, TIME_LIMIT_MS, until } from '../../../../support/lending-site.ts';
@@ -171,20 +172,38 @@ test('a call that has waited for a server to start fails if it is gone, and star
   assert.equal(rig.residents.length, 2);
 });
 
-test('a gateway keeps its connection while the server is awake, and closes it when the server is frozen', async () => {
+test('a gateway soon closes an idle connection, which would block a single-threaded server', async () => {
   using rig = await lendingSite();
-  const gateway = rig.gateway();
-  const socketOf = async (index: number) => {
-    const call = gateway.call(`r${index}`);
-    const { request, response } = await rig.arrived(index);
-    response.end();
-    await until(() => call.outcome === 'value');
-    return request.socket;
-  };
-  const first = await socketOf(0);
-  await rig.clock.pass(5000);
-  assert.equal(await socketOf(1), first);
-  await rig.clock.until(() => rig.resident.state === 'frozen', 2 * AFTER_RESPONSE_MS);
-  await until(() => first.closed);
-  assert.equal(gateway.loans.size, 1);
+  const call = rig.gateway().call('a');
+  const { request, response } = await rig.arrived(0);
+  response.end();
+  await until(() => call.outcome === 'value');
+  await rig.clock.pass(IDLE_MS);
+  await until(() => request.socket.closed);
+  assert.equal(rig.resident.state, 'running');
+});
+
+test("an event gets the server's output beside its gateway's unused slot, but not beside a request", async () => {
+  for (const [state, expected] of [
+    ['idle', 'line\n'],
+    ['parked', 'line\n'],
+    ['busy', ''],
+  ]) {
+    using rig = await lendingSite();
+    const gateway = rig.gateway();
+    const request = gateway.call('request');
+    const { response } = await rig.arrived(0);
+    if (state !== 'busy') {
+      response.end();
+      await until(() => request.outcome === 'value');
+    }
+    if (state === 'parked') await rig.clock.pass(3000);
+    gateway.queue('event', null);
+    await until(() => rig.pipes.sent.length > 0);
+    await settled();
+    rig.print('line\n');
+    rig.resident.write('event', 'value', '1');
+    await settled();
+    assert.equal(rig.logOf('event'), expected, state);
+  }
 });

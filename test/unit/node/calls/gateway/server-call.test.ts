@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { EXIT_WAIT_MS, MAX_DISCARDED_BYTES } from '../../../../../node/calls/gateway/loans/server-call.ts';
 import { CANCEL_GRACE_MS } from '../../../../../node/calls/host/handler-stream.ts';
 import { HEADINGS, LATE_OUTPUT_MS } from '../../../../../node/calls/host/server-log.ts';
-import { FRESH_MS } from '../../../../../node/worker/exec/resident/server-port.ts';
+import { IDLE_MS } from '../../../../../node/worker/exec/resident/server-port.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { lendingSite, TIME_LIMIT_MS, until } from '../../../../support/lending-site.ts';
 
@@ -67,7 +67,7 @@ test('bodies are framed, and take a connection only until it has been idle for t
   const gateway = rig.gateway();
   const large = 'x'.repeat(2 ** 20);
   for (const [index, length] of [[], [['Content-Length', `${large.length}`] as const], []].entries()) {
-    if (index === 2) rig.clock.advance(FRESH_MS);
+    if (index === 2) rig.clock.advance(IDLE_MS);
     const call = gateway.call('a', { method: 'PUT', input: 'body', headers: [['Host', 'f'], ...length] });
     call.stream.input.write(large.slice(1));
     call.stream.input.end('x');
