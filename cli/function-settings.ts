@@ -30,7 +30,8 @@ export const FUNCTION_OPTION_GROUPS: OptionGroups = {
   'Plain programs': '--entry --command --args --accept-input --output',
   'Build and release': '--build --build-secret --upgrade --release --skip-release --no-verify',
   'Scaling and resources': `--min-instances --max-instances --concurrency --idle-timeout --max-running --cpus
-    --volume --grace --network --no-network --max-slowdown --size-from`,
+    --volume --grace --max-slowdown --size-from`,
+  'Network and other functions': '--network --no-network --calls --callers',
   'Function URL': '--url-alias --url-payload --url-cors',
   'Asynchronous events': '--event-retries --event-max-age --on-success --on-failure --dead-letter-queue',
   Projects: '--param --secret-param --stage --region',

@@ -478,7 +478,7 @@ export type Caller = {
   /** Name of the token, user or node. */
   who: string;
   /** The caller's permissions. */
-  scope: "read" | "submit" | "operate" | "admin";
+  scope: "invoke" | "read" | "submit" | "operate" | "admin";
   tenant: string | null;
 };
 
@@ -721,6 +721,10 @@ export type DeployRequest = {
   grace_seconds?: number | undefined;
   /** Whether the function has network access. */
   network?: boolean | undefined;
+  /** The functions that may be called: NAME, NAME@ALIAS, NAME@VERSION or NAME@*, after TENANT/ for a function of another tenant. */
+  calls?: Array<string> | undefined;
+  /** The functions of other tenants that may call this one: TENANT/NAME, or TENANT/* for all functions of that tenant. The newest version decides for all. */
+  callers?: Array<string> | undefined;
   /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until live work or a benchmark shows the need. Without resctrl, they get cache time sharing if they are predicted to be sensitive. Default: best effort. */
   max_slowdown?: number | undefined;
   /** Retries of an asynchronous event, after one minute and after two more. Default: 2 for Lambda's Event type and for destinations, else 0. */
@@ -1776,6 +1780,8 @@ export type FunctionUpdate = {
   time_limit_seconds?: number | null | undefined;
   grace_seconds?: number | null | undefined;
   network?: boolean | null | undefined;
+  calls?: Array<string> | null | undefined;
+  callers?: Array<string> | null | undefined;
   max_slowdown?: number | null | undefined;
   event_retries?: number | null | undefined;
   event_max_age_seconds?: number | null | undefined;
@@ -2385,6 +2391,10 @@ export type ProjectDeployment = {
       grace_seconds?: number | undefined;
       /** Whether the function has network access. */
       network?: boolean | undefined;
+      /** The functions that may be called: NAME, NAME@ALIAS, NAME@VERSION or NAME@*, after TENANT/ for a function of another tenant. */
+      calls?: Array<string> | undefined;
+      /** The functions of other tenants that may call this one: TENANT/NAME, or TENANT/* for all functions of that tenant. The newest version decides for all. */
+      callers?: Array<string> | undefined;
       /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until live work or a benchmark shows the need. Without resctrl, they get cache time sharing if they are predicted to be sensitive. Default: best effort. */
       max_slowdown?: number | undefined;
       /** Retries of an asynchronous event, after one minute and after two more. Default: 2 for Lambda's Event type and for destinations, else 0. */
@@ -2555,6 +2565,10 @@ export type ProjectRequest = {
     grace_seconds?: number | undefined;
     /** Whether the function has network access. */
     network?: boolean | undefined;
+    /** The functions that may be called: NAME, NAME@ALIAS, NAME@VERSION or NAME@*, after TENANT/ for a function of another tenant. */
+    calls?: Array<string> | undefined;
+    /** The functions of other tenants that may call this one: TENANT/NAME, or TENANT/* for all functions of that tenant. The newest version decides for all. */
+    callers?: Array<string> | undefined;
     /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until live work or a benchmark shows the need. Without resctrl, they get cache time sharing if they are predicted to be sensitive. Default: best effort. */
     max_slowdown?: number | undefined;
     /** Retries of an asynchronous event, after one minute and after two more. Default: 2 for Lambda's Event type and for destinations, else 0. */
@@ -3645,6 +3659,10 @@ export type Task = {
     grace_seconds?: number | undefined;
     /** Whether the function has network access. */
     network?: boolean | undefined;
+    /** The functions that may be called: NAME, NAME@ALIAS, NAME@VERSION or NAME@*, after TENANT/ for a function of another tenant. */
+    calls?: Array<string> | undefined;
+    /** The functions of other tenants that may call this one: TENANT/NAME, or TENANT/* for all functions of that tenant. The newest version decides for all. */
+    callers?: Array<string> | undefined;
     /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until live work or a benchmark shows the need. Without resctrl, they get cache time sharing if they are predicted to be sensitive. Default: best effort. */
     max_slowdown?: number | undefined;
     /** Retries of an asynchronous event, after one minute and after two more. Default: 2 for Lambda's Event type and for destinations, else 0. */
@@ -3742,6 +3760,8 @@ export type Tenant = {
     /** Maximum bytes of retained run records, logs and return values. */
     bytes?: number | undefined;
   } | undefined;
+  /** The destinations that the tenant's functions may reach with `network`: `public`, an address or a CIDR range, each with an optional port, or a host name with a port. A sub-tenant is also bound by its parents' rules. */
+  network?: Array<string> | undefined;
   /** Runs placed on a node. All usage figures include sub-tenants. */
   running: number;
   /** Ways currently allocated to the tenant. */
@@ -3755,6 +3775,10 @@ export type Tenant = {
   calls?: number | undefined;
   /** Handler time of direct invocations. */
   call_seconds?: number | undefined;
+  /** Total CPU time of all kinds of work. Absent before the first. */
+  cpu_seconds?: number | undefined;
+  /** Memory of the tenant's processes on the nodes that answer, at most 10 s old. Only in the list. */
+  memory_bytes?: number | undefined;
   /** Total cache usage, in ways times seconds. */
   way_seconds: number;
   /** Way-seconds used today (UTC), including current allocations. */
@@ -3785,6 +3809,7 @@ export type TenantRequest = {
     /** Maximum bytes of retained run records, logs and return values. */
     bytes?: number | undefined;
   } | undefined;
+  network?: Array<string> | null | undefined;
   limits?: {
     runs?: number | null | undefined;
     ways?: number | null | undefined;
@@ -3801,8 +3826,10 @@ export type Token = {
   kind: "api" | "join";
   name: string;
   state: "active" | "used_up" | "expired" | "revoked";
-  scope: "read" | "submit" | "operate" | "admin" | null;
+  scope: "invoke" | "read" | "submit" | "operate" | "admin" | null;
   tenant: string | null;
+  /** The functions that may be called: NAME, NAME@ALIAS, NAME@VERSION or NAME@*, after TENANT/ for a function of another tenant. */
+  calls?: Array<string> | undefined;
   role: "voter" | "worker" | null;
   uses: number | null;
   used: number | null;
@@ -3825,9 +3852,11 @@ export type TokenRequest = {
   /** Display name of the token. */
   name?: string | undefined;
   /** Permissions of an API token. Default: submit. */
-  scope?: "read" | "submit" | "operate" | "admin" | undefined;
+  scope?: "invoke" | "read" | "submit" | "operate" | "admin" | undefined;
   /** The tenant that an API token is restricted to. Default: all tenants. */
   tenant?: string | undefined;
+  /** With the scope invoke: the only functions that the token may call. Default: all. */
+  calls?: Array<string> | undefined;
   /** For an API token: also issue an access key for AWS Lambda clients. With the scope operate or admin, the key can also manage functions. */
   aws?: boolean | undefined;
   /** Role of nodes that use a join token. Default: voter. */

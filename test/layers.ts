@@ -35,6 +35,7 @@ export const ORDER: Readonly<Record<string, readonly string[]>> = {
     'handlers',
     'exec',
     'workspace',
+    'firewall',
     'warm',
     'process',
     'observation',

@@ -10,7 +10,7 @@ import {
   withApiOptions,
 } from '../api-command.ts';
 import { encodeJson } from '../api-request.ts';
-import { callDirectly } from '../direct-call.ts';
+import { callDirectly, isForbidden } from '../direct-call.ts';
 import { readEvent } from '../event.ts';
 import { findTask, nodeNames } from '../lookup.ts';
 import { show } from '../output.ts';
@@ -80,8 +80,11 @@ async function invoke(
   );
   const timeLimit = flagOf('--time-limit', flags.timeLimit, durationSeconds);
   const client = makeClient(flags);
-  if (!needsRun && (await callDirectly(client, name, event ?? '{}', flags))) return;
-  const [task, nameOf] = await Promise.all([findTask(client, name, 'read'), nodeNames(client)]);
+  const refusal = needsRun ? undefined : await callDirectly(client, name, event ?? '{}', flags);
+  if (refusal === null) return;
+  const [task, nameOf] = await Promise.all([findTask(client, name, 'read'), nodeNames(client)]).catch(
+    (error: unknown) => Promise.reject((isForbidden(error) && refusal) || error),
+  );
   const submission = {
     function_name: name,
     max_slowdown: flags.maxSlowdown,

@@ -1,7 +1,9 @@
 import type { Command } from 'commander';
 import type { Tenant, TenantLimits, TenantRequest } from '../../client/index.ts';
 import { type ApiFlags, makeClient, sizeBytes, wholeNumber, withApiOptions } from '../api-command.ts';
+import { CliError, EXIT } from '../exit-codes.ts';
 import { formatBytes } from '../format.ts';
+import { describeNetwork, networkOf } from '../network-rules.ts';
 import { show } from '../output.ts';
 import { describeRetention, type RetentionFlags, retentionOf, withRetentionOptions } from '../retention.ts';
 import { type Column, formatTable } from '../table.ts';
@@ -11,9 +13,15 @@ When ways are scarce, tenants share them in proportion to their weights.
 acme.web is a sub-tenant of acme: it gets part of acme's share and counts toward
 acme's limits. A tenant's token (fsched token create --of NAME) can access only
 that tenant and its sub-tenants. Each limit is a number, or none.
+TODAY is way-seconds. CALLS and CPU are totals, and MEMORY is in use now.
 
-Example:
-  fsched tenants set acme --weight 3 --runs 64`;
+--network lists what functions with network access may reach: public, addresses,
+ranges and NAME:PORT. A leading + adds to the list, none allows nothing, and host
+removes the rules.
+
+Examples:
+  fsched tenants set acme --weight 3 --runs 64
+  fsched tenants set acme --network public,127.0.0.1:5432,10.0.3.0/24`;
 
 export function registerTenants(program: Command): void {
   const tenants = withApiOptions(program.command('tenants'))
@@ -31,6 +39,11 @@ export function registerTenants(program: Command): void {
     .option('--way-seconds <limit>', 'maximum way-seconds per day (UTC)')
     .option('--queued <limit>', 'maximum queued runs')
     .option('--stored <limit>', 'storage quota for files, such as 2GiB')
+    .option(
+      '--network <rules>',
+      'allowed destinations, such as public,127.0.0.1:5432',
+      (value: string, earlier: readonly string[] = []) => [...earlier, value],
+    )
     .action(set);
   withApiOptions(tenants.command('delete <name>'))
     .description('delete a tenant that has no sub-tenants, tasks or runs')
@@ -44,6 +57,7 @@ interface SetFlags extends ApiFlags, RetentionFlags {
   readonly waySeconds?: string;
   readonly queued?: string;
   readonly stored?: string;
+  readonly network?: readonly string[];
 }
 
 /** Formats usage and its limit, such as "3 of 10". */
@@ -61,6 +75,13 @@ export const TENANT_COLUMNS: readonly Column<Tenant>[] = [
     value: ({ way_seconds_today: today, limits }) => of(Math.round(today), limits.way_seconds_per_day),
     align: 'right',
   },
+  { title: 'CALLS', value: ({ calls = 0 }) => String(calls), align: 'right' },
+  { title: 'CPU', value: ({ cpu_seconds: seconds = 0 }) => `${Math.round(seconds)} s`, align: 'right' },
+  {
+    title: 'MEMORY',
+    value: ({ memory_bytes: bytes }) => (bytes === undefined ? '' : formatBytes(bytes)),
+    align: 'right',
+  },
   {
     title: 'FILES',
     value: ({ stored_bytes: stored, limits }) =>
@@ -74,6 +95,7 @@ async function list(flags: ApiFlags): Promise<void> {
   show(flags, answer, ({ tenants }) => [
     ...formatTable(tenants, TENANT_COLUMNS),
     ...tenants.flatMap(describeRetention),
+    ...tenants.flatMap((tenant) => describeNetwork(tenant, tenants)),
   ]);
 }
 
@@ -84,6 +106,7 @@ async function set(name: string, flags: SetFlags): Promise<void> {
   const body: TenantRequest = {
     weight: flags.weight === undefined ? (known?.weight ?? 1) : wholeNumber('--weight', flags.weight),
     ...retentionOf(flags, known?.retention),
+    ...networkOf(flags.network, known?.network),
     limits: {
       ...known?.limits,
       ...limit('runs', '--runs', flags.runs),
@@ -94,7 +117,14 @@ async function set(name: string, flags: SetFlags): Promise<void> {
     },
   };
   const made = await client.put('/tenants/{name}', { path: { name }, body });
-  show(flags, made, (tenant) => [...formatTable([tenant], TENANT_COLUMNS), ...describeRetention(tenant)]);
+  // An older master ignores the field.
+  if (body.network && made.network === undefined)
+    throw new CliError(EXIT.FAILED, 'the cluster does not support network rules: upgrade all its nodes');
+  show(flags, made, (tenant) => [
+    ...formatTable([tenant], TENANT_COLUMNS),
+    ...describeRetention(tenant),
+    ...describeNetwork(tenant, tenants),
+  ]);
 }
 
 function limit(

@@ -2,9 +2,11 @@ import { type Command, Option } from 'commander';
 import type { NewToken, Token, TokenRequest } from '../../client/index.ts';
 import { parseDuration } from '../../node/daemon/config/values.ts';
 import { readNumber } from '../../protocols/input/number.ts';
+import { parseCallees } from '../../protocols/schema/callers.ts';
 import { MemberRole, SCOPES } from '../../protocols/schema/token.ts';
 import {
   type ApiFlags,
+  collect,
   flagOf,
   makeClient,
   warnIfAmbiguous,
@@ -25,6 +27,7 @@ data directory (FSCHED_DATA_DIR).
 
 Examples:
   fsched token create --name ci --scope submit --of default --ttl 90d
+  fsched token create --scope invoke --calls billing --of acme
   fsched token create --join --role worker --uses 3`;
 
 export const roleOption = (): Option =>
@@ -45,6 +48,11 @@ export function registerToken(program: Command): void {
     .addOption(new Option('--scope <scope>', 'permissions of the token (default: submit)').choices(SCOPES))
     .addOption(roleOption())
     .option('--of <tenant>', 'restrict the token to this tenant (default: all tenants)')
+    .option(
+      '--calls <functions>',
+      'with the scope invoke, allow only these, such as billing,mail@live',
+      collect,
+    )
     .option('--uses <n>', 'number of nodes that can join, or unlimited (default: 1)')
     .option('--ttl <time>', 'token lifetime, such as 24h or 90d, or never')
     .action(create);
@@ -63,23 +71,30 @@ interface CreateFlags extends ApiFlags {
   readonly name?: string;
   readonly scope?: TokenRequest['scope'];
   readonly of?: string;
+  readonly calls?: readonly string[];
   readonly role?: TokenRequest['role'];
   readonly uses?: string;
   readonly ttl?: string;
 }
 
 async function create(flags: CreateFlags): Promise<void> {
-  const { join, aws, name, scope, of, role, uses, ttl } = flags;
-  const foreign = join ? { '--scope': scope, '--of': of, '--aws': aws } : { '--role': role, '--uses': uses };
+  const { join, aws, name, scope, of, calls, role, uses, ttl } = flags;
+  const foreign = join
+    ? { '--scope': scope, '--of': of, '--calls': calls, '--aws': aws }
+    : { '--role': role, '--uses': uses };
   for (const [flag, value] of Object.entries(foreign)) {
     if (value === undefined) continue;
     const advice = join ? 'omit it, or omit --join' : 'add --join';
     throw new CliError(EXIT.USAGE, `${flag} does not apply to this kind of token: ${advice}`);
   }
+  const callees = calls && parseCallees(calls);
+  if (callees?.ok === false) throw new CliError(EXIT.USAGE, `--calls: ${callees.error}`);
   const body: TokenRequest = {
     kind: join ? 'join' : 'api',
     name,
-    scope,
+    // An older master must refuse the scope, because it may ignore the list.
+    scope: scope ?? (callees && 'invoke'),
+    calls: callees?.value,
     tenant: of,
     aws,
     role,
@@ -119,9 +134,9 @@ function reveal(flags: ApiFlags, made: NewToken): void {
   if (made.aws_access === 'invoke') note('its access key cannot manage functions');
 }
 
-const purposeOf = ({ kind, scope, tenant, role, uses }: Token): string => {
+const purposeOf = ({ kind, scope, tenant, calls, role, uses }: Token): string => {
   if (kind === 'api')
-    return `the API with the scope ${scope}${tenant === null ? '' : `, restricted to tenant ${tenant}`}`;
+    return `${calls ? `calls of ${calls.join(', ')}` : `the API with the scope ${scope}`}${tenant === null ? '' : `, restricted to tenant ${tenant}`}`;
   return `${uses === null ? 'any number of nodes' : uses === 1 ? 'one node' : `${uses} nodes`} as ${role}`;
 };
 
@@ -130,7 +145,8 @@ const COLUMNS: readonly Column<Token>[] = [
   { title: 'KIND', value: (token) => token.kind },
   {
     title: 'FOR',
-    value: ({ scope, tenant, role }) => (tenant === null ? (scope ?? role ?? '') : `${scope} of ${tenant}`),
+    value: ({ scope, tenant, calls, role }) =>
+      [scope ?? role, calls?.join(','), tenant && `of ${tenant}`].filter(Boolean).join(' '),
   },
   { title: 'NAME', value: (token) => token.name, cut: 'end' },
   {

@@ -7,9 +7,9 @@ import urllib.request
 
 def invoke(name, event, **headers):
     request = urllib.request.Request(
-        f"{os.environ['API_URL']}/functions/{name}/invoke",
+        f"{os.environ['FSCHED_API']}/functions/{name}/invoke",
         data=json.dumps(event).encode(),
-        headers={"Authorization": f"Bearer {os.environ['API_TOKEN']}", **headers},
+        headers={"Authorization": f"Bearer {os.environ['FSCHED_API_TOKEN']}", **headers},
     )
     with urllib.request.urlopen(request, timeout=60) as response:
         return json.load(response)

@@ -5,6 +5,7 @@
 
 import { uptime } from 'node:os';
 import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
+import { hostOf } from '../base/net/addresses.ts';
 import { systemClock } from '../base/os/adapters.ts';
 import { probeServer } from '../calls/entries/urls/probe.ts';
 import type { ConsensusDriver } from '../cluster/consensus/driver.ts';
@@ -131,6 +132,10 @@ async function buildParts(context: Context) {
     predatesProxy,
     revisionOf,
     acquireVolume,
+    networkPolicy: {
+      rulesOf: (tenant) => cluster.stateStore.tenants.networkRulesOf(tenant),
+      memberHosts: () => cluster.stateStore.members().flatMap(({ addresses }) => addresses.map(hostOf)),
+    },
   });
   const cluster = await openCluster(context, storage, isMaster);
   const sync = await openSync(context, { ...storage, ...cluster });

@@ -90,10 +90,12 @@ export async function openExecution(
   );
 
   stateStore.onApplied((command, { ok }) => {
+    if (ok && /^(tenant|member)-/.test(command.type)) executor.reviewNetwork();
     if (!ok || command.type !== 'task-delete') return;
     executor.forgetTask(command.taskId);
     attempts.forgetTask(command.taskId);
   });
+  stateStore.onReplaced(() => executor.reviewNetwork());
 
   const enforcement = (): NodeEnforcement => enforcementOf(llc);
   const interpreters = new Interpreters(

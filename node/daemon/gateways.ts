@@ -30,6 +30,7 @@ export function gatewayFactory(
       mesh,
       invocations,
       gatewayCalls: invocations.gateways,
+      instanceApis: executor.instanceApis,
       spawn: spawnGateway,
       spawnInDaemon: gatewayInDaemon(),
       logger: log('gateway'),

@@ -81,6 +81,7 @@ export async function openInvocations(
     history,
     onUse: (taskId): void => reloader.noteUse(taskId),
     sites,
+    usage: parts.executor.usage,
     cpus,
     sizeOf: sampleSize,
     logger: log('invoke'),

@@ -107,6 +107,7 @@ export class RpcRouter {
       case 'function-stats':
       case 'call-overview':
       case 'process-list':
+      case 'tenant-memory':
         return this.#deps.invocations.report(request);
       // This request needs no term: process ids are never reused, so a late request cannot kill the wrong process.
       case 'process-stop':

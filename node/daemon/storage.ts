@@ -11,6 +11,7 @@ import { KeyRing } from '../base/secrets/key-ring.ts';
 import { buildNetworkWarning } from '../code/environments/proxy/build-network.ts';
 import { EphemeralTracker } from '../worker/exec/ephemeral/tracker.ts';
 import { ProcessExecutor, type ProcessExecutorOptions } from '../worker/exec/process-executor.ts';
+import type { NetworkPolicy } from '../worker/firewall/firewall.ts';
 import { chooseRunAs } from '../worker/isolation/run-user.ts';
 import { openWorkDirectory } from '../worker/isolation/work-directory.ts';
 import { openLauncher } from '../worker/launcher/open-launcher.ts';
@@ -27,6 +28,7 @@ export type StorageParts = Awaited<ReturnType<typeof openStorage>>;
 
 interface LaterStages {
   readonly acquireVolume: AcquireVolume;
+  readonly networkPolicy: NetworkPolicy;
   readonly ensureBlob: (sha256: string) => Promise<boolean>;
   readonly onOutput: (sha256: string) => void;
   readonly predatesProxy: () => boolean;
@@ -35,7 +37,7 @@ interface LaterStages {
 
 export async function openStorage(
   context: Context,
-  { ensureBlob, onOutput, predatesProxy, revisionOf, acquireVolume }: LaterStages,
+  { ensureBlob, onOutput, predatesProxy, revisionOf, acquireVolume, networkPolicy }: LaterStages,
 ) {
   const { config, options, stack, clock, log, health, onChange } = context;
 
@@ -57,6 +59,7 @@ export async function openStorage(
       disk: disk.watch,
       ephemeral,
       acquireVolume,
+      networkPolicy,
       observe: (program) => cache.observer?.watch(program),
       shortage: () => reserve.shortage,
       functions: () => functions.services,

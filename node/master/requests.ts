@@ -10,7 +10,7 @@ import type { Schedule } from '../../protocols/schema/schedule.ts';
 import type { Secret } from '../../protocols/schema/secret.ts';
 import type { ProfilerName, Variable } from '../../protocols/schema/task.ts';
 import type { QualifiedName } from '../../protocols/schema/tenant.ts';
-import type { AuditEntry, MemberRole, Scope } from '../../protocols/schema/token.ts';
+import type { ApiToken, AuditEntry, MemberRole } from '../../protocols/schema/token.ts';
 import type { TraceParent } from '../../protocols/schema/trace.ts';
 import type { Webhook } from '../../protocols/schema/webhook.ts';
 import type { CallRequest } from './inputs/function-call.ts';
@@ -75,7 +75,7 @@ export interface BenchmarkRequest extends ExecuteRequest {
 
 export interface SubmitRequest
   extends RunOptions,
-    Pick<RunSpec, 'traceparent'>,
+    Pick<RunSpec, 'traceparent' | 'callers'>,
     Pick<CallRequest, 'inputs' | 'outputs'> {
   /** Reject a plain program, which has no return value. */
   readonly requiresHandler?: true;
@@ -121,7 +121,7 @@ export type TokenRequest = {
   /** The token's lifetime; null means until it is revoked. */
   readonly ttlMs: number | null;
 } /** `tenant` restricts the token to one tenant. If absent, it covers all. */ & (
-  | { readonly kind: 'api'; readonly scope: Scope; readonly tenant?: string; readonly aws?: true }
+  | ({ readonly kind: 'api'; readonly aws?: true } & Pick<ApiToken, 'scope' | 'tenant' | 'calls'>)
   /** `uses` is the number of nodes that the token may admit; null means unlimited. */
   | { readonly kind: 'join'; readonly role: MemberRole; readonly uses: number | null }
 );

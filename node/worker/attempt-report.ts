@@ -104,7 +104,8 @@ function judge(
   // A program that exited by itself just before the kill keeps its own result.
   if ((killed && signal === 'SIGKILL') || ending.end.terminated === true || isIncomplete) {
     if (cause === 'timed_out') return { state: 'timed_out', error: describeTimeout(workload) };
-    if (overDisk !== null && cause === null) return { state: 'failed', error: overDisk };
+    const reason = overDisk ?? ending.end.stopReason;
+    if (reason !== undefined && cause === null) return { state: 'failed', error: reason };
     return { state: 'cancelled', error: 'the run was cancelled' };
   }
   if (exception !== undefined) return { state: 'failed', error: describeException(exception) };

@@ -17,6 +17,7 @@ const PARTS = {
     'environment',
     'secrets',
     'network',
+    'identity',
     'graceMs',
     'healthPath',
     'memoryBytes',
@@ -35,7 +36,7 @@ const PARTS = {
     'bandwidthBytesPerSecond',
   ],
   attempt: ['runId', 'attempt', 'term', 'lane', 'finishWithinMs', 'reuseProcess', 'mayUseReplaced'],
-  input: ['inputSize', 'parameters', 'eventBlob', 'qualifier', 'traceparent'],
+  input: ['inputSize', 'parameters', 'eventBlob', 'qualifier', 'traceparent', 'callers'],
 } as const;
 
 type Part = keyof typeof PARTS;

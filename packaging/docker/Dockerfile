@@ -4,7 +4,7 @@ FROM debian:bookworm-slim
 COPY fsched_*.deb /tmp/
 # hadolint ignore=DL3008
 RUN apt-get update \
-  && apt-get install --yes --no-install-recommends /tmp/fsched_*.deb ca-certificates npm python3 python3-pip restic rsync valgrind \
+  && apt-get install --yes --no-install-recommends /tmp/fsched_*.deb ca-certificates iproute2 nftables npm python3 python3-pip restic rsync valgrind \
   && rm -rf /var/lib/apt/lists/* /tmp/fsched_*.deb
 
 ENV FSCHED_CONFIG=/etc/fsched/config.json \

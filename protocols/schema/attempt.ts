@@ -5,6 +5,7 @@
 
 import Type from 'typebox';
 import { Qualifier } from './alias.ts';
+import { CallChain, Callees } from './callers.ts';
 import {
   Attempt,
   amount,
@@ -68,6 +69,9 @@ export const Dispatch = Type.Object({
   inputs: Type.Optional(listOf(RunFile, MAX_STAGED_FILES)),
   outputs: Type.Optional(OutputPaths),
   network: FunctionSettings.properties.network,
+  /** Present if the function may call others. */
+  identity: Type.Optional(Type.Object({ name: FunctionName, calls: Callees })),
+  callers: Type.Optional(CallChain),
   graceMs: FunctionSettings.properties.graceMs,
   healthPath: FunctionSettings.properties.healthPath,
   volumes: FunctionSettings.properties.volumes,
@@ -117,7 +121,14 @@ export const Dispatch = Type.Object({
    * The run's tenant, with one weight for each level of the tenant's name, outermost first. If absent, the run belongs
    * to the default tenant, with weight 1.
    */
-  tenant: Type.Optional(Type.Object({ name: TenantName, weights: listOf(Tenant.properties.weight, 4) })),
+  tenant: Type.Optional(
+    Type.Object({
+      name: TenantName,
+      weights: listOf(Tenant.properties.weight, 4),
+      /** Keeps a node whose state lags from starting the run without the rules. */
+      hasNetworkRules: Type.Optional(Type.Literal(true)),
+    }),
+  ),
   /**
    * The id of the attempt's lane: a node's queue of runs that share one reservation and execute one at a time. The
    * node responds to each dispatch when that attempt's turn comes.

@@ -91,8 +91,14 @@ export const CallUsage = Type.Object({
    * Needs the feature `budgets`.
    */
   wayMs: Type.Optional(whole({ maximum: 1e14 })),
+  /** The CPU time of all kinds of work. Needs the feature `cpuUsage`. */
+  cpuMs: Type.Optional(whole({ maximum: 1e14 })),
 });
 export type CallUsage = Value<typeof CallUsage>;
+
+/** The memory of each tenant's own processes on one node. */
+export const TenantMemory = listOf(Type.Object({ tenant: TenantName, bytes: whole() }), MAX_REPORTED);
+export type TenantMemory = Value<typeof TenantMemory>;
 
 export const FunctionLoad = Type.Object({
   taskId: TaskId,
@@ -102,6 +108,8 @@ export const FunctionLoad = Type.Object({
   inputSize: nullable(InputSize),
   /** The nodes with blocks of the function that the reporting node reaches neither directly nor through a relay. */
   unreachable: Type.Optional(listOf(NodeId, MAX_MEMBERS)),
+  /** Present if another function waits for one of the queued calls. */
+  isAwaited: Type.Optional(Type.Literal(true)),
 });
 export type FunctionLoad = Value<typeof FunctionLoad>;
 

@@ -143,6 +143,9 @@ const legacyFlags = Object.fromEntries(Object.keys(LEGACY_FLAGS).map((flag) => [
 export const SandboxLacks = Type.Object({
   writableLayer: Type.Optional(sentence({ maxLength: 1024 })),
   privatePort: Type.Optional(sentence({ maxLength: 1024 })),
+  networkRules: Type.Optional(sentence({ maxLength: 1024 })),
+  /** The private port at which a function calls other functions. */
+  calls: Type.Optional(sentence({ maxLength: 1024 })),
   /** Lambda layers at /opt. */
   opt: Type.Optional(sentence({ maxLength: 1024 })),
 });

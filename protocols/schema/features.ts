@@ -81,6 +81,10 @@ export const FEATURES = {
   serverPorts: { level: 8, title: "warnings of a server's unreachable ports" },
   heartbeats: { level: 8, title: 'heartbeats without gossip' },
   hugePages: { level: 8, title: 'observations that name huge pages' },
+  networkRules: { level: 8, title: "tenants' network rules" },
+  functionIdentity: { level: 8, title: 'calls between functions' },
+  invokeTokens: { level: 8, title: 'tokens with the scope invoke' },
+  cpuUsage: { level: 8, title: "tenants' CPU time and memory" },
 } as const;
 export type Feature = keyof typeof FEATURES;
 

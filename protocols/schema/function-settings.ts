@@ -6,6 +6,7 @@
 import Type from 'typebox';
 import { AliasName } from './alias.ts';
 import { Destination, EventMaxAgeSeconds, EventRetries } from './async-event.ts';
+import { AcceptedCallers, Callees, parseCallees, parseCallers } from './callers.ts';
 import { Cors, CorsFields, toCors, toCorsFields } from './cors.ts';
 import {
   Command,
@@ -361,12 +362,33 @@ export const VERSION_SETTINGS = {
     flag: {
       usage: '--network',
       kind: 'switch',
-      help: 'enable network access, on nodes that allow it (default: only on nodes with --sandbox-network or no sandbox)',
+      help: "enable network access, within the tenant's network rules (default: only on nodes with --sandbox-network or no sandbox)",
       helpOff: 'disable network access on all nodes',
     },
     label: 'network',
     feature: 'functions',
     uploads: true,
+  }),
+  calls: setting('calls', Callees, {
+    flag: {
+      usage: '--calls <functions>',
+      kind: parseCallees,
+      help: 'let it call these functions without a token or network access, such as billing,mail@live',
+    },
+    label: 'may call',
+    show: (names) => names.join(', '),
+    feature: 'functionIdentity',
+  }),
+  callers: setting('callers', AcceptedCallers, {
+    flag: {
+      usage: '--callers <functions>',
+      kind: parseCallers,
+      help: 'accept calls from these functions of other tenants, such as shop/checkout',
+    },
+    label: 'accepts',
+    show: (names) => names.join(', '),
+    feature: 'functionIdentity',
+    needsHandler: true,
   }),
   max_slowdown: setting(
     'maxSlowdown',

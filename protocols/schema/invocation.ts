@@ -5,6 +5,7 @@ import Type from 'typebox';
 import { Qualifier } from './alias.ts';
 import type { CallStream } from './call-stream.ts';
 import { CallTiming } from './call-timing.ts';
+import { CallChain } from './callers.ts';
 import {
   amount,
   bytes,
@@ -32,6 +33,8 @@ export const Call = Type.Object({
   traceparent: Type.Optional(TraceParent),
   /** The alias or version that the caller named, for the invoked ARN. */
   qualifier: Type.Optional(Qualifier),
+  /** Present if a function has made the call. */
+  callers: Type.Optional(CallChain),
   wantsLogTail: Type.Optional(Type.Boolean()),
   /** Asks the receiver to pass the call on to this node. An older release treats the call as its own instead. */
   relay: Type.Optional(Type.Object({ node: NodeId, timeLimitMs: TimeLimitMs })),

@@ -2,7 +2,15 @@
 
 import Type from 'typebox';
 import { AttemptReport, Dispatch, Fence, HeldAttempt, OutputStream, StartedNotice } from './attempt.ts';
-import { BlockFence, LoadReport, MAX_REPORTED, Shortage, SiteCondition, WorkerReport } from './budget.ts';
+import {
+  BlockFence,
+  LoadReport,
+  MAX_REPORTED,
+  Shortage,
+  SiteCondition,
+  TenantMemory,
+  WorkerReport,
+} from './budget.ts';
 import { LinkKind, LinkPass } from './call-link.ts';
 import { NodeOverview } from './call-overview.ts';
 import { EPHEMERAL_LIMITS, EphemeralFile } from './ephemeral-files.ts';
@@ -180,6 +188,8 @@ export const ControlRequest = Type.Union([
    */
   variant('call-overview', ofTenant),
   variant('process-list', ofTenant),
+  /** To any member. Needs the feature `cpuUsage`. */
+  variant('tenant-memory', {}),
   /** From the master: stop a process. The response is a `process-list` with the killed process, if there was one. */
   variant('process-stop', { id: ProcessId, ...ofTenant }),
   /** To any member: respond once this log entry is applied. */
@@ -227,6 +237,7 @@ export const ControlResponse = Type.Union([
   variant('function-logs', NodeLog.properties),
   variant('function-stats', NodeStats.properties),
   variant('call-overview', NodeOverview.properties),
+  variant('tenant-memory', { tenants: TenantMemory }),
   variant('process-list', { processes: listOf(ProcessReport, MAX_LISTED_PROCESSES) }),
 ]);
 export type ControlResponse = Value<typeof ControlResponse>;

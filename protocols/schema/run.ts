@@ -7,6 +7,7 @@
 import Type from 'typebox';
 import { Qualifier } from './alias.ts';
 import { AsyncEvent } from './async-event.ts';
+import { CallChain } from './callers.ts';
 import { Explanation } from './explanation.ts';
 import {
   Attempt,
@@ -400,6 +401,8 @@ export const RunSpec = Type.Object({
   idempotencyKey: nullable(Type.String({ minLength: 1, maxLength: 255 })),
   /** The trace context of the request that submitted the run. Absent if the request had no trace context. */
   traceparent: Type.Optional(TraceParent),
+  /** Present if a function has submitted the run. Needs the feature `functionIdentity`. */
+  callers: Type.Optional(CallChain),
   createdAtMs: moment(),
 });
 /** A run's requirements. Except for `VersionFields`, they are fixed when it is accepted. */

@@ -3,7 +3,7 @@
  * it gets a part of acme's share of the cluster, and its usage counts towards acme's limits.
  */
 import Type from 'typebox';
-import { moment, nullable, type Value, whole } from './fields.ts';
+import { listOf, moment, name, nullable, type Value, whole } from './fields.ts';
 
 /** The tenant that owns every object for which no tenant is given. It exists without being created. */
 export const DEFAULT_TENANT = 'default';
@@ -42,6 +42,12 @@ export const TenantRetention = Type.Object(
 );
 export type TenantRetention = Value<typeof TenantRetention>;
 
+export const NetworkRules = listOf(name(300), 64, {
+  description:
+    "The destinations that the tenant's functions may reach with `network`: `public`, an address or a CIDR range, each with an optional port, or a host name with a port. A sub-tenant is also bound by its parents' rules.",
+  examples: [['public', '127.0.0.1:5432', '10.0.3.0/24', 'db.internal:6379']],
+});
+
 export const Tenant = Type.Object({
   name: TenantName,
   weight: whole({
@@ -51,9 +57,17 @@ export const Tenant = Type.Object({
   }),
   limits: TenantLimits,
   retention: Type.Optional(TenantRetention),
+  /** Needs the feature `networkRules`. */
+  network: Type.Optional(NetworkRules),
   createdAtMs: moment(),
 });
 export type Tenant = Value<typeof Tenant>;
+
+/** The network rules that one tenant has of its own. */
+export interface TenantRules {
+  readonly tenant: string;
+  readonly rules: readonly string[];
+}
 
 export const NO_LIMITS: TenantLimits = {
   runs: null,
@@ -75,6 +89,8 @@ export const TenantAccount = Type.Object({
   /** The number of direct invocations, and their total handler time. Absent before the tenant's first invocation. */
   calls: Type.Optional(whole()),
   callMs: Type.Optional(whole()),
+  /** Needs the feature `cpuUsage`. */
+  cpuMs: Type.Optional(whole()),
 });
 export type TenantAccount = Value<typeof TenantAccount>;
 

@@ -3,6 +3,7 @@
  * text is shown once, to its creator. Its id and keys are derived from that text.
  */
 import Type from 'typebox';
+import { Callees } from './callers.ts';
 import { bytes, moment, name, nullable, oneOf, Sha256, type Value, whole } from './fields.ts';
 import { TenantName } from './tenant.ts';
 
@@ -34,11 +35,11 @@ export const MemberRole = oneOf(['voter', 'worker'], {
 });
 export type MemberRole = Value<typeof MemberRole>;
 
-/** Each scope includes the permissions of the scopes before it in this list. */
-export const SCOPES = ['read', 'submit', 'operate', 'admin'] as const;
+/** Each scope includes those before it, except that `read` lacks `invoke`. `invoke` needs the feature `invokeTokens`. */
+export const SCOPES = ['invoke', 'read', 'submit', 'operate', 'admin'] as const;
 export const Scope = oneOf(SCOPES, {
   description:
-    'Token permissions: read; submit (upload, benchmark, run, cancel, schedule); operate (models, nodes, deleting tasks, webhooks, triggers); admin (members, tenants, tokens, the audit log). Each scope includes those before it.',
+    'Token permissions: invoke (only call functions); read; submit (upload, benchmark, run, cancel, schedule); operate (models, nodes, deleting tasks, webhooks, triggers); admin (members, tenants, tokens, the audit log). From submit on, each scope includes those before it.',
 });
 export type Scope = Value<typeof Scope>;
 
@@ -88,6 +89,8 @@ export const ApiToken = Type.Object({
   scope: Scope,
   /** The tenant that the token is bound to. If absent, the token is valid for all tenants. */
   tenant: Type.Optional(TenantName),
+  /** With the scope `invoke`: the only functions that the token may call. */
+  calls: Type.Optional(Callees),
   accessKey: Type.Optional(AccessKeyVerifier),
 });
 export type ApiToken = Value<typeof ApiToken>;

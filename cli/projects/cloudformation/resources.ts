@@ -51,6 +51,10 @@ export class Resources {
     return this.#section.entries().flatMap(([id]) => (matches(this.typeOf(id)) ? [id] : []));
   }
 
+  used(): string[] {
+    return [...this.#states].flatMap(([id, state]) => (state === 'used' ? id : []));
+  }
+
   /** Returns a resource's properties, without marking it as used. */
   properties(id: string): Section {
     return this.get(id).get('Properties');

@@ -10,6 +10,7 @@ import type {
   ProjectRequest,
 } from '../../../client/index.ts';
 import { ArchiveError } from '../../../node/code/bundle/member.ts';
+import { NO_CALLS } from '../../../protocols/schema/callers.ts';
 import { BASE_LEVEL, supports } from '../../../protocols/schema/features.ts';
 import { type ApiClient, ApiFailure, ifFound } from '../../api-client.ts';
 import { type ApiFlags, makeClient } from '../../api-command.ts';
@@ -49,7 +50,7 @@ import {
   warningsIn,
 } from './plan-view.ts';
 import { type AnswerFlags, answersOf, flagFor } from './questions.ts';
-import { deployedOf, dispensableParts, withSupportedSettings } from './reconcile.ts';
+import { deployedOf, dispensableParts, withoutInferredCalls, withSupportedSettings } from './reconcile.ts';
 import { removedTriggers } from './removed-triggers.ts';
 
 export interface ProjectFlags extends WorkerFlags, AnswerFlags {
@@ -81,7 +82,11 @@ interface Output {
   readonly warn: Report;
 }
 
-type Attempt = Required<Pick<Inputs, 'answers' | 'rejected'>> & Pick<Inputs, 'deployed'>;
+type Attempt = Required<Pick<Inputs, 'answers' | 'rejected'>> &
+  Pick<Inputs, 'deployed'> & {
+    /** Why no node can let functions call each other, once the cluster has said so. */
+    readonly noCalls?: string;
+  };
 
 /** Returns the next attempt if the cluster refused an optional function, or if the plan depends on what is deployed. */
 async function run(
@@ -132,8 +137,10 @@ async function run(
   const stored = await storedProject(client, plan);
   const triggers = await triggersBeside(client, stored);
   const removed = removedTriggers(plan, project.parameters, triggers);
+  if (attempt.noCalls) warn(`the permissions to invoke functions are left out: ${attempt.noCalls}`);
+  const wanted = attempt.noCalls ? withoutInferredCalls(plan) : plan;
   const functions = (
-    await upload(client, await withSupportedSettings(client, plan, warn), project, { report, warn })
+    await upload(client, await withSupportedSettings(client, wanted, warn), project, { report, warn })
   ).map((body) => ({
     ...body,
     secrets,
@@ -163,6 +170,9 @@ async function run(
     for (const { probe } of deployed.functions) if (probe?.warning) report(`warning: ${probe.warning}`);
     return undefined;
   } catch (error) {
+    const isOfCalls = error instanceof ApiFailure && error.message.includes(NO_CALLS);
+    if (isOfCalls && !attempt.noCalls && plan.functions.some((each) => each.hasInferredCalls))
+      return { ...attempt, answers: project.answers, noCalls: error.message };
     const rejection = optionalRejection(error, plan, stored);
     if (rejection === null) throw error;
     return { ...attempt, answers: project.answers, rejected: new Map([...attempt.rejected, rejection]) };

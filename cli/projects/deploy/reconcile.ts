@@ -1,11 +1,11 @@
 /** Reconciles a project's plan with what the cluster has deployed, supports and permits. */
 import type { Alias, EventSource, Project, TaskDetail } from '../../../client/index.ts';
 import { BASE_LEVEL, supports } from '../../../protocols/schema/features.ts';
-import { type FunctionConfig, settingsIn } from '../../../protocols/schema/function-config.ts';
+import { settingsIn } from '../../../protocols/schema/function-config.ts';
 import { revisionHas } from '../../../protocols/schema/runtime-revision.ts';
 import { type ApiClient, ifFound } from '../../api-client.ts';
 import { runsMake } from '../packaging/build-script.ts';
-import { type ProjectPlan, referenceTo } from '../reading/plan.ts';
+import { type PlannedFunction, type ProjectPlan, referenceTo } from '../reading/plan.ts';
 import type { Deployed } from '../reading/reading.ts';
 
 /** Looks up what a project has deployed, so that a repeated deploy can leave it as it is. */
@@ -30,31 +30,48 @@ function predatesMake({ deployment, settings }: TaskDetail): boolean {
   return revision !== undefined && !revisionHas(revision, 'makefiles') && !runsMake(settings?.build ?? '');
 }
 
-const newKeysIn = (config: FunctionConfig): string[] =>
-  settingsIn(config).flatMap(([key, { feature }]) => (feature === 'asyncEvents' ? key : []));
+/** The keys that a project of an earlier release can have without its author having chosen them. */
+const newKeysIn = ({ config, hasInferredCalls }: PlannedFunction, level: number): string[] =>
+  settingsIn(config).flatMap(([key, { feature }]) =>
+    (feature === 'asyncEvents' || (key === 'calls' && hasInferredCalls)) && !supports(level, feature)
+      ? key
+      : [],
+  );
+
+const without = (
+  plan: ProjectPlan,
+  keysOf: (planned: PlannedFunction) => readonly string[],
+): ProjectPlan => ({
+  ...plan,
+  functions: plan.functions.map((planned) => ({
+    ...planned,
+    config: Object.fromEntries(
+      Object.entries(planned.config).filter(([key]) => !keysOf(planned).includes(key)),
+    ),
+  })),
+});
 
 /**
  * Lets a project that deployed on an earlier release deploy while the cluster is being upgraded. Leaves out the
- * settings of asynchronous events if the cluster's feature level is too low for them.
+ * settings for which the cluster's feature level is too low.
  */
 export async function withSupportedSettings(
   client: Pick<ApiClient, 'get'>,
   plan: ProjectPlan,
   warn: (warning: string) => void,
 ): Promise<ProjectPlan> {
-  const keys = new Set(plan.functions.flatMap(({ config }) => newKeysIn(config)));
-  if (keys.size === 0) return plan;
+  if (plan.functions.every((each) => newKeysIn(each, BASE_LEVEL).length === 0)) return plan;
   const { feature_level: level = BASE_LEVEL } = await client.get('/cluster');
-  if (supports(level, 'asyncEvents')) return plan;
+  const keys = new Set(plan.functions.flatMap((each) => newKeysIn(each, level)));
+  if (keys.size === 0) return plan;
   warn(
     `until every node is upgraded and the project is deployed again, these settings are left out: ${[...keys].join(', ')}`,
   );
-  const functions = plan.functions.map((planned) => ({
-    ...planned,
-    config: Object.fromEntries(Object.entries(planned.config).filter(([key]) => !keys.has(key))),
-  }));
-  return { ...plan, functions };
+  return without(plan, (each) => newKeysIn(each, level));
 }
+
+export const withoutInferredCalls = (plan: ProjectPlan): ProjectPlan =>
+  without(plan, ({ hasInferredCalls }) => (hasInferredCalls ? ['calls'] : []));
 
 /**
  * Lets a token without the scope `operate` deploy a project whose aliases and triggers were never created. Returns the

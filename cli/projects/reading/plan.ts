@@ -78,6 +78,8 @@ export interface PlannedFunction {
   readonly build?: BuildRequest | undefined;
   /** From a reader: whether a layer is the Lambda Web Adapter. In the finished plan, the function is a server instead. */
   readonly hasWebAdapter?: boolean;
+  /** Set if `config.calls` comes from a policy. The function deploys without it on a cluster that lacks that. */
+  readonly hasInferredCalls?: true;
   /** Set for a plain resource beside SAM's functions, which deploy without it if the cluster refuses it. */
   readonly isOptional?: true;
 }

@@ -1,5 +1,6 @@
 /** Turns a template into a plan. A plain CloudFormation template is a SAM template without SAM's resource types. */
 
+import { applyInvokePolicies } from '../aws/invoke-policies.ts';
 import { assemble, labelOf } from '../aws/lambda-parts.ts';
 import { readUrl } from '../cloudformation/aliases.ts';
 import { Draft } from '../cloudformation/draft.ts';
@@ -7,8 +8,9 @@ import { readEventConfig } from '../cloudformation/event-configs.ts';
 import { readFunction } from '../cloudformation/functions.ts';
 import { readPackaged } from '../cloudformation/packaged.ts';
 import { readCallers, readPlainFunctions } from '../cloudformation/read.ts';
+import { policiesOfRole } from '../cloudformation/roles.ts';
 import { readTiming } from '../cloudformation/schedules.ts';
-import { SAM_FUNCTION, Template } from '../cloudformation/template.ts';
+import { FUNCTION, SAM_FUNCTION, Template } from '../cloudformation/template.ts';
 import { type Data, fieldOf } from '../reading/document.ts';
 import {
   type PlannedSchedule,
@@ -47,6 +49,7 @@ export function readTemplate(document: Data, reading: Reading): ProjectPlan {
     const current = draft.units.find((unit) => unit.planned.name === planned.name)?.planned ?? planned;
     readEventConfig(eventConfig, current, draft);
   }
+  readInvokePolicies(template, draft);
   const [nested] = resources.ofType(/^AWS::(?:CloudFormation::Stack|Serverless::Application)$/);
   if (nested !== undefined && draft.units.length === 0 && reading.questions.size === 0)
     resources
@@ -57,6 +60,20 @@ export function readTemplate(document: Data, reading: Reading): ProjectPlan {
   resources.finish();
   judge(root, SAM_SECTIONS);
   return assemble(template.name, draft.units, reading);
+}
+
+function readInvokePolicies(template: Template, draft: Draft): void {
+  const { resources } = template;
+  for (const id of resources
+    .used()
+    .filter((each) => [FUNCTION, SAM_FUNCTION].includes(resources.typeOf(each) ?? ''))) {
+    const role = resources.properties(id).get('Role');
+    // SAM ignores `Policies` beside a role.
+    const policies =
+      role.raw === undefined ? [resources.properties(id).get('Policies')] : policiesOfRole(resources, role);
+    const name = resources.reading.unasked(() => template.functionName(id));
+    if (name !== undefined) applyInvokePolicies(policies, name, draft);
+  }
 }
 
 function openTemplate(document: Data, reading: Reading): Template {

@@ -1,15 +1,30 @@
 /** The plain CloudFormation under `resources`, which can add routes, URLs and schedules to the service's functions. */
+import { applyInvokePolicies } from '../aws/invoke-policies.ts';
 import { Draft } from '../cloudformation/draft.ts';
 import { readCallers } from '../cloudformation/read.ts';
 import { Resources } from '../cloudformation/resources.ts';
 import { RESOURCES } from '../cloudformation/verdicts.ts';
 import { fieldOf } from '../reading/document.ts';
 import type { Unit } from '../reading/plan.ts';
+import type { Section } from '../reading/section.ts';
 import type { Service } from './service.ts';
 
 /** The framework generates resources with these ids, and the provider's settings may restrict access to them. */
 const GENERATED_API =
   /^(?:ApiGateway(?:RestApi$|Resource|Method|Deployment)|HttpApi(?:$|Route|Integration|Stage$))/;
+
+/** A function's own role or statements replace the provider's. The keys are read as written, to ask for no value. */
+function statementsOf({ provider }: Service, definition: Section): Section[] {
+  const under = (owner: Section): Section[] => {
+    const hasStatements = fieldOf(fieldOf(owner.get('iam').raw, 'role'), 'statements') !== undefined;
+    const nested = hasStatements ? [owner.get('iam').get('role').get('statements')] : [];
+    return [owner.get('iamRoleStatements'), ...nested].filter(({ raw }) => raw !== undefined);
+  };
+  if (definition.get('role').raw !== undefined) return [];
+  const own = under(definition);
+  const inherits = own.length === 0 || definition.get('iamRoleStatementsInherit').raw === true;
+  return inherits ? [...own, ...under(provider)] : own;
+}
 
 /** Returns the units with what calls them, and the ids of the resources that have been judged. */
 export function readResources(
@@ -33,6 +48,12 @@ export function readResources(
   });
   const draft = new Draft(name, units);
   readCallers(resources, draft);
+  for (const [key, definition] of service.functions()) {
+    const own = definition.reading.unasked(
+      () => service.deploys(key, definition) && service.functionName(key, definition),
+    );
+    if (own) applyInvokePolicies(statementsOf(service, definition), own, draft);
+  }
   for (const [id] of plain) if (service.authorizerIds.has(id)) resources.use(id);
   resources.finish();
   return { units: draft.units, judged: plain.map(([id]) => id) };

@@ -257,7 +257,10 @@ async function authorize(
     return;
   }
   unwrap(lease);
-  if (scope === 'anyone') return;
+  if (scope === 'anyone') {
+    if (request.principal?.scope === 'invoke') request.principal = null;
+    return;
+  }
   if (request.principal === null) throw needsToken();
   checkScope(request.principal, scope);
   checkTenant(request.principal, scope, request.routeOptions.config.isTenantScoped === true);

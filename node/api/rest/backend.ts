@@ -22,7 +22,7 @@ import type { RegistryLogin } from '../../../protocols/schema/registry-login.ts'
 import type { RouteSet } from '../../../protocols/schema/route-set.ts';
 import type { Mode, Run, RunState } from '../../../protocols/schema/run.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
-import type { QualifiedName, Tenant } from '../../../protocols/schema/tenant.ts';
+import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
 import type { AuditEntry, TokenId } from '../../../protocols/schema/token.ts';
 import type {
   CacheNeed,
@@ -37,7 +37,7 @@ import type { Principals } from '../../calls/http/principal.ts';
 import type { DirectInvocations } from '../../calls/routing/activity.ts';
 import type { ArrayView } from '../../cluster/state/array-view.ts';
 import type { RegistryLoginService } from '../../master/access/registry-login-service.ts';
-import type { TenantView } from '../../master/access/tenant-service.ts';
+import type { TenantSettings, TenantView } from '../../master/access/tenant-service.ts';
 import type { IssuedToken, TokenView } from '../../master/access/token-service.ts';
 import type { ArrayService } from '../../master/arrays/service.ts';
 import type { OutletStatus } from '../../master/async-events/delivery-loop.ts';
@@ -439,10 +439,7 @@ export interface AccessBackend extends Principals {
   auditTrail(sinceMs: number | null): readonly AuditEntry[];
   /** Returns all tenants, sorted by name. */
   tenants(): readonly TenantView[];
-  putTenant(
-    name: string,
-    wanted: Pick<Tenant, 'weight' | 'limits' | 'retention'>,
-  ): Promise<Answer<TenantView>>;
+  putTenant(name: string, wanted: TenantSettings): Promise<Answer<TenantView>>;
   deleteTenant(name: string): Promise<Answer<void>>;
 }
 

@@ -7,9 +7,15 @@
 import { type Duplex, Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
-import { type Client, proxiedAddress } from '../../calls/http/client.ts';
+import { type Client, encodeClaim, proxiedAddress } from '../../calls/http/client.ts';
 import { ApiError, noMaster } from '../../calls/http/errors.ts';
-import { CLIENT_ADDRESS_HEADER, hasBody, isRead, loggable } from '../../calls/http/http-headers.ts';
+import {
+  CLAIM_HEADER,
+  CLIENT_ADDRESS_HEADER,
+  hasBody,
+  isRead,
+  loggable,
+} from '../../calls/http/http-headers.ts';
 import type { RestOptions } from '../../calls/http/options.ts';
 import { traceOf } from '../../calls/http/request-trace.ts';
 import type { Authority, RestBackend } from './backend.ts';
@@ -125,7 +131,8 @@ export class Forwarder {
   async #attempt(master: Other, forwarded: ForwardedRequest, hungUp: AbortSignal): Promise<AttemptResult> {
     const { request, reply } = forwarded;
     const { stream: opening, unwatch } = this.#open(master, forwarded.repeatable, hungUp);
-    const address = proxiedAddress(this.#deps.clientOf(request));
+    const client = this.#deps.clientOf(request);
+    const address = proxiedAddress(client);
     let outdated = null as ApiError | null;
     try {
       const stream = await opening;
@@ -141,6 +148,7 @@ export class Forwarder {
         extraHeaders: {
           ...(forwarded.key !== null && { 'idempotency-key': forwarded.key }),
           ...(address !== undefined && { [CLIENT_ADDRESS_HEADER]: address }),
+          ...(client.claim && { [CLAIM_HEADER]: encodeClaim(client.claim) }),
           ...traceOf(request),
           ...waitLimitHeader(request, this.#deps.clock),
         },

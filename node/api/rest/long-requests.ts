@@ -19,9 +19,11 @@ export function holdConnection(
 ): void {
   const subject = request.routeOptions.config.waitsFor?.(request) ?? null;
   if (subject === null || senderOf(request) !== null) return;
+  // A function's request may name another tenant.
+  const headers = request.principal?.callers ? {} : request.headers;
   const refusal = shares.hold(
     reply,
-    { tenant: tenantAccessOf(request).own, subject },
+    { tenant: tenantAccessOf({ headers, principal: request.principal }).own, subject },
     clientOf(request).address,
   );
   if (refusal !== null) throw refusal;

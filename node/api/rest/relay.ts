@@ -8,7 +8,12 @@ import {
 import type { Duplex, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { bodyLengthOf } from '../../base/net/hop-by-hop.ts';
-import { CLIENT_ADDRESS_HEADER, endToEndHeaders, NOT_MASTER_HEADER } from '../../calls/http/http-headers.ts';
+import {
+  CLAIM_HEADER,
+  CLIENT_ADDRESS_HEADER,
+  endToEndHeaders,
+  NOT_MASTER_HEADER,
+} from '../../calls/http/http-headers.ts';
 
 const MAX_REFUSAL_BYTES = 64 * 1024;
 
@@ -118,8 +123,14 @@ const isStream = (body: RelayJob['body']): body is Readable => body !== null && 
 
 function upstreamHeaders(job: RelayJob): OutgoingHttpHeaders {
   const headers = {
-    // This node has already handled `expect`, and a client must not name its own address.
-    ...endToEndHeaders(job.request, ['authorization', 'expect', 'content-length', CLIENT_ADDRESS_HEADER]),
+    // This node has already handled `expect`, and a client must not name its own address or function.
+    ...endToEndHeaders(job.request, [
+      'authorization',
+      'expect',
+      'content-length',
+      CLIENT_ADDRESS_HEADER,
+      CLAIM_HEADER,
+    ]),
     ...(job.request.headers.host !== undefined && { host: job.request.headers.host }),
     // Set Authorization separately. Otherwise a caller could have that header stripped by listing it in `Connection`,
     // and the request would then run with this node's identity.

@@ -13,7 +13,7 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import type { ApiToken } from '../../../protocols/schema/token.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { Principal, TokenRejection } from '../../calls/http/principal.ts';
+import { includes, type Principal, type TokenRejection } from '../../calls/http/principal.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { faultOf } from '../../cluster/state/tokens.ts';
 import type { RestBackend } from '../rest/backend.ts';
@@ -91,7 +91,7 @@ export class TokenAuthenticator {
       if (!secret) return fail('UNKNOWN_TOKEN');
       const principal = this.#principalOf(token);
       if (!principal.ok) return principal;
-      const scope = token.accessKey?.manages || token.scope === 'read' ? token.scope : 'submit';
+      const scope = token.accessKey?.manages || !includes(token.scope, 'submit') ? token.scope : 'submit';
       return succeed({ principal: { ...principal.value, scope }, secret });
     }, mayWait);
   };
@@ -123,8 +123,8 @@ export class TokenAuthenticator {
   #principalOf(token: ApiToken): Outcome<Principal, TokenRejection> {
     const fault = faultOf(token, this.#deps.clock.nowMs());
     if (fault === 'REVOKED' || fault === 'EXPIRED') return fail(fault);
-    const { id, name, scope, tenant = null } = token;
-    return succeed({ scope, tokenId: id, who: name, trusted: false, tenant });
+    const { id, name, scope, tenant = null, calls } = token;
+    return succeed({ scope, tokenId: id, who: name, trusted: false, tenant, ...(calls && { calls }) });
   }
 
   #lookUp(presented: PresentedToken): Outcome<Principal, TokenRejection> | null {

@@ -1,7 +1,7 @@
 /** The queue and the resource usage of each tenant. */
 
 import type { Tenant } from '../../../client/index.ts';
-import { formatAge, plural } from '../../base/lib/format.ts';
+import { formatAge, formatBytes, plural } from '../../base/lib/format.ts';
 import { fsched } from './api.ts';
 import { runLabel } from './function-names.ts';
 import { QueueNotice } from './queue-notice.tsx';
@@ -36,6 +36,15 @@ export function TenantsView() {
                 Queued
               </th>
               <th scope="col" class="number">
+                Calls
+              </th>
+              <th scope="col" class="number">
+                CPU seconds
+              </th>
+              <th scope="col" class="number">
+                Memory
+              </th>
+              <th scope="col" class="number">
                 Way-seconds today
               </th>
             </tr>
@@ -50,7 +59,7 @@ export function TenantsView() {
       <p class="soft note">
         When capacity is scarce, the tenant with the fewest way-seconds (cache ways × time) relative to its
         weight goes first. Usage of a subtenant such as <code>acme.web</code> also counts for{' '}
-        <code>acme</code>.
+        <code>acme</code>. Calls and CPU seconds are totals, and memory is in use now.
       </p>
       <Queue />
     </>
@@ -71,6 +80,9 @@ function Row({ tenant, ways }: { readonly tenant: Tenant; readonly ways: number 
       </td>
       <td class="number">{withLimit(tenant.running, limits.runs)}</td>
       <td class="number">{withLimit(tenant.queued, limits.queued)}</td>
+      <td class="number">{withLimit(tenant.calls ?? 0, null)}</td>
+      <td class="number">{withLimit(Math.round(tenant.cpu_seconds ?? 0), null)}</td>
+      <td class="number">{tenant.memory_bytes !== undefined && formatBytes(tenant.memory_bytes)}</td>
       <td class="number">{withLimit(today, limits.way_seconds_per_day)}</td>
     </tr>
   );

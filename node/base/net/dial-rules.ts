@@ -58,6 +58,15 @@ const PRIVATE_RANGES: readonly string[] = [
   '2002::/16',
 ];
 
+const LOOPBACK_RANGES: readonly string[] = ['127.0.0.0/8', '::1/128'];
+
+/** The ranges that `permitsOutside` refuses. Some contain others. */
+export const NON_PUBLIC_RANGES: readonly string[] = [
+  ...LOOPBACK_RANGES,
+  ...FORBIDDEN_RANGES,
+  ...PRIVATE_RANGES,
+];
+
 export interface DialRulesOptions {
   /**
    * The node's listen multiaddrs. If all are loopback addresses, the node's peers must be on the same machine, so
@@ -154,6 +163,6 @@ export function networks(texts: readonly string[]): BlockList {
   return list;
 }
 
-const LOOPBACK = networks(['127.0.0.0/8', '::1']);
+const LOOPBACK = networks(LOOPBACK_RANGES);
 const FORBIDDEN = networks(FORBIDDEN_RANGES);
 const PRIVATE = networks(PRIVATE_RANGES);

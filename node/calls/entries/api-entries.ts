@@ -19,6 +19,10 @@ const NO_QUERY: Query = {};
 const withPlainPath = (url: string): string =>
   orNull(() => url.replace(/^[^?#]*/, (path) => decodeURI(path.replaceAll('%25', '%2525')))) ?? '';
 
+/** Whether the request invokes a function, directly or as a run. */
+export const isInvocation = ({ method, url }: HttpHead): boolean =>
+  method === 'POST' && ROUTES.some(({ pattern }) => pattern.test(url));
+
 /** Returns the entry for a request to the REST listener. Returns null if the request is no direct call. */
 export function apiEntry({ method, url, headers }: HttpHead): OpenEntry | null {
   if (method !== 'POST') return null;

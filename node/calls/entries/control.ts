@@ -7,13 +7,15 @@ import { hostNameOf } from '../../../protocols/schema/function-url.ts';
 import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { TraceParent } from '../../../protocols/schema/trace.ts';
 import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
 import type { Tracing } from '../../base/tracing/tracing.ts';
 import { type Authenticator, bearerTokenOf, type TrustOptions } from '../http/auth.ts';
+import { checkConsent, needsConsent } from '../http/callees.ts';
 import type { Exchange } from '../http/exchange.ts';
 import type { OpenResponses } from '../http/open-responses.ts';
+import type { Principal } from '../http/principal.ts';
 import type { RateCounter } from '../http/rate-limits.ts';
 import type { OnFollow } from '../routing/successor.ts';
 import type { Refusal, ResolvedTask } from '../routing/types.ts';
@@ -33,6 +35,19 @@ export const payerOf = (task: Pick<Task, 'tenant' | 'settings'>): Payer => ({
   tenant: tenantOf(task),
   hasTarget: task.settings?.maxSlowdown !== undefined,
 });
+
+/** Looks up the function that `calleeOf` has returned. @throws ApiError if it does not accept the caller */
+export function lookUpCallee(
+  { lookUp }: Pick<Control, 'lookUp'>,
+  principal: Principal | null,
+  callee: QualifiedName,
+): Promise<Answer<ResolvedTask>> {
+  const find = ({ name, tenant }: QualifiedName): Promise<Answer<ResolvedTask>> =>
+    lookUp('function', name, tenant);
+  return needsConsent(principal, callee)
+    ? checkConsent(principal, callee, find).then(() => find(callee))
+    : find(callee);
+}
 
 /** Returns null for a name that belongs to no tenant. Never rejects. */
 export async function payerOfHost({ lookUp }: Pick<Control, 'lookUp'>, name: string): Promise<Payer | null> {

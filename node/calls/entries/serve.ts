@@ -4,8 +4,10 @@
  */
 
 import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { readTraceParent, type TraceParent } from '../../../protocols/schema/trace.ts';
 import { checkScope } from '../http/auth.ts';
+import { outputRefused, seesOutput } from '../http/callees.ts';
 import { type ApiError, INTERNAL_ERROR, toApiError, unwrap } from '../http/errors.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { isStillAuthenticated } from '../http/open-responses.ts';
@@ -87,7 +89,10 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
         !(await isStillAuthenticated(headers.authorization, exchange.client, control.authenticator))
       )
         continue;
-      const plain: Call = { requestId, event, wantsLogTail, stream };
+      const hidesOutput = !seesOutput(principal, tenantOf(task));
+      if (hidesOutput && wantsLogTail) throw outputRefused();
+      const own: Call = { requestId, event, wantsLogTail, stream };
+      const plain = principal?.callers ? { ...own, callers: principal.callers } : own;
       const call = traceparent === null ? plain : { ...plain, traceparent };
       const unwatch = call.stream && principal?.tokenId ? watchCredentials(exchange, control) : null;
       const invoked = control.invoke(task, call, exchange, (successor) => {
@@ -96,7 +101,7 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
       });
       const answer = await (unwatch === null ? invoked : invoked.finally(unwatch));
       if (!answer.ok && answer.error.code === 'NOT_FOUND') continue;
-      const responded = entry.respond(task, unwrap(answer));
+      const responded = entry.respond(task, hidesOutput ? withoutStack(unwrap(answer)) : unwrap(answer));
       if (responded !== undefined) await responded;
       break;
     }
@@ -113,6 +118,9 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
   control.observe(exchange, { route: entry.route, status, seconds, traceparent, refusal: entry.refusal });
 }
 
+const withoutStack = (result: ExecutedCall): ExecutedCall =>
+  result.type === 'error' ? { ...result, error: { ...result.error, stack: '' } } : result;
+
 async function admit(entry: Entry, { client }: Exchange, control: Control): Promise<Principal | null> {
   let counted: Promise<void> | undefined;
   const countAnonymous = (): Promise<void> =>
@@ -127,6 +135,6 @@ async function admit(entry: Entry, { client }: Exchange, control: Control): Prom
   const counter = principal === null ? publicCallCounter(client) : callerCounter(client, principal, 'call');
   const renewal = counter === null ? undefined : control.count(counter);
   if (renewal !== undefined) await renewal;
-  if (principal !== null) checkScope(principal, 'submit');
+  if (principal !== null) checkScope(principal, 'invoke');
   return principal;
 }

@@ -1,6 +1,7 @@
 /** The daemon's link to one gateway. Tracks the gateway's health and load. */
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { Clock } from '../../base/lib/ports.ts';
+import type { InstanceIdentity, Origin } from '../../worker/process/instance-apis.ts';
 import { GatewayService, LEASE_MS, type ServiceDependencies } from './gateway-service.ts';
 import { MessageBatch } from './message-batch.ts';
 import type { FromGateway, GatewayLoad, GatewaySettings, ListenerName, ToGateway } from './messages.ts';
@@ -39,7 +40,8 @@ export interface LinkDependencies extends Omit<ServiceDependencies, 'gateway' | 
   readonly clock: Clock;
 }
 
-type Confirmation = Extract<FromGateway, { type: 'confirmed' }>['error'];
+type Confirmed = Omit<Extract<FromGateway, { type: 'confirmed' }>, 'type' | 'id'>;
+type Confirmation = Confirmed['error'];
 
 export class GatewayLink {
   /** Resolves with the cause if the gateway failed, or with null if the daemon stopped the gateway. */
@@ -56,7 +58,7 @@ export class GatewayLink {
   readonly #process: GatewayProcess;
   readonly #batch: MessageBatch<ToGateway>;
   readonly #service: GatewayService;
-  readonly #unconfirmed = new Map<number, (error: Confirmation) => void>();
+  readonly #unconfirmed = new Map<number, (reply: Confirmed) => void>();
   #lastId = 0;
   #state: 'starting' | 'open' | 'draining' | 'ended' = 'starting';
   #silentChecks = 0;
@@ -81,7 +83,7 @@ export class GatewayLink {
       this.#state = 'ended';
       this.#service.close();
       for (const confirm of this.#unconfirmed.values())
-        confirm({ message: `the gateway has ended: ${cause}` });
+        confirm({ error: { message: `the gateway has ended: ${cause}` } });
       if (isExpected) return null;
       return this.#isOverdue ? 'it stopped responding' : cause;
     });
@@ -110,13 +112,25 @@ export class GatewayLink {
   /** Resolves with the error if the gateway cannot listen. */
   async listen(listener: ListenerName, handle: object): Promise<Confirmation> {
     this.listeners.add(listener);
-    const id = this.#lastId + 1;
-    const lost = { message: 'the gateway did not receive the socket' };
-    const cancel = this.#deps.clock.after(LOST_AFTER_MS, () => this.#unconfirmed.get(id)?.(lost));
-    const error = await this.#request(() => this.send({ type: 'listen', id, listener }, handle));
-    cancel();
+    const error = await this.#giveSocket((id) => ({ type: 'listen', id, listener }), handle);
     if (error !== undefined) this.listeners.delete(listener);
     return error;
+  }
+
+  /** Like `listen`, for the endpoint of a process. */
+  serveInstance(identity: InstanceIdentity, handle: object): Promise<Confirmation> {
+    return this.#giveSocket((id) => ({ type: 'instance', id, identity }), handle);
+  }
+
+  /** The gateway's calls in progress in a process. A gateway that does not answer within its lease has none. */
+  async originsOf(instance: string): Promise<readonly Origin[]> {
+    if (this.address === '' || this.#state === 'ended') return [];
+    const { origins = [] } = await this.#request(
+      (id) => this.#batch.add({ type: 'origins', id, instance }),
+      LEASE_MS,
+      {},
+    );
+    return origins;
   }
 
   unlisten(listener: ListenerName): void {
@@ -129,10 +143,7 @@ export class GatewayLink {
    */
   async sync(what: 'access' | 'reports'): Promise<void> {
     if (this.address === '' || this.#state === 'ended') return;
-    const id = this.#lastId + 1;
-    const cancel = this.#deps.clock.after(LEASE_MS, () => this.#unconfirmed.get(id)?.(undefined));
-    await this.#request(() => this.#batch.add({ type: 'sync', id, what }));
-    cancel();
+    await this.#request((id) => this.#batch.add({ type: 'sync', id, what }), LEASE_MS, {});
   }
 
   /** Starts to drain the gateway, which exits once it has no work left. */
@@ -160,20 +171,29 @@ export class GatewayLink {
     this.send({ type: 'ping', lease: { ...this.#service.lease(), fromMs } });
   }
 
-  #request(send: (id: number) => void): Promise<Confirmation> {
+  async #giveSocket(messageOf: (id: number) => ToGateway, handle: object): Promise<Confirmation> {
+    const lost = { error: { message: 'the gateway did not receive the socket' } };
+    return (await this.#request((id) => this.send(messageOf(id), handle), LOST_AFTER_MS, lost)).error;
+  }
+
+  /** Resolves with `overdue` if no reply has come after `withinMs`. */
+  #request(send: (id: number) => void, withinMs: number, overdue: Confirmed): Promise<Confirmed> {
     const id = ++this.#lastId;
     return new Promise((resolve) => {
-      this.#unconfirmed.set(id, (error) => {
+      const confirm = (reply: Confirmed): void => {
+        cancel();
         this.#unconfirmed.delete(id);
-        resolve(error);
-      });
+        resolve(reply);
+      };
+      const cancel = this.#deps.clock.after(withinMs, () => confirm(overdue));
+      this.#unconfirmed.set(id, confirm);
       send(id);
     });
   }
 
   #receive(message: FromGateway): void {
     this.#silentChecks = 0;
-    if (message.type === 'confirmed') this.#unconfirmed.get(message.id)?.(message.error);
+    if (message.type === 'confirmed') this.#unconfirmed.get(message.id)?.(message);
     else if (message.type === 'alive') this.#noteLoad(message.load, message.atMs);
     else if (message.type !== 'ready') this.#service.receive(message);
     else if (this.#state === 'starting') {

@@ -11,6 +11,7 @@ import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { BoundSocket } from '../../base/net/bound-socket.ts';
 import { listenLocally } from '../../base/net/local-socket.ts';
 import { isOutOfDescriptors } from '../../base/os/open-files.ts';
+import { InstanceApis } from '../../worker/process/instance-apis.ts';
 import type { Endpoints } from '../http/client.ts';
 import type { RestOptions } from '../http/options.ts';
 import type { TlsPair } from '../http/tls.ts';
@@ -18,6 +19,7 @@ import { serveLink } from './call-links.ts';
 import { GatewayDemand, shouldAccept } from './demand.ts';
 import { GatewayLink, type SpawnGateway } from './gateway-link.ts';
 import type { GatewayControl, NodeDependencies } from './gateway-service.ts';
+import { EndpointOwners } from './instances/endpoint-owners.ts';
 import type { CallPath, GatewayReport, GatewaySettings, ListenerName, Purpose } from './messages.ts';
 import { LinkPasses } from './peers/link-passes.ts';
 
@@ -41,6 +43,8 @@ export interface GatewayPoolDependencies extends NodeDependencies {
   readonly servePassed: (taskId: string, call: Call) => Promise<CallResult>;
   /** Calls the listener when the cluster state has changed in a way that may affect calls. */
   readonly onChange: (listener: () => void) => Cancel;
+  /** @default no process calls other functions */
+  readonly instanceApis?: InstanceApis;
   readonly clock: Clock;
 }
 
@@ -59,6 +63,7 @@ export class GatewayPool {
   readonly #listeners: CallListeners;
   readonly #calls = { borrowed: 0, forwarded: 0, sent: 0, received: 0 };
   readonly #passes: LinkPasses;
+  readonly #endpoints: EndpointOwners;
   readonly #demand: GatewayDemand;
   readonly #links = new Set<GatewayLink>();
   readonly #sockets = new Map<ListenerName, BoundSocket>();
@@ -81,6 +86,9 @@ export class GatewayPool {
     // Only `listen` waits for it.
     this.#firstReady.promise.catch(() => undefined);
     this.#passes = new LinkPasses(dependencies.clock);
+    const { instanceApis: apis = new InstanceApis() } = dependencies;
+    this.#endpoints = new EndpointOwners({ apis, next: () => this.#next(), links: () => this.#links });
+    apis.changed.on(() => this.#endpoints.review());
     this.#demand = new GatewayDemand(options.gateways, options.cpus);
   }
 
@@ -251,6 +259,7 @@ export class GatewayPool {
     if (active.length > wanted) active.findLast(({ isCrowded }) => !isCrowded)?.drain(false);
     for (let count = active.length; count < wanted; count++) this.#startOne();
     if (ready.length > 0) this.#firstReady.resolve();
+    this.#endpoints.review();
     for (const link of this.#ready())
       for (const [listener, { handle }] of this.#sockets) {
         if (link.listeners.size === 0) this.#sendCertificate(link);
@@ -263,13 +272,14 @@ export class GatewayPool {
     const { options, control } = this.#listeners;
     const { spawn, spawnInDaemon } = this.#deps;
     const { directory, tracing, peerTimeoutMs } = this.#options;
-    const link = new GatewayLink(
+    const link: GatewayLink = new GatewayLink(
       { options, directory, tracing, peerTimeoutMs, daemonAddress: this.#address },
       {
         ...this.#deps,
         control,
         spawn: this.#isInDaemon ? spawnInDaemon : spawn,
         isAlone: () => this.#links.size === 1,
+        originsOf: (instance) => this.#endpoints.originsOf(instance, link),
         onChange: () => {
           this.#demand.review(this.#ready());
           this.#review();

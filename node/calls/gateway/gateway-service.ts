@@ -75,6 +75,7 @@ export interface ServiceDependencies extends NodeDependencies {
   readonly gateway: PipeUser;
   readonly send: (message: ToGateway) => void;
   readonly isAlone?: () => boolean;
+  readonly originsOf?: (instance: string) => Promise<Queries['origins']['reply']>;
   readonly onPaths: (paths: GatewayReport['paths']) => void;
 }
 
@@ -187,6 +188,8 @@ export class GatewayService {
         return this.#claim(query);
       case 'linkPass':
         return obtainPass(mesh, query.node, query.kind);
+      case 'origins':
+        return this.#deps.originsOf?.(query) ?? [];
       case 'hosted':
         return gatewayCalls.describeHosted(query.taskId);
     }

@@ -4,6 +4,7 @@ import type { LinkKind } from '../../../protocols/schema/call-link.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { OtlpOptions } from '../../base/tracing/otlp-tracing.ts';
+import type { InstanceIdentity, Origin } from '../../worker/process/instance-apis.ts';
 import type { Payer } from '../entries/control.ts';
 import type { InvokeResult } from '../entries/lambda/invoke-result.ts';
 import type { Attempt, AttemptEnd } from '../entries/lambda/retry-guard.ts';
@@ -84,6 +85,8 @@ export interface Queries {
   };
   claim: { query: Attempt; reply: InvokeResult | null };
   linkPass: { query: { readonly node: NodeId; readonly kind: LinkKind }; reply: LinkOffer | null };
+  /** The calls that others have sent to a process, and that are in progress. */
+  origins: { query: string; reply: readonly Origin[] };
   hosted: { query: { readonly taskId: string }; reply: Hosted | null };
 }
 
@@ -163,8 +166,13 @@ export type FromGateway =
   | { readonly type: 'ready'; readonly address: string }
   /** The reply to `ping`. It is also sent when the gateway becomes crowded. */
   | { readonly type: 'alive'; readonly load: GatewayLoad; readonly atMs?: number }
-  /** The reply to `listen` and `sync`. */
-  | { readonly type: 'confirmed'; readonly id: number; readonly error?: { code?: string; message: string } };
+  /** The reply to each message with an `id`. */
+  | {
+      readonly type: 'confirmed';
+      readonly id: number;
+      readonly error?: { code?: string; message: string };
+      readonly origins?: readonly Origin[];
+    };
 
 export type ToGateway =
   | Reply
@@ -177,6 +185,11 @@ export type ToGateway =
   /** The listening socket is attached to the message. */
   | { readonly type: 'listen'; readonly id: number; readonly listener: ListenerName }
   | { readonly type: 'unlisten'; readonly listener: ListenerName }
+  /** The listening socket of a process's own endpoint is attached to the message. */
+  | { readonly type: 'instance'; readonly id: number; readonly identity: InstanceIdentity }
+  | { readonly type: 'instance-ended'; readonly instance: string }
+  /** Asks for the gateway's calls in progress in a process. */
+  | { readonly type: 'origins'; readonly id: number; readonly instance: string }
   /** Hands a call link to the gateway. The socket is attached to the message. */
   | { readonly type: 'link'; readonly pass: IssuedPass }
   /** The mesh has lost its connection to the node, or the node is no longer a member. */

@@ -12,9 +12,9 @@ import { afterUnpaused, type PausedTime } from '../../base/lib/paused-time.ts';
 import { type Cancel, type Clock, systemMs } from '../../base/lib/ports.ts';
 import type { Pace } from '../../base/lib/turns.ts';
 import {
+  callVariables,
   type HandlerResponse,
   headerField,
-  qualifierVariables,
   STREAM_VARIABLES,
   type StreamFrameKind,
 } from '../../code/runtimes/protocol.ts';
@@ -68,6 +68,7 @@ export class DirectCall implements Exchange {
   readonly id: string;
   readonly event: Uint8Array;
   readonly traceparent: string | undefined;
+  readonly callers: Exchange['callers'];
   readonly variables: Exchange['variables'];
   readonly #requestId: string;
   readonly #process: CallProcess;
@@ -84,7 +85,8 @@ export class DirectCall implements Exchange {
     this.id = headerField(call.requestId);
     this.event = call.event;
     this.traceparent = call.traceparent;
-    const variables = qualifierVariables(call.qualifier);
+    this.callers = call.callers;
+    const variables = callVariables(call);
     this.variables = call.stream ? { ...variables, ...STREAM_VARIABLES } : variables;
     this.#client = call.stream;
     this.#requestId = call.requestId;

@@ -11,7 +11,13 @@ import { unbracket } from '../../base/net/addresses.ts';
 import type { Client, Endpoints } from './client.ts';
 import { ApiError } from './errors.ts';
 import type { RestOptions } from './options.ts';
-import { includes, type Principal, type Principals, type TokenRejection } from './principal.ts';
+import {
+  includes,
+  type Principal,
+  type Principals,
+  principalOfFunction,
+  type TokenRejection,
+} from './principal.ts';
 
 /** Returns the name of the trusted local user who owns the client's socket, or null (see `LocalCallers`). */
 export type LocalUser = (socket: Endpoints) => Promise<string | null>;
@@ -58,6 +64,7 @@ export function identify(
   { authenticator, options }: AuthDependencies,
   mayWait: () => Promise<void>,
 ): Promise<Principal | null> {
+  if (client.claim !== undefined) return Promise.resolve(principalOfFunction(client.claim));
   if (headers.authorization !== undefined)
     return authenticateBearer(headers.authorization, authenticator, mayWait);
   if (client.member === null) {

@@ -1,9 +1,13 @@
 /** Who is at the other end of a request, before any credentials are checked. */
 import type { IncomingHttpHeaders } from 'node:http';
-
+import Type from 'typebox';
+import { CallChain, Callees } from '../../../protocols/schema/callers.ts';
+import { isValid } from '../../../protocols/schema/check.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
-import { CLIENT_ADDRESS_HEADER } from './http-headers.ts';
+import { orNull } from '../../base/lib/or-null.ts';
+import { CLAIM_HEADER, CLIENT_ADDRESS_HEADER } from './http-headers.ts';
 import type { RestOptions } from './options.ts';
+import type { FunctionClaim } from './principal.ts';
 import { clientAddress, isTrustedProxy, readAddress } from './trusted-proxies.ts';
 
 /** The addresses of a TCP connection. */
@@ -12,6 +16,8 @@ export interface Endpoints {
   readonly remotePort?: number | undefined;
   readonly localAddress?: string | undefined;
   readonly localPort?: number | undefined;
+  /** Set by a gateway for a connection to a process's own endpoint, which has no addresses on the node. */
+  readonly isInstance?: true;
 }
 
 export const endpointsOf = ({
@@ -39,7 +45,30 @@ export interface Client {
   readonly member: NodeId | null;
   /** The connection, by which a local user is recognized. */
   readonly socket: Endpoints;
+  /** Present if the request is a function's. This replaces all other credentials. */
+  readonly claim?: FunctionClaim;
 }
+
+const Claim = Type.Object({ calls: Callees, callers: CallChain });
+/** A claim that cannot be read must not leave its request with the rights of the node that has passed it on. */
+const NO_RIGHTS: FunctionClaim = { calls: [], callers: ['unknown/unknown'] };
+
+/** The value of CLAIM_HEADER. */
+export const encodeClaim = (claim: FunctionClaim): string => encodeURIComponent(JSON.stringify(claim));
+
+function decodeClaim(text: unknown): FunctionClaim {
+  const claim: unknown = orNull(() => JSON.parse(decodeURIComponent(String(text))));
+  return isValid(Claim, claim) && claim.callers.length > 0 ? claim : NO_RIGHTS;
+}
+
+export const clientOfFunction = (claim: FunctionClaim, member: NodeId | null = null): Client => ({
+  address: '',
+  isProxied: false,
+  isTls: false,
+  member,
+  socket: {},
+  claim,
+});
 
 export function clientOf(
   socket: Endpoints,
@@ -48,6 +77,9 @@ export function clientOf(
   member: NodeId | null,
 ): Client {
   const isTls = tls !== null;
+  const isVouchedFor = member !== null && headers.authorization === undefined;
+  if (socket.isInstance || (isVouchedFor && headers[CLAIM_HEADER] !== undefined))
+    return clientOfFunction(decodeClaim(headers[CLAIM_HEADER]), member);
   if (member !== null) {
     const reported = readAddress(String(headers[CLIENT_ADDRESS_HEADER] ?? ''));
     return { address: reported ?? '', isProxied: reported !== null, isTls, member, socket };

@@ -62,9 +62,18 @@ export class Connections {
 
   /** @param onEvict closes the connection, which has already left */
   admit(address: string, onEvict: () => void): Place | ApiError {
-    const { maxConnections, maxConnectionsPerAddress, trustedProxies = [] } = this.#limits;
     const isLocal = isLoopback(address);
-    const network = isLocal || isTrustedProxy(address, trustedProxies) ? null : networkOf(address);
+    const isExempt = isLocal || isTrustedProxy(address, this.#limits.trustedProxies ?? []);
+    return this.#admit(isExempt ? null : networkOf(address), isLocal, onEvict);
+  }
+
+  /** Like `admit`, for a connection of a tenant's process. All of those together count as one address. */
+  admitTenant(tenant: string, onEvict: () => void): Place | ApiError {
+    return this.#admit(`tenant ${tenant}`, false, onEvict);
+  }
+
+  #admit(network: string | null, isLocal: boolean, onEvict: () => void): Place | ApiError {
+    const { maxConnections, maxConnectionsPerAddress } = this.#limits;
     const own = network === null ? undefined : this.#networks.get(network);
     if (own !== undefined && own.count >= maxConnectionsPerAddress && !evictFrom(own))
       return tooManyConnections(`${network} has`);

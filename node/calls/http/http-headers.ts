@@ -8,6 +8,9 @@ export const NOT_MASTER_HEADER = 'fsched-not-master';
 /** Tells the master which client of a trusted proxy has sent a forwarded request. */
 export const CLIENT_ADDRESS_HEADER = 'fsched-client-address';
 
+/** Tells the daemon and the master which function has sent a request. Only a gateway or a member can set it. */
+export const CLAIM_HEADER = 'fsched-claim';
+
 /** The `Accept` header that every release of the CLI sends. It identifies the CLI, which sends no `User-Agent`. */
 export const CLI_ACCEPT = 'application/json, */*;q=0.5';
 
@@ -42,7 +45,7 @@ export function loggable(url: string): string {
   const query = url.indexOf('?') + 1;
   const shown =
     query === 0 ? url : url.slice(0, query) + url.slice(query).split('&').map(withoutSecret).join('&');
-  return shown.replace(/fs[aj]_\w+/g, '…');
+  return shown.replace(/fs[aij]_\w+/g, '…');
 }
 
 function withoutSecret(parameter: string): string {

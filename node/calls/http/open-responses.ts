@@ -72,9 +72,11 @@ export class OpenResponses {
 /** Whether the token, access key or member that a request was admitted with is still valid. */
 export async function isStillAuthenticated(
   authorization: string | undefined,
-  client: Pick<Client, 'member' | 'socket'>,
+  client: Pick<Client, 'member' | 'socket' | 'claim'>,
   authenticator: Authenticator,
 ): Promise<boolean> {
+  // A function's connections end with its process.
+  if (client.claim !== undefined) return true;
   if (authorization === undefined) return (await authenticator.vouchFor(client)) !== null;
   const accessKeyId = accessKeyIdOf(authorization);
   const mayWait = async (): Promise<void> => {};

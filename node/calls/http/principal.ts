@@ -1,4 +1,5 @@
 /** The authenticated caller of a request and its permissions. */
+import { type CallChain, tenantOfCaller } from '../../../protocols/schema/callers.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import { SCOPES, type Scope, type TokenId } from '../../../protocols/schema/token.ts';
@@ -16,6 +17,10 @@ export interface Principal {
   readonly trusted: boolean;
   /** The tenant that the caller is restricted to, or null if it may access all tenants. */
   readonly tenant: string | null;
+  /** The only functions that the caller may invoke, if there is such a list. */
+  readonly calls?: readonly string[];
+  /** Present if the caller is a function, which is the last of these. */
+  readonly callers?: CallChain;
 }
 
 /**
@@ -31,7 +36,23 @@ export type TokenRejection = 'UNKNOWN_TOKEN' | 'REVOKED' | 'EXPIRED' | 'UNDECIDE
 export type RouteScope = Scope | 'anyone' | 'probe';
 
 export const includes = (scope: Scope, needed: Scope): boolean =>
-  SCOPES.indexOf(scope) >= SCOPES.indexOf(needed);
+  needed === 'invoke' ? scope !== 'read' : SCOPES.indexOf(scope) >= SCOPES.indexOf(needed);
+
+/** What a gateway knows of a request that has arrived at a process's own endpoint. */
+export type FunctionClaim = Required<Pick<Principal, 'calls' | 'callers'>>;
+
+export function principalOfFunction({ calls, callers }: FunctionClaim): Principal {
+  const caller = callers.at(-1) ?? '';
+  return {
+    scope: 'invoke',
+    tokenId: null,
+    who: caller,
+    trusted: false,
+    tenant: tenantOfCaller(caller),
+    calls,
+    callers,
+  };
+}
 
 /** Finds the principal behind a credential. */
 export interface Principals {

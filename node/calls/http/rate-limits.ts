@@ -1,5 +1,5 @@
 /**
- * Per-caller rate limits. Requests are counted by token, by address for anonymous callers, and by member and tenant for
+ * Per-caller rate limits. Requests are counted by token or function, by address for anonymous callers, and by member and tenant for
  * forwarded requests. Trusted local users are exempt, because they could stop the node anyway.
  */
 import { LRUCache } from 'lru-cache';
@@ -67,17 +67,18 @@ export const publicCallCounter = ({ address }: Client): RateCounter => ({
 /** Returns null for a trusted local user. */
 export function callerCounter(
   client: Client,
-  { tokenId, tenant }: Principal,
+  { tokenId, tenant, callers }: Principal,
   kind: 'call' | 'other',
 ): RateCounter | null {
   if (client.member !== null)
     return tenant === null
       ? anonymousCounter(client)
       : { key: `tenant ${topTenantOf(tenant)} via ${client.member}`, factor: MEMBER_FACTOR };
-  if (tokenId === null) return null;
+  const id = tokenId ?? callers?.at(-1);
+  if (id === undefined) return null;
   return kind === 'call'
-    ? { key: `calls ${tokenId}`, factor: INVOCATION_FACTOR }
-    : { key: `token ${tokenId}`, factor: 1 };
+    ? { key: `calls ${id}`, factor: INVOCATION_FACTOR }
+    : { key: `token ${id}`, factor: 1 };
 }
 
 export function rateLimited({ max, leftMs }: Pick<Credits, 'max' | 'leftMs'>): ApiError {

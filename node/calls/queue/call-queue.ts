@@ -85,6 +85,10 @@ export class CallQueue<Refusal extends object, Item extends Queueable = Call> {
     return this.#entries[0]?.sinceMs;
   }
 
+  some(matches: (queued: QueuedCall<Item>) => boolean): boolean {
+    return this.#entries.some(matches);
+  }
+
   get isOverloaded(): boolean {
     return this.#overload.isActive(this.#owner.clock);
   }

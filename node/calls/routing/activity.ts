@@ -14,7 +14,7 @@ import {
 import type { Member } from '../../../protocols/schema/member.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -40,6 +40,8 @@ import { hasSucceeded } from './unanswered.ts';
 const TIMEOUT_MS = 2_000;
 /** The timeout for statistics of a time range, which nodes read from disk. */
 const RANGE_TIMEOUT_MS = 8_000;
+/** A node answers from its last readings, and a dead one must not hold up the list of tenants. */
+const MEMORY_TIMEOUT_MS = 500;
 const PARALLEL_REQUESTS = 32;
 
 export interface ActivityDependencies {
@@ -175,6 +177,16 @@ export class ClusterActivity {
       response?.type === 'call-overview' ? { ...response, node: member.name } : [],
     );
     return { ...combineOverviews(parts, this.#deps.stateStore), unreachable: unreachable(collected) };
+  }
+
+  /** The memory of each tenant with its sub-tenants, on the nodes that answer. Null until all members measure it. */
+  async memory(): Promise<ReadonlyMap<string, number> | null> {
+    if (!supports(this.#deps.stateStore.featureLevel, 'cpuUsage')) return null;
+    const sums = new Map<string, number>();
+    for (const { response } of await this.#collect(() => ({ type: 'tenant-memory' }), MEMORY_TIMEOUT_MS))
+      for (const { tenant, bytes } of response?.type === 'tenant-memory' ? response.tenants : [])
+        for (const name of lineageOf(tenant)) sums.set(name, (sums.get(name) ?? 0) + bytes);
+    return sums;
   }
 
   async instances(within: string | null): Promise<InstanceList> {

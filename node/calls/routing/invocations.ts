@@ -2,7 +2,7 @@
  * Everything that one node does for direct invocations: it routes calls, hosts instances and records their activity.
  */
 
-import { type BudgetBlock, fenceOf } from '../../../protocols/schema/budget.ts';
+import { type BudgetBlock, type CallUsage, fenceOf } from '../../../protocols/schema/budget.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import { lacksWebProcess } from '../../../protocols/schema/function.ts';
@@ -30,7 +30,7 @@ import { GatewayCalls } from './gateway-calls.ts';
 import { HostedWork } from './hosted-work.ts';
 import { Lease, type LeaseDependencies, type LeaseOptions, NEWS_WAIT_MS, POLL_MS } from './lease.ts';
 import { answerProbe, type LinkWatchOptions, PROBE_TASK } from './link-watch.ts';
-import { type ActivityRequest, answerActivity } from './node-activity.ts';
+import { type ActivityRequest, answerActivity, type NodeActivityDependencies } from './node-activity.ts';
 import type { Destination } from './node-links.ts';
 import { policyOf, TICK_MS } from './policy.ts';
 import { RefusalLog } from './refusal-log.ts';
@@ -61,6 +61,8 @@ export interface InvocationsDependencies
   readonly history?: CallHistory;
   /** Called for each version whose processes have worked in a period. */
   readonly onUse?: (taskId: string) => void;
+  /** Absent in simulations. */
+  readonly usage?: NodeActivityDependencies['usage'] & { takeCharges(): CallUsage[] };
   readonly tracing?: Tracing | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -235,7 +237,9 @@ export class Invocations implements DirectInvocations {
         const uses = sites.takeUses();
         for (const { taskId } of uses) this.#deps.onUse?.(taskId);
         this.#work.tick(uses);
-        this.#router.tick(uses, sites.takeCharges());
+        const cpuTime = this.#deps.usage?.takeCharges() ?? [];
+        const isCounted = supports(stateStore.featureLevel, 'cpuUsage');
+        this.#router.tick(uses, [...sites.takeCharges(), ...(isCounted ? cpuTime : [])]);
       }),
     ];
   }

@@ -1,6 +1,7 @@
 /** Answers other members' requests about this node's calls and processes. `ClusterActivity` combines the answers. */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { TenantMemory } from '../../../protocols/schema/budget.ts';
 import {
   MAX_OVERVIEW_CLASSES,
   MAX_OVERVIEW_FUNCTIONS,
@@ -30,7 +31,15 @@ const READ_WITHIN_MS = 500;
 
 export type ActivityRequest = Extract<
   ControlRequest,
-  { type: 'function-logs' | 'function-stats' | 'call-overview' | 'process-list' | 'process-stop' }
+  {
+    type:
+      | 'function-logs'
+      | 'function-stats'
+      | 'call-overview'
+      | 'process-list'
+      | 'process-stop'
+      | 'tenant-memory';
+  }
 >;
 
 export interface NodeActivityDependencies {
@@ -41,6 +50,7 @@ export interface NodeActivityDependencies {
   readonly unanswered: Pick<UnansweredVersions, 'of' | 'versions'>;
   readonly history?: CallHistory;
   readonly hosted: HostedProcesses;
+  readonly usage?: { memory(): TenantMemory } | undefined;
   readonly clock: Pick<Clock, 'nowMs'>;
 }
 
@@ -68,6 +78,8 @@ export async function answerActivity(
           .slice(0, MAX_OVERVIEW_FUNCTIONS)
           .map((task) => ({ tenant: tenantOf(task), name: task.name })),
       };
+    case 'tenant-memory':
+      return { type: request.type, tenants: deps.usage?.memory() ?? [] };
     case 'process-list': {
       // If the list must be truncated, keep the oldest processes, because a stuck process is likely to be old.
       const oldestFirst = processesWithin(request.within, deps).sort((a, b) => a.createdAtMs - b.createdAtMs);

@@ -99,8 +99,21 @@ export class Route {
     const peak = Math.max(this.#period.peak, this.#previous.peak) + lent;
     const inputSize = this.#period.inputSize ?? this.#previous.inputSize ?? null;
     const { unusableSlots, unreachable } = this.#balancer;
-    const load = { taskId: this.#task.id, concurrency: peak && peak + unusableSlots, inputSize };
+    const load = {
+      taskId: this.#task.id,
+      concurrency: peak && peak + unusableSlots,
+      inputSize,
+      ...(this.#isAwaited && { isAwaited: true as const }),
+    };
     return unreachable.length === 0 ? load : { ...load, unreachable };
+  }
+
+  /** Whether a function waits for a call that may never get a process, because that function has the quota. */
+  get #isAwaited(): boolean {
+    const patienceMs = this.#sent + this.#balancer.slots === 0 ? 0 : TICK_MS;
+    const stuck = (queued: QueuedCall<RoutedCall>): boolean =>
+      queued.call.callers !== undefined && this.#waitedMs(queued) >= patienceMs;
+    return this.#policy.isLimited && this.#queue.some(stuck);
   }
 
   /** Whether gateways should leave the function's calls to this route, which would send them to another node. */

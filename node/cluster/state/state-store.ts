@@ -244,6 +244,8 @@ export class StateStore implements StateMachine<ApplyResult> {
     | 'areSeveral'
     | 'weightOf'
     | 'weightsOf'
+    | 'networkRulesOf'
+    | 'hasNetworkRules'
     | 'accountsAfter'
   > {
     return this.#state.tenants;

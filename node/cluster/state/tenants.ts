@@ -10,6 +10,7 @@ import {
   lineageOf,
   type Tenant,
   type TenantAccount,
+  type TenantRules,
   tenantOf,
 } from '../../../protocols/schema/tenant.ts';
 import type { Row, RowOf } from './snapshot.ts';
@@ -70,6 +71,18 @@ export class TenantTable implements Table {
   /** The weights of `lineageOf(name)`. */
   weightsOf(name: string): number[] {
     return lineageOf(name).map((each) => this.weightOf(each));
+  }
+
+  /** The rules that bind a tenant, outermost first. A destination must pass all of them. */
+  networkRulesOf(name: string): TenantRules[] {
+    return lineageOf(name).flatMap((tenant) => {
+      const rules = this.#tenants.get(tenant)?.network;
+      return rules === undefined ? [] : [{ tenant, rules }];
+    });
+  }
+
+  hasNetworkRules(owned: { readonly tenant?: string }): boolean {
+    return !this.isEmpty && this.networkRulesOf(tenantOf(owned)).length > 0;
   }
 
   get(name: string): Tenant | undefined {
@@ -150,7 +163,8 @@ export class TenantTable implements Table {
       wayMs = 0,
       calls = 0,
       callMs = 0,
-    }: Partial<Pick<TenantAccount, 'runs' | 'wayMs' | 'calls' | 'callMs'>>,
+      cpuMs = 0,
+    }: Partial<Pick<TenantAccount, 'runs' | 'wayMs' | 'calls' | 'callMs' | 'cpuMs'>>,
   ): void {
     const today = dayOf(atMs);
     for (const name of this.#payersOf(tenant)) {
@@ -163,6 +177,7 @@ export class TenantTable implements Table {
           calls: bounded((known.calls ?? 0) + calls),
           callMs: bounded((known.callMs ?? 0) + callMs),
         }),
+        ...(cpuMs > 0 && { cpuMs: bounded((known.cpuMs ?? 0) + cpuMs) }),
         runs: known.runs + runs,
         wayMs: bounded(known.wayMs + wayMs),
         day,

@@ -12,6 +12,7 @@
  * the same descriptor as its runtime, so nothing in a frame is trusted.
  */
 import { type HandlerException, MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
+import type { Call as Invocation } from '../../../protocols/schema/invocation.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { MAX_CHUNK_BYTES } from '../../../protocols/stream/flow.ts';
 import { asBuffer } from '../../base/lib/bytes.ts';
@@ -74,6 +75,8 @@ export interface Call {
   readonly id: string;
   readonly event: Uint8Array;
   readonly traceparent?: string | undefined;
+  /** The runtime gets only the last of these, in `variables`. */
+  readonly callers?: Invocation['callers'] | undefined;
   /** Environment variables for the duration of the call. */
   readonly variables?: Readonly<Record<string, string>> | undefined;
 }
@@ -82,9 +85,15 @@ export type HandlerResponse = { readonly value: Uint8Array } | { readonly except
 
 export const headerField = (text: string): string => text.replace(/[^!-~]/g, '_') || '-';
 
-/** Tells a runtime which alias or version a call named, for the invoked ARN in its context. */
-export const qualifierVariables = (qualifier: string | undefined): Call['variables'] =>
-  qualifier === undefined ? undefined : { FSCHED_QUALIFIER: qualifier };
+/** Tells a runtime which alias or version a call named, for the invoked ARN in its context, and which function called. */
+export function callVariables({
+  qualifier,
+  callers,
+}: Pick<Invocation, 'qualifier' | 'callers'>): Call['variables'] {
+  const caller = callers?.at(-1);
+  if (qualifier === undefined && caller === undefined) return undefined;
+  return { ...(qualifier && { FSCHED_QUALIFIER: qualifier }), ...(caller && { FSCHED_CALLER: caller }) };
+}
 
 export const invalid = (problem: string) =>
   fail(

@@ -121,7 +121,7 @@ function checkNetwork({
     return finding(
       what,
       'missing',
-      'any function can request access to the network of this machine: remove --allow-network',
+      'tenants without network rules share the network of this machine: give them rules (fsched tenants set --network), and remove --allow-network',
     );
   if (allowDial.length > 0) {
     const message = `callers and members can make this node connect to ${allowDial.join(', ')}: remove --allow-dial unless members, webhooks or brokers are there`;
@@ -138,6 +138,6 @@ function checkNetwork({
   return finding(
     what,
     'ok',
-    `sandboxed programs have no network access, and --allow-dial is not set${exception}`,
+    `sandboxed programs reach only what their tenant's network rules allow, and --allow-dial is not set${exception}`,
   );
 }

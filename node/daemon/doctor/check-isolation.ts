@@ -8,6 +8,7 @@ import { orNull, succeeds } from '../../base/lib/or-null.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { formatUidRange } from '../../base/os/uid-range.ts';
 import { resolveProgram } from '../../worker/command.ts';
+import { openMachine, tryTable } from '../../worker/firewall/requirements.ts';
 import { openIsolation, UNFILTERED } from '../../worker/isolation/open-isolation.ts';
 import { chooseRunAs, resolveIdentity, warningOf } from '../../worker/isolation/run-user.ts';
 import { IsolationError, type IsolationOptions, UNLIMITED } from '../../worker/isolation/types.ts';
@@ -60,9 +61,13 @@ async function checkUser(runAs: IsolationOptions['runAs'], sandboxed: boolean): 
   }
 }
 
-const lacksAll = (cause: string): SandboxLacks => ({ writableLayer: cause, privatePort: cause });
+const lacksAll = (cause: string): SandboxLacks => ({
+  writableLayer: cause,
+  privatePort: cause,
+  networkRules: cause,
+});
 
-const describeLacks = ({ writableLayer, privatePort }: SandboxLacks): Finding[] => [
+const describeLacks = ({ writableLayer, privatePort, networkRules }: SandboxLacks): Finding[] => [
   writableLayer === undefined
     ? finding('layers', 'ok', 'servers and images get a writable layer, and volumes work')
     : finding(
@@ -73,6 +78,13 @@ const describeLacks = ({ writableLayer, privatePort }: SandboxLacks): Finding[] 
   privatePort === undefined
     ? finding('ports', 'ok', 'the ports of servers with network access are private')
     : finding('ports', 'missing', `other programs can reach servers with network access: ${privatePort}`),
+  networkRules === undefined
+    ? finding('network rules', 'ok', "nftables enforces the tenants' network rules")
+    : finding(
+        'network rules',
+        'missing',
+        `tenants with network rules get no network access here: ${networkRules}`,
+      ),
 ];
 
 /** Layers depend on the file system, so the test uses that of the data directory if it can. */
@@ -103,6 +115,9 @@ async function checkSandbox(
     );
     const { seccomp, sandbox } = isolator.describe(null);
     await isolator[Symbol.asyncDispose]();
+    const machine = await openMachine(isolator, searchPath, own.clock);
+    const networkRules = machine.ok ? await tryTable(machine.value) : machine.error;
+    const lacks = { ...isolator.lacks, ...(networkRules !== null && { networkRules }) };
     const found = seccomp
       ? finding(
           'sandbox',
@@ -110,10 +125,7 @@ async function checkSandbox(
           sandbox === 'launcher' || !bubblewrap.ok ? 'provided by the launcher' : bubblewrap.value,
         )
       : finding('sandbox', 'missing', UNFILTERED);
-    return [
-      found,
-      ...describeLacks(config.sandbox === 'off' ? lacksAll('--sandbox is off') : isolator.lacks),
-    ];
+    return [found, ...describeLacks(config.sandbox === 'off' ? lacksAll('--sandbox is off') : lacks)];
   } catch (error) {
     if (!(error instanceof IsolationError)) throw error;
     const refused = typeof error.cause === 'string' ? `${error.cause}: ` : '';

@@ -1,6 +1,6 @@
 /** Creates, changes and deletes tenants, and reports their usage. */
 
-import { type Answer, conflict, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, badRequest, conflict, succeed } from '../../../protocols/schema/outcome.ts';
 import {
   DEFAULT_TENANT,
   isWithin,
@@ -9,6 +9,7 @@ import {
   type Tenant,
   tenantOf,
 } from '../../../protocols/schema/tenant.ts';
+import { parseNetworkRule } from '../../base/net/network-rules.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { dayOf } from '../../cluster/state/tenants.ts';
 import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
@@ -26,8 +27,14 @@ export interface TenantView {
   readonly endedRuns: number;
   readonly calls: number;
   readonly callMs: number;
+  readonly cpuMs: number;
   readonly wayMs: number;
   readonly wayMsToday: number;
+}
+
+export interface TenantSettings extends Pick<Tenant, 'weight' | 'limits' | 'retention'> {
+  /** Null removes the network rules. If absent, they are unchanged. */
+  readonly network?: Tenant['network'] | null;
 }
 
 /** The tenant limit bounds the work of the scheduler, which compares all tenants whenever capacity becomes free. */
@@ -54,10 +61,7 @@ export class TenantService {
     return [...first, ...known].map((tenant) => this.#view(tenant));
   }
 
-  async put(
-    name: string,
-    wanted: Pick<Tenant, 'weight' | 'limits' | 'retention'>,
-  ): Promise<Answer<TenantView>> {
+  async put(name: string, { network: rules, ...wanted }: TenantSettings): Promise<Answer<TenantView>> {
     const { stateStore, propose, clock } = this.#deps;
     const { tenants } = stateStore;
     const [missingParent] = lineageOf(name).filter(
@@ -70,18 +74,28 @@ export class TenantService {
       return conflict(`the cluster has reached the limit of ${MAX_TENANTS} tenants; delete one first`);
     const supported = wanted.retention && requireFeature('runHistory', this.#deps);
     if (supported?.ok === false) return supported;
+    const checked = rules ? this.#checkRules(rules) : null;
+    if (checked?.ok === false) return checked;
     const emptied = requireFeature('reusedTenantNames', this.#deps);
     if (!emptied.ok && !isTenant(stateStore, name) && hasLeftovers(stateStore, name)) return emptied;
     const cleared = known === undefined ? await this.#removeDependents(name) : null;
     if (cleared?.ok === false) return cleared;
     // An older client sends no retention settings. Keep the stored ones, because a reset could delete results.
-    const tenant: Tenant = { ...known, name, ...wanted, createdAtMs: known?.createdAtMs ?? clock.nowMs() };
+    // The same goes for network rules, whose removal would open the network.
+    const { network: stored, ...kept } = tenants.get(name) ?? { createdAtMs: clock.nowMs() };
+    const network = rules === undefined ? stored : rules;
+    const tenant: Tenant = { ...kept, name, ...wanted, ...(network && { network: [...new Set(network)] }) };
     const outcome = await propose({ type: 'tenant-put', tenant });
     if (!outcome.ok) return unavailable(outcome.error);
     if (outcome.value.ok) return succeed(this.#view(tenant));
     return conflict(
       `a deleted tenant ${name} left tasks, or runs that unfinished runs depend on: delete the tasks and let the runs finish first`,
     );
+  }
+
+  #checkRules(rules: readonly string[]): Answer<void> {
+    const invalid = rules.map(parseNetworkRule).find((parsed) => !parsed.ok);
+    return invalid === undefined ? requireFeature('networkRules', this.#deps) : badRequest(invalid.error);
   }
 
   async delete(name: string): Promise<Answer<void>> {
@@ -138,6 +152,7 @@ export class TenantService {
       endedRuns: account?.runs ?? 0,
       calls: account?.calls ?? 0,
       callMs: account?.callMs ?? 0,
+      cpuMs: account?.cpuMs ?? 0,
       wayMs: (account?.wayMs ?? 0) + unchargedMs,
     };
   }

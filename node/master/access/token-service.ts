@@ -75,6 +75,9 @@ export class TokenService {
       const supported = requireFeature('lambda', this.#deps);
       if (!supported.ok) return supported;
     }
+    const known =
+      request.kind === 'api' && request.scope === 'invoke' && requireFeature('invokeTokens', this.#deps);
+    if (known && !known.ok) return known;
     const manages =
       request.kind === 'api' &&
       (request.scope === 'operate' || request.scope === 'admin') &&
@@ -167,12 +170,12 @@ export class TokenService {
   }
 }
 
-const rightsOf = ({
-  scope,
-  tenant,
-}: Pick<ApiToken, 'scope' | 'tenant'>): Pick<ApiToken, 'scope' | 'tenant'> => ({
+type Rights = Pick<ApiToken, 'scope' | 'tenant' | 'calls'>;
+
+const rightsOf = ({ scope, tenant, calls }: Rights): Rights => ({
   scope,
   ...(tenant !== undefined && { tenant }),
+  ...(calls !== undefined && { calls }),
 });
 
 const unknown = (id: TokenId): Answer<never> => notFound(`there is no token ${id}; GET /tokens lists them`);

@@ -6,6 +6,7 @@ import {
   type Outlet,
   parseDestination,
 } from '../../../protocols/schema/async-event.ts';
+import { callerOf, MAX_CHAIN } from '../../../protocols/schema/callers.ts';
 import { CREDENTIALS } from '../../../protocols/schema/event-source.ts';
 import { queueAt } from '../../../protocols/schema/event-source-fields.ts';
 import { ENDPOINT_VARIABLES } from '../../../protocols/schema/event-source-mapping.ts';
@@ -80,12 +81,18 @@ export class Courier {
   }
 
   /** The idempotency key makes a delivery that a new master repeats create no second run. */
-  async #call(functionName: string, { tenant, kind }: Outlet, outcome: Outcome): Promise<Sent> {
+  async #call(
+    functionName: string,
+    { tenant, kind, functionName: source }: Outlet,
+    outcome: Outcome,
+  ): Promise<Sent> {
     const { history, runs } = this.#deps;
-    const { id, asyncEvent, traceparent } = outcome.run.spec;
+    const { id, asyncEvent, traceparent, callers } = outcome.run.spec;
     const hops = (asyncEvent?.hops ?? 0) + 1;
     if (hops > MAX_HOPS)
       return giveUp(`the event has passed ${MAX_HOPS} destinations, so they may form a loop`);
+    if (callers?.length === MAX_CHAIN)
+      return giveUp(`the event has passed ${MAX_CHAIN} functions, so they may form a loop`);
     const parameters = recordOf(outcome);
     if (Buffer.byteLength(parameters) > MAX_RECORD_BYTES) return giveUp(TOO_LARGE);
     const idempotencyKey = `→ ${id} ${kind}`;
@@ -101,6 +108,8 @@ export class Courier {
       maxSlowdown: null,
       asyncEvent: { defaultRetries: 2, hops },
       ...(traceparent !== undefined && { traceparent }),
+      // A loop can consist of calls and destinations.
+      ...(callers && { callers: [...callers, callerOf({ tenant, name: source })] }),
     });
     if (submitted.ok) return succeed(undefined);
     const { code, message, retryAfterSeconds } = submitted.error;

@@ -13,7 +13,7 @@ import { supports } from '../../../protocols/schema/features.ts';
 import { lastIdleTimeoutMs } from '../../../protocols/schema/function.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { Policy } from '../../calls/routing/policy.ts';
+import { type Policy, TICK_MS } from '../../calls/routing/policy.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { bestCandidate, blockSize, budgetFor, nextBlock } from './block-placement.ts';
 import { heldByNode, type NodeCandidate } from './candidates.ts';
@@ -26,6 +26,9 @@ import { scaleDown } from './scale-down.ts';
 const DEFER_MS = 1_000;
 /** The idle timeout of an always-on version that is replaced or over its quota, whose background work must end. */
 const OUTDATED_IDLE_MS = 1_000;
+
+/** A process beyond the quota is not taken back before its call has had this time to reach it. */
+const EXCESS_MS = 3_000;
 
 /** Whether other work waits for a CPU, or for a slot under a limit that the function counts against. */
 export interface Contention {
@@ -44,6 +47,7 @@ export class FunctionScaler {
   readonly #deps: FunctionScalerDependencies;
   #usedAtMs = new Map<string, number>();
   #defersUntilMs = 0;
+  #exceededAtMs = Number.NEGATIVE_INFINITY;
   #holds = 0;
   /** The evidence against which each block's ways were last checked. */
   readonly #sizedFor = new WeakMap<BudgetBlock, readonly unknown[]>();
@@ -85,8 +89,12 @@ export class FunctionScaler {
    */
   grow(): boolean {
     const { policy } = this.budget;
-    const hasGrown = policy.isReserved ? this.#growReserved(policy) : this.#growUnreserved(policy);
+    const exceedsQuota = this.#mayExceedQuota(policy);
+    const hasGrown = policy.isReserved
+      ? this.#growReserved(policy, exceedsQuota)
+      : this.#growUnreserved(policy, exceedsQuota);
     if (hasGrown) this.grownAtMs = this.#deps.clock.monotonicMs();
+    if (hasGrown && exceedsQuota) this.#exceededAtMs = this.grownAtMs;
     this.shortage =
       hasGrown || this.budget.candidates.effective(this.budget.activeBlocks()) >= this.budget.needed
         ? null
@@ -199,9 +207,18 @@ export class FunctionScaler {
     return isHeld || this.budget.needed > 0 || this.#usedAtMs.size > 0 || hasFaults;
   }
 
+  /** One process at a time, because the report that asks for it stands until the next. */
+  #mayExceedQuota({ isLimited }: Policy): boolean {
+    const { loads, demands, clock } = this.#deps;
+    if (!isLimited || !loads.isAwaited(this.task.id)) return false;
+    if (this.budget.active > 0 && clock.monotonicMs() - this.#exceededAtMs < TICK_MS) return false;
+    return demands.mayExceedQuota(this.budget.typicalCall());
+  }
+
   #isExcess({ spec, isAllocated }: BudgetBlock, { isLimited, isReserved }: Policy): boolean {
     const { demands, ledger } = this.#deps;
     if (isAllocated !== isReserved) return true;
+    if (this.#deps.clock.monotonicMs() - this.#exceededAtMs < EXCESS_MS) return false;
     return isLimited && (demands.isOverQuota(spec) || demands.isOverLimit(spec, () => ledger.returning()));
   }
 
@@ -237,10 +254,10 @@ export class FunctionScaler {
     });
   }
 
-  #growUnreserved({ isLimited }: Policy): boolean {
+  #growUnreserved({ isLimited }: Policy, exceedsQuota: boolean): boolean {
     const { stateStore, ledger, demands } = this.#deps;
     const need = this.budget.need();
-    if (isLimited && demands.limitReached(this.budget.typicalCall()) !== null) return false;
+    if (isLimited && !exceedsQuota && demands.limitReached(this.budget.typicalCall()) !== null) return false;
     if (this.budget.active < budgetFor(need) && this.spreader.completeMove()) return true;
     const [idle] = this.budget.active < budgetFor(need) ? this.budget.idle() : [];
     if (idle !== undefined) {
@@ -265,14 +282,17 @@ export class FunctionScaler {
     return false;
   }
 
-  #growReserved(policy: Policy): boolean {
+  #growReserved(policy: Policy, exceedsQuota: boolean): boolean {
     const { ledger, demands } = this.#deps;
     const { room, processes } = this.budget.need();
     if (this.budget.active >= processes) return false;
     for (const block of room > 0 ? [...this.budget.idle(), undefined] : this.budget.idle()) {
       const spec = this.budget.spec(block);
       const pinnedTo = block ? { node: block.assignment.node, domain: block.assignment.domain } : null;
-      const placement = demands.place({ ...spec, pinnedTo, unfit: [...this.budget.unfit.keys()] });
+      const placement = demands.place(
+        { ...spec, pinnedTo, unfit: [...this.budget.unfit.keys()] },
+        exceedsQuota,
+      );
       if (placement === null || this.budget.unfit.has(placement.node)) continue;
       const fields = {
         spec,

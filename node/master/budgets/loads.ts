@@ -59,6 +59,15 @@ export class Loads {
     return [...(this.#byTask.get(taskId)?.values() ?? [])].flatMap(({ unreachable }) => unreachable ?? []);
   }
 
+  isAwaited(taskId: string): boolean {
+    return (
+      this.#byTask
+        .get(taskId)
+        ?.values()
+        .some(({ isAwaited }) => isAwaited) ?? false
+    );
+  }
+
   hasCalls(taskId: string): boolean {
     return this.#byTask.has(taskId);
   }

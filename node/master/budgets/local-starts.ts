@@ -55,7 +55,7 @@ export function createLocalStarts(
     if (notice === undefined) return fail('the node is still starting');
     if (stateStore.isDrained(self)) return fail('the node is drained');
     if (!stateStore.volumes.areOn(task, self)) return fail(`${stateStore.volumes.describe(task)}`);
-    if (!canRun(task, notice))
+    if (!canRun(task, notice, stateStore.tenants))
       return fail('the node lacks its runtime, a build of its dependencies, its image or network access');
     const { cpus = 0, memoryBytes = 0 } = task.needs ?? {};
     const domain = notice.domains.find((each) => each.cpus.length >= cpus);

@@ -3,6 +3,7 @@
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Dependencies } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import type { BuildOrder, BuildService } from './build-service.ts';
@@ -10,6 +11,7 @@ import type { Draft } from './draft-types.ts';
 import { platformsFor } from './platform-builds.ts';
 
 export interface DeployBuildDependencies extends ClusterState {
+  readonly stateStore: ClusterState['stateStore'] & Pick<StateStore, 'tenants'>;
   /** The nodes that accept runs. */
   readonly nodes: () => readonly CapacityNotice[];
   readonly builds: Pick<BuildService, 'find' | 'resolve' | 'install'>;
@@ -43,11 +45,11 @@ export async function buildDependencies(
 async function findOrBuild(
   { task, declared, inherited }: Draft,
   { upgrade, ...listeners }: BuildOptions,
-  { builds, nodes, propose, discard }: DeployBuildDependencies,
+  { builds, nodes, stateStore, propose, discard }: DeployBuildDependencies,
 ): Promise<Answer<Dependencies | null>> {
   if (declared === null) return succeed(null);
   const { runtime, manifest, source } = declared;
-  const platforms = platformsFor(task, runtime, nodes());
+  const platforms = platformsFor(task, runtime, { nodes, stateStore });
   // An update or a rollback keeps the exact package versions, even if the function's dependencies have been upgraded
   // since.
   const own = inherited?.runtime === runtime && inherited.manifest === manifest ? inherited : undefined;

@@ -49,7 +49,7 @@ export async function buildCode(
   // The builds of release 0.5.0, whose key lacks the second part, dropped the site's access rules.
   if (source.settings?.static !== undefined) inputs.push(source.settings.static, 'with access rules');
   const ofSecrets = digestSecrets(secrets, secretKey);
-  const candidates = platformsFor(source, runtime, deps.nodes())
+  const candidates = platformsFor(source, runtime, deps)
     .filter((platform) => dependencies?.environments.some((each) => each.platform === platform) ?? true)
     .map((platform) => {
       const key = hashOf('build', platform, ofSecrets, ...inputs);

@@ -216,7 +216,11 @@ export class VersionCommitter {
       neededWays: this.#deps.neededWays(task),
       wayLimit: Math.min(...wayQuotas(stateStore, task).map(({ ways }) => ways)),
     });
-    const warnings = [...findings.warnings, ...missing, ...sandboxWarnings(task, nodes())];
+    const warnings = [
+      ...findings.warnings,
+      ...missing,
+      ...sandboxWarnings(task, nodes(), stateStore.tenants),
+    ];
     // A project's aliases were committed with its versions, so they exist by now.
     const hasAlias = (alias: string) =>
       stateStore.aliases.get({ tenant, functionName: name, name: alias }) !== undefined;

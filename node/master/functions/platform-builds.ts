@@ -13,13 +13,17 @@ import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { fitsSystem } from '../../base/lib/system-platform.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
+import { whyNoNetwork } from '../scheduler/filters/platform.ts';
 import type { BuildService } from './build-service.ts';
 
 const PERIOD_MS = 5_000;
 const RETRY_AFTER_MS = 600_000;
 
 export interface PlatformBuildsDependencies {
-  readonly stateStore: Pick<StateStore, 'tasks' | 'task' | 'taskNamed' | 'aliasesUsing' | 'activeRuns'>;
+  readonly stateStore: Pick<
+    StateStore,
+    'tasks' | 'task' | 'taskNamed' | 'aliasesUsing' | 'activeRuns' | 'tenants'
+  >;
   /** The nodes that accept runs. */
   readonly nodes: () => readonly CapacityNotice[];
   readonly builds: Pick<BuildService, 'install'>;
@@ -30,12 +34,16 @@ export interface PlatformBuildsDependencies {
 
 /** The platforms of the nodes that the function may use, the most common first. */
 export function platformsFor(
-  { settings, deployment }: Pick<Task, 'settings' | 'deployment'>,
+  task: Pick<Task, 'settings' | 'deployment' | 'tenant'>,
   runtime: Runtime,
-  nodes: readonly CapacityNotice[],
+  {
+    nodes,
+    stateStore,
+  }: Pick<PlatformBuildsDependencies, 'nodes'> & { stateStore: Pick<StateStore, 'tenants'> },
 ): readonly string[] {
-  const usable = nodes.filter(
-    (node) => (settings?.network !== true || node.allowsNetwork === true) && fitsSystem(deployment, node),
+  const { deployment } = task;
+  const usable = nodes().filter(
+    (node) => whyNoNetwork(task, node, stateStore.tenants) === null && fitsSystem(deployment, node),
   );
   const requirement = requirementOf(deployment) ?? { runtime, versions: '' };
   const groups = Map.groupBy(
@@ -61,14 +69,14 @@ export class PlatformBuilds extends PeriodicService {
     const task = this.#deps.stateStore.task(taskId);
     const dependencies = task?.deployment?.dependencies;
     if (task === undefined || !dependencies || purpose === 'build') return null;
-    const platforms = platformsFor(task, dependencies.runtime, this.#deps.nodes());
+    const platforms = platformsFor(task, dependencies.runtime, this.#deps);
     if (dependencies.environments.some(({ platform }) => platforms.includes(platform))) return null;
     const next = this.#nextPlatform(task, dependencies);
     return next === undefined ? null : `its dependencies are being built for ${next}`;
   }
 
   #nextPlatform(task: Task, { runtime, environments }: Dependencies): string | undefined {
-    return platformsFor(task, runtime, this.#deps.nodes()).find(
+    return platformsFor(task, runtime, this.#deps).find(
       (platform) =>
         !environments.some((each) => each.platform === platform) &&
         !this.#retryAtMs.has(`${task.id} ${platform}`),

@@ -1,40 +1,65 @@
-/** Warns at deploy about the nodes whose sandbox cannot give a function what it should have. Pure. */
-import type { CapacityNotice, SandboxLacks } from '../../../protocols/schema/capacity.ts';
+/** Tells a deploy about the nodes whose sandbox cannot give a function what it should have. Pure. */
+import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import { isServer, wantsLayer } from '../../../protocols/schema/function.ts';
+import { type Answer, conflict, succeed } from '../../../protocols/schema/outcome.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { TenantTable } from '../../cluster/state/tenants.ts';
+import { type NetworkOffer, NOT_ALLOWED, whyNoNetwork } from '../scheduler/filters/platform.ts';
 
 const MAX_NAMED = 5;
-const CONSEQUENCES: Readonly<Record<keyof SandboxLacks, string>> = {
+const CONSEQUENCES = {
   writableLayer: 'its files are read-only',
   privatePort: "other programs and functions can reach its server's port without a token",
   opt: 'its layers are searched, but paths under /opt do not exist',
 };
 
-type Node = Pick<CapacityNotice, 'name' | 'allowsNetwork' | 'sharesNetwork' | 'sandboxLacks'>;
+type Node = NetworkOffer & Pick<CapacityNotice, 'name'>;
+type Tenants = Pick<TenantTable, 'hasNetworkRules'>;
 
-export function sandboxWarnings(task: Task, nodes: readonly Node[]): string[] {
-  const network = task.settings?.network;
-  const hosts = nodes.filter(({ allowsNetwork }) => network !== true || allowsNetwork === true);
-  const affected = {
-    writableLayer: wantsLayer(task) ? hosts : [],
-    privatePort:
-      isServer(task) && hasBehaviour(task, 'privatePort')
-        ? hosts.filter(({ sharesNetwork }) => network ?? sharesNetwork)
-        : [],
-  };
-  return (['writableLayer', 'privatePort'] as const).flatMap((feature) =>
-    warnAbout(feature, affected[feature]),
+/** Refuses a function to which no node can give the connections that it needs. */
+export function requireNetwork(
+  task: Pick<Task, 'name' | 'settings' | 'tenant'>,
+  nodes: readonly Node[],
+  tenants: Tenants,
+): Answer<void> {
+  const causeOf = (node: NetworkOffer): string | null => whyNoNetwork(task, node, tenants);
+  const causes = nodes.length === 0 ? [causeOf({})] : nodes.map(causeOf);
+  if (causes.includes(null)) return succeed(undefined);
+  if (causes.some((cause) => cause !== NOT_ALLOWED))
+    return conflict(`no node can run ${task.name}: ${byCause(nodes, causeOf).join('; ')}`);
+  return conflict(
+    `${task.name} needs network access, which no node allows: have an admin list its destinations, as in "fsched tenants set ${tenantOf(task)} --network public,127.0.0.1:5432", or start nodes with --allow-network`,
   );
+}
+
+export function sandboxWarnings(task: Task, nodes: readonly Node[], tenants: Tenants): string[] {
+  const causeOf = (node: Node): string | null => whyNoNetwork(task, node, tenants);
+  const hosts = nodes.filter((node) => causeOf(node) === null);
+  const exposing = hosts.filter(({ sharesNetwork }) => task.settings?.network ?? sharesNetwork);
+  return [
+    ...warnAbout('writableLayer', wantsLayer(task) ? hosts : []),
+    ...warnAbout('privatePort', isServer(task) && hasBehaviour(task, 'privatePort') ? exposing : []),
+    ...byCause(nodes, (node) => {
+      const cause = causeOf(node);
+      return cause === null || cause === NOT_ALLOWED ? null : `it will not run, because ${cause}`;
+    }),
+  ];
 }
 
 export const layerWarnings = (nodes: readonly Node[]): string[] => warnAbout('opt', nodes);
 
-function warnAbout(feature: keyof SandboxLacks, nodes: readonly Node[]): string[] {
-  const lacking = nodes.filter(({ sandboxLacks }) => sandboxLacks?.[feature] !== undefined);
-  return [...Map.groupBy(lacking, ({ sandboxLacks }) => sandboxLacks?.[feature])].map(([cause, same]) => {
+const warnAbout = (feature: keyof typeof CONSEQUENCES, nodes: readonly Node[]): string[] =>
+  byCause(nodes, ({ sandboxLacks = {} }) =>
+    sandboxLacks[feature] === undefined ? null : `${CONSEQUENCES[feature]}: ${sandboxLacks[feature]}`,
+  );
+
+/** Returns one line for each cause, with the names of its nodes. */
+function byCause(nodes: readonly Node[], causeOf: (node: Node) => string | null): string[] {
+  return [...Map.groupBy(nodes, causeOf)].flatMap(([cause, same]) => {
     const names = same.slice(0, MAX_NAMED).map(({ name }) => name);
     const more = same.length > MAX_NAMED ? ` and ${same.length - MAX_NAMED} more` : '';
-    return `on ${names.join(', ')}${more}, ${CONSEQUENCES[feature]}: ${cause}`;
+    return cause === null ? [] : [`on ${names.join(', ')}${more}, ${cause}`];
   });
 }

@@ -38,6 +38,7 @@ import type { Upload } from '../requests.ts';
 import { requireOptions } from '../runs/option-checks.ts';
 import { SOURCE_BYTES } from './find-start.ts';
 import { requireFreeHost } from './host-names.ts';
+import { requireNetwork } from './sandbox-warnings.ts';
 
 export interface TaskServiceOptions {
   readonly maxUploadBytes: number;
@@ -169,7 +170,11 @@ export class TaskService {
       );
     }
     const allowed = requireOptions({ needs }, this.#deps);
-    if (!allowed.ok || settings === undefined) return allowed;
+    if (!allowed.ok) return allowed;
+    const notices = stateStore.members().flatMap(({ id }) => statusCache.get(id)?.notice ?? []);
+    const owned = { ...(settings && { settings }), ...(tenant !== undefined && { tenant }) };
+    const network = requireNetwork({ name, ...owned }, notices, stateStore.tenants);
+    if (settings === undefined) return network;
     const host =
       settings.url &&
       requireFreeHost(
@@ -185,9 +190,7 @@ export class TaskService {
       const supported = requireFeature(feature, this.#deps);
       if (!supported.ok) return supported;
     }
-    if (!settings.network || stateStore.members().some(({ id }) => statusCache.get(id)?.notice.allowsNetwork))
-      return succeed(undefined);
-    return conflict(`${name} needs network access, which no node allows: start nodes with --allow-network`);
+    return network;
   }
 
   /** Makes an upload the newest version of its function. A quorum must already have its file. */

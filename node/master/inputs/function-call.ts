@@ -165,6 +165,8 @@ type FunctionFields = Pick<
   | 'inputs'
   | 'outputs'
   | 'network'
+  | 'identity'
+  | 'callers'
   | 'graceMs'
   | 'healthPath'
   | 'volumes'
@@ -209,6 +211,8 @@ export function dispatchFields(
     inputSize: call.inputSize,
     ...(args.value !== null && { args: args.value }),
     ...(settings.network !== undefined && { network: settings.network }),
+    ...(settings.calls?.length && { identity: { name: task.name, calls: settings.calls } }),
+    ...(spec.callers !== undefined && { callers: spec.callers }),
     ...(settings.graceMs !== undefined && { graceMs: settings.graceMs }),
     ...(settings.healthPath !== undefined && { healthPath: settings.healthPath }),
     ...(settings.volumes !== undefined && { volumes: settings.volumes }),

@@ -175,7 +175,9 @@ export class BenchmarkService {
     const task = stateStore.task(request.taskId) ?? {};
     const all = domains();
     const open = all.filter(({ takesRuns }) => takesRuns !== false);
-    const fit = open.filter(({ node }) => canRun(task, statusCache.get(node)?.notice ?? {}));
+    const fit = open.filter(({ node }) =>
+      canRun(task, statusCache.get(node)?.notice ?? {}, this.#deps.stateStore.tenants),
+    );
     const able = fit.filter(
       ({ node }) => !statusCache.get(node)?.notice.missingInterpreters?.includes(programOf(request)),
     );

@@ -61,7 +61,7 @@ export function baseDispatch(
     ...(task.entry !== undefined && { entry: task.entry }),
     ...(task.environment !== undefined && !isBuild && { environment: task.environment }),
     ...fields.value,
-    ...cpuSettings(spec, stateStore),
+    ...tenantSettings(spec, stateStore),
   };
   return succeed(dispatch);
 }
@@ -76,11 +76,13 @@ function timeLimits(
   return { timeLimitMs: Math.min(timeLimitMs, finishWithinMs), finishWithinMs };
 }
 
-function cpuSettings(spec: RunSpec, stateStore: StateStore): Pick<Dispatch, 'lowPriority' | 'tenant'> {
+function tenantSettings(spec: RunSpec, stateStore: StateStore): Pick<Dispatch, 'lowPriority' | 'tenant'> {
   const name = tenantOf(spec);
   const weights = stateStore.tenants.weightsOf(name);
   const isLow = spec.purpose === 'run' && isBestEffort(spec) && spec.needs?.cpus === undefined;
-  return { tenant: { name, weights }, ...(isLow && { lowPriority: true }) };
+  const hasNetworkRules = stateStore.tenants.hasNetworkRules(spec);
+  const tenant = { name, weights, ...(hasNetworkRules && { hasNetworkRules }) };
+  return { tenant, ...(isLow && { lowPriority: true }) };
 }
 
 /** Decrypts the secrets. A run's secret overrides the task's secret of the same name. */

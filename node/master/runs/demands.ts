@@ -4,6 +4,7 @@
  */
 
 import { type BudgetBlock, processesOf } from '../../../protocols/schema/budget.ts';
+import { MAX_CHAIN } from '../../../protocols/schema/callers.ts';
 import { MAX_WAYS } from '../../../protocols/schema/fields.ts';
 import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
@@ -119,6 +120,16 @@ export class Demands {
     return this.#obstacle({ ...demand, ways: 1 });
   }
 
+  /**
+   * Whether work for which a function waits may start although its tenant's runs or ways are used up. The callers that
+   * use them cannot end before it does. The longest chain of calls bounds the excess.
+   */
+  mayExceedQuota(demand: Demand): boolean {
+    const { shares, limits } = this.#deps;
+    if (this.isOverQuota(demand) || limits.obstacle(demand) !== null) return false;
+    return shares.processHeadroom(tenantOf(demand)).every(({ room }) => room > -MAX_CHAIN);
+  }
+
   #obstacle(demand: Demand): string | null {
     const reached = this.#deps.shares.obstacle(demand) ?? this.#deps.limits.obstacle(demand);
     const room = reached === null ? this.wayRoom(tenantOf(demand)) : null;
@@ -187,9 +198,9 @@ export class Demands {
   }
 
   /** Finds free capacity within the limits of tenant and function. Reserve the result before the next `await`. */
-  place(demand: Demand): WayPlacement | null {
+  place(demand: Demand, exceedsQuota = false): WayPlacement | null {
     const { scheduler, kept, changed } = this.#deps;
-    if (this.#obstacle(demand) !== null) return null;
+    if (!exceedsQuota && this.#obstacle(demand) !== null) return null;
     const queue = [{ spec: demand }];
     const [step] = scheduler.plan(queue, new Set(kept));
     this.lacksCapacity ||= step === undefined;

@@ -79,7 +79,7 @@ export const replayKeyOf = (runId: string): string => `↻ ${runId}`;
  * @param to an alias or a version that replaces this choice
  */
 export function replayOf({ spec }: Run, to?: string): Answer<Omit<SubmitRequest, 'parameters'>> {
-  const { id, functionName = '', qualifier = '', inputs, outputs, asyncEvent = {} } = spec;
+  const { id, functionName = '', qualifier = '', inputs, outputs, callers, asyncEvent = {} } = spec;
   if (spec.secrets.length > 0)
     return conflict(
       `run ${id} had secrets of its own, which are not retained; submit its event again with them`,
@@ -97,6 +97,7 @@ export function replayOf({ spec }: Run, to?: string): Answer<Omit<SubmitRequest,
     ...options,
     ...(inputs && { inputs }),
     ...(outputs && { outputs }),
+    ...(callers && { callers }),
     tenant: tenantOf(spec),
     functionName: referenceOfOutlet({ functionName, qualifier: to ?? alias }),
     timeLimitMs: timeLimitMs ?? null,

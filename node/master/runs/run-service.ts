@@ -204,6 +204,7 @@ export class RunService {
         ...needsOf(task, request.needs),
         ...qualifierOf(task, request.functionName, stateStore.featureLevel),
         ...request.item,
+        ...(request.callers && { callers: request.callers }),
       };
       const whole = { ...own, ...eventFieldsOf(request, task, own, stateStore) };
       const refusal = backlogRefusal(whole, stateStore);

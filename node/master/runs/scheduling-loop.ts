@@ -61,6 +61,10 @@ export interface SchedulingLoopDependencies extends SchedulingStateDependencies 
   readonly backpressure?: () => string | null;
 }
 
+/** Whether a function waits for the run. */
+const isAwaited = ({ callers, asyncEvent }: RunSpec): boolean =>
+  callers !== undefined && asyncEvent === undefined;
+
 export class SchedulingLoop {
   readonly demands: Demands;
   readonly measured: MeasuredUse;
@@ -173,6 +177,10 @@ export class SchedulingLoop {
     const candidate = createRun(spec, null);
     const isHeld = spec.after ?? this.#state.replaced.holds(spec) ?? this.#deps.awaitsBuild?.(spec);
     const assignment = isHeld ? null : this.#placeNow(candidate);
+    // In the queue, the run would wait for a quota that its caller keeps until the run has ended.
+    const deadlock = !assignment && isAwaited(spec) ? this.#state.shares.obstacle(spec) : null;
+    if (deadlock !== null)
+      return fail({ code: 'QUEUE_FULL', message: `${deadlock}: call without waiting, or try again later` });
     const full = assignment ? null : this.#admission.refusal(tenantOf(spec));
     const retryAfterSeconds = this.#dequeueRate.retryAfterSeconds(this.#options.queueLimit);
     if (full !== null) return fail({ code: 'QUEUE_FULL', message: full, retryAfterSeconds });
@@ -243,8 +251,9 @@ export class SchedulingLoop {
   /** Places a new run, using only capacity that queued runs can neither use now nor have reserved. */
   #placeNow(candidate: Run): Assignment | null {
     this.pump();
-    if ((this.#state.shares.obstacle(candidate.spec) ?? this.#state.limits.obstacle(candidate.spec)) !== null)
-      return null;
+    const { spec } = candidate;
+    const obstacle = this.#state.shares.obstacle(spec) ?? this.#state.limits.obstacle(spec);
+    if (obstacle !== null && !(isAwaited(spec) && this.demands.mayExceedQuota(spec))) return null;
     const [step] = this.#state.scheduler.plan([candidate], new Set(this.#state.reservedDomains));
     if (step !== undefined) return this.#assignment(step);
     const lane = this.#state.pipeline.find(candidate);

@@ -14,7 +14,7 @@ import { RuntimeFilter } from './filters/runtime.ts';
 import { SlowNodes } from './scores/slow-nodes.ts';
 
 export interface NodeHealthDependencies extends Pick<FailingRunsDependencies, 'suitableNodes'> {
-  readonly stateStore: Pick<StateStore, 'task' | 'runTimes'>;
+  readonly stateStore: Pick<StateStore, 'task' | 'runTimes' | 'tenants'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly logger: Logger;
 }

@@ -6,6 +6,7 @@ import { tenantOf, topTenantOf } from '../../../protocols/schema/tenant.ts';
 import { VOLUME_BYTES, type Volume } from '../../../protocols/schema/volume.ts';
 import { formatBytes } from '../../base/lib/format.ts';
 import { KeyedMutex } from '../../base/lib/mutex.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { canRun } from '../scheduler/filters/platform.ts';
 import { nodeAway } from './volume-job.ts';
 import type { VolumeService, VolumeServiceDependencies } from './volume-service.ts';
@@ -20,8 +21,8 @@ export interface AttachDependencies extends Pick<VolumeServiceDependencies, 'sta
  */
 export type AttachVolumes = (task: Task, deploy?: AsyncDisposableStack) => Promise<Answer<readonly string[]>>;
 
-export const suits = (task: Task, node: CapacityNotice): boolean =>
-  canRun(task, node) &&
+export const suits = (task: Task, node: CapacityNotice, { tenants }: Pick<StateStore, 'tenants'>): boolean =>
+  canRun(task, node, tenants) &&
   (task.needs?.memoryBytes ?? 0) <= Math.min(node.memoryBytes, node.mostMemoryBytes ?? node.memoryBytes) &&
   node.domains.some(({ cpus }) => cpus.length >= (task.needs?.cpus ?? 0));
 
@@ -64,7 +65,7 @@ async function attach(task: Task, dependencies: AttachDependencies): ReturnType<
       const hosts = await service.hosts(
         (each) =>
           !stateStore.isDrained(each.node) &&
-          suits(task, each) &&
+          suits(task, each, stateStore) &&
           existing().every(({ node }) => node === each.node),
       );
       const created = await service.create(

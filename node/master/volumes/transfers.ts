@@ -111,7 +111,7 @@ export class VolumeTransfers {
     if (node !== undefined && named.length === 0)
       return notFound(`no node ${node} is up; see "fsched node list"`);
     const user = service.userOf({ tenant, name });
-    const able = named.filter((each) => user === undefined || suits(user, each));
+    const able = named.filter((each) => user === undefined || suits(user, each, stateStore));
     const homes = (user?.settings?.volumes ?? [{ name }]).map(
       (each) => stateStore.volumes.named({ tenant, name: each.name })?.node,
     );

@@ -78,7 +78,7 @@ async function start(
   if (!started.ok) return started;
   onFailure.move();
   pid = started.value.pid;
-  spec.value.onStarted?.(pid);
+  spec.value.control.noteStart(pid);
   const ended = started.value.ended.then((end) => end && { ...end, collected, ...(removal && { removal }) });
   return succeed({ ...started.value, ended, exited: Promise.race([exit.promise, ended]) });
 }

@@ -68,6 +68,8 @@ async function startNatively(
     ...(launch.resident && { onPipes: launch.resident.connect }),
     ...(launch.resident?.dialerPath && { dialerPath: launch.resident.dialerPath }),
   });
+  if (started.ok)
+    prepared.control.connectLog(launch.resident?.log ?? ((bytes) => started.value.stderr.append(bytes)));
   const ready = started.ok ? await waitForStart(started.value, launch, kill) : notStarted(started.error);
   if (!started.ok || !ready.ok) {
     await group?.remove();
@@ -200,6 +202,7 @@ async function supervise(
     terminated,
     outOfMemoryAtBytes,
     overDisk,
+    ...supervisor.stopped,
     isUnexecuted: !begun.ok,
     isNoExec,
     isGone: isContained && isRemoved,

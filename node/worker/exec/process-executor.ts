@@ -11,6 +11,8 @@ import { LoopDelay } from '../../base/os/loop-delay.ts';
 import { readNodeMemory } from '../../base/os/node-memory.ts';
 import { openProcessSlots } from '../../base/os/process-slots.ts';
 import { type CommandFailure, resolveProgram } from '../command.ts';
+import { Firewall, type NetworkPolicy } from '../firewall/firewall.ts';
+import { openMachine } from '../firewall/requirements.ts';
 import { readAccounts } from '../isolation/accounts.ts';
 import { type IsolationDependencies, openIsolation } from '../isolation/open-isolation.ts';
 import type { PriorityPolicy } from '../isolation/priority/types.ts';
@@ -23,6 +25,7 @@ import { tagOf, workDirectoryOf } from '../isolation/work-directory.ts';
 import type { LauncherClient } from '../launcher/launcher-client.ts';
 import type { Driver } from '../process/driver.ts';
 import { type Executor, NO_USERS } from '../process/executor.ts';
+import { InstanceApis } from '../process/instance-apis.ts';
 import { type LaunchedProcess, type LaunchFailure, type LaunchSpec, usesBundle } from '../process/launch.ts';
 import type { ProcessListener, ResidentProcess } from '../process/process-port.ts';
 import type { DiskWatch } from '../quota/disk-watch.ts';
@@ -41,6 +44,7 @@ import { PipePool } from './spawn/pipe-pool.ts';
 import { spawnDriver } from './spawn/spawn-driver.ts';
 import { findLatchShell } from './spawn/start-latch.ts';
 import type { SupervisorDependencies } from './supervisor.ts';
+import { UsageMeter } from './usage-meter.ts';
 import { WarmPool } from './warm-pool.ts';
 
 export interface ProcessExecutorOptions {
@@ -70,6 +74,8 @@ export interface ProcessExecutorDependencies extends IsolationDependencies {
   /** Enforces the disk limits of runs. @default null: disk use is not watched */
   readonly disk?: DiskWatch | null;
   readonly acquireVolume?: WorkspaceServices['acquireVolume'];
+  /** @default no tenant has network rules */
+  readonly networkPolicy?: NetworkPolicy;
   readonly ephemeral?: ExecutionServices['ephemeral'];
   readonly observe?: SupervisorDependencies['observe'];
   /** Why the disk is too full for large writes, or null if it has space. @default always null */
@@ -88,11 +94,16 @@ const LOOKUP_TTL_MS = 1000;
 /** The services that exist once `start` has finished. */
 interface Ready extends ExecutionServices {
   readonly driver: Driver;
+  readonly firewall: Firewall;
 }
+
+const NO_RULES: NetworkPolicy = { rulesOf: () => [], memberHosts: () => [] };
 
 export class ProcessExecutor implements Executor {
   readonly readMemory = readNodeMemory;
   readonly readFreeSlots = openProcessSlots();
+  readonly instanceApis = new InstanceApis();
+  readonly usage: UsageMeter;
   readonly #options: ProcessExecutorOptions;
   readonly #searchPath: string;
   readonly #deps: ProcessExecutorDependencies;
@@ -115,6 +126,7 @@ export class ProcessExecutor implements Executor {
     this.#options = options;
     this.#searchPath = options.searchPath;
     this.#deps = dependencies;
+    this.usage = new UsageMeter(dependencies);
     this.#pipes = new PipePool(join(options.directory, '.pipes'));
     this.#loopDelay = new LoopDelay(dependencies.clock);
     this.#leftovers = new CleanupRetry(dependencies);
@@ -198,11 +210,21 @@ export class ProcessExecutor implements Executor {
 
   /** The fields of the node's capacity notice that describe its sandbox. */
   get sandboxNotice(): Pick<CapacityNotice, 'sharesNetwork' | 'sandboxLacks'> {
-    const isolator = this.#ready?.isolator;
-    return {
-      ...(isolator?.sharesNetwork({}) && { sharesNetwork: true }),
-      ...(isolator && Object.keys(isolator.lacks).length > 0 && { sandboxLacks: isolator.lacks }),
+    if (this.#ready === null) return {};
+    const { isolator, firewall } = this.#ready;
+    const sandboxLacks = {
+      ...isolator.lacks,
+      ...(firewall.lack !== null && { networkRules: firewall.lack }),
     };
+    return {
+      ...(isolator.sharesNetwork({}) && { sharesNetwork: true }),
+      ...(Object.keys(sandboxLacks).length > 0 && { sandboxLacks }),
+    };
+  }
+
+  /** Applies a change of the network policy to the running programs. */
+  reviewNetwork(): void {
+    void this.#ready?.firewall.review();
   }
 
   get runsImages(): boolean {
@@ -233,6 +255,7 @@ export class ProcessExecutor implements Executor {
       isolator,
       disk: this.#deps.disk ?? null,
       observe: this.#deps.observe,
+      usage: this.usage,
       clock,
       logger,
     };
@@ -240,8 +263,11 @@ export class ProcessExecutor implements Executor {
       isolator.launcher === null
         ? spawnDriver({ ...supervisorDeps, pipes: this.#pipes, shell })
         : nativeDriver(isolator.launcher, supervisorDeps);
+    const machine = await openMachine(isolator, searchPath, clock);
     this.#ready = {
       isolator,
+      firewall: new Firewall({ policy: this.#deps.networkPolicy ?? NO_RULES, machine, clock, logger }),
+      instanceApis: this.instanceApis,
       driver,
       searchPath,
       clock,
@@ -279,6 +305,7 @@ export class ProcessExecutor implements Executor {
     this.#stopped.abort();
     await this.#compiler.stop();
     await this.#warm?.stop();
+    await this.#ready?.firewall[Symbol.asyncDispose]();
     this.#leftovers.stop();
     this.#loopDelay.stop();
     await this.#pipes.stop();
@@ -403,7 +430,7 @@ function mayBeWarm(launch: LaunchSpec): boolean {
   const nodeOptions = launch.process.environment?.find(({ name }) => name === 'NODE_OPTIONS')?.value ?? '';
   if (loadsCode(`${launch.process.command} ${nodeOptions}`)) return false;
   const hasFiles = [secrets, inputs, outputs].some((list) => list.length > 0);
-  return !hasFiles && args === undefined && network === undefined && graceMs === 0;
+  return !hasFiles && (args ?? network ?? launch.process.identity) === undefined && graceMs === 0;
 }
 
 function noFunctions(): never {

@@ -2,6 +2,7 @@
 
 import { addAbortListener } from 'node:events';
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
+import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { Isolator } from '../isolation/isolator.ts';
 import { layersOf } from '../isolation/layer-view.ts';
@@ -11,8 +12,11 @@ import { type AttemptMarks, killAttempt } from '../isolation/reaper.ts';
 import type { RunCgroup } from '../isolation/run-cgroup.ts';
 import type { Program, WatchedProgram } from '../observation/observer.ts';
 import type { ProcessExit, ProcessSpec } from '../process/driver.ts';
+import type { ProcessEnd } from '../process/launch.ts';
 import type { DiskWatch } from '../quota/disk-watch.ts';
 import { rootOf } from '../quota/tree-root.ts';
+import { sampleTree } from './resident/sample.ts';
+import type { Meter, UsageMeter } from './usage-meter.ts';
 
 export interface SupervisedProgram extends ProcessSpec {
   readonly pid: number;
@@ -29,6 +33,7 @@ export interface SupervisorDependencies {
   readonly disk: DiskWatch | null;
   /** Absent if work is not observed. */
   readonly observe?: ((program: Program) => WatchedProgram | undefined) | undefined;
+  readonly usage?: Pick<UsageMeter, 'watch'>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -43,6 +48,8 @@ export class ProcessSupervisor {
   readonly #deps: SupervisorDependencies;
   readonly #unwatch: (() => void) | undefined;
   readonly #unwatchMemory: (() => void) | undefined;
+  readonly #meter: Meter | undefined;
+  readonly #unwatchWakes: (() => void) | undefined;
   readonly #memoryLimitBytes: number | null;
   readonly #markStopping = (): void => this.priority.markStopping();
   #isOverMemory = false;
@@ -67,8 +74,14 @@ export class ProcessSupervisor {
       this.observed?.noteWork(launch);
     }
     launch.resident?.attach(group);
+    this.#meter = dependencies.usage?.watch({
+      tenant: launch.policy.tenant?.name ?? DEFAULT_TENANT,
+      sample: () => sampleTree(root()),
+      isFrozen: launch.resident?.isFrozen ?? program.isIdle ?? (() => false),
+    });
+    this.#unwatchWakes = launch.resident?.woken.on(() => this.#meter?.wake());
     const full = new AbortController();
-    this.kills = AbortSignal.any([kill, full.signal]);
+    this.kills = AbortSignal.any([kill, full.signal, program.control.stopped]);
     this.kills.addEventListener('abort', this.#markStopping, { once: true });
     if (this.kills.aborted) this.priority.markStopping();
     const uid = launch.user.own ? launch.user.user.uid : null;
@@ -112,6 +125,12 @@ export class ProcessSupervisor {
     return this.#overDisk;
   }
 
+  /** The part of the process's end that says why a step of its workspace stopped it. */
+  get stopped(): Pick<ProcessEnd, 'stopReason'> {
+    const { aborted, reason } = this.#program.control.stopped;
+    return aborted ? { stopReason: reason } : {};
+  }
+
   /** The memory limit in bytes if the program was killed for exceeding it, and otherwise null. */
   get outOfMemoryAtBytes(): number | null {
     return this.#isOverMemory || this.#program.group?.wasOutOfMemory() ? this.#memoryLimitBytes : null;
@@ -145,7 +164,10 @@ export class ProcessSupervisor {
     this.kills.removeEventListener('abort', this.#markStopping);
     this.#unwatchMemory?.();
     this.observed?.end(usage);
-    this.#prioritized.remove(usage === undefined ? 0 : (usage.userNs + usage.systemNs) / 1e6);
+    const cpuMs = usage === undefined ? 0 : (usage.userNs + usage.systemNs) / 1e6;
+    this.#unwatchWakes?.();
+    this.#meter?.end(cpuMs);
+    this.#prioritized.remove(cpuMs);
     const [isCleared] = await Promise.all([onExit(exit), group?.remove()]);
     this.#unwatch?.();
     return isCleared;

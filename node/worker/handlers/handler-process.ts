@@ -14,6 +14,7 @@ import type { ManagedOptions } from '../isolation/priority/managed-process.ts';
 import type { UidLease } from '../isolation/types.ts';
 import type { Executor } from '../process/executor.ts';
 import { EVICTED, explainAbort, type Fault } from '../process/faults.ts';
+import { residentName } from '../process/instance-apis.ts';
 import { type LaunchFailure, notStarted, type ProcessEnd } from '../process/launch.ts';
 import type { Frozen, ResidentProcess, ServerAddress } from '../process/process-port.ts';
 import { Session } from '../process/session.ts';
@@ -73,9 +74,6 @@ interface ProcessOptions {
   readonly workload: Workload;
   readonly placement: ProcessPlacement;
 }
-
-/** The name of a resident process's directory. */
-const nameOf = (id: string): string => `resident${id}`;
 
 interface ProcessDependencies extends RestDependencies {
   /** Allocates the process's user id once the node has room. It gives up when `killed` aborts. */
@@ -152,7 +150,7 @@ export class HandlerProcess {
       onOutput: (stream, bytes) => this.#owner?.onOutput(this, stream, bytes),
     });
     this.volumeUser = workload.process.volumes && new ResidentVolumeUser(this, clock);
-    this.user = dependencies.admit(nameOf(id), this.#kill.signal);
+    this.user = dependencies.admit(residentName(id), this.#kill.signal);
     this.#kill.signal.addEventListener('abort', () => gate.leave(this), { once: true });
     this.started = this.#start(placement, dependencies);
     this.gone = this.#supervise(gate, placement);
@@ -463,7 +461,7 @@ export class HandlerProcess {
     const forCalls = placement.forCalls === true && this.workload.job.kind !== 'worker';
     const launch = {
       ...this.workload,
-      name: nameOf(this.id),
+      name: residentName(this.id),
       attempt: 1,
       ...placement,
       forCalls,

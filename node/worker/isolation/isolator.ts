@@ -185,6 +185,8 @@ export class Isolator implements AsyncDisposable {
       | 'view'
       | 'filter'
       | 'privatePort'
+      | 'isConfined'
+      | 'api'
     >
   > {
     const { sandbox } = this.#parts;
@@ -201,6 +203,8 @@ export class Isolator implements AsyncDisposable {
       view,
       filter: sandbox?.filterOf(access, access.allowsSparseFiles ? this.#maxFileBytes(access) : null) ?? null,
       ...(access.privatePort !== undefined && { privatePort: access.privatePort }),
+      ...(access.isConfined && { isConfined: true }),
+      ...(access.api && { api: access.api }),
     };
   }
 

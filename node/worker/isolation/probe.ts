@@ -114,6 +114,7 @@ export async function probeLacks(isolator: Isolator, context: ProbeContext): Pro
     return {
       writableLayer: cause,
       privatePort: cause,
+      calls: cause,
       ...(!isolator.sandboxed && { opt: 'the node has no sandbox' }),
     };
   }

@@ -2,7 +2,7 @@
 
 import { CodedError } from '../../../protocols/schema/outcome.ts';
 import type { UidRange } from '../../base/os/uid-range.ts';
-import type { DirectoryEntry } from '../launcher/frames.ts';
+import type { DirectoryEntry, ProgramSpec } from '../launcher/frames.ts';
 import type { OptMount } from './opt-view.ts';
 
 /** A user of this machine. The numeric ids are authoritative, because programs differ in how they resolve names. */
@@ -88,6 +88,10 @@ export interface RunAccess {
   volumes?: readonly MountedVolume[];
   /** If set, this port and all that the program binds are private although it is on the node's network. */
   privatePort?: number;
+  /** With `privatePort`: the program cannot evade that. */
+  isConfined?: boolean;
+  /** See `ProgramSpec.api`. */
+  api?: ProgramSpec['api'];
   /** Paths on the node that the run can read. A tenant never chooses them. */
   readOnly?: readonly string[];
   network?: boolean;

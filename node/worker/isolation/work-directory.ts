@@ -71,10 +71,15 @@ export const countsFileOf = (directory: string): string => `${directory}.counts`
 /** The Unix socket of a web server's dialer. It is beside the run directory, where the program cannot replace it. */
 export const dialerPathOf = (directory: string): string => `${directory}.sock`;
 
+/** The Unix socket at which the daemon fetches the listener for a function's calls. */
+export const apiPathOf = (directory: string): string => `${directory}.api`;
+
 /** Lists the attempts whose directories or records the previous daemon process left in `root`. */
 export async function findLeftovers(root: string): Promise<AttemptMarks[]> {
   const base = await realpath(root);
-  const names = new Set((await readdir(base)).map((name) => name.replace(/\.(?:pid|in|counts|sock)$/, '')));
+  const names = new Set(
+    (await readdir(base)).map((name) => name.replace(/\.(?:pid|in|counts|sock|api)$/, '')),
+  );
   const found = [...names].flatMap((name) => {
     const match = /^(.+)-(\d+)$/.exec(name);
     return match === null ? [] : [{ name, runId: match[1] as string, attempt: Number(match[2]) }];

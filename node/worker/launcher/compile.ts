@@ -20,11 +20,13 @@ export const SOURCES = [
   'network.c',
   'layers.c',
   'private-ports.c',
+  'confinement.c',
   'dialer.c',
   'volumes.c',
   'freeze.c',
+  'firewall.c',
 ];
-export const HEADERS = ['launcher.h', 'runs.h', 'dialer.h'];
+export const HEADERS = ['launcher.h', 'runs.h', 'dialer.h', 'supervisor.h'];
 /** Static linking is tried first. Without a static C library, the program is linked dynamically. */
 const FLAGS = ['-std=gnu11', '-O2', '-s'];
 export const CROSS_COMPILERS = { x64: 'x86_64-linux-gnu-gcc', arm64: 'aarch64-linux-gnu-gcc' };

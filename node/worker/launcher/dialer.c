@@ -60,6 +60,21 @@ void send_descriptor(int to, int32_t number, int fd) {
   if (sendmsg(to, &message, MSG_NOSIGNAL) < 0) shutdown(to, SHUT_RDWR);
 }
 
+int receive_descriptor(int from, int *fd) {
+  union control control = {0};
+  int32_t ignored;
+  struct msghdr message = {.msg_iov = &(struct iovec){&ignored, sizeof ignored},
+                           .msg_iovlen = 1,
+                           .msg_control = &control,
+                           .msg_controllen = sizeof control};
+  ssize_t length;
+  while ((length = recvmsg(from, &message, MSG_CMSG_CLOEXEC)) < 0 && errno == EINTR) {
+  }
+  *fd = -1;
+  if (length > 0 && message.msg_controllen > 0) memcpy(fd, CMSG_DATA(&control.header), sizeof *fd);
+  return length > 0;
+}
+
 /* Returns false for the message that the server has exited, which may come once. */
 static int hear(struct answer *answer) {
   if (recv(BRIDGE, answer, sizeof *answer, 0) != sizeof *answer) _exit(0);
@@ -190,15 +205,8 @@ int listen_for_gateways(const char *path) {
 
 /* The supervisor of private ports sends its network namespace before the bridge exists. */
 static void enter_private_network(void) {
-  union control control = {0};
-  int32_t ignored, network = -1;
-  struct msghdr message = {.msg_iov = &(struct iovec){&ignored, sizeof ignored},
-                           .msg_iovlen = 1,
-                           .msg_control = &control,
-                           .msg_controllen = sizeof control};
-  if (recvmsg(BRIDGE, &message, 0) > 0 && message.msg_controllen > 0)
-    memcpy(&network, CMSG_DATA(&control.header), sizeof network);
-  if (setns(network, CLONE_NEWNET) < 0) _exit(1);
+  int network;
+  if (!receive_descriptor(BRIDGE, &network) || setns(network, CLONE_NEWNET) < 0) _exit(1);
   close(network);
 }
 

@@ -61,6 +61,10 @@ export interface ProgramSpec {
    * private even before it is bound.
    */
   readonly privatePort?: number;
+  /** With `privatePort`: the program cannot evade that, and has its own abstract Unix sockets. */
+  readonly isConfined?: boolean;
+  /** A private port to listen on, and the Unix socket at which the daemon must fetch the listener after the start. */
+  readonly api?: { readonly port: number; readonly path: string };
   /** If set, the program is a web server's bridge, and its dialer listens at this path. */
   readonly dialerPath?: string;
   /** Whether the launcher delays the program's exec until the daemon sends a `go` frame. */
@@ -134,7 +138,7 @@ export type LauncherMessage =
   | { readonly kind: 'ended'; readonly id: number; readonly ending: ProgramExit };
 
 /** The protocol version. It must equal VERSION in `launcher.c`. */
-export const VERSION = 15;
+export const VERSION = 16;
 
 const STEPS = {
   f: 'fork',
@@ -214,6 +218,8 @@ export function startFrames(id: number, spec: ProgramSpec): Buffer {
     ...(groupFile === null ? [] : [item('g', groupFile)]),
     ...(filter === null ? [] : [item('f', filter)]),
     ...(spec.privatePort === undefined ? [] : [item('P', String(spec.privatePort))]),
+    ...(spec.isConfined ? [item('C', '')] : []),
+    ...(spec.api === undefined ? [] : [item('I', String(spec.api.port)), item('J', spec.api.path)]),
     ...(spec.dialerPath === undefined ? [] : [item('S', spec.dialerPath)]),
     ...(spec.isHeld ? [item('h', '')] : []),
     ...(spec.onPipes === undefined ? [] : [item('R', '')]),

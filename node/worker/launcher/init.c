@@ -20,6 +20,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#define KILL_POLL_MS 100
+
 /* The run's init process and its child share these variables until the child calls exec. */
 enum step step;
 static int64_t started_ns;
@@ -252,6 +254,17 @@ static void await_launcher(void) {
   }
 }
 
+/* Gives `listener` to the daemon, which connects to `handover` as soon as the program has started. */
+static void hand_over(int handover, int listener) {
+  while (!is_killed && poll(&(struct pollfd){.fd = handover, .events = POLLIN}, 1, KILL_POLL_MS) != 1) {
+  }
+  int daemon = is_killed ? -1 : accept(handover, NULL, NULL);
+  send_descriptor(daemon, 0, listener);
+  close(daemon);
+  close(handover);
+  close(listener);
+}
+
 _Noreturn void run_init(struct spec *spec, int namespaces, uid_t uid, gid_t gid) {
   prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
   has_namespace = (namespaces & CLONE_NEWPID) != 0;
@@ -281,6 +294,7 @@ _Noreturn void run_init(struct spec *spec, int namespaces, uid_t uid, gid_t gid)
   if (spec->file != NULL || spec->entries[0] != NULL) fill_directory(spec, directory);
   int settings = spec->private_port == NULL ? -1 : open_settings();
   int listener = spec->dialer_path == NULL ? -1 : listen_for_gateways(spec->dialer_path);
+  int handover = spec->api_path == NULL ? -1 : listen_for_gateways(spec->api_path);
   isolate(spec, namespaces);
   /* Init may have the same uid as the program, and the program must not be able to read init's memory. */
   prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
@@ -288,7 +302,8 @@ _Noreturn void run_init(struct spec *spec, int namespaces, uid_t uid, gid_t gid)
   if (listener >= 0) dialer = start_dialer(spec, listener);
   step = PORTS;
   /* The server bridge finds the supervisor by its pid, which must be the one before the program's. */
-  if (spec->private_port != NULL) start_port_supervisor(spec, group_fd, settings, dialer);
+  int api = spec->private_port != NULL ? start_port_supervisor(spec, group_fd, settings, dialer)
+                                       : listen_on_loopback(spec->api_port);
   static char stack[65536] __attribute__((aligned(16)));
   step = FORK;
   MUST(program = clone(start_program, stack + sizeof stack, CLONE_VM | CLONE_VFORK | SIGCHLD, spec));
@@ -297,6 +312,7 @@ _Noreturn void run_init(struct spec *spec, int namespaces, uid_t uid, gid_t gid)
   send_report((struct report){.kind = 's'});
   for (int fd = 0; fd < CHANNEL_FD; fd++) close(fd);
   if (dialer >= 0) close(dialer);
+  if (handover >= 0) hand_over(handover, api);
   struct report report = {.kind = 'z'};
   /* `before` is the resource usage of a warm program at the end of its warm-up. */
   struct rusage usage = {0}, before = {0};
@@ -323,7 +339,8 @@ _Noreturn void run_init(struct spec *spec, int namespaces, uid_t uid, gid_t gid)
     detach_scratch(spec, namespaces);
     report.is_emptied = (char)empty_directory(directory);
   }
-  report.is_unused = (char)(report.is_contained && is_network_unused());
+  /* The gateways still have the listener, which must never take another program's calls. */
+  report.is_unused = (char)(report.is_contained && api < 0 && is_network_unused());
   send_report(report);
   if (may_remove && spec->is_resident == NULL) await_launcher();
   _exit(0);

@@ -31,7 +31,7 @@
 #include <unistd.h>
 
 /* The protocol version. It must equal VERSION in frames.ts. */
-#define VERSION 15
+#define VERSION 16
 #define MAX_FRAME (4 << 20)
 /* How often to poll for init processes that are about to exit. */
 #define REAP_POLL_MS 20
@@ -144,6 +144,7 @@ static void handle_frame(void) {
 
 int main(int count, char **words) {
   if (count > 1 && strcmp(words[1], "--freeze") == 0) return freeze_programs(count - 2, words + 2);
+  if (count == 3 && strcmp(words[1], "--firewall") == 0) return hold_firewall(words[2]);
   struct stat channel;
   if (fstat(CHANNEL_FD, &channel) < 0 || !S_ISSOCK(channel.st_mode)) {
     fputs("This is an internal helper of fsched; see fsched start --help.\n", stderr);

@@ -85,7 +85,10 @@ struct spec {
   char *is_warm;     /* the program stops itself after warming up, and resumes when it has a request */
   char *is_resident; /* the program gets CALLS_FD and RESPONSES_FD, and the daemon reads its output directly */
   char *private_port; /* keep this TCP port, and all that the program binds, off the node's network */
+  char *is_confined;  /* with `private_port`: the program cannot evade that, and has its own abstract sockets */
   char *dialer_path;  /* the Unix socket at which gateways get connections to a web server */
+  char *api_port;     /* listen on this private port, for the program's calls of other functions */
+  char *api_path;     /* the Unix socket at which the daemon gets that listener */
   struct sock_fprog filter;
 };
 
@@ -113,8 +116,14 @@ void make_mount_point(const char *path, const char *user);
 /* freeze.c: a mode of its own. Returns the exit status. */
 int freeze_programs(int count, char **pids);
 
-/* private-ports.c. `group` is a descriptor of the cgroup.procs file to join, and `dialer` the link to it. Both may be -1. */
-void start_port_supervisor(const struct spec *spec, int group, int settings, int dialer);
+/* firewall.c: a mode of its own. Returns the exit status. */
+int hold_firewall(const char *pid);
+
+/*
+ * private-ports.c. `group` is a descriptor of the cgroup.procs file to join, and `dialer` the link to it. Both may be -1.
+ * Returns the listener on `api_port`, or -1.
+ */
+int start_port_supervisor(const struct spec *spec, int group, int settings, int dialer);
 
 /* dialer.c. Call this before the mounts change. */
 int listen_for_gateways(const char *path);
@@ -122,6 +131,8 @@ int listen_for_gateways(const char *path);
 int start_dialer(const struct spec *spec, int listener);
 /* Sends a number on a Unix socket, with the descriptor unless that is negative. */
 void send_descriptor(int to, int32_t number, int fd);
+/* Returns false if no message came. `*fd` is -1 if the message had no descriptor. */
+int receive_descriptor(int from, int *fd);
 
 /* mounts.c: builds the sandbox inside the namespaces of init. */
 void map_user(uid_t uid, gid_t gid);
@@ -152,6 +163,8 @@ int open_settings(void);
 /* Prepares the caller's new network namespace, and closes `settings`. */
 void open_private_network(int settings);
 int is_network_unused(void);
+/* Listens on a loopback port of the caller's network namespace. Returns -1 if `port` is null. */
+int listen_on_loopback(const char *port);
 
 /* run-directory.c: fills and empties the run directory. */
 int create_directory(const struct spec *spec);

@@ -8,6 +8,7 @@
 
 #include <fcntl.h>
 #include <net/if.h>
+#include <netinet/in.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,6 +48,16 @@ void open_private_network(int settings) {
   (void)!write(fd, "0", 1);
   close(fd);
   close(settings);
+}
+
+int listen_on_loopback(const char *port) {
+  if (port == NULL) return -1;
+  struct sockaddr_in address = {
+      .sin_family = AF_INET, .sin_port = htons((uint16_t)atoi(port)), .sin_addr = {htonl(INADDR_LOOPBACK)}};
+  int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  MUST(bind(fd, (struct sockaddr *)&address, sizeof address));
+  MUST(listen(fd, SOMAXCONN));
+  return fd;
 }
 
 /* Whether nothing was ever sent in this process's network namespace. False if the counters cannot be read. */

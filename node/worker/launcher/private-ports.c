@@ -7,12 +7,12 @@
  * privileges. All other sockets are untouched, so outbound connections do not change.
  *
  * This protects the program and does not confine it: a program that evades the supervisor only exposes its own port.
+ * confinement.c handles the calls of programs that must not be able to.
  */
-#include "launcher.h"
+#include "supervisor.h"
 
 #include <fcntl.h>
 #include <linux/capability.h>
-#include <linux/seccomp.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sched.h>
@@ -42,19 +42,25 @@ static const int COPIED_OPTIONS[][2] = {
     {IPPROTO_IP, IP_FREEBIND},
 };
 
-static int notifications;
+int notifications;
+char is_private[65536];
 static uint64_t own_network;
-/* The ports that the program serves or has bound. */
-static char is_private[65536];
 
-static uint64_t option_of(int fd, int name) {
-  uint64_t value = 0;
-  getsockopt(fd, SOL_SOCKET, name, &value, &(socklen_t){name == NETWORK_COOKIE ? sizeof value : sizeof(int)});
+int option_of(int fd, int name) {
+  int value = 0;
+  getsockopt(fd, SOL_SOCKET, name, &value, &(socklen_t){sizeof value});
   return value;
 }
 
-/* Reads the number after `field` in a file of /proc, or returns -1. */
-static long read_field(const char *path, const char *field, int base) {
+static uint64_t network_of(int fd) {
+  uint64_t cookie = 0;
+  getsockopt(fd, SOL_SOCKET, NETWORK_COOKIE, &cookie, &(socklen_t){sizeof cookie});
+  return cookie;
+}
+
+int is_in_private_network(int fd) { return network_of(fd) == own_network; }
+
+long read_field(const char *path, const char *field, int base) {
   char text[1024];
   const char *found = read_text(path, text, sizeof text) ? strstr(text, field) : NULL;
   return found == NULL ? -1 : strtol(found + strlen(field), NULL, base);
@@ -118,10 +124,10 @@ static void copy_registrations(pid_t thread, int process, int number, int old, i
   closedir(descriptors);
 }
 
-/* Replaces the program's socket with a private one. Returns 0 or an error number. */
-static int replace_socket(const struct seccomp_notif *call, int process, int old) {
-  int number = (int)call->data.args[0], flags = fcntl(old, F_GETFL);
-  int new = socket((int)option_of(old, SO_DOMAIN), SOCK_STREAM | (flags & O_NONBLOCK), 0);
+int replace_socket(struct target *target) {
+  const struct seccomp_notif *call = target->call;
+  int old = target->fd, number = (int)call->data.args[0], flags = fcntl(old, F_GETFL);
+  int new = socket(option_of(old, SO_DOMAIN), SOCK_STREAM | (flags & O_NONBLOCK), 0);
   if (new < 0) return errno;
   for (size_t i = 0; i < sizeof COPIED_OPTIONS / sizeof *COPIED_OPTIONS; i++) {
     char value[32];
@@ -137,34 +143,50 @@ static int replace_socket(const struct seccomp_notif *call, int process, int old
                                             .newfd = (uint32_t)number,
                                             .newfd_flags = read_field(path, "flags:", 8) & O_CLOEXEC};
   int error = ioctl(notifications, SECCOMP_IOCTL_NOTIF_ADDFD, &replacement) < 0 ? errno : 0;
-  if (error == 0 && (flags & O_NONBLOCK)) copy_registrations((pid_t)call->pid, process, number, old, new);
-  close(new);
+  if (error == 0 && (flags & O_NONBLOCK)) copy_registrations((pid_t)call->pid, target->process, number, old, new);
+  close(old);
+  target->fd = new;
   return error;
+}
+
+int open_target(const struct seccomp_notif *call, struct target *target) {
+  char path[64];
+  snprintf(path, sizeof path, "/proc/%d/status", call->pid);
+  target->call = call;
+  target->process = (int)syscall(SYS_pidfd_open, read_field(path, "\nTgid:", 10), 0);
+  target->fd = (int)syscall(SYS_pidfd_getfd, target->process, (int)call->data.args[0], 0);
+  return target->fd < 0 ? errno : 0;
+}
+
+void close_target(const struct target *target) {
+  close(target->fd);
+  close(target->process);
 }
 
 /* Returns 0 if the call may continue. A call that needs a private socket fails rather than use the node's network. */
 static int prepare_call(const struct seccomp_notif *call) {
   int port = private_port_of(call);
   if (port <= 0) return port < 0 ? errno : 0;
-  char path[64];
-  snprintf(path, sizeof path, "/proc/%d/status", call->pid);
-  int process = (int)syscall(SYS_pidfd_open, read_field(path, "\nTgid:", 10), 0);
-  int old = (int)syscall(SYS_pidfd_getfd, process, (int)call->data.args[0], 0), error = old < 0 ? errno : 0;
-  if (old >= 0 && option_of(old, SO_TYPE) == SOCK_STREAM && option_of(old, SO_DOMAIN) != AF_UNIX) {
+  struct target target;
+  int error = open_target(call, &target);
+  if (error == 0 && option_of(target.fd, SO_TYPE) == SOCK_STREAM && option_of(target.fd, SO_DOMAIN) != AF_UNIX) {
     is_private[port] = 1;
-    if (option_of(old, NETWORK_COOKIE) != own_network) error = replace_socket(call, process, old);
+    if (!is_in_private_network(target.fd)) error = replace_socket(&target);
   }
-  close(old);
-  close(process);
+  close_target(&target);
   return error;
 }
 
-static _Noreturn void supervise(void) {
+static _Noreturn void supervise(int is_confined) {
   for (;;) {
     struct seccomp_notif call = {0};
     if (ioctl(notifications, SECCOMP_IOCTL_NOTIF_RECV, &call) < 0) {
       if (errno == EINTR || errno == ENOENT) continue;
       _exit(1);
+    }
+    if (is_confined && call.data.nr != SYS_connect) {
+      execute_confined(&call);
+      continue;
     }
     int error = prepare_call(&call);
     struct seccomp_notif_resp response = {
@@ -178,10 +200,10 @@ static void enter_private_network(const struct spec *spec, int group, int settin
   open_private_network(settings);
   if (dialer >= 0) send_descriptor(dialer, 0, open("/proc/self/ns/net", O_RDONLY));
   int probe = socket(AF_INET, SOCK_STREAM, 0);
-  own_network = option_of(probe, NETWORK_COOKIE);
+  own_network = network_of(probe);
   MUST_AT("SO_NETNS_COOKIE of Linux 5.14", own_network == 0 ? -1 : close(probe));
   int self = (int)syscall(SYS_pidfd_open, getpid(), 0);
-  MUST_AT("pidfd_getfd", syscall(SYS_pidfd_getfd, self, notifications, 0));
+  MUST_AT("pidfd_getfd", syscall(SYS_pidfd_getfd, self, CHANNEL_FD, 0));
   struct rlimit files;
   if (getrlimit(RLIMIT_NOFILE, &files) == 0) setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
   if (group >= 0) MUST_AT(spec->group, write(group, "0", 1));
@@ -193,8 +215,9 @@ static void enter_private_network(const struct spec *spec, int group, int settin
   if (!may_inspect) fail_start_at("access to the program's sockets");
 }
 
-void start_port_supervisor(const struct spec *spec, int group, int settings, int dialer) {
-  /* The program's own filter ends calls of other architectures. Neither init nor the supervisor makes these calls. */
+/* Filters the calls of this process and its later children. Returns the descriptor for their notifications. */
+static int install_filter(int is_confined) {
+  /* The program's own filter ends calls of other architectures. Init does not make these calls. */
   struct sock_filter rules[] = {
       BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
       BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_bind, 2, 0),
@@ -202,31 +225,39 @@ void start_port_supervisor(const struct spec *spec, int group, int settings, int
       BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
       BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_USER_NOTIF),
   };
-  struct sock_fprog filter = {sizeof rules / sizeof *rules, rules};
+  struct sock_fprog filter = is_confined ? CONFINING_FILTER : (struct sock_fprog){sizeof rules / sizeof *rules, rules};
   unsigned long flags = SECCOMP_FILTER_FLAG_NEW_LISTENER;
-  notifications = (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, flags | WAIT_KILLABLE, &filter);
-  if (notifications < 0) notifications = (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, flags, &filter);
-  MUST_AT("seccomp notifications", notifications);
+  int fd = (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, flags | WAIT_KILLABLE, &filter);
+  if (fd < 0) fd = (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, flags, &filter);
+  MUST_AT("seccomp notifications", fd);
+  return fd;
+}
+
+int start_port_supervisor(const struct spec *spec, int group, int settings, int dialer) {
   is_private[(uint16_t)atoi(spec->private_port)] = 1;
-  int ready[2];
-  MUST(pipe(ready));
+  if (spec->api_port != NULL) is_private[(uint16_t)atoi(spec->api_port)] = 1;
+  int link[2];
+  MUST(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, link));
+  /* The supervisor makes the filtered calls itself, so it must exist before the filter does. */
   pid_t supervisor = fork();
   MUST(supervisor);
   if (supervisor == 0) {
+    close(link[0]);
     enter_private_network(spec, group, settings, dialer);
-    (void)!write(ready[1], "", 1);
+    int api = listen_on_loopback(spec->api_port);
+    if (!receive_descriptor(link[1], &notifications)) _exit(1);
+    send_descriptor(link[1], 0, api);
     notifications = dup2(notifications, 0);
     syscall(SYS_close_range, 1, ~0U, 0);
-    supervise();
+    supervise(spec->is_confined != NULL);
   }
-  close(notifications);
+  close(link[1]);
   close(settings);
-  close(ready[1]);
+  int own = install_filter(spec->is_confined != NULL), api;
+  send_descriptor(link[0], 0, own);
+  close(own);
   /* A supervisor that fails has reported the cause. */
-  char byte;
-  ssize_t length;
-  while ((length = read(ready[0], &byte, 1)) < 0 && errno == EINTR) {
-  }
-  if (length != 1) _exit(1);
-  close(ready[0]);
+  if (!receive_descriptor(link[0], &api)) _exit(1);
+  close(link[0]);
+  return api;
 }

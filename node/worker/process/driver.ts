@@ -3,6 +3,7 @@ import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { RunAccess } from '../isolation/types.ts';
 import type { DiskUsage } from '../quota/disk-usage.ts';
 import type { LaunchedProcess, LaunchFailure, LaunchSpec } from './launch.ts';
+import type { ProcessControl } from './process-control.ts';
 
 export type Capability =
   /** The driver copies `ProcessSpec.file`, and then transfers the run directory to the run's user. */
@@ -35,9 +36,9 @@ export interface ProcessSpec {
   /** Standard input. */
   readonly input: string | null;
   readonly access: RunAccess;
+  readonly control: ProcessControl;
   /** See `VolumeLease`. */
   readonly overflows?: readonly AbortSignal[];
-  readonly onStarted?: (pid: number) => void;
   /** A file for the driver to copy into the run directory. */
   readonly file: { readonly source: string; readonly name: string } | null;
   /** Bytes that the node put into the run directory. */

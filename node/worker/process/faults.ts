@@ -96,6 +96,7 @@ export function faultOf(end: ProcessEnd | null): Fault {
       `the handler's process exceeded its memory limit of ${formatBytes(end.outOfMemoryAtBytes)}; use less memory, or raise the function's --memory and the node's --memory-limit`,
     );
   if (end.overDisk !== null) return fault('limit', 'Function.DiskLimitExceeded', end.overDisk);
+  if (end.stopReason !== undefined) return fault('crash', 'Sandbox.Stopped', end.stopReason);
   const cause = end.signal === null ? `exited with status ${end.exitStatus}` : `was killed by ${end.signal}`;
   return fault(
     'crash',
@@ -107,6 +108,7 @@ export function faultOf(end: ProcessEnd | null): Fault {
 export function describeWorkerEnd(fault: Fault | null, end: ProcessEnd | null): string {
   const cause = fault ?? faultOf(end);
   if (cause.failure !== 'crash') return cause.error.message.replace("the handler's process", 'it');
+  if (end?.stopReason !== undefined) return end.stopReason;
   if (end?.killed) return 'it was killed, because it did not exit within its grace period';
   return end?.signal
     ? `it was killed by ${end.signal}`

@@ -10,6 +10,7 @@ import type { RunCgroup } from '../isolation/run-cgroup.ts';
 import type { RunAccess, UidLease } from '../isolation/types.ts';
 import type { ObservedProcess } from '../observation/types.ts';
 import type { Job, Workload } from '../workload.ts';
+import type { Origin } from './instance-apis.ts';
 import type { Instrument } from './instrument.ts';
 import type { VolumeUser } from './volumes.ts';
 
@@ -48,6 +49,10 @@ export interface ResidentHooks {
   readonly dialerPath: string | null;
   /** Opens the pipes for calls, responses, standard output and standard error. Never throws. */
   connect(paths: readonly string[]): void;
+  /** Adds the node's own words to the standard error of the process. */
+  log(bytes: Buffer): void;
+  /** The calls that the daemon has sent to the process. */
+  origins(): readonly Origin[];
   /** Called when the process exists. */
   attach(group: Pick<RunCgroup, 'members' | 'setFrozen' | 'freezeFile'> | null): void;
   /** Whether the process has been frozen for so long that its memory needs no regular checks. */
@@ -108,6 +113,8 @@ export interface ProcessEnd {
   readonly outOfMemoryAtBytes: number | null;
   /** Why the process was killed for its disk use, or null if it was not. */
   readonly overDisk: string | null;
+  /** Present if the node had another reason of its own to kill the process. */
+  readonly stopReason?: string;
   /** Whether the exec of the program's file, or of the interpreter in its `#!` line, failed. @default false */
   readonly isUnexecuted?: boolean;
   /** Whether the exec failed because the run directory is mounted noexec. @default false */

@@ -6,6 +6,7 @@ import type { RequestHead, ResponseHead } from '../../../protocols/schema/call-s
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
 import type { Pace } from '../../base/lib/turns.ts';
+import type { Origin } from './instance-apis.ts';
 import type { Collected, LaunchedProcess } from './launch.ts';
 
 /**
@@ -15,6 +16,7 @@ import type { Collected, LaunchedProcess } from './launch.ts';
 export interface ProcessListener {
   onResponse(bytes: Buffer): void;
   onOutput(stream: OutputStream, bytes: Buffer): void;
+  origins?(): readonly Origin[];
 }
 
 /** The unit of the kernel's CPU times of whole processes. USER_HZ is 100 on x86-64 and arm64. */

@@ -15,6 +15,7 @@ import {
   type StreamSignal,
 } from '../../code/runtimes/protocol.ts';
 import type { Fault } from './faults.ts';
+import type { Origin } from './instance-apis.ts';
 import type { ProcessListener, ResidentProcess } from './process-port.ts';
 
 /** One call. It ends with `onResponse` or `onLost`, unless it is abandoned. */
@@ -101,6 +102,10 @@ export class Session implements ProcessListener {
 
   has(id: string): boolean {
     return this.#calls.has(id);
+  }
+
+  origins(): Origin[] {
+    return [...this.#calls.values()].map(({ id, traceparent, callers }) => ({ id, traceparent, callers }));
   }
 
   connect(process: Connection): void {

@@ -13,10 +13,10 @@ import { systemMs } from '../../base/lib/ports.ts';
 import { PRIVATE_PORT_ON_NODE } from '../../code/runtimes/http/runtime.ts';
 import {
   type Call,
+  callVariables,
   encodeCall,
   headerField,
   MAX_SINGLE_USE_BYTES,
-  qualifierVariables,
 } from '../../code/runtimes/protocol.ts';
 import { RUNTIMES } from '../../code/runtimes/registry.ts';
 import type { HandlerOptions } from '../../code/runtimes/types.ts';
@@ -52,12 +52,13 @@ export const handlerStep: StepFactory = (run, services) => {
       if (!interpreter.ok) return interpreter;
       const isNetworkShared = services.isolator.sharesNetwork(plan.access);
       const wantsPrivatePort = isNetworkShared && isServer(process) && hasBehaviour(process, 'privatePort');
-      if (wantsPrivatePort && services.isolator.lacks.privatePort === undefined)
+      if (plan.access.privatePort ?? (wantsPrivatePort && services.isolator.lacks.privatePort === undefined))
         plan.access.privatePort = handler.port ?? PRIVATE_PORT_ON_NODE;
       const options: HandlerOptions = {
         handler,
         interpreter: interpreter.value,
-        isNetworkShared,
+        // All that a confined program listens on is private.
+        isNetworkShared: isNetworkShared && !plan.access.isConfined,
         privatePort: plan.access.privatePort,
         graceMs: hasBehaviour(process, 'gracefulStop') ? process.graceMs : undefined,
         healthPath: process.healthPath,
@@ -108,11 +109,12 @@ export async function linkAliases(
 }
 
 /** The call that a durable run makes to its handler. */
-export const callOf = ({ runId, parameters, traceparent, qualifier }: AttemptJob): Call => ({
-  id: headerField(runId),
-  event: Buffer.from(parameters?.trim() || '{}'),
-  traceparent,
-  variables: qualifierVariables(qualifier),
+export const callOf = (job: AttemptJob): Call => ({
+  id: headerField(job.runId),
+  event: Buffer.from(job.parameters?.trim() || '{}'),
+  traceparent: job.traceparent,
+  callers: job.callers,
+  variables: callVariables(job),
 });
 
 async function readResponse(

@@ -1,31 +1,75 @@
-/** Sets up network access for a run that overrides the node's default. */
+/** Decides whether a run is on the node's network, and subjects it to its tenant's network rules there. */
+import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import { NEEDS_SANDBOX } from '../../code/environments/proxy/build-network.ts';
+import { PRIVATE_PORT_ON_NODE } from '../../code/runtimes/http/runtime.ts';
+import type { Admission } from '../firewall/firewall.ts';
 import { notStarted } from '../process/launch.ts';
-import { PREPARED, type StepFactory } from './step.ts';
+import {
+  type LaunchPlan,
+  PREPARED,
+  type Preparation,
+  type RunContext,
+  type StepFactory,
+  type WorkspaceServices,
+} from './step.ts';
 
-export const networkStep: StepFactory = (run, { isolator, functions }) => {
-  const { owner } = run;
-  const isBuild = run.job.kind === 'build';
-  if (!isBuild && run.process.network === undefined) return null;
+const unenforced = (cause: string): Preparation =>
+  notStarted(`this node cannot enforce the tenant's network rules: ${cause}`);
+
+/** Sets `plan.access.network`, unless the node's default applies. */
+function chooseNetwork(
+  { job, process }: RunContext,
+  plan: LaunchPlan,
+  hasRules: boolean,
+  { isolator, functions }: WorkspaceServices,
+): Preparation {
+  if (job.kind === 'build') {
+    // A build without network access gets a proxy from the build step.
+    const proxy = functions().buildProxy.use();
+    if (hasRules && !isolator.sandboxed) return unenforced('it has no sandbox');
+    if (proxy === 'required' && !isolator.sandboxed) return notStarted(NEEDS_SANDBOX);
+    plan.access.network = !hasRules && (proxy === 'off' || !isolator.sandboxed);
+    return PREPARED;
+  }
+  if (process.network === false && !isolator.sandboxed)
+    return notStarted(
+      'the function must run without network access, but this node has no sandbox to enforce that; start the node with --sandbox on, or remove the network setting',
+    );
+  if (process.network === true && !hasRules && !isolator.allowsNetwork)
+    return notStarted(
+      'the function needs network access, which this node does not allow; give its tenant network rules, or start the node with --allow-network',
+    );
+  if (process.network !== undefined) plan.access.network = process.network;
+  return PREPARED;
+}
+
+export const networkStep: StepFactory = (run, services) => {
+  const { isolator, firewall, functions } = services;
+  const tenant = run.policy.tenant?.name ?? DEFAULT_TENANT;
   let endGuard: (() => void) | undefined;
+  let admission: Admission | undefined;
   return {
     async prepare(plan) {
-      const proxy = isBuild ? functions().buildProxy.use() : 'off';
-      if (proxy === 'required' && !isolator.sandboxed) return notStarted(NEEDS_SANDBOX);
-      // A build without network access gets a proxy from the build step.
-      const network = isBuild ? proxy === 'off' || !isolator.sandboxed : run.process.network === true;
-      if (!network && !isolator.sandboxed)
-        return notStarted(
-          'the function must run without network access, but this node has no sandbox to enforce that; start the node with --sandbox on, or remove the network setting',
-        );
-      if (network && !isBuild && !isolator.allowsNetwork)
-        return notStarted(
-          'the function needs network access, which this node does not allow; start the node with --allow-network',
-        );
-      plan.access.network = network;
-      if (network && owner === null) endGuard = functions().guardLoopback();
+      const hasRules = firewall.hasRules(tenant);
+      const chosen = chooseNetwork(run, plan, hasRules, services);
+      if (!chosen.ok || !isolator.sharesNetwork(plan.access)) return chosen;
+      // A resident process keeps the dispatch of its block, which may be older than the removal of the rules.
+      if (run.policy.tenant?.hasNetworkRules && !hasRules && run.resident === undefined)
+        return unenforced('it has not received them yet');
+      const { log, stop } = plan.control;
+      const admitted = await firewall.admit({ tenant, uid: run.user.user.uid, log, stop });
+      if (!admitted.ok) return unenforced(admitted.error);
+      admission = admitted.value;
+      if (admission.isConfined) {
+        plan.access.isConfined = true;
+        plan.access.privatePort = PRIVATE_PORT_ON_NODE;
+      }
+      if (plan.access.network && run.owner === null) endGuard = functions().guardLoopback();
       return PREPARED;
     },
-    cleanup: () => endGuard?.(),
+    async cleanup() {
+      endGuard?.();
+      await admission?.release();
+    },
   };
 };

@@ -12,12 +12,15 @@ import type { BuildProxy } from '../../code/environments/proxy/server.ts';
 import type { Images } from '../../code/images/image-store.ts';
 import type { Installation, Interpreter, Layers } from '../../code/runtimes/types.ts';
 import type { CommandFailure } from '../command.ts';
+import type { Firewall } from '../firewall/firewall.ts';
 import type { AccountFiles } from '../isolation/accounts.ts';
 import type { Isolator } from '../isolation/isolator.ts';
 import type { RunAccess } from '../isolation/types.ts';
 import type { Owner } from '../isolation/work-directory.ts';
 import type { Argv, Capability, ProcessSpec } from '../process/driver.ts';
+import type { InstanceApis } from '../process/instance-apis.ts';
 import type { Collected, LaunchFailure, LaunchSpec } from '../process/launch.ts';
+import type { ProcessControl } from '../process/process-control.ts';
 import type { AcquireVolume } from '../process/volumes.ts';
 import type { CleanupRetry } from './cleanup-retry.ts';
 
@@ -48,6 +51,8 @@ export interface FunctionServices {
 
 export interface WorkspaceServices {
   readonly isolator: Isolator;
+  readonly firewall: Pick<Firewall, 'hasRules' | 'admit'>;
+  readonly instanceApis: Pick<InstanceApis, 'add'>;
   readonly capabilities: ReadonlySet<Capability>;
   readonly searchPath: string;
   readonly lang: string;
@@ -105,6 +110,8 @@ export interface LaunchPlan {
   environment: Variables;
   /** Variables of the language runtime. They may point into the task's code. */
   runtimeVariables: Variables;
+  /** Returns variables that the function's own override, given those. */
+  defaultVariables?: (own: Variables) => Variables;
   /**
    * Returns the standard input. It is called just before the process starts, because a handler's call contains its
    * deadline.
@@ -121,13 +128,13 @@ export interface LaunchPlan {
   layers?: Layers;
   /** See `VolumeLease`. */
   overflows?: readonly AbortSignal[];
-  onStarted?: (pid: number) => void;
   /** The container image that is the run's root, or null if there is none. */
   image: ImagePlan | null;
   file: ProcessSpec['file'];
   bytes: number;
   readonly allowance: { bytes: number; files: number };
   readonly access: RunAccess;
+  readonly control: ProcessControl;
 }
 
 export type Preparation = Outcome<void, LaunchFailure>;

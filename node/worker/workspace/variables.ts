@@ -46,7 +46,10 @@ export const variablesStep: StepFactory = (
       });
       const declared = run.job.kind !== 'build' ? [...(run.process.environment ?? []), ...secret] : [];
       const ofTask = Object.fromEntries(declared.map(({ name, value }) => [name, value]));
-      const ofRuntime = withLayerPaths(plan.runtimeVariables, plan.layers);
+      const ofRuntime = {
+        ...plan.defaultVariables?.({ ...plan.image?.variables, ...ofTask }),
+        ...withLayerPaths(plan.runtimeVariables, plan.layers),
+      };
       const untrusted = plan.image
         ? { ...ofRuntime, ...plan.image.variables, ...ofTask }
         : merge(ofRuntime, { ...('PATH' in ofRuntime && { PATH: searchPath }), ...ofTask });

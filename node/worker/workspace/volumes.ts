@@ -93,9 +93,9 @@ export const volumesStep: StepFactory = (run, { isolator, acquireVolume }) => {
         ? Math.max(access.fileBytes ?? 0, ...leases.map(({ sizeBytes }) => sizeBytes))
         : 0;
       plan.overflows = leases.map(({ overflow }) => overflow);
-      plan.onStarted = (pid) => {
+      plan.control.onStart((pid) => {
         for (const lease of leases) lease.started(pid);
-      };
+      });
       return PREPARED;
     },
     cleanup() {

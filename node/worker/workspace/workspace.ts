@@ -12,12 +12,14 @@ import { placeSecrets, removeSecrets } from '../isolation/secret-files.ts';
 import { giveTo, makeWorkDirectory, workDirectoryOf } from '../isolation/work-directory.ts';
 import type { ProcessSpec } from '../process/driver.ts';
 import { type Collected, KILLED, type LaunchFailure } from '../process/launch.ts';
+import { ProcessControl } from '../process/process-control.ts';
 import { installsDependencies } from '../workload.ts';
 import { buildStep, buildTreeStep, systemStep } from './build.ts';
 import { bundlesStep } from './bundles.ts';
 import { commandStep } from './command.ts';
 import { compiledStep, compileStep } from './compiled.ts';
 import { handlerStep } from './handler.ts';
+import { identityStep } from './identity.ts';
 import { imageStep, replaceEnvProgram } from './image.ts';
 import { inputsStep } from './inputs.ts';
 import { lambdaLayersStep } from './lambda-layers.ts';
@@ -74,6 +76,7 @@ const secretsStep: StepFactory = (run, { isolator }) => {
 const STEPS: readonly StepFactory[] = [
   systemStep,
   networkStep,
+  identityStep,
   imageStep,
   layoutStep,
   // Without an image, one of these two steps provides the code.
@@ -180,4 +183,5 @@ const emptyPlan = ({ process, job, resident, cwd, access }: RunContext): LaunchP
   bytes: 0,
   allowance: { bytes: 0, files: 0 },
   access: { cwd, ...access },
+  control: new ProcessControl(),
 });

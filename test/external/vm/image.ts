@@ -16,11 +16,14 @@ import { USUAL_PATH } from '../../../node/base/os/search-path.ts';
 
 const SUITE = 'bookworm';
 const SYSTEM = ['systemd-sysv', 'udev', 'dbus', 'linux-image-amd64', 'libgc1'];
+/** The test of network rules starts its own servers. */
+const DATABASES = ['postgresql', 'python3-psycopg2', 'python3-redis', 'redis-server'];
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'fsched-vm');
 
 const FILES: Readonly<Record<string, string>> = {
   'etc/hostname': 'vm\n',
   'etc/fstab': 'share /mnt 9p trans=virtio,version=9p2000.L,msize=512000 0 0\n',
+  'etc/postgresql-common/createcluster.d/none.conf': 'create_main_cluster = false\n',
   'etc/dpkg/dpkg.cfg.d/unsafe-io': 'force-unsafe-io\n',
   // A small initramfs boots faster under emulation.
   'etc/initramfs-tools/conf.d/modules': 'MODULES=list\n',
@@ -42,7 +45,11 @@ ExecStart=/bin/sh -c 'exec sh /mnt/run.sh >/dev/ttyS1 2>&1'
 /** Returns the directory with `disk.img`, `vmlinuz` and `initrd.img`. Building it needs root. */
 export function prepareImage(): string {
   const control = readFileSync(new URL('../../../packaging/debian/control', import.meta.url), 'utf8');
-  const packages = [...SYSTEM, ...(/^Recommends: (.*)$/m.exec(control)?.[1]?.split(', ') ?? [])];
+  const packages = [
+    ...SYSTEM,
+    ...DATABASES,
+    ...(/^Recommends: (.*)$/m.exec(control)?.[1]?.split(', ') ?? []),
+  ];
   const key = createHash('sha256')
     .update(JSON.stringify([packages, FILES]))
     .digest('hex');
@@ -79,6 +86,7 @@ function build(directory: string, packages: readonly string[]): void {
   // The mirror's name must resolve in the chroot as it does outside.
   copyFileSync('/etc/hosts', join(root, 'etc/hosts'));
   run('chroot', root, 'apt-get', 'install', '--yes', '--no-install-recommends', ...packages);
+  run('chroot', root, 'systemctl', 'disable', 'postgresql', 'redis-server');
   run('chroot', root, 'apt-get', 'clean');
   writeFileSync(join(root, 'etc/hosts'), '127.0.0.1 localhost vm\n');
   for (const name of ['vmlinuz', 'initrd.img']) copyFileSync(join(root, name), join(directory, name));

@@ -16,14 +16,15 @@ import {
   refuseUnpublished,
   retryKeyOf,
 } from '../../../calls/entries/lambda/invoke-request.ts';
+import { ownKeyOf } from '../../../calls/http/callees.ts';
 import { ApiError, noMaster, unwrap } from '../../../calls/http/errors.ts';
 import type { HttpHead } from '../../../calls/http/exchange.ts';
 import { identifySigner } from '../../../calls/http/lambda/authenticate.ts';
 import { LambdaError, STS_PATH } from '../../../calls/http/lambda/errors.ts';
 import { includes, type Principal } from '../../../calls/http/principal.ts';
 import { traceOf } from '../../../calls/http/request-trace.ts';
-import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { idempotencyKey } from '../request-state.ts';
+import { admittedCallee } from '../routes/caller.ts';
 import type { App, RouteContext } from '../routes/context.ts';
 import { callerIdentityRoute } from './caller-identity.ts';
 import { queryWith } from './management/operation.ts';
@@ -90,7 +91,7 @@ export function lambdaRoutes(app: App, context: RouteContext): void {
       scope.route<{ Params: { name: string }; Querystring: { Qualifier?: string | string[] } }>({
         method: 'POST',
         url,
-        config: { local: true, repeatable: true, scope: 'submit', signedBody: EVENT_LIMIT },
+        config: { local: true, repeatable: true, scope: 'invoke', signedBody: EVENT_LIMIT },
         schema: { hide: true, querystring: queryWith('Qualifier') },
         handler: async ({ params, query, headers, principal }, reply) => {
           const body = await context.bodies.read(reply, principal);
@@ -120,18 +121,19 @@ async function submitEvent(
     const isAnswered = (await forwarder.forward(request, reply, Readable.from([event]))) === undefined;
     if (isAnswered) return reply;
   }
-  const named = backend.functionNamed({ name: reference, tenant: tenantAccessOf(request).own });
+  const callee = await admittedCallee(request, reference, backend);
+  const named = backend.functionNamed({ name: callee.functionName, tenant: callee.tenant });
   if (named.ok) refuseUnpublished(named.value.task, /@(\d+)$/.exec(reference)?.[1]);
   const run = unwrap(
     await backend.submit({
-      tenant: tenantAccessOf(request).own,
-      functionName: reference,
+      ...callee,
       requiresHandler: true,
       parameters: event.toString(),
       secrets: [],
       maxSlowdown: null,
       asyncEvent: { defaultRetries: 2 },
-      idempotencyKey: retryKeyOf(request, request.principal) ?? idempotencyKey(request),
+      idempotencyKey:
+        retryKeyOf(request, request.principal) ?? ownKeyOf(request.principal, idempotencyKey(request)),
       ...traceOf(request),
     }),
   );

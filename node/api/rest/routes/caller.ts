@@ -1,7 +1,11 @@
 /** What the caller of a route may see, and how records name the caller and the objects of its tenant. */
 import type { FastifyRequest } from 'fastify';
+import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
+import { calleeOf, checkConsent, needsConsent } from '../../../calls/http/callees.ts';
 import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import type { SubmitRequest } from '../../../master/requests.ts';
+import type { RestBackend } from '../backend.ts';
 
 /**
  * Returns the items of the tenants that the caller may see.
@@ -14,6 +18,23 @@ export function visibleTo<T>(
 ): T[] {
   const access = tenantAccessOf(request);
   return items.filter((item) => sees(access, entityOf(item)));
+}
+
+/** Returns the fields of a submission that say what is called, and by whom. @throws ApiError if that is not allowed */
+export async function admittedCallee(
+  request: FastifyRequest,
+  reference: string,
+  backend: Pick<RestBackend, 'functionNamed'>,
+): Promise<Pick<SubmitRequest, 'functionName' | 'callers'> & { readonly tenant: string }> {
+  const { principal } = request;
+  const callee = calleeOf(request, reference);
+  if (needsConsent(principal, callee))
+    await checkConsent(principal, callee, (wanted) => {
+      const found = backend.functionNamed(wanted);
+      return found.ok ? succeed(found.value.task) : found;
+    });
+  const callers = request.principal?.callers;
+  return { tenant: callee.tenant, functionName: callee.name, ...(callers && { callers }) };
 }
 
 export const callerName = ({ principal }: FastifyRequest): string => principal?.who ?? 'nobody';

@@ -7,16 +7,17 @@ import { MAX_EVENT_BYTES } from '../../../../protocols/schema/invocation.ts';
 import { isTerminal } from '../../../../protocols/schema/run.ts';
 import { INVOKE_ROUTE, JSON_TYPE, needsRun, type Query } from '../../../calls/entries/invoke/entry.ts';
 import { InvokeParams, InvokeQuery } from '../../../calls/entries/invoke/schema.ts';
+import { ownKeyOf, seesOutput } from '../../../calls/http/callees.ts';
 import { functionSubject } from '../../../calls/http/connection-shares.ts';
 import { ApiError, eventTooLarge, unwrap } from '../../../calls/http/errors.ts';
 import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
 import { traceOf } from '../../../calls/http/request-trace.ts';
-import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { clientSignal, idempotencyKey } from '../request-state.ts';
 import { Event, InvokeAnswer, InvokeFailure } from '../schemas/deployments.ts';
 import { Accepted } from '../schemas/execution.ts';
 import { masterErrors, toMs } from '../schemas/fields.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
+import { admittedCallee } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 import { accept } from './execution.ts';
@@ -42,7 +43,7 @@ export function invokeRoutes(app: App, context: RouteContext): void {
     summary: 'Invoke a handler',
     description:
       'Calls the handler with the body as its event, and responds with its return value. By default the call goes directly to a resident instance and executes at most once; after 429 or 503 it has not started. The header Fsched-Cache says which cache ways it had, and whether they were enforced. It is a durable run instead, which executes at least once, with `durable=true`, an Idempotency-Key, `max_slowdown`, `time_limit_seconds` or `Prefer: respond-async, wait=SECONDS`. With that preference a slow run returns 202. Use POST /submit for input files, retries and plain programs.',
-    config: { repeatable: true, scope: 'submit', waitsFor, tooLarge },
+    config: { repeatable: true, scope: 'invoke', waitsFor, tooLarge },
     options: { bodyLimit: MAX_EVENT_BYTES },
     params: InvokeParams,
     querystring: InvokeQuery,
@@ -64,15 +65,21 @@ async function invokeDurably(
   { backend, clock }: RouteContext,
 ): Promise<unknown> {
   const preferredMs = preferredWaitMs(request);
+  const { principal, query } = request;
+  const callee = await admittedCallee(request, request.params.name, backend);
+  if (principal?.scope === 'invoke' && (query.max_slowdown ?? query.time_limit_seconds) !== undefined)
+    throw new ApiError(
+      'FORBIDDEN',
+      'this caller may only invoke the function, and not change its time limit or slowdown',
+    );
   const submitted = await backend.submit({
-    tenant: tenantAccessOf(request).own,
-    functionName: request.params.name,
+    ...callee,
     requiresHandler: true,
     parameters: request.bodyText?.trim() ?? null,
     secrets: [],
     maxSlowdown: request.query.max_slowdown ?? null,
     timeLimitMs: toMs(request.query.time_limit_seconds),
-    idempotencyKey: idempotencyKey(request),
+    idempotencyKey: ownKeyOf(principal, idempotencyKey(request)),
     ...(preferredMs !== null && { asyncEvent: {} }),
     ...traceOf(request),
   });
@@ -83,8 +90,10 @@ async function invokeDurably(
   );
   if (!isTerminal(run)) return preferredMs === null ? redirectToWait(reply, id) : accept(run, reply);
   if (run.state !== 'succeeded') {
-    const exception = run.result?.exception;
-    const message = run.error ?? `run ${id} ${run.state}`;
+    const isOpen = seesOutput(principal, callee.tenant);
+    const thrown = run.result?.exception;
+    const exception = thrown && (isOpen ? thrown : { ...thrown, stack: '' });
+    const message = (isOpen || thrown ? run.error : null) ?? `run ${id} ${run.state}`;
     return reply
       .code(422)
       .send({ code: 'UNPROCESSABLE', message, run_id: id, ...(exception && { exception }) });

@@ -29,7 +29,13 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: TenantList, ...masterErrors() },
     handler: async (request) => {
       const seen = visibleTo(request, backend.tenants(), ({ tenant }) => ({ tenant: tenant.name }));
-      return { tenants: seen.map(presentTenant) };
+      const memory = await backend.invoker.activity.memory();
+      return {
+        tenants: seen.map((view) => ({
+          ...presentTenant(view),
+          ...(memory && { memory_bytes: memory.get(view.tenant.name) ?? 0 }),
+        })),
+      };
     },
   });
 
@@ -41,13 +47,14 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
     body: TenantBody,
     response: { 200: TenantAnswer, ...masterErrors(404, 409) },
     handler: async ({ params, body }) => {
-      const { weight = 1, limits, retention } = body;
+      const { weight = 1, limits, retention, network } = body;
       return presentTenant(
         unwrap(
           await backend.putTenant(params.name, {
             weight,
             limits: toLimits(limits),
             ...(retention && { retention }),
+            ...(network !== undefined && { network }),
           }),
         ),
       );

@@ -1,5 +1,7 @@
 /** Routes for API tokens, join tokens and the audit trail. */
 import type { Static } from 'typebox';
+import { withTenant } from '../../../../protocols/schema/callers.ts';
+import { isWithin } from '../../../../protocols/schema/tenant.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import type { TokenRequest } from '../../../master/requests.ts';
 import { masterErrors } from '../schemas/fields.ts';
@@ -101,20 +103,26 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
 }
 
 function toRequest({ kind, ttl_seconds: ttl, ...body }: Static<typeof TokenBody>): TokenRequest {
-  const foreign = (kind === 'api' ? (['role', 'uses'] as const) : (['scope', 'tenant', 'aws'] as const)).find(
-    (key) => body[key] !== undefined,
-  );
+  const foreign = (
+    kind === 'api' ? (['role', 'uses'] as const) : (['scope', 'tenant', 'calls', 'aws'] as const)
+  ).find((key) => body[key] !== undefined);
   if (foreign !== undefined)
     throw new ApiError('BAD_REQUEST', `"${foreign}" does not apply to ${kind} tokens: omit it`);
   const seconds = ttl === undefined ? DEFAULT_TTL[kind] : ttl;
   const common = { name: body.name ?? 'unnamed', ttlMs: seconds === null ? null : seconds * 1000 };
   if (kind === 'api') {
-    const { scope: may = 'submit', tenant } = body;
+    const { calls, scope: may = calls ? 'invoke' : 'submit', tenant } = body;
+    if (calls && may !== 'invoke')
+      throw new ApiError('BAD_REQUEST', '"calls" applies only to the scope invoke');
+    const other = calls?.find((each) => !isWithin(withTenant(each, tenant ?? '').tenant, tenant ?? ''));
+    if (tenant !== undefined && other !== undefined)
+      throw new ApiError('BAD_REQUEST', `a token of tenant ${tenant} cannot call ${other}`);
     return {
       ...common,
       kind,
       scope: may,
       ...(tenant !== undefined && { tenant }),
+      ...(calls && { calls }),
       ...(body.aws && { aws: true }),
     };
   }

@@ -1,6 +1,8 @@
 /** Tenants as JSON. */
 import Type, { type Static } from 'typebox';
+import { nullable } from '../../../../protocols/schema/fields.ts';
 import {
+  NetworkRules,
   NO_LIMITS,
   Tenant,
   TenantLimits,
@@ -18,10 +20,11 @@ const limits = named('TenantLimits', jsonProperties(TenantLimits.properties));
 
 export const TenantBody = documented('TenantRequest', {
   description:
-    'Omitted fields reset to their defaults: weight 1 and no limits. An omitted `retention` is unchanged; send {} to reset it.',
+    'Omitted fields reset to their defaults: weight 1 and no limits. An omitted `retention` is unchanged; send {} to reset it. An omitted `network` is unchanged; send null to remove the rules.',
   properties: {
     weight: Type.Optional(Tenant.properties.weight),
     retention: Type.Optional(TenantRetention),
+    network: Type.Optional(nullable(NetworkRules)),
     limits: Type.Optional(
       Type.Object({
         runs: Type.Optional(runs),
@@ -40,6 +43,7 @@ const TenantJson = named('Tenant', {
   weight: Tenant.properties.weight,
   limits,
   retention: Type.Optional(TenantRetention),
+  network: Type.Optional(NetworkRules),
   running: integer('Runs placed on a node. All usage figures include sub-tenants.'),
   ways: integer('Ways currently allocated to the tenant.'),
   queued: Type.Integer(),
@@ -47,6 +51,10 @@ const TenantJson = named('Tenant', {
   ended_runs: integer('Total number of finished runs.'),
   calls: Type.Optional(integer('Direct invocations. Absent before the first.')),
   call_seconds: Type.Optional(decimal('Handler time of direct invocations.')),
+  cpu_seconds: Type.Optional(decimal('Total CPU time of all kinds of work. Absent before the first.')),
+  memory_bytes: Type.Optional(
+    integer("Memory of the tenant's processes on the nodes that answer, at most 10 s old. Only in the list."),
+  ),
   way_seconds: decimal('Total cache usage, in ways times seconds.'),
   way_seconds_today: decimal('Way-seconds used today (UTC), including current allocations.'),
 });
@@ -77,12 +85,14 @@ export const presentTenant = ({ tenant, wayMs, wayMsToday, ...rest }: TenantView
   weight: tenant.weight,
   limits: toJson(tenant.limits),
   ...(tenant.retention && { retention: tenant.retention }),
+  ...(tenant.network && { network: [...tenant.network] }),
   running: rest.running,
   ways: rest.ways,
   queued: rest.queued,
   stored_bytes: rest.storedBytes,
   ended_runs: rest.endedRuns,
   ...(rest.calls > 0 && { calls: rest.calls, call_seconds: rest.callMs / 1000 }),
+  ...(rest.cpuMs > 0 && { cpu_seconds: rest.cpuMs / 1000 }),
   way_seconds: wayMs / 1000,
   way_seconds_today: wayMsToday / 1000,
 });

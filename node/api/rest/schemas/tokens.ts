@@ -1,5 +1,6 @@
 /** Tokens and the audit trail as JSON. */
 import Type, { type Static } from 'typebox';
+import { Callees } from '../../../../protocols/schema/callers.ts';
 import { name, nullable } from '../../../../protocols/schema/fields.ts';
 import { TenantName } from '../../../../protocols/schema/tenant.ts';
 import {
@@ -37,6 +38,11 @@ export const TokenBody = documented('TokenRequest', {
     tenant: Type.Optional({
       ...TenantName,
       description: 'The tenant that an API token is restricted to. Default: all tenants.',
+    }),
+    calls: Type.Optional({
+      ...Callees,
+      minItems: 1,
+      description: 'With the scope invoke: the only functions that the token may call. Default: all.',
     }),
     aws: Type.Optional(
       flag(
@@ -78,6 +84,7 @@ const Token = named('Token', {
   state: Type.Enum([...TOKEN_STATES]),
   scope: nullable(jsonOf(scope)),
   tenant: nullable(TenantName),
+  calls: Type.Optional(Callees),
   role: nullable(jsonOf(role)),
   uses: jsonOf(uses),
   used: nullable(jsonOf(used)),
@@ -141,6 +148,7 @@ export function presentToken(known: TokenView): TokenJson {
     state: known.state,
     scope: known.kind === 'api' ? known.token.scope : null,
     tenant: (known.kind === 'api' && known.token.tenant) || null,
+    ...(known.kind === 'api' && known.token.calls && { calls: [...known.token.calls] }),
     role,
     uses,
     used,

@@ -5,17 +5,17 @@ import { type ExecutedCall, MAX_EVENT_BYTES } from '../../../../protocols/schema
 import type { Steps } from '../../../base/lib/steps.ts';
 import { inTurns } from '../../../base/lib/turns.ts';
 import { identify, needsToken } from '../../http/auth.ts';
+import { calleeOf } from '../../http/callees.ts';
 import { type ApiError, eventTooLarge, unwrap } from '../../http/errors.ts';
 import { type Exchange, sendBody } from '../../http/exchange.ts';
 import { preferredWaitMs } from '../../http/http-headers.ts';
 import { checkEncoding, checkJsonType, readJsonBody } from '../../http/json-body.ts';
 import type { Principal } from '../../http/principal.ts';
-import { tenantAccessOf } from '../../http/tenancy.ts';
 import { refuseUnknownKeys } from '../../http/unknown-keys.ts';
 import { validated } from '../../http/validation.ts';
 import type { ResolvedTask } from '../../routing/types.ts';
 import { cacheHeader } from '../cache-header.ts';
-import { type Control, payerOf } from '../control.ts';
+import { type Control, lookUpCallee, payerOf } from '../control.ts';
 import type { CallInput, Entry } from '../serve.ts';
 import { InvokeParams, InvokeQuery } from './schema.ts';
 
@@ -66,15 +66,15 @@ export class InvokeEntry implements Entry {
     const { head } = this.#exchange;
     checkEncoding(head);
     checkJsonType(head.headers);
-    const tenant = tenantAccessOf({ headers: head.headers, principal }).own;
+    const callee = calleeOf({ headers: head.headers, principal }, name);
     // A body that is still arriving is read in its function's turns. The function may be replaced meanwhile.
     if (!this.#exchange.isComplete) {
-      const early = await this.#control.lookUp('function', name, tenant);
+      const early = await lookUpCallee(this.#control, principal, callee);
       await this.#control.charge(this.#exchange, early.ok ? payerOf(early.value) : null);
     }
     const event = await inTurns(eventOf(await this.#exchange.readBody()), this.#exchange.pace);
     this.#input = { event, wantsLogTail: Object.keys(query).length > 0 && wantsLogs(query) };
-    const found = await this.#control.lookUp('function', name, tenant);
+    const found = await lookUpCallee(this.#control, principal, callee);
     if (!found.ok) validated(InvokeParams, { name }, 'path');
     return unwrap(found);
   }

@@ -8,6 +8,7 @@ import { executedVersionOf } from '../../../../protocols/schema/lambda.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
 import type { Steps } from '../../../base/lib/steps.ts';
 import { inTurns } from '../../../base/lib/turns.ts';
+import { calleeOf } from '../../http/callees.ts';
 import { holderOf } from '../../http/connection-shares.ts';
 import { ApiError, unwrap } from '../../http/errors.ts';
 import { type Exchange, sendBody } from '../../http/exchange.ts';
@@ -19,7 +20,7 @@ import { tenantAccessOf } from '../../http/tenancy.ts';
 import { unknownKeyWarning } from '../../http/unknown-keys.ts';
 import type { ResolvedTask } from '../../routing/types.ts';
 import type { Control, Payer } from '../control.ts';
-import { payerOf } from '../control.ts';
+import { lookUpCallee, payerOf } from '../control.ts';
 import type { Query } from '../invoke/entry.ts';
 import type { CallInput, Entry } from '../serve.ts';
 import type { encodeEvent } from './event-encoding.ts';
@@ -105,8 +106,8 @@ export class LambdaEntry implements Entry {
     const { reference, type } = this.#asked;
     if (type === 'Event')
       throw new ApiError('BAD_REQUEST', 'InvocationType must be one of RequestResponse, DryRun');
-    const tenant = tenantAccessOf({ headers: head.headers, principal }).own;
-    const task = unwrap(await this.#control.lookUp('function', reference, tenant));
+    const callee = calleeOf({ headers: head.headers, principal }, reference);
+    const task = unwrap(await lookUpCallee(this.#control, principal, callee));
     refuseUnpublished(task);
     if (type === 'DryRun') {
       this.#exchange.send(204, Object.entries(this.#headers), Buffer.alloc(0));

@@ -84,5 +84,7 @@ export function retryKeyOf(
   principal: Principal | null,
 ): string | null {
   const id = headers['amz-sdk-invocation-id'];
-  return id === undefined ? null : hash('sha256', `${principal?.tokenId} ${url} ${id}`, 'base64url');
+  return id === undefined
+    ? null
+    : hash('sha256', `${principal?.callers?.at(-1) ?? principal?.tokenId} ${url} ${id}`, 'base64url');
 }

@@ -12,6 +12,7 @@ import { isWithin } from '../../../../protocols/schema/tenant.ts';
 import type { Steps } from '../../../base/lib/steps.ts';
 import { inTurns } from '../../../base/lib/turns.ts';
 import { authenticateBearer } from '../../http/auth.ts';
+import { checkListed } from '../../http/callees.ts';
 import { ApiError, eventTooLarge, failureToError, unwrap } from '../../http/errors.ts';
 import type { Exchange } from '../../http/exchange.ts';
 import { identifySigner } from '../../http/lambda/authenticate.ts';
@@ -111,7 +112,11 @@ class UrlEntry implements Entry {
     if (this.#destination?.type === 'preflight') return this.#send(PREFLIGHT);
     const endpoint = this.#endpoint;
     const task = endpoint.type === 'function' ? endpoint.task : await this.#functionOf(endpoint);
-    if (task !== null) return task;
+    if (task !== null) {
+      const name = task.selection ? `${task.name}@${task.selection.qualifier}` : task.name;
+      checkListed(principal, { tenant: endpoint.tenant, name });
+      return task;
+    }
     const message =
       'the function or alias of this route was deleted or has no handler; deploy it, or change the route';
     return this.#send(errorResponse(502, 'NO_FUNCTION', message));

@@ -20,7 +20,12 @@ const LOOK_ALIKE = /^(?=.*[_.])x[-_.](forwarded[-_.]|real[-_.]ip$|request[-_.]id
 const OWN_CREDENTIALS = /^Bearer +fsa_|fs[aj]_[\da-f]{64}|Credential=FS/i;
 /** Behind the Lambda Web Adapter, servers trust this header to hold an authorizer's claims. */
 const ADAPTER_CONTEXT = /^x.amzn.request.context$/;
+/** A server's bridge names the calling function in this header (node/code/runtimes/http/events.c). */
+const CALLER = /^x[^a-z\d]fsched[^a-z\d]caller$/;
 const PORT = /:(\d*)$/;
+
+const isReserved = (name: string): boolean =>
+  isGrantHeader(name) || CALLER.test(name) || LOOK_ALIKE.test(name);
 
 /** Whether a value holds a token or a signature for the cluster. */
 export const isOwnCredential = (value: string): boolean => OWN_CREDENTIALS.test(value);
@@ -116,7 +121,7 @@ function headersOf(
   for (let at = 0; at < rawHeaders.length; at += 2) {
     const spelling = rawHeaders[at] as string;
     const name = spelling.toLowerCase();
-    if (!isPassed(name) || (name[0] === 'x' && (isGrantHeader(name) || LOOK_ALIKE.test(name)))) continue;
+    if (!isPassed(name) || (name[0] === 'x' && isReserved(name))) continue;
     const value = decode(rawHeaders[at + 1] as string);
     if (headers.get(name)?.values.push(value) === undefined) headers.set(name, { spelling, values: [value] });
   }

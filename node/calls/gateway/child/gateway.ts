@@ -7,6 +7,7 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { connect } from 'node:net';
 import { createSecureContext, type SecureContext } from 'node:tls';
+import { tenantOfCaller } from '../../../../protocols/schema/callers.ts';
 import { BASE_LEVEL, supports } from '../../../../protocols/schema/features.ts';
 import { hostNameOf } from '../../../../protocols/schema/function-url.ts';
 import { traceIdOf } from '../../../../protocols/schema/trace.ts';
@@ -14,6 +15,7 @@ import type { Logger } from '../../../base/lib/ports.ts';
 import { TenantPool } from '../../../base/lib/tenant-shares.ts';
 import type { TurnsDependencies } from '../../../base/lib/turns.ts';
 import { connectLocally, listenLocally } from '../../../base/net/local-socket.ts';
+import type { InstanceIdentity, Origin } from '../../../worker/process/instance-apis.ts';
 import { apiEntry } from '../../entries/api-entries.ts';
 import { type Control, payerOfHost, payerOfToken, type Served } from '../../entries/control.ts';
 import { serve } from '../../entries/serve.ts';
@@ -32,6 +34,8 @@ import { BUFFER_BYTES } from '../clients/buffer-budget.ts';
 import type { ClientConnection } from '../clients/client-connection.ts';
 import { Listener } from '../clients/listener.ts';
 import type { SocketExchange } from '../clients/socket-exchange.ts';
+import { InstanceEndpoint } from '../instances/instance-endpoint.ts';
+import { Origins } from '../instances/origins.ts';
 import type { GatewayParts } from '../loans/borrowed.ts';
 import type {
   Ask,
@@ -79,6 +83,7 @@ export class Gateway {
   readonly #urlShares: ConnectionShares;
   readonly #listeners: Readonly<Record<ListenerName, Listener>>;
   readonly #relays = new WeakMap<ClientConnection, ApiRelay>();
+  readonly #origins = new Origins();
   readonly #stack = new DisposableStack();
   #node: CacheLease = { validMs: 0, featureLevel: BASE_LEVEL, weights: new Map(), logsRequests: false };
   #secureContext: SecureContext | null = null;
@@ -103,6 +108,7 @@ export class Gateway {
     this.#reports = reports;
     this.#calls = openCallPath(settings, {
       ...dependencies,
+      origins: this.#origins,
       channel,
       answers,
       accounts,
@@ -176,6 +182,16 @@ export class Gateway {
         return void this.#confirm(message.id, this.#listeners[message.listener].listen(handle ?? {}));
       case 'unlisten':
         return void this.#listeners[message.listener].unlisten();
+      case 'instance':
+        return void this.#confirm(message.id, this.#serveInstance(message.identity, handle ?? {}));
+      case 'instance-ended':
+        return void this.#listeners.api.unlistenFor(message.instance);
+      case 'origins':
+        return void this.#deps.send({
+          type: 'confirmed',
+          id: message.id,
+          origins: this.#origins.of(message.instance),
+        });
       case 'link':
         return void (handle && host.accept(handle as Socket, message.pass));
       case 'peer-lost':
@@ -197,6 +213,15 @@ export class Gateway {
       () => send({ type: 'confirmed', id }),
       ({ code, message }) => send({ type: 'confirmed', id, error: { code, message } }),
     );
+  }
+
+  #serveInstance(identity: InstanceIdentity, handle: object): Promise<void> {
+    const origins = (): readonly Origin[] | Promise<readonly Origin[]> => {
+      const own = this.#origins.of(identity.id);
+      if (own.length > 0 && this.#node.isAlone) return own;
+      return this.#channel.ask('origins', identity.id).then((others) => [...own, ...others]);
+    };
+    return this.#listeners.api.listenFor(new InstanceEndpoint(identity, { ...this.#deps, origins }), handle);
   }
 
   #sendLoad(): void {
@@ -291,6 +316,7 @@ export class Gateway {
     control: Control<SocketExchange>,
   ): Promise<void> {
     const { head } = exchange;
+    if (connection.endpoint !== null && !(await connection.endpoint.admit(exchange))) return;
     // The daemon refuses an oversized request, with or without credentials.
     const entry = isOversized(head, this.#settings.options) ? null : apiEntry(head);
     const renewal = entry === null ? undefined : this.#answers.confirm();
@@ -298,7 +324,11 @@ export class Gateway {
     // Until all members support instances, the daemon executes each call of its own API as a durable run.
     const isDirect = supports(this.#node.featureLevel, 'instances') || !head.url.startsWith('/functions/');
     if (entry !== null && isDirect) return serve(entry, exchange, control);
-    await control.charge(exchange, await payerOfToken(control, head.headers.authorization));
+    const caller = connection.endpoint?.identity.caller;
+    const payer = caller
+      ? { tenant: tenantOfCaller(caller), hasTarget: false }
+      : await payerOfToken(control, head.headers.authorization);
+    await control.charge(exchange, payer);
     if (!exchange.isClosed) this.#relayOf(connection).relay(exchange);
   }
 
@@ -308,7 +338,7 @@ export class Gateway {
     const { socket } = connection;
     const tunnel = connectLocally<Purpose>(this.#settings.daemonAddress, {
       type: 'api',
-      client: endpointsOf(socket),
+      client: connection.endpoint ? { isInstance: true } : endpointsOf(socket),
     });
     const relay = new ApiRelay(tunnel, this.#deps.clock);
     const close = (): void => relay.close();

@@ -12,10 +12,15 @@ import type { Pace } from '../../../base/lib/turns.ts';
 import { bodyLengthOf, isNamed } from '../../../base/net/hop-by-hop.ts';
 import { RequestWriter } from '../../../base/net/request-writer.ts';
 import { ResponseParser } from '../../../base/net/response-parser.ts';
+import { encodeClaim } from '../../http/client.ts';
+import { CLAIM_HEADER } from '../../http/http-headers.ts';
 import type { SocketExchange } from './socket-exchange.ts';
 
 /** The relay closes after this long without a request, which spares the daemon's descriptors. */
 export const RELAY_IDLE_MS = 5000;
+
+/** The headers that the gateway decides for a function's request. */
+const OF_FUNCTION = ['authorization', 'traceparent', CLAIM_HEADER];
 
 export class ApiRelay implements ByteConsumer {
   /** A head must pass in one slice, or the connection could write its own bytes into the middle of it. */
@@ -61,11 +66,16 @@ export class ApiRelay implements ByteConsumer {
     const hasContinued = !exchange.awaitsContinue;
     this.#isLast = !exchange.beginVerbatim() || !keepsAlive;
     const addsClose = this.#isLast && keepsAlive;
-    const headers: Header[] = [];
+    const { claim } = exchange.client;
+    const { traceparent } = exchange.head.headers;
+    const headers: Header[] = claim ? [[CLAIM_HEADER, encodeClaim(claim)]] : [];
+    if (claim && traceparent) headers.push(['traceparent', String(traceparent)]);
     for (let at = 0; at < rawHeaders.length; at += 2) {
       const name = rawHeaders[at] as string;
       const isReplaced =
-        (addsClose && isNamed(name, 'connection')) || (hasContinued && isNamed(name, 'expect'));
+        (addsClose && isNamed(name, 'connection')) ||
+        (hasContinued && isNamed(name, 'expect')) ||
+        (claim !== undefined && OF_FUNCTION.includes(name.toLowerCase()));
       if (!isReplaced) headers.push([name, rawHeaders[at + 1] as string]);
     }
     if (addsClose) headers.push(['Connection', 'close']);

@@ -21,6 +21,7 @@ import type { RestOptions } from '../../http/options.ts';
 import type { Transfer } from '../../http/pace.ts';
 import { framingError, isVolumeImport, normalizeTarget } from '../../http/request-target.ts';
 import { isWebSocketHandshake } from '../../http/upgrades.ts';
+import type { InstanceEndpoint } from '../instances/instance-endpoint.ts';
 import { closeWhenQuiet } from './linger.ts';
 import type { ExchangeOwner } from './socket-exchange.ts';
 import { SocketExchange } from './socket-exchange.ts';
@@ -43,6 +44,8 @@ export class ClientConnection implements ExchangeOwner, ByteConsumer, Transfer {
   readonly buffers: TenantPool;
   /** Null for a connection that is being refused. */
   place: Place | null = null;
+  /** Null unless a process has connected to its own endpoint. */
+  endpoint: InstanceEndpoint | null = null;
   readonly #deps: ConnectionDependencies;
   readonly #reader: PacedReader;
   readonly #parser: RequestParser;

@@ -3,6 +3,8 @@
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
+import { tenantOfCaller } from '../../../../protocols/schema/callers.ts';
+import { topTenantOf } from '../../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import type { Steps } from '../../../base/lib/steps.ts';
 import { inTurns, type Pace } from '../../../base/lib/turns.ts';
@@ -14,6 +16,7 @@ import type { ConnectionLimits } from '../../http/connections.ts';
 import { Connections, tooManyConnections } from '../../http/connections.ts';
 import { ApiError } from '../../http/errors.ts';
 import { SlowClientGuard } from '../../http/pace.ts';
+import type { InstanceEndpoint } from '../instances/instance-endpoint.ts';
 import type { ConnectionDependencies } from './client-connection.ts';
 import { ClientConnection } from './client-connection.ts';
 
@@ -42,6 +45,8 @@ export class Listener {
   readonly #connections = new Set<ClientConnection>();
   readonly #slowClients: SlowClientGuard<ClientConnection>;
   #server: Server | null = null;
+  /** The endpoints of processes, by instance id. */
+  readonly #instances = new Map<string, Server>();
   #refusing = 0;
   #cancelSweeps: Cancel | null = null;
 
@@ -69,6 +74,24 @@ export class Listener {
     await once(server, 'listening');
   }
 
+  /** Also accepts on a process's own endpoint, which is plain HTTP. */
+  async listenFor(endpoint: InstanceEndpoint, handle: object): Promise<void> {
+    const server = createServer().listen(handle, BACKLOG);
+    this.unlistenFor(endpoint.identity.id);
+    this.#instances.set(endpoint.identity.id, server);
+    acceptFrom(
+      server,
+      () => true,
+      (raw) => this.#accept(raw, endpoint),
+    );
+    await Promise.race([once(server, 'listening'), once(server, 'close')]);
+  }
+
+  unlistenFor(instance: string): void {
+    this.#instances.get(instance)?.close();
+    this.#instances.delete(instance);
+  }
+
   /** Leaves new connections to the other gateways. */
   unlisten(): void {
     this.#server?.close();
@@ -77,26 +100,35 @@ export class Listener {
 
   /** Closes each connection after its next response. With `isUrgent`, those without a request close at once. */
   drain(isUrgent: boolean): void {
-    this.unlisten();
+    this.#unlistenAll();
     for (const connection of this.#connections) connection.stop(isUrgent);
   }
 
   close(): void {
-    this.unlisten();
+    this.#unlistenAll();
     for (const { socket } of this.#connections) socket.destroy();
     this.#stopTimers();
   }
 
-  #accept(raw: Socket): void {
+  #unlistenAll(): void {
+    this.unlisten();
+    for (const instance of this.#instances.keys()) this.unlistenFor(instance);
+  }
+
+  #accept(raw: Socket, endpoint: InstanceEndpoint | null = null): void {
     const { secureContext, onAccept, isTrusted } = this.#deps;
     const { remoteAddress } = raw;
     onAccept();
     if (remoteAddress === undefined) return void raw.destroy();
-    const place = this.#limits.admit(remoteAddress, () => connection.evict());
+    const evict = (): void => connection.evict();
+    const place = endpoint
+      ? this.#limits.admitTenant(topTenantOf(tenantOfCaller(endpoint.identity.caller)), evict)
+      : this.#limits.admit(remoteAddress, evict);
     if (place instanceof ApiError && this.#refusing >= MAX_PENDING_REFUSALS) return void raw.destroy();
-    const context = secureContext();
+    const context = endpoint ? null : secureContext();
     const socket = context === null ? raw : secured(raw, context, this.#deps.paceOfHandshake);
     const connection = this.#add(socket);
+    connection.endpoint = endpoint;
     if (place instanceof ApiError) return void this.#refuse(connection, place);
     connection.place = place;
     if (!place.needsTrust) return;

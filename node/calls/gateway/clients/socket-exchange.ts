@@ -40,7 +40,7 @@ export interface ExchangeOwner {
 
 export class SocketExchange implements Exchange, BodyOwner {
   readonly head: ParsedRequest;
-  readonly client: Client;
+  client: Client;
   readonly pace: MeteredPace;
   readonly body: RequestBody = new RequestBody(this);
   /** The version that the request calls, once that is known. */

@@ -18,11 +18,12 @@ import type {
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { Deadlines } from '../../../base/lib/deadlines.ts';
 import { PausedTime } from '../../../base/lib/paused-time.ts';
-import { type Clock, systemMs } from '../../../base/lib/ports.ts';
+import { type Cancel, type Clock, systemMs } from '../../../base/lib/ports.ts';
 import type { MeteredPace } from '../../../base/lib/turns.ts';
 import { inTurns } from '../../../base/lib/turns.ts';
 import { mayHaveSize, sampleSizeInSteps } from '../../../code/runtimes/event-size.ts';
 import { isSameCache, least, withSharers } from '../../../llc/classes/member.ts';
+import { instanceIdOf, residentName } from '../../../worker/process/instance-apis.ts';
 import type { Frozen } from '../../../worker/process/process-port.ts';
 import { errorChunk } from '../../host/call-log.ts';
 import type { CallContext } from '../../host/direct-call.ts';
@@ -30,6 +31,7 @@ import type { CallSampler } from '../../host/sampling/call-sampler.ts';
 import type { ProcessReading } from '../../host/sampling/measurement.ts';
 import { Measurement } from '../../host/sampling/measurement.ts';
 import type { HeldResult, LoanEnd, LoanTerms, LogChunk } from '../../host/types.ts';
+import type { Origins } from '../instances/origins.ts';
 import { LoanTally } from './loan-tally.ts';
 import type { LoanEvent, Order, ToLender } from './messages.ts';
 import type { LoanPorts } from './ports.ts';
@@ -46,6 +48,7 @@ export interface GatewayParts {
   readonly send: (message: ToLender) => void;
   /** Returns the number of message batches that the daemon has not read yet. */
   readonly unsentBatches: () => number;
+  readonly origins?: Pick<Origins, 'begin'>;
   readonly clock: Clock;
 }
 
@@ -355,10 +358,20 @@ export abstract class Borrowed {
       initOutput,
       pace,
     };
+    const endOrigin = this.deps.task.settings?.calls && this.#noteOrigin(call);
     const result = await this.start(call, context);
+    endOrigin?.();
     if (result.type === 'not-started') return { result, handlerMs: 0 };
     (result as { cache?: FinishedCache }).cache = leastSince(period);
     return { result, handlerMs: Math.min(result.durationMs, handlerMs ?? elapsedMs()) };
+  }
+
+  #noteOrigin({ requestId: id, traceparent, callers }: Call): Cancel | undefined {
+    return this.deps.origins?.begin(instanceIdOf(residentName(this.terms.process)), {
+      id,
+      traceparent,
+      callers,
+    });
   }
 
   #sizeOf(event: Uint8Array): number | null | Promise<number | null> {

@@ -164,7 +164,7 @@ export class HeldCalls {
   /** Uses the version that the gateway drew. A second draw would favour the version that has no lent slot. */
   async #route(
     holder: HeldCall,
-    { taskId, tenant, requestId, traceparent, wantsLogTail }: Ticket,
+    { taskId, tenant, requestId, traceparent, callers, wantsLogTail }: Ticket,
   ): Promise<Answer<CallResult>> {
     const { invocations } = this.#deps;
     const call: RoutedCall = {
@@ -173,6 +173,7 @@ export class HeldCalls {
       wantsLogTail,
       holder,
       ...(traceparent && { traceparent }),
+      ...(callers && { callers }),
     };
     if (tenant === null) return succeed(await invocations.serve(taskId, call));
     const task = invocations.resolveId(taskId, tenant);

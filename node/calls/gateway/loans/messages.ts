@@ -25,6 +25,7 @@ export interface Ticket extends Pick<CallHolder, 'kind' | 'eventBytes' | 'inputS
   readonly tenant: string | null;
   readonly requestId: string;
   readonly traceparent: string | undefined;
+  readonly callers?: Call['callers'];
   /** The daemon has the output of a process that has failed to load. */
   readonly wantsLogTail: boolean;
 }

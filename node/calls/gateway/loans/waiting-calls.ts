@@ -68,6 +68,7 @@ export class WaitingCalls {
       tenant: isFromClient ? tenantOf(task) : null,
       requestId,
       traceparent,
+      ...(call.callers && { callers: call.callers }),
       wantsLogTail: call.wantsLogTail === true,
       kind: kindOf(call),
       eventBytes: event.length,

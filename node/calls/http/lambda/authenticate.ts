@@ -6,7 +6,7 @@ import { inTurns } from '../../../base/lib/turns.ts';
 import type { Authenticator } from '../auth.ts';
 import { failureToError } from '../errors.ts';
 import type { Exchange } from '../exchange.ts';
-import type { Principal, TokenRejection } from '../principal.ts';
+import { type Principal, principalOfFunction, type TokenRejection } from '../principal.ts';
 import { LambdaError } from './errors.ts';
 import { invalidSignature, isSignedBy, parseSignature, type Service, sha256 } from './sigv4.ts';
 
@@ -34,6 +34,7 @@ export async function identifySigner(
   mayWait: () => Promise<void>,
   service?: Service,
 ): Promise<Principal> {
+  if (request.client.claim !== undefined) return principalOfFunction(request.client.claim);
   const { method, url, rawHeaders } = request.head;
   const headers = distinctHeaders(rawHeaders);
   if (headers.authorization === undefined)

@@ -82,13 +82,14 @@ static struct result interpret(const struct message *response) {
  * responded before it read the event.
  */
 static ssize_t send_request(int fd, const struct call *call) {
-  char head[2048];
+  char head[4096];
   bool is_traced = strcmp(call->traceparent, "-") != 0;
   int length = snprintf(head, sizeof head,
                         "POST %.1024s HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %zu\r\n"
-                        "X-Request-Id: %s\r\nX-Fsched-Deadline-Ms: %s\r\n%s%s%s\r\n",
+                        "X-Request-Id: %s\r\nX-Fsched-Deadline-Ms: %s\r\n%s%s%s%s%s%s\r\n",
                         event_path, call->event.length, call->id, call->deadline, is_traced ? "traceparent: " : "",
-                        is_traced ? call->traceparent : "", is_traced ? "\r\n" : "");
+                        is_traced ? call->traceparent : "", is_traced ? "\r\n" : "",
+                        *call->caller ? "X-Fsched-Caller: " : "", call->caller, *call->caller ? "\r\n" : "");
   struct iovec parts[] = {{head, length}, {call->event.bytes, call->event.length}};
   // Write in a loop, because freezing the process can interrupt a write part-way.
   ssize_t sent = 0;

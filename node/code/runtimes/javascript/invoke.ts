@@ -39,6 +39,7 @@ function createContext({ id, deadlineMs, variables }: ReceivedCall, done: Callba
     memoryLimitInMB: env.AWS_LAMBDA_FUNCTION_MEMORY_SIZE,
     logGroupName: env.AWS_LAMBDA_LOG_GROUP_NAME,
     logStreamName: env.AWS_LAMBDA_LOG_STREAM_NAME,
+    ...(variables.FSCHED_CALLER && { caller: variables.FSCHED_CALLER }),
     identity: undefined,
     clientContext: undefined,
     tenantId: undefined,

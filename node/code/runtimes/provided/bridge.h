@@ -18,7 +18,7 @@ struct text {
 };
 
 struct call {
-  char id[256], deadline[32], traceparent[128], qualifier[129];
+  char id[256], deadline[32], traceparent[128], qualifier[129], caller[1001];
   struct text event;
   /*
    * `may_stream` is true if the caller accepts a streamed response. The next two fields are the state of that stream.

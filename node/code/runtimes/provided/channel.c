@@ -7,6 +7,7 @@
 
 #define STACK_BYTES (256 * 1024)
 #define QUALIFIER_KEY "\"FSCHED_QUALIFIER\":\""
+#define CALLER_KEY "\"FSCHED_CALLER\":\""
 
 size_t max_value_bytes;
 static FILE *calls, *frames;
@@ -56,5 +57,7 @@ struct call *read_call(void) {
   // The key cannot match inside a JSON string, where its quotation marks would be escaped.
   const char *qualifier = strstr(line, QUALIFIER_KEY);
   if (qualifier != NULL) sscanf(qualifier, QUALIFIER_KEY "%128[^\"]", call->qualifier);
+  const char *caller = strstr(line, CALLER_KEY);
+  if (caller != NULL) sscanf(caller, CALLER_KEY "%1000[^\"]", call->caller);
   return call;
 }

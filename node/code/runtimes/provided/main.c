@@ -33,13 +33,16 @@ static void refuse(FILE *out, const char *status, const char *type, const char *
 static void get_next(FILE *out) {
   struct call call;
   if (!take_call(fileno(out), &call)) return;
-  char headers[2048], epoch[9], root[25], parent[17];
+  char headers[4096], epoch[9], root[25], parent[17];
   unsigned flags;
   int length = snprintf(headers, sizeof headers,
                         "Lambda-Runtime-Aws-Request-Id: %s\r\nLambda-Runtime-Deadline-Ms: %s\r\n"
                         "Lambda-Runtime-Invoked-Function-Arn: %.1024s%s%s\r\n",
                         call.id, call.deadline, getenv("FSCHED_FUNCTION_ARN") ?: "", *call.qualifier ? ":" : "",
                         call.qualifier);
+  if (*call.caller)
+    length += snprintf(headers + length, sizeof headers - length,
+                       "Lambda-Runtime-Client-Context: {\"client\":{},\"custom\":{\"caller\":\"%s\"},\"env\":{}}\r\n", call.caller);
   if (sscanf(call.traceparent, "%*2s-%8s%24s-%16s-%2x", epoch, root, parent, &flags) == 4)
     snprintf(headers + length, sizeof headers - length, "Lambda-Runtime-Trace-Id: Root=1-%s-%s;Parent=%s;Sampled=%u\r\n",
              epoch, root, parent, flags & 1);

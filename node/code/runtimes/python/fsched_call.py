@@ -40,9 +40,15 @@ def read_function_fields() -> dict[str, Any]:
 
 
 class LambdaContext:
-    def __init__(self, fields: dict[str, Any], request_id: str, deadline_ms: int, qualifier: str | None) -> None:
+    # TENANT/NAME of the function that has made the call.
+    caller: str | None = None
+
+    def __init__(self, fields: dict[str, Any], request_id: str, deadline_ms: int, variables: dict[str, str]) -> None:
         self.__dict__ = fields.copy()
         self.aws_request_id = request_id
+        if "FSCHED_CALLER" in variables:
+            self.caller = variables["FSCHED_CALLER"]
+        qualifier = variables.get("FSCHED_QUALIFIER")
         if qualifier and not fsched_json.IS_LEGACY:
             self.invoked_function_arn = f"{fields['invoked_function_arn']}:{qualifier}"
         self.identity = fsched_json.Namespace(cognito_identity_id=None, cognito_identity_pool_id=None)

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 PROCESS_ID = "-"
 # These are in no context. A durable run may set any other variable.
-PER_CALL_VARIABLES = {"FSCHED_QUALIFIER", "FSCHED_STREAM", "TRACEPARENT"}
+PER_CALL_VARIABLES = {"FSCHED_CALLER", "FSCHED_QUALIFIER", "FSCHED_STREAM", "TRACEPARENT"}
 
 
 class Server:
@@ -38,8 +38,8 @@ class Server:
         self._lock = RLock()
         self._variables: dict[str, str] = {}
         self._function_fields: dict[str, Any] | None = None
-        # The calls in progress, each with the alias or version by which its caller named the function.
-        self._unanswered: dict[str, str | None] = {}
+        # The calls in progress, each with its variables.
+        self._unanswered: dict[str, dict[str, str]] = {}
         self._status = 0
 
     def serve(self) -> int:
@@ -61,7 +61,7 @@ class Server:
             request_id, deadline_ms, traceparent, length, *rest = header[:-1].decode().split(" ", 4)
             event = calls.read(int(length))
             variables = fsched_json.decode(rest[0].encode()) if rest else {}
-            self._unanswered[request_id] = variables.get("FSCHED_QUALIFIER")
+            self._unanswered[request_id] = variables
             if scheduler:
                 scheduler.submit(request_id, int(deadline_ms), event)
             else:

@@ -1,4 +1,6 @@
 /** Which nodes can run a function or its build, judged by the runtimes and permissions that they gossip. */
+
+import { NO_CALLS } from '../../../../protocols/schema/callers.ts';
 import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { type InterpreterOffers, platformOn, requirementOf } from '../../../base/lib/interpreter-choice.ts';
@@ -9,15 +11,38 @@ import type { Demand } from '../demand.ts';
 import type { Filter } from '../types.ts';
 import { excluding } from './basic.ts';
 
-type Capabilities = InterpreterOffers & Pick<CapacityNotice, 'allowsNetwork' | 'imageArchitecture'>;
+export type NetworkOffer = Pick<CapacityNotice, 'allowsNetwork' | 'sharesNetwork' | 'sandboxLacks'>;
+type Capabilities = InterpreterOffers & NetworkOffer & Pick<CapacityNotice, 'imageArchitecture'>;
+type Tenants = Pick<StateStore['tenants'], 'hasNetworkRules'>;
 
 const NONE: ReadonlySet<NodeId> = new Set();
 
+export const NOT_ALLOWED = 'the node does not allow network access';
+
+/** Why the node cannot give a function the connections that it needs, or null if it can. */
+export function whyNoNetwork(
+  task: Pick<Task, 'settings' | 'tenant'>,
+  { allowsNetwork, sharesNetwork, sandboxLacks: lacks = {} }: NetworkOffer,
+  tenants: Tenants,
+): string | null {
+  const { network, calls = [] } = task.settings ?? {};
+  const isOnNetwork = network ?? sharesNetwork;
+  const ofCalls = lacks.calls ?? (isOnNetwork ? lacks.privatePort : undefined);
+  if (calls.length > 0 && ofCalls !== undefined) return `${NO_CALLS}: ${ofCalls}`;
+  if (!isOnNetwork) return null;
+  if (!tenants.hasNetworkRules(task)) return network === true && allowsNetwork !== true ? NOT_ALLOWED : null;
+  return lacks.networkRules === undefined
+    ? null
+    : `the tenant's network rules cannot be enforced: ${lacks.networkRules}`;
+}
+
 export function canRun(
-  { deployment, settings }: Pick<Task, 'deployment' | 'settings'>,
+  task: Pick<Task, 'deployment' | 'settings' | 'tenant'>,
   node: Capabilities,
+  tenants: Tenants,
 ): boolean {
-  if (settings?.network === true && node.allowsNetwork !== true) return false;
+  const { deployment } = task;
+  if (whyNoNetwork(task, node, tenants) !== null) return false;
   if (!fitsSystem(deployment, node)) return false;
   if (deployment?.image !== undefined)
     return deployment.image.variants.some(({ architecture }) => architecture === node.imageArchitecture);
@@ -28,23 +53,26 @@ export function canRun(
 }
 
 export class NodeFitness {
-  readonly #stateStore: Pick<StateStore, 'task'>;
+  readonly #stateStore: Pick<StateStore, 'task' | 'tenants'>;
   readonly #nodes = new Map<NodeId, Capabilities>();
   /**
    * The nodes that cannot run a task. The cache entry lapses when the task gains an environment, because the task
    * record is then replaced.
    */
-  #unfit = new WeakMap<Task, ReadonlySet<NodeId>>();
+  #unfit = new WeakMap<Task, { readonly hasRules: boolean; readonly nodes: ReadonlySet<NodeId> }>();
 
-  constructor({ stateStore }: { readonly stateStore: Pick<StateStore, 'task'> }) {
+  constructor({ stateStore }: { readonly stateStore: Pick<StateStore, 'task' | 'tenants'> }) {
     this.#stateStore = stateStore;
   }
 
   update(notice: Capabilities & { readonly node: NodeId }): void {
     const { node, platforms = {}, interpreters, allowsNetwork = false, imageArchitecture } = notice;
+    const { sharesNetwork, sandboxLacks = {} } = notice;
     const capabilities = {
       platforms,
       allowsNetwork,
+      sandboxLacks,
+      ...(sharesNetwork && { sharesNetwork }),
       ...(interpreters && { interpreters }),
       ...(imageArchitecture && { imageArchitecture }),
     };
@@ -64,10 +92,15 @@ export class NodeFitness {
       const requirement = requirementOf(task?.deployment) ?? { runtime: build.runtime, versions: '' };
       return this.#select((node) => platformOn(node, requirement) !== build.platform);
     }
-    if (task === undefined || (task.deployment ?? task.settings) === undefined) return NONE;
-    const unfit = this.#unfit.get(task) ?? this.#select((node) => !canRun(task, node));
-    this.#unfit.set(task, unfit);
-    return unfit;
+    if (task === undefined) return NONE;
+    const { tenants } = this.#stateStore;
+    const hasRules = tenants.hasNetworkRules(task);
+    if (!hasRules && (task.deployment ?? task.settings) === undefined) return NONE;
+    const known = this.#unfit.get(task);
+    if (known?.hasRules === hasRules) return known.nodes;
+    const nodes = this.#select((node) => !canRun(task, node, tenants));
+    this.#unfit.set(task, { hasRules, nodes });
+    return nodes;
   }
 
   #select(matches: (node: Capabilities) => boolean): ReadonlySet<NodeId> {

@@ -1,12 +1,10 @@
 /**
  * A gateway's channel to the dialer of one web server (../../launcher/dialer.c), from which it gets connected sockets.
- * Node documents no way to receive a socket from a process that is not its child, so this uses its IPC pipe directly.
  */
 
-import { closeSync, openSync } from 'node:fs';
 import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net';
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
-import { O_PATH } from '../../../base/os/open-files.ts';
+import { openDescriptorChannel } from '../../../base/net/descriptor-channel.ts';
 import type { ConnectionFailure, RequestFate } from '../../process/process-port.ts';
 
 /** These must match dialer.c. */
@@ -42,15 +40,6 @@ export interface ServerSockets {
   open(hasSideEffects: boolean): Promise<Outcome<ServerSocket, ConnectionFailure>>;
   /** Also ends the dialer's part in all connections. */
   close(): void;
-}
-
-interface Pipe {
-  pendingHandle?: object | undefined;
-}
-
-interface PipeBinding {
-  readonly Pipe: new (type: number) => Pipe;
-  readonly constants: { readonly IPC: number };
 }
 
 interface Reply {
@@ -90,21 +79,14 @@ export class Dialer implements ServerSockets {
   #failure: ConnectionFailure = { cause: 'its process has ended', fate: 'gone' };
 
   constructor(path: string) {
-    const binding = (process as unknown as { binding(name: string): PipeBinding }).binding('pipe_wrap');
-    const pipe = new binding.Pipe(binding.constants.IPC);
-    const callback = (length: number): boolean => {
-      const handle = pipe.pendingHandle;
-      pipe.pendingHandle = undefined;
-      // A read ends with the first reply that has a socket (unix(7)).
+    const onRead = (length: number, handle: object | undefined): void => {
       for (let at = 0; at < length; at += REPLY_BYTES)
         this.#waiting.shift()?.({
           value: BUFFER.readInt32LE(at),
           ...(at + REPLY_BYTES === length && { handle }),
         });
-      return true;
     };
-    const options = { handle: pipe, manualStart: true, onread: { buffer: BUFFER, callback } };
-    this.#channel = new Socket(options as object as SocketConstructorOpts)
+    this.#channel = openDescriptorChannel(path, BUFFER, onRead)
       .on('error', ({ message, code = '' }: NodeJS.ErrnoException) => {
         if (!ENDED.includes(code)) this.#failure = { cause: message, fate: 'unknown' };
       })
@@ -113,13 +95,6 @@ export class Dialer implements ServerSockets {
         this.#isClosed = true;
         for (const resolve of this.#waiting.splice(0)) resolve({ value: null });
       });
-    try {
-      // The path may be too long for a socket address. `connect` makes its system call at once.
-      using pinned = new DisposableStack();
-      this.#channel.connect(`/proc/self/fd/${pinned.adopt(openSync(path, O_PATH), closeSync)}`);
-    } catch (error) {
-      this.#channel.destroy(error as Error);
-    }
   }
 
   get isOpen(): boolean {

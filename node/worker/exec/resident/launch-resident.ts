@@ -46,7 +46,13 @@ export async function launchResident(
   const removeDialer = async (): Promise<void> => {
     if (dialerPath !== null) await rm(dialerPath).catch(() => undefined);
   };
-  const resident = { dialerPath, ...hooksOf(state, freezer, (paths) => openPipes(paths, listener, clock)) };
+  const log = (bytes: Buffer): void => listener.onOutput('stderr', bytes);
+  const resident = {
+    dialerPath,
+    log,
+    origins: () => listener.origins?.() ?? [],
+    ...hooksOf(state, freezer, (paths) => openPipes(paths, listener, clock)),
+  };
   const request = {
     ...launch,
     resident,
@@ -108,7 +114,7 @@ function hooksOf(
   state: Connection,
   freezer: Freezer,
   open: (paths: readonly string[]) => ResidentPipes,
-): Omit<ResidentHooks, 'dialerPath'> {
+): Omit<ResidentHooks, 'dialerPath' | 'log' | 'origins'> {
   return {
     connect(paths) {
       try {

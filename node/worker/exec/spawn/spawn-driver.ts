@@ -182,6 +182,7 @@ function supervise(
       stderr: err,
       outOfMemoryAtBytes,
       overDisk: supervisor.overDisk,
+      ...supervisor.stopped,
       isGone: false,
       usage: null,
     };

@@ -12,6 +12,7 @@ import {
 } from 'node:fs';
 import { describe, type TestContext, test } from 'node:test';
 import type { BundleSource } from '../../../../node/code/bundle/types.ts';
+import { ProcessControl } from '../../../../node/worker/process/process-control.ts';
 import { commandStep } from '../../../../node/worker/workspace/command.ts';
 import { layersStep, withWritableFiles } from '../../../../node/worker/workspace/layers.ts';
 import type { LaunchPlan, StepFactory, WorkspaceServices } from '../../../../node/worker/workspace/step.ts';
@@ -39,6 +40,7 @@ async function prepare(
   const hasPackages = Object.keys(files).some((name) => name.startsWith('env/'));
   const plan: LaunchPlan = {
     program: ['unset'],
+    control: new ProcessControl(),
     environment: {},
     runtimeVariables: {},
     input: () => null,

@@ -88,6 +88,7 @@ const viewOf = (name: string, wanted: Pick<Tenant, 'weight' | 'limits'>): Tenant
   storedBytes: 4,
   calls: 0,
   callMs: 0,
+  cpuMs: 0,
   endedRuns: 5,
   wayMs: 6000,
   wayMsToday: 7500,

@@ -52,6 +52,7 @@ test('a stream ends if its node is cut off, and outlives any other failure of th
     const exchange = {
       status: 200,
       head: { headers: { authorization: 'Bearer a' } },
+      client: {},
       abort: () => seen.aborts++,
     };
     const authenticator = { bearer: () => Promise.reject(error) };

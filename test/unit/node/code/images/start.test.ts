@@ -12,6 +12,7 @@ import { canRun } from '../../../../../node/master/scheduler/filters/platform.ts
 import type { FunctionConfig } from '../../../../../protocols/schema/function-config.ts';
 import type { ImageVariant } from '../../../../../protocols/schema/oci-image.ts';
 import { imageVariant } from '../../../../support/builders/images.ts';
+import { NO_RULES } from '../../../../support/no-rules.ts';
 
 const variant = (fields: Partial<ImageVariant> = {}): ImageVariant =>
   imageVariant({ architecture: 'arm64', entrypoint: ['start'], command: ['app'], ...fields });
@@ -66,7 +67,7 @@ test('an image runs only on a node that has a sandbox and a matching architectur
   const deployment = { handler: null, dependencies: null, image: { sha256: '', variants: [variant()] } };
   const nodes = [{ imageArchitecture: 'arm64' }, { imageArchitecture: 'amd64' }, {}];
   assert.deepEqual(
-    nodes.map((node) => canRun({ deployment }, node)),
+    nodes.map((node) => canRun({ deployment }, node, NO_RULES)),
     [true, false, false],
   );
 });

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import {
+  callVariables,
   encodeCall,
   encodeSignal,
   FrameReader,
-  qualifierVariables,
   SLICES,
 } from '../../../../../node/code/runtimes/protocol.ts';
 import { Session } from '../../../../../node/worker/process/session.ts';
@@ -173,7 +173,12 @@ test("a call's header is one line with its trace context and its qualifier", () 
   const encoded = (traceparent: string, qualifier?: string) =>
     String(
       encodeCall(
-        { id: 'a', event: Buffer.from('1'), traceparent, variables: qualifierVariables(qualifier) },
+        {
+          id: 'a',
+          event: Buffer.from('1'),
+          traceparent,
+          variables: callVariables(qualifier === undefined ? {} : { qualifier }),
+        },
         5,
       ),
     );

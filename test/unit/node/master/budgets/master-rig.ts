@@ -61,6 +61,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
   };
   const demands: BudgetServiceDependencies['demands'] = {
     ejections: new Ejections({ stateStore, clock }),
+    mayExceedQuota: () => false,
     get hasQueuedRuns() {
       return world.hasQueuedRuns;
     },

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { storedBytes } from '../../../../../node/master/access/storage-quota.ts';
 import { canRun } from '../../../../../node/master/scheduler/filters/platform.ts';
 import { secretVariable } from '../../../../../protocols/schema/secret.ts';
+import { NO_RULES } from '../../../../support/no-rules.ts';
 import { setUp } from './deploy-fixture.ts';
 import { setUpStages } from './stages-fixture.ts';
 
@@ -150,7 +151,7 @@ test('built code runs only on its architecture, with the same or a newer C libra
   systems.b = 'node-24-aarch64-glibc2.36';
   await deploy(GO, SERVER);
   assert.match(said(), /x86_64-glibc2\.36.*: \S+$/);
-  const fits = (system: string) => canRun(live(), { platforms: { node: `node-22-${system}` } });
+  const fits = (system: string) => canRun(live(), { platforms: { node: `node-22-${system}` } }, NO_RULES);
   assert.deepEqual(
     ['x86_64-glibc2.36', 'x86_64-glibc2.100', 'x86_64-glibc2.9', 'aarch64-glibc2.36', 'x86_64-musl'].map(
       fits,

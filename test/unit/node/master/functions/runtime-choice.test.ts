@@ -6,6 +6,7 @@ import type { CapacityNotice } from '../../../../../protocols/schema/capacity.ts
 import type { FunctionConfig } from '../../../../../protocols/schema/function-config.ts';
 import { inspectUpload } from '../../../../support/detection.ts';
 import { memoryFiles } from '../../../../support/memory-files.ts';
+import { NO_RULES } from '../../../../support/no-rules.ts';
 
 const APP = { 'app.py': 'def handler(event): pass' };
 const project = (versions: string) => ({
@@ -90,6 +91,7 @@ describe('the versions that a function accepts', () => {
           },
         },
         node,
+        NO_RULES,
       );
     const both = nodeWith('3.11.2', '3.13.1');
     const old = { platforms: { python: 'p3.11.2' } } as CapacityNotice;

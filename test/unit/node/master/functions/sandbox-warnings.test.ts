@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sandboxWarnings } from '../../../../../node/master/functions/sandbox-warnings.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { NO_RULES } from '../../../../support/no-rules.ts';
 
 const sandboxLacks = { writableLayer: 'no overlay', privatePort: 'no ptrace' };
 const NODES = [
@@ -13,7 +14,7 @@ const NODES = [
 
 function warned(runtime: 'http' | 'node', settings = {}, revision = 3): string[] {
   const deployment = { handler: { runtime, file: 'a', name: 'a' }, dependencies: null, revision };
-  return sandboxWarnings({ ...handlerTask('f'), deployment, settings }, NODES).map((text) =>
+  return sandboxWarnings({ ...handlerTask('f'), deployment, settings }, NODES, NO_RULES).map((text) =>
     text.replace(/, (?:its|other) .*:/, ':'),
   );
 }

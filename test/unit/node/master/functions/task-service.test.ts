@@ -176,6 +176,7 @@ test("a function's concurrency limit is set with one version and inherited by la
   let ids = 1;
   const service = new TaskService({ maxUploadBytes: 10 }, {
     stateStore,
+    statusCache: new Map(),
     blobStore: {
       ingest: async (content: AsyncIterable<Uint8Array>) => {
         const text = String((await Array.fromAsync(content))[0]);

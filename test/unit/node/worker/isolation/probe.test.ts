@@ -159,11 +159,11 @@ describe('the probe for what the sandbox lacks', () => {
     await assert.rejects(lacks(), { code: 'EIO' });
   });
 
-  test("lists both without the launcher's sandbox, and /opt too without any", async (t) => {
+  test("lists all without the launcher's sandbox, and /opt too without any", async (t) => {
     const listed = async (sandboxed: boolean) =>
       Object.keys(await machine(t, [], { runsImages: false, sandboxed }).lacks());
-    assert.deepEqual(await listed(true), ['writableLayer', 'privatePort']);
-    assert.deepEqual(await listed(false), ['writableLayer', 'privatePort', 'opt']);
+    assert.deepEqual(await listed(true), ['writableLayer', 'privatePort', 'calls']);
+    assert.deepEqual(await listed(false), ['writableLayer', 'privatePort', 'calls', 'opt']);
   });
 });
 

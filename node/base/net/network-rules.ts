@@ -1,0 +1,77 @@
+/** Parses the rules of `fsched tenants set --network`. */
+import { isIP, SocketAddress } from 'node:net';
+import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { isHost } from './addresses.ts';
+import { parseNetwork } from './dial-rules.ts';
+
+type Destination =
+  | { readonly kind: 'public' }
+  /** `range` is an address or a CIDR range. */
+  | { readonly kind: 'range'; readonly range: string }
+  | { readonly kind: 'name'; readonly name: string };
+
+/** A null `port` stands for all ports. */
+export type NetworkRule = Destination & { readonly port: number | null };
+
+/** Returns the one spelling of an IP address. The kernel sends to an IPv4-mapped address over IPv4. */
+export function canonicalAddress(written: string): string {
+  if (isIP(written) !== 6) return written;
+  const { address } = new SocketAddress({ address: written.replace(/%.*$/, ''), family: 'ipv6' });
+  return address.replace(/^::ffff:(?=\d+\.)/, '');
+}
+
+function splitPort(text: string): readonly [host: string, port: string | undefined] {
+  const [, bracketed, plain, port] = /^(?:\[(.*:.*)\]|([^:]*))(?::(.*))?$/.exec(text) ?? [];
+  // Without brackets, all colons of an IPv6 address belong to it.
+  return parseNetwork(text) === null ? [bracketed ?? plain ?? text, port] : [text, undefined];
+}
+
+/** The number of bits up to the last one that is set. */
+function significantBits(address: string): number {
+  const toBits = (parts: string[], radix: number, width: number): string =>
+    parts.map((part) => Number.parseInt(part, radix).toString(2).padStart(width, '0')).join('');
+  if (isIP(address) === 4) return toBits(address.split('.'), 10, 8).lastIndexOf('1') + 1;
+  // A URL's host has no dotted part.
+  const [head = [], tail = []] = new URL(`http://[${address}]`).hostname
+    .slice(1, -1)
+    .split('::')
+    .map((half) => half.split(':').filter(Boolean));
+  const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill('0'), ...tail];
+  return toBits(groups, 16, 16).lastIndexOf('1') + 1;
+}
+
+function parseDestination(host: string): Outcome<Destination, string> {
+  if (host.toLowerCase() === 'public') return succeed({ kind: 'public' });
+  const network = parseNetwork(host);
+  if (network === null)
+    return isHost(host) && isIP(host) === 0
+      ? succeed({ kind: 'name', name: host.toLowerCase() })
+      : fail('write public, an address, a range such as 10.0.3.0/24, or a name such as db.internal:6379');
+  const address = canonicalAddress(network.address);
+  if (!host.includes('/'))
+    return significantBits(address) === 0
+      ? fail('write 127.0.0.1 or ::1 for this machine, or public for the internet')
+      : succeed({ kind: 'range', range: address });
+  if (network.family === 'ipv6' && isIP(address) === 4) return fail('write an IPv4 range in its usual form');
+  if (significantBits(address) > network.prefix)
+    return fail(
+      `the range does not start at ${address}; write its first address, or omit /${network.prefix}`,
+    );
+  return succeed({ kind: 'range', range: `${address}/${network.prefix}` });
+}
+
+/** The error names the rule and what is wrong with it. */
+export function parseNetworkRule(text: string): Outcome<NetworkRule, string> {
+  const refuse = (why: string) => fail(`${JSON.stringify(text)} is not a network rule: ${why}`);
+  if (text.includes('://')) return refuse('write only the host and port of a URL, such as db.internal:5432');
+  const [host, digits] = splitPort(text);
+  const destination = parseDestination(host);
+  if (!destination.ok) return refuse(destination.error);
+  const port = digits === undefined ? null : Number(/^\d{1,5}$/.test(digits) && digits);
+  if (port !== null && (port < 1 || port > 65_535))
+    return refuse('write one port from 1 to 65535, and an IPv6 address before it in brackets');
+  // Whoever controls a name could point it at any host. A misspelt "public" is refused here too.
+  if (destination.value.kind === 'name' && port === null)
+    return refuse(`a host name needs a port, as in ${host}:443`);
+  return succeed({ ...destination.value, port });
+}

@@ -1,0 +1,90 @@
+/** What the firewall needs from the machine besides nftables: its resolvers, its addresses and its connections. */
+import { execFile } from 'node:child_process';
+import { lookup } from 'node:dns/promises';
+import { readFileSync } from 'node:fs';
+import { isIP } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import { delimiter } from 'node:path';
+import { promisify } from 'node:util';
+import { orNull } from '../../base/lib/or-null.ts';
+import type { Clock } from '../../base/lib/ports.ts';
+import { formatHostPort } from '../../base/net/addresses.ts';
+import { canonicalAddress } from '../../base/net/network-rules.ts';
+import { resolveProgram } from '../command.ts';
+import type { HostNameDependencies } from './host-names.ts';
+import type { Endpoint } from './policy.ts';
+import { openTable, type Table, type TableEvents } from './table.ts';
+
+export interface Machine extends Pick<HostNameDependencies, 'lookup'> {
+  openTable(events: TableEvents): Promise<Table>;
+  readResolvers(): readonly string[];
+  readAddresses(): readonly string[];
+  /** Aborts the TCP and UDP connections that `isRefused` selects. */
+  closeConnections(isRefused: (uid: number, peer: Endpoint) => boolean): Promise<void>;
+}
+
+const run = promisify(execFile);
+const SS_OPTIONS = { timeout: 10_000, maxBuffer: 256 * 1024 ** 2 };
+const CLOSED_AT_A_TIME = 200;
+
+/** Without a `nameserver` line, the resolver asks the local machine (resolv.conf(5)). */
+export function parseResolvers(text: string): string[] {
+  const written = [...text.matchAll(/^[ \t]*nameserver[ \t]+([^\s#;]+)/gm)].map(
+    ([, address = '']) => address,
+  );
+  const addresses = written.filter((address) => isIP(address) !== 0).map(canonicalAddress);
+  return addresses.length === 0 ? ['127.0.0.1'] : addresses;
+}
+
+interface Connection {
+  readonly uid: number;
+  readonly local: Endpoint;
+  readonly peer: Endpoint;
+}
+
+/** Parses the output of `ss -tunHe`. It leaves out the sockets of root, which have no `uid:`. */
+export function parseConnections(text: string): Connection[] {
+  const endpointOf = (word = ''): Endpoint => ({
+    host: canonicalAddress(word.slice(0, word.lastIndexOf(':')).replace(/[[\]]|%.*/g, '')),
+    port: Number(word.slice(word.lastIndexOf(':') + 1)),
+  });
+  return text.split('\n').flatMap((line) => {
+    const uid = / uid:(\d+)/.exec(line)?.[1];
+    const [local, peer] = line.split(/\s+/).slice(4);
+    return uid === undefined ? [] : [{ uid: Number(uid), local: endpointOf(local), peer: endpointOf(peer) }];
+  });
+}
+
+async function closeConnections(
+  ss: string,
+  isRefused: (uid: number, peer: Endpoint) => boolean,
+): Promise<void> {
+  const { stdout } = await run(ss, ['-tunHe'], SS_OPTIONS);
+  const filters = parseConnections(stdout)
+    .filter(({ uid, peer }) => isRefused(uid, peer))
+    .map(({ local, peer }) => `( src ${formatHostPort(local)} and dst ${formatHostPort(peer)} )`);
+  while (filters.length > 0)
+    await run(ss, ['-tunHK', filters.splice(0, CLOSED_AT_A_TIME).join(' or ')], SS_OPTIONS);
+}
+
+/** Returns null if nftables or iproute2 is not installed. */
+export async function findMachine(
+  searchPath: string,
+  launcher: string,
+  clock: Clock,
+): Promise<Machine | null> {
+  const directories = [searchPath, '/usr/sbin', '/sbin'].join(delimiter);
+  const nft = await resolveProgram('nft', directories, '/');
+  const ss = await resolveProgram('ss', directories, '/');
+  if (!nft.ok || !ss.ok) return null;
+  return {
+    openTable: (events) => openTable({ nft: nft.value, launcher }, events, clock),
+    lookup: (name) => lookup(name, { all: true }),
+    readResolvers: () => parseResolvers(orNull(() => readFileSync('/etc/resolv.conf', 'utf8')) ?? ''),
+    readAddresses: () =>
+      Object.values(orNull(networkInterfaces) ?? {}).flatMap((each = []) =>
+        each.map(({ address }) => address),
+      ),
+    closeConnections: (isRefused) => closeConnections(ss.value, isRefused),
+  };
+}

@@ -1,0 +1,2 @@
+/** The tenants of a cluster without network rules. */
+export const NO_RULES = { hasNetworkRules: () => false };
