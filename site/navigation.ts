@@ -22,7 +22,7 @@ export const SECTIONS: readonly Section[] = Object.entries({
   Write: pagesIn('write', 'handlers servers static-sites volumes workers django images programs runtimes'),
   Call: pagesIn(
     'call',
-    'invocations function-urls streaming authorizers domains runs arrays schedules async-events event-sources triggers webhooks',
+    'invocations function-urls streaming authorizers domains runs arrays schedules async-events function-calls event-sources triggers webhooks',
   ),
   Cache: [
     ...pagesIn('cache', 'noisy-neighbours cache-allocation observation profiling self-test'),

@@ -9,6 +9,7 @@ import { eventually } from '../../support/eventually.ts';
 import { KEYS, startQueue } from '../../support/fake-sqs.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { signedHeaders } from '../../support/lambda/sign.ts';
+import { NO_SERVER_SANDBOX } from '../../support/server-sandbox.ts';
 
 const BROKEN = 'export const handler = async () => { throw new Error("not yet"); };';
 const ASYNC = { prefer: 'respond-async' };
@@ -25,8 +26,14 @@ test('asynchronous events on one node', async (t) => {
       return (await node.get(`/runs/${run.run_id}/value`)).json;
     });
 
-  await t.test("the manual's commands replay an event, and call one function from another", ({ signal }) =>
+  await t.test("the manual's commands replay an event", ({ signal }) =>
     runPage('docs/call/async-events.md', node, signal),
+  );
+
+  await t.test(
+    "the manual's commands call one function from another",
+    { skip: NO_SERVER_SANDBOX },
+    ({ signal }) => runPage('docs/call/function-calls.md', node, signal),
   );
 
   await t.test(

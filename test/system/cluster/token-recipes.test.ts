@@ -28,7 +28,7 @@ test('the documented tokens', async (t) => {
   for (const tenant of ['acme', 'acme.web', 'other']) await operator.ok('PUT', `/tenants/${tenant}`, {});
   for (const tenant of ['default', 'acme.web']) await user.ok('deploy', 'hello.py', '--tenant', tenant);
   const foreign = await user.json('deploy', 'hello.py', '--tenant', 'other');
-  assert.ok(recipes.some(({ page }) => page === 'docs/call/async-events.md'));
+  assert.ok(recipes.some(({ page }) => page === 'docs/secure/authentication.md'));
 
   for (const { page, flags } of recipes)
     await t.test(`${page}: ${flags}`, async () => {
@@ -39,6 +39,12 @@ test('the documented tokens', async (t) => {
       assert.equal(update.status, 403);
       if (made.scope === 'read')
         return assert.equal((await node.fetch('/metrics', { headers: own.headers })).status, 200);
+      if (made.scope === 'invoke') {
+        const [name = 'hello'] = made.calls ?? [];
+        await user.ok('deploy', 'hello.py', '--name', name, '--tenant', made.tenant);
+        assert.equal((await own.request('GET', `/functions/${name}`)).status, 403);
+        return assert.equal(await own.ok('POST', `/functions/${name}/invoke`, {}), 'hello');
+      }
       assert.equal((await own.request('GET', `/tasks/${foreign.task_id}`)).status, 404);
       assert.equal(await own.ok('POST', '/functions/hello/invoke', {}), 'hello');
       if (made.aws_access_key_id === undefined) return;
@@ -54,6 +60,6 @@ test('the documented tokens', async (t) => {
     const { json } = await new TenantCaller(node, { token }).request('POST', '/functions/hello/invoke', {});
     const [, flags = ''] = /fsched token create ([^)]*)\)/.exec(json.message) ?? [];
     const made = await user.json('token', 'create', ...flags.split(' '));
-    assert.partialDeepStrictEqual(made, { tenant: 'other', scope: 'submit' });
+    assert.partialDeepStrictEqual(made, { tenant: 'other', scope: 'invoke' });
   });
 });
