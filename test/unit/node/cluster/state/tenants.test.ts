@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
+import { TenantTable } from '../../../../../node/cluster/state/tenants.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { assignment, EXPIRE, finish, spec, stateWithTask, TASK } from './fixtures.ts';
@@ -162,4 +163,17 @@ test("reported cache usage is capped so that a tenant's account can still be wri
   apply({ type: 'call-usage', usage, atMs: 5 });
   const { wayMs, wayMsOfDay } = stateStore.tenants.account('default') ?? assert.fail();
   assert.deepEqual([wayMs, wayMsOfDay], [Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER]);
+});
+
+test('a tenant is bound by the network rules of its lineage, outermost first, even by empty ones', () => {
+  const tenants = new TenantTable({ supports: () => true });
+  for (const [name, network] of Object.entries({ 'a.b.c': [], 'a.b': null, a: ['public'], ab: null }))
+    tenants.put({ name, weight: 1, limits: NO_LIMITS, createdAtMs: 1, ...(network && { network }) });
+  assert.deepEqual(tenants.networkRulesOf('a.b.c'), [
+    { tenant: 'a', rules: ['public'] },
+    { tenant: 'a.b.c', rules: [] },
+  ]);
+  assert.equal(tenants.hasNetworkRules({ tenant: 'a.b' }), true);
+  assert.equal(tenants.hasNetworkRules({ tenant: 'ab' }), false);
+  assert.equal(tenants.hasNetworkRules({}), false);
 });

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { TenantService } from '../../../../../node/master/access/tenant-service.ts';
+import { TenantService, type TenantSettings } from '../../../../../node/master/access/tenant-service.ts';
+import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { memberOf, peerId } from '../../../../support/builders/entities.ts';
@@ -73,4 +74,40 @@ test('the default tenant has usage without being configured, and its total inclu
     service.list().map(({ calls, callMs, wayMs, wayMsToday }) => [calls, callMs, wayMs, wayMsToday]),
     [[4, 10, 104, 4]],
   );
+});
+
+test('network rules are refused below their feature level, and if one is invalid', async () => {
+  const { service, stateStore, apply } = setUp();
+  const refusalOf = async (network: string[] | null) => {
+    const answer = await service.put('acme', { ...SETTINGS, network });
+    return answer.ok ? null : answer.error.code;
+  };
+  assert.equal(await refusalOf([]), 'CONFLICT');
+  assert.equal(await refusalOf(null), null);
+  apply({ type: 'feature-level', level: FEATURES.networkRules.level, members: [NODE] });
+  assert.equal(await refusalOf(['public', 'db.internal']), 'BAD_REQUEST');
+  assert.deepEqual(stateStore.tenants.networkRulesOf('acme'), []);
+});
+
+test('an update keeps the network rules unless it names them, and only null removes them', async () => {
+  const { service, stateStore, apply } = setUp();
+  apply({ type: 'feature-level', level: FEATURES.networkRules.level, members: [NODE] });
+  const rulesAfter = async (change: Pick<TenantSettings, 'network'>) => {
+    await service.put('acme', { ...SETTINGS, ...change });
+    return stateStore.tenants.get('acme')?.network;
+  };
+  assert.deepEqual(await rulesAfter({ network: ['public', 'db:80', 'public'] }), ['public', 'db:80']);
+  assert.deepEqual(await rulesAfter({}), ['public', 'db:80']);
+  assert.deepEqual(await rulesAfter({ network: [] }), []);
+  assert.deepEqual(await rulesAfter({}), []);
+  assert.equal(await rulesAfter({ network: null }), undefined);
+});
+
+test("a tenant's CPU time adds up, and includes that of its sub-tenants", async () => {
+  const { service, apply } = setUp();
+  for (const name of ['acme', 'acme.web']) await service.put(name, SETTINGS);
+  for (const tenant of ['acme', 'acme.web'])
+    apply({ type: 'call-usage', usage: [{ tenant, calls: 0, callMs: 0, cpuMs: 5 }], atMs: 1 });
+  const used = Object.fromEntries(service.list().map(({ tenant, cpuMs }) => [tenant.name, cpuMs]));
+  assert.deepEqual(used, { default: 0, acme: 10, 'acme.web': 5 });
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sandboxWarnings } from '../../../../../node/master/functions/sandbox-warnings.ts';
+import { requireNetwork, sandboxWarnings } from '../../../../../node/master/functions/sandbox-warnings.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { NO_RULES } from '../../../../support/no-rules.ts';
 
@@ -30,4 +30,29 @@ test('a deploy names the nodes where a server is read-only or its port is open, 
 
 test('handlers and earlier revisions get no warning about what they would not use', () => {
   assert.deepEqual([warned('node', { network: true }), warned('http', { network: true }, 2)], [[], []]);
+});
+
+const WITH_RULES = { hasNetworkRules: () => true };
+const ON_NETWORK = { ...handlerTask('f'), tenant: 'shop', settings: { network: true } };
+const lacking = (name: string, networkRules = 'no nftables') => ({ name, sandboxLacks: { networkRules } });
+
+test('a deploy is refused only if no node can give the function its network, with the remedy or each cause', () => {
+  for (const [nodes, tenants, expected] of [
+    [[], NO_RULES, /tenants set shop --network/],
+    [[lacking('a')], NO_RULES, /tenants set shop --network/],
+    [[{ name: 'a' }, { name: 'b', allowsNetwork: true }], NO_RULES, /^accepted$/],
+    [[], WITH_RULES, /^accepted$/],
+    [[lacking('a'), { name: 'b' }], WITH_RULES, /^accepted$/],
+    [[lacking('a'), lacking('b', 'no root'), lacking('c')], WITH_RULES, /on a, c, .*nftables; on b, .*root$/],
+  ] as const) {
+    const answer = requireNetwork(ON_NETWORK, nodes, tenants);
+    assert.match(answer.ok ? 'accepted' : answer.error.message, expected);
+  }
+});
+
+test('a deploy names up to five of the nodes that cannot enforce its rules', () => {
+  const warningsOn = (names: string) =>
+    sandboxWarnings(ON_NETWORK, [{ name: 'able' }, ...[...names].map((name) => lacking(name))], WITH_RULES);
+  assert.match(warningsOn('abcde').join('\n'), /^on a, b, c, d, e, it will not run, .*no nftables$/);
+  assert.match(warningsOn('abcdefg').join('\n'), /^on a, b, c, d, e and 2 more, /);
 });
