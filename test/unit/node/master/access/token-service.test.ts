@@ -5,6 +5,7 @@ import { encodeCommand } from '../../../../../node/cluster/state/commands.ts';
 import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import { TokenService } from '../../../../../node/master/access/token-service.ts';
 import { apiTokenHash, joinKey, tokenId } from '../../../../../protocols/proof/token-keys.ts';
+import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
@@ -123,4 +124,15 @@ test('an access key manages functions only if it has operate scope and dates fro
   raise(4);
   const ids = [old, await rotate(old), await issue('submit'), await rotate(await issue('operate'))];
   assert.deepEqual(ids.map(manages), [false, false, false, true]);
+});
+
+test('an invoke token needs its feature level, and keeps its functions when it is rotated', async () => {
+  const { service, stateStore } = setUp();
+  const request = { ...API, scope: 'invoke', calls: ['mail@live'] } as const;
+  const refused = await service.create(request, 'root');
+  assert.equal(!refused.ok && refused.error.code, 'CONFLICT');
+  stateStore.applyDecoded({ type: 'feature-level', level: FEATURES.invokeTokens.level, members: [] }, 0);
+  const old = unwrap(await service.create(request, 'root'));
+  const { id } = unwrap(await service.rotate(old.token.id, 'root')).token;
+  assert.partialDeepStrictEqual(stateStore.tokens.api(id), { scope: 'invoke', calls: ['mail@live'] });
 });
