@@ -359,7 +359,37 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
     moreTests: ['node/worker/resident-lifecycle.slow'],
   },
-  metering: { sources: ['node/base/os/loop-delay.ts', 'node/worker/handlers/use-meter.ts'] },
+  metering: {
+    sources: [
+      'node/base/os/loop-delay.ts',
+      'node/worker/exec/usage-meter.ts',
+      'node/worker/handlers/use-meter.ts',
+    ],
+  },
+  // A test of this area must use a fake machine, so that no mutant reaches the kernel's tables or connections.
+  firewall: {
+    sources: [
+      'cli/network-rules.ts',
+      'node/worker/firewall/!(machine|table).ts',
+      'node/worker/workspace/network.ts',
+    ],
+    partly: {
+      sources: ['node/master/scheduler/filters/platform.ts', 'node/worker/firewall/machine.ts'],
+      mentioning: /Network|hasRules|lacks\.|ofCalls|nameserver|isIP|addresses\.|word\.|line\b|uid ===/,
+    },
+  },
+  identities: {
+    sources: [
+      'node/calls/gateway/instances/*.ts',
+      'node/calls/http/callees.ts',
+      'protocols/schema/callers.ts',
+    ],
+    partly: {
+      sources: ['node/master/access/token-service.ts', 'node/worker/workspace/identity.ts'],
+      mentioning:
+        /'invoke'|known\.ok|calls !==|AWS_|hasOwnEndpoint|API_PORT|isOnNetwork|lack !==|identity ===/,
+    },
+  },
   sandbox: {
     sources: ['node/master/functions/sandbox-warnings.ts', 'node/worker/isolation/layer-view.ts'],
     partly: { sources: ['node/worker/handlers/handler-process.ts'], mentioning: /grace|stop\(/i },
@@ -388,13 +418,13 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
     moreTests: [
       'cli/projects/{authorizers,builds,cloudformation-references,cloudformation,event-sources}',
-      'cli/projects/{layers.slow,packaged,sam-apis,sam,values,verdicts,web-adapter}',
+      'cli/projects/{invoke-policies,layers.slow,packaged,sam-apis,sam,values,verdicts,web-adapter}',
     ],
   },
   serverless: {
     sources: ['cli/projects/reading/patterns.ts', 'cli/projects/serverless/*.ts'],
     moreTests: [
-      'cli/projects/{authorizers,event-sources,serverless-dotenv,serverless-events}',
+      'cli/projects/{authorizers,event-sources,invoke-policies,serverless-dotenv,serverless-events}',
       'cli/projects/{serverless-harmless,serverless-resources,serverless-warnings,serverless,values}',
     ],
   },
