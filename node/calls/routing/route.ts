@@ -55,6 +55,8 @@ interface Period {
   lentMs: number;
   /** The largest known input size of the period's calls. */
   inputSize?: number | null;
+  /** Whether a node has returned a function's call, because calls from other nodes occupy its processes. */
+  hasReturnedCall?: boolean;
 }
 
 export class Route {
@@ -113,7 +115,7 @@ export class Route {
     const patienceMs = this.#sent + this.#balancer.slots === 0 ? 0 : TICK_MS;
     const stuck = (queued: QueuedCall<RoutedCall>): boolean =>
       queued.call.callers !== undefined && this.#waitedMs(queued) >= patienceMs;
-    return this.#policy.isLimited && this.#queue.some(stuck);
+    return this.#policy.isLimited && (this.#period.hasReturnedCall || this.#queue.some(stuck));
   }
 
   /** Whether gateways should leave the function's calls to this route, which would send them to another node. */
@@ -254,6 +256,10 @@ export class Route {
     }
     if (this.#superseded !== null) return this.#superseded;
     if (result.waitedFor === 'start') this.#startingAtMs = nowMs;
+    if (result.waitedFor === 'process' && queued.call.callers !== undefined && this.#policy.isLimited) {
+      this.#period.hasReturnedCall = true;
+      onNews();
+    }
     if (this.#waitedMs(queued) > QUEUE_TIMEOUT_MS)
       return this.#refusal('QUEUE_FULL', `had no free instance for ${QUEUE_TIMEOUT_MS / 1000} s`);
     this.#dispatchAt(host.retryAtMs);

@@ -73,8 +73,9 @@ export class Loads {
   }
 
   /** Whether this load differs from the one that the node last reported. */
-  isNews(node: NodeId, { taskId, concurrency }: FunctionLoad): boolean {
-    return this.#byTask.get(taskId)?.get(node)?.concurrency !== concurrency;
+  isNews(node: NodeId, { taskId, concurrency, isAwaited }: FunctionLoad): boolean {
+    const known = this.#byTask.get(taskId)?.get(node);
+    return known?.concurrency !== concurrency || known.isAwaited !== isAwaited;
   }
 
   entersAt(taskId: string, node: NodeId): boolean {

@@ -1,6 +1,7 @@
 /** Tests one router. The test acts as the master and as the node that executes calls. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { TICK_MS } from '../../../../../node/calls/routing/policy.ts';
 import { QUEUE_TIMEOUT_MS } from '../../../../../node/calls/routing/route.ts';
 import { Router } from '../../../../../node/calls/routing/router.ts';
 import { UsageBatch } from '../../../../../node/calls/routing/usage-batch.ts';
@@ -19,9 +20,9 @@ const f = handlerTask('f');
 const SERVED: CallResult = { type: 'value', value: Buffer.of(), durationMs: 10 };
 const REFUSED: CallResult = { type: 'not-started', message: 'no interpreter' };
 
-function setUp(processes = 1) {
+function setUp(processes = 1, task = f) {
   const { stateStore, apply } = stateWithTask();
-  apply({ type: 'task-create', task: f });
+  apply({ type: 'task-create', task });
   const block = {
     spec: spec('i', { taskId: 'f' }),
     assignment: assignment(),
@@ -61,7 +62,7 @@ function setUp(processes = 1) {
     },
   });
   const call = (bytes = 1, isAbandoned?: () => boolean) =>
-    void router.invoke(f, { requestId: 'r', event: Buffer.alloc(bytes) }, isAbandoned).then((answer) => {
+    void router.invoke(task, { requestId: 'r', event: Buffer.alloc(bytes) }, isAbandoned).then((answer) => {
       outcomes.push(
         answer.ok ? answer.value.type : `${answer.error.code} ${answer.error.retryAfterSeconds ?? ''}`.trim(),
       );
@@ -272,4 +273,24 @@ test('a call that is shed between two calls of an instance is told that the inst
   const shed = messages.filter((each) => each.includes('is overloaded'));
   assert.ok(shed.length > 0);
   for (const message of shed) assert.match(message, /: its instances are busy/);
+});
+
+test("under a limit, a router reports that a function's call is stuck in its queue or at a busy node", async () => {
+  const limited = { ...f, maxRunning: 9 };
+  const fromFunction = { requestId: 'r', event: Buffer.of(), callers: ['default/g'] };
+
+  const queued = setUp(1, limited);
+  for (const _ of [1, 2]) queued.call();
+  await queued.tick(TICK_MS);
+  assert.equal(queued.reports.at(-1)?.loads[0]?.isAwaited, undefined, 'only a client waits');
+  void queued.router.invoke(limited, fromFunction);
+  await settled();
+  assert.equal(queued.reports.at(-1)?.loads[0]?.isAwaited, undefined, 'a process may soon be free');
+  await queued.tick(TICK_MS);
+  assert.equal(queued.reports.at(-1)?.loads[0]?.isAwaited, true);
+
+  const returned = setUp(1, limited);
+  void returned.router.invoke(limited, fromFunction);
+  await returned.answer({ type: 'not-started', message: 'busy', waitedFor: 'process' });
+  assert.equal(returned.reports.at(-1)?.loads[0]?.isAwaited, true);
 });

@@ -140,3 +140,18 @@ test('a function without a limit holds nothing, and its new limit counts the pro
   apply({ type: 'task-limit', taskId: 'f', maxRunning: null });
   assert.deepEqual([...world.counted], []);
 });
+
+test('a call that a function waits for gets a process beyond the quota, one at a time', async () => {
+  const { report, blocks, world } = masterRig([limited('f')]);
+  await report({ f: 1 });
+  world.limit = 'default may have 1 runs at the same time';
+  const processesAfter = async (isAwaited: boolean) => {
+    const load = { taskId: 'f', concurrency: 5, inputSize: null, ...(isAwaited && { isAwaited }) };
+    await report({}, { loads: [load] });
+    return blocks().length;
+  };
+  assert.equal(await processesAfter(true), 1, 'the excess is used up');
+  world.mayExceedQuota = true;
+  assert.equal(await processesAfter(false), 1, 'only clients wait');
+  assert.equal(await processesAfter(true), 2);
+});

@@ -40,6 +40,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     blocksRuns: false,
     sharesLimit: false,
     isOverQuota: false,
+    mayExceedQuota: false,
     isOverLimit: false,
     limit: null as string | null,
     build: null as string | null,
@@ -61,7 +62,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
   };
   const demands: BudgetServiceDependencies['demands'] = {
     ejections: new Ejections({ stateStore, clock }),
-    mayExceedQuota: () => false,
+    mayExceedQuota: () => world.mayExceedQuota,
     get hasQueuedRuns() {
       return world.hasQueuedRuns;
     },

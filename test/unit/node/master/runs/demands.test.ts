@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Demand } from '../../../../../node/master/scheduler/demand.ts';
+import { MAX_CHAIN } from '../../../../../protocols/schema/callers.ts';
 import type { RunSpec } from '../../../../../protocols/schema/run.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { finish, spec, TASK } from '../../cluster/state/fixtures.ts';
@@ -126,4 +127,33 @@ test("busy calls overtake a guaranteed run for 10 s, and then leave it the tenan
 test('calls leave no ways to a best-effort run, or to a guaranteed run that no node can take', async () => {
   for (const run of [{ yields: true }, { requires: ['gpu'] }] satisfies Partial<RunSpec>[])
     assert.deepEqual((await busyTenant(run)).pass(30), ['queued', 8]);
+});
+
+const oneRun = { name: 'a', weight: 1, limits: { ...NO_LIMITS, runs: 1 }, createdAtMs: 1 };
+
+test('the work that functions wait for exceeds a quota by at most the longest chain', () => {
+  const { scheduler, apply } = setUp();
+  apply({ type: 'tenant-put', tenant: oneRun });
+  const demand = instance('i', { tenant: 'a' });
+  const mayExceedWith = (processes: number) => {
+    scheduler.demands.reserveProcesses(demand, { node: NODE_A, domain: 0, ways: 1 }, processes);
+    return scheduler.demands.mayExceedQuota(demand);
+  };
+  assert.equal(mayExceedWith(MAX_CHAIN), true);
+  assert.equal(mayExceedWith(MAX_CHAIN + 1), false);
+});
+
+test('a run that a function waits for starts beyond the quota or is refused, and other runs queue', async () => {
+  const { scheduler, apply } = setUp();
+  apply({ type: 'tenant-put', tenant: oneRun });
+  const admit = async (id: string, more: Partial<RunSpec> = {}) => {
+    const outcome = await scheduler.admit(spec(id, { tenant: 'a', ways: 1, ...more }));
+    return outcome.ok ? outcome.value.state : outcome.error.code;
+  };
+  assert.equal(await admit('caller'), 'assigned');
+  assert.equal(await admit('other'), 'queued');
+  assert.equal(await admit('callee', { callers: ['a/caller'] }), 'assigned');
+  const placement = { node: NODE_A, domain: 0, ways: 1 };
+  scheduler.demands.reserveProcesses(instance('i', { tenant: 'a' }), placement, MAX_CHAIN);
+  assert.equal(await admit('too-deep', { callers: ['a/callee'] }), 'QUEUE_FULL');
 });
