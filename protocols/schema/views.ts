@@ -180,6 +180,8 @@ export const Inspection = Type.Object({
   capacity: Type.Object(ownNotice),
   held: Type.Array(HeldAttempt),
   limits: Type.Optional(LimitStatus),
+  /** The tenants without network rules that share this machine's network with other tenants. */
+  unconfinedTenants: Type.Optional(Type.Array(sentence())),
   digest: nullable(ClusterDigest),
   model: Type.Object({
     name: name(64),

@@ -107,6 +107,15 @@ function checkLimits({ memoryLimit, processLimit, openFileLimit }: NodeConfig): 
   return finding('limits', 'missing', message);
 }
 
+/** @param unconfined see `Inspection.unconfinedTenants` */
+export function checkTenants(unconfined: readonly string[] = []): Finding[] {
+  const [first] = unconfined;
+  if (first === undefined) return [];
+  const problem = `tenants without network rules can reach the services of other tenants: ${unconfined.join(', ')}`;
+  const remedy = `list the destinations of each, as in "fsched tenants set ${first} --network public,127.0.0.1:5432"`;
+  return [finding('tenants', 'missing', `${problem}; ${remedy}`)];
+}
+
 function checkNetwork({
   sandboxNetwork,
   allowNetwork,
@@ -121,7 +130,7 @@ function checkNetwork({
     return finding(
       what,
       'missing',
-      'tenants without network rules share the network of this machine: give them rules (fsched tenants set --network), and remove --allow-network',
+      'a tenant without network rules can ask for the whole network of this machine: set rules (fsched tenants set --network), and remove --allow-network',
     );
   if (allowDial.length > 0) {
     const message = `callers and members can make this node connect to ${allowDial.join(', ')}: remove --allow-dial unless members, webhooks or brokers are there`;

@@ -22,7 +22,7 @@ import { findValgrind } from '../../worker/profilers/valgrind.ts';
 import { canMeasure } from '../../worker/quota/disk-usage.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { checkBlobStore } from './check-blob-store.ts';
-import { checkHardening } from './check-hardening.ts';
+import { checkHardening, checkTenants } from './check-hardening.ts';
 import { checkIsolation, SILENT } from './check-isolation.ts';
 import { checkLimits } from './check-limits.ts';
 import { checkMembers, inspectOwnNode } from './check-members.ts';
@@ -98,6 +98,7 @@ async function examineWith(
     checkReach(config),
     checkMembers(config, own, clock),
     checkHardening(config, clock),
+    checkTenants(own?.view.unconfinedTenants),
   ]);
   return found.flat();
 }

@@ -48,6 +48,19 @@ export function sandboxWarnings(task: Task, nodes: readonly Node[], tenants: Ten
   ];
 }
 
+/** The tenants without network rules that have work on the node's network. Empty unless several tenants have. */
+export function unconfinedTenants(
+  tasks: readonly Pick<Task, 'settings' | 'tenant'>[],
+  node: NetworkOffer,
+  tenants: Tenants,
+): string[] {
+  const onNetwork = tasks.filter(
+    (task) => (task.settings?.network ?? node.sharesNetwork) && whyNoNetwork(task, node, tenants) === null,
+  );
+  const names = [...new Set(onNetwork.map(tenantOf))].sort();
+  return names.length < 2 ? [] : names.filter((tenant) => !tenants.hasNetworkRules({ tenant }));
+}
+
 export const layerWarnings = (nodes: readonly Node[]): string[] => warnAbout('opt', nodes);
 
 const warnAbout = (feature: keyof typeof CONSEQUENCES, nodes: readonly Node[]): string[] =>

@@ -19,6 +19,7 @@ import type { MachineReading } from '../../../base/os/machine.ts';
 import type { Mesh } from '../../../cluster/mesh/types.ts';
 import { OWN_ARCHITECTURE } from '../../../code/images/start.ts';
 import type { Topology } from '../../../llc/types.ts';
+import { unconfinedTenants } from '../../../master/functions/sandbox-warnings.ts';
 import type { AttemptService } from '../../../worker/attempt-service.ts';
 import type { Interpreters } from '../../../worker/interpreters.ts';
 import type { ProfilerSet } from '../../../worker/profilers/profiler-set.ts';
@@ -145,11 +146,13 @@ export class NodeStatusReporter {
   inspection(): Inspection {
     const { mesh, attempts, stateStore, host, modelSync, lastDigest, rest, executor } = this.#deps;
     const { name, version } = this.#options;
+    const capacity = this.capacity();
     return {
       node: { id: mesh.id, name, version, mesh: mesh.addresses(), rest: rest.url },
       cluster: viewCluster(this.#deps),
       peers: mesh.peers(),
-      capacity: this.capacity(),
+      capacity,
+      unconfinedTenants: unconfinedTenants(stateStore.tasks(), capacity, stateStore.tenants),
       held: attempts.held(),
       ...(executor.limitStatus && { limits: executor.limitStatus }),
       digest: lastDigest(),

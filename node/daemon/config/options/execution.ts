@@ -71,7 +71,7 @@ export const EXECUTION_OPTIONS: readonly NodeOption[] = [
   option(
     'allowNetwork',
     'on|off',
-    'give network access to functions that request it; --sandbox-network implies this',
+    'give the whole network to functions that request it, if their tenant has no network rules; --sandbox-network implies this',
     parseSwitch,
     { default: 'off', bare: 'on' },
   ),

@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { requireNetwork, sandboxWarnings } from '../../../../../node/master/functions/sandbox-warnings.ts';
+import {
+  requireNetwork,
+  sandboxWarnings,
+  unconfinedTenants,
+} from '../../../../../node/master/functions/sandbox-warnings.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { NO_RULES } from '../../../../support/no-rules.ts';
 
@@ -55,4 +59,16 @@ test('a deploy names up to five of the nodes that cannot enforce its rules', () 
     sandboxWarnings(ON_NETWORK, [{ name: 'able' }, ...[...names].map((name) => lacking(name))], WITH_RULES);
   assert.match(warningsOn('abcde').join('\n'), /^on a, b, c, d, e, it will not run, .*no nftables$/);
   assert.match(warningsOn('abcdefg').join('\n'), /^on a, b, c, d, e and 2 more, /);
+});
+
+test("tenants without rules are named once several tenants are on the node's network", () => {
+  const tenants = { hasNetworkRules: ({ tenant = '' }) => tenant === 'ruled' };
+  const named = (names: string[], node = { allowsNetwork: true }) => {
+    const tasks = names.map((tenant) => ({ tenant, settings: { network: tenant !== 'offline' } }));
+    return unconfinedTenants(tasks, node, tenants);
+  };
+  assert.deepEqual(named(['b', 'a', 'a', 'offline']), ['a', 'b']);
+  assert.deepEqual(named(['a', 'ruled']), ['a']);
+  assert.deepEqual(named(['a', 'a', 'offline']), []);
+  assert.deepEqual(named(['a', 'b'], { allowsNetwork: false }), []);
 });
