@@ -9,6 +9,7 @@ import {
   type Tenant,
   tenantOf,
 } from '../../../protocols/schema/tenant.ts';
+import { KeyedMutex } from '../../base/lib/mutex.ts';
 import { parseNetworkRule } from '../../base/net/network-rules.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { dayOf } from '../../cluster/state/tenants.ts';
@@ -48,6 +49,7 @@ export interface TenantServiceDependencies extends ServiceDependencies {
 
 export class TenantService {
   readonly #deps: TenantServiceDependencies;
+  readonly #turns = new KeyedMutex<string>();
 
   constructor(dependencies: TenantServiceDependencies) {
     this.#deps = dependencies;
@@ -61,7 +63,12 @@ export class TenantService {
     return [...first, ...known].map((tenant) => this.#view(tenant));
   }
 
-  async put(name: string, { network: rules, ...wanted }: TenantSettings): Promise<Answer<TenantView>> {
+  /** Changes of one tenant take turns, because each keeps the settings that it does not name. */
+  put(name: string, settings: TenantSettings): Promise<Answer<TenantView>> {
+    return this.#turns.take(name, () => this.#put(name, settings));
+  }
+
+  async #put(name: string, { network: rules, ...wanted }: TenantSettings): Promise<Answer<TenantView>> {
     const { stateStore, propose, clock } = this.#deps;
     const { tenants } = stateStore;
     const [missingParent] = lineageOf(name).filter(

@@ -5,7 +5,7 @@ import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { memberOf, peerId } from '../../../../support/builders/entities.ts';
-import { FakeClock } from '../../../../support/fake-clock.ts';
+import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 
 const NODE = peerId('n');
@@ -17,7 +17,7 @@ function setUp() {
     statusCache: { get: () => undefined },
     stateStore,
     scheduler: { usageOf: () => ({ running: 1, ways: 2, queued: 3, wayMsToday: 4 }) },
-    propose: async (command) => succeed(apply(command)),
+    propose: (command) => settled().then(() => succeed(apply(command))),
     clock: new FakeClock(),
   });
   return { stateStore, apply, service };
@@ -110,4 +110,14 @@ test("a tenant's CPU time adds up, and includes that of its sub-tenants", async 
     apply({ type: 'call-usage', usage: [{ tenant, calls: 0, callMs: 0, cpuMs: 5 }], atMs: 1 });
   const used = Object.fromEntries(service.list().map(({ tenant, cpuMs }) => [tenant.name, cpuMs]));
   assert.deepEqual(used, { default: 0, acme: 10, 'acme.web': 5 });
+});
+
+test('a concurrent change of the weight does not remove new network rules', async () => {
+  const { service, stateStore, apply } = setUp();
+  apply({ type: 'feature-level', level: FEATURES.networkRules.level, members: [NODE] });
+  await service.put('acme', SETTINGS);
+  await Promise.all(
+    [{ network: ['public'] }, { weight: 7 }].map((each) => service.put('acme', { ...SETTINGS, ...each })),
+  );
+  assert.partialDeepStrictEqual(stateStore.tenants.get('acme'), { network: ['public'], weight: 7 });
 });
