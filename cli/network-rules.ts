@@ -21,7 +21,9 @@ export function networkOf(
   if (!adds && words.some((word) => word.startsWith('+')))
     throw usage('start with + to add to the rules, or omit each + to replace them');
   if (adds && known === undefined) throw usage('the tenant has no rules of its own to add to; omit the +');
-  return { network: [...((adds && known) || []), ...words.map((word) => word.replace(/^\+/, ''))] };
+  return {
+    network: [...((adds && known) || []), ...words.map((word) => word.replace(/^\+/, '')).filter(Boolean)],
+  };
 }
 
 /** @param all the tenants that the caller can see */

@@ -53,6 +53,10 @@ function parseDestination(host: string): Outcome<Destination, string> {
       ? fail('write 127.0.0.1 or ::1 for this machine, or public for the internet')
       : succeed({ kind: 'range', range: address });
   if (network.family === 'ipv6' && isIP(address) === 4) return fail('write an IPv4 range in its usual form');
+  if (network.prefix === 0)
+    return fail(
+      "write public for the internet; this range would include other tenants' services and metadata services",
+    );
   if (significantBits(address) > network.prefix)
     return fail(
       `the range does not start at ${address}; write its first address, or omit /${network.prefix}`,
@@ -64,6 +68,9 @@ function parseDestination(host: string): Outcome<Destination, string> {
 export function parseNetworkRule(text: string): Outcome<NetworkRule, string> {
   const refuse = (why: string) => fail(`${JSON.stringify(text)} is not a network rule: ${why}`);
   if (text.includes('://')) return refuse('write only the host and port of a URL, such as db.internal:5432');
+  const [, shorter = '', last] = /^(.*):(\d{2,5})$/.exec(text) ?? [];
+  if (isIP(shorter) === 6 && isIP(text) === 6)
+    return refuse(`write [${shorter}]:${last} for a port, or [${text}] for an address`);
   const [host, digits] = splitPort(text);
   const destination = parseDestination(host);
   if (!destination.ok) return refuse(destination.error);

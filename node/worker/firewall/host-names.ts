@@ -1,5 +1,5 @@
 /** The addresses of the host names in network rules. The node resolves them, so that a function has no say in it. */
-import pMap from 'p-map';
+import pLimit from 'p-limit';
 import type { Clock } from '../../base/lib/ports.ts';
 import { DialRules } from '../../base/net/dial-rules.ts';
 import { canonicalAddress } from '../../base/net/network-rules.ts';
@@ -26,6 +26,7 @@ export interface HostNameDependencies {
 
 export class HostNames {
   readonly #deps: HostNameDependencies;
+  readonly #limit = pLimit(LOOKUPS_AT_A_TIME);
   readonly #entries = new Map<string, Entry>();
 
   constructor(dependencies: HostNameDependencies) {
@@ -41,7 +42,7 @@ export class HostNames {
 
   /** Looks up the names whose last lookup is at least `maxAgeMs` old. Never rejects. */
   async refresh(names: readonly string[], maxAgeMs: number): Promise<void> {
-    await pMap(new Set(names), (name) => this.#refresh(name, maxAgeMs), { concurrency: LOOKUPS_AT_A_TIME });
+    await Promise.all(names.map((name) => this.#refresh(name, maxAgeMs)));
   }
 
   keepOnly(names: readonly string[]): void {
@@ -62,9 +63,9 @@ export class HostNames {
 
   async #lookUp(name: string, entry: Entry): Promise<void> {
     // An outage of the name server must not cut a function off from its database, but a deleted name expires.
-    const found = await this.#deps
-      .lookup(name)
-      .catch(({ code }: NodeJS.ErrnoException) => (code === 'ENOTFOUND' ? [] : null));
+    const found = await this.#limit(() => this.#deps.lookup(name)).catch(({ code }: NodeJS.ErrnoException) =>
+      code === 'ENOTFOUND' ? [] : null,
+    );
     const nowMs = this.#deps.clock.monotonicMs();
     entry.askedAtMs = nowMs;
     entry.lookup = null;

@@ -61,7 +61,7 @@ export function judgeOf(
     const isPublic = !NON_PUBLIC.check(host, family) && !members.includes(host);
     const permits = ({ rules }: (typeof compiled)[number]): boolean =>
       rules.some((rule) => {
-        // A `BlockList` would find an IPv4 address in ::/0.
+        // A `BlockList` would find an IPv4 address in a wide IPv6 range.
         const isSameFamily = rule.kind === 'public' || rule.range.includes(':') === (family === 'ipv6');
         return (rule.port ?? port) === port && isSameFamily && (rule.list?.check(host, family) ?? isPublic);
       });

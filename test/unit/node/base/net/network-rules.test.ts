@@ -14,10 +14,9 @@ test('a rule is public, an address, a range or a name, in one spelling', () => {
     '127.0.0.1:1': range('127.0.0.1', 1),
     '10.0.3.0/24': range('10.0.3.0/24'),
     '10.0.3.0/24:65535': range('10.0.3.0/24', 65_535),
-    '0.0.0.0/0': range('0.0.0.0/0'),
     '::1': range('::1'),
     '[::1]:5432': range('::1', 5432),
-    'FD00:0:0::5:80': range('fd00::5:80'),
+    '[FD00:0:0::5:80]': range('fd00::5:80'),
     '[fd00:0::/8]:80': range('fd00::/8', 80),
     'fd00::100/120': range('fd00::100/120'),
     '[::ffff:7f00:1]:80': range('127.0.0.1', 80),
@@ -34,6 +33,8 @@ test('a refusal quotes the rule and says what to write instead', () => {
     [/needs a port/, ['db.internal', 'pubic']],
     [/for this machine/, ['0.0.0.0', '0.0.0.0:80', '::', '::ffff:0.0.0.0']],
     [/does not start at/, ['10.0.3.1/24', '10.0.3.0/23', 'fd00::100/119', '::1.2.3.4/112']],
+    [/public for the internet; this range/, ['0.0.0.0/0', '0.0.0.0/0:443', '::/0']],
+    [/for a port, or/, ['::1:5432', 'fd00::5:80']],
     [/IPv4 range in its usual form/, ['::ffff:10.0.0.0/104']],
   ] as const)
     for (const text of texts) {
@@ -46,7 +47,7 @@ test('a refusal quotes the rule and says what to write instead', () => {
 
 test('an IPv4 range is accepted only if it has no bits beyond its prefix', () => {
   const bits = fc.tuple(fc.nat(2 ** 32 - 1), fc.nat(31)).map(([all, shift]) => (all << shift) >>> 0);
-  const property = fc.property(bits, fc.nat(32), (number, prefix) => {
+  const property = fc.property(bits, fc.integer({ min: 1, max: 32 }), (number, prefix) => {
     const address = [24, 16, 8, 0].map((shift) => (number >>> shift) & 255).join('.');
     assert.equal(parseNetworkRule(`${address}/${prefix}`).ok, number % 2 ** (32 - prefix) === 0);
   });

@@ -66,10 +66,10 @@ test('a name is looked up again only when its answer is old enough', async () =>
   assert.equal(asked.length, 2);
 });
 
-test('refreshes share the lookup of a name, and each makes two at a time', async () => {
+test('refreshes share the lookup of a name, and together make two at a time', async () => {
   const { names, asked } = setUp();
   void names.refresh(['a', 'a', 'b', 'c'], 0);
-  void names.refresh(['a'], 0);
+  void names.refresh(['a', 'd'], 0);
   await settled();
   assert.equal(asked.map(({ name }) => name).join(), 'a,b');
   assert.equal(names.isKnown('a'), false);
