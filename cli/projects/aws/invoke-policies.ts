@@ -43,11 +43,7 @@ function tried<T>({ reading }: Section, read: () => T): T | undefined {
 
 function permissionIn(resource: Section): Permission {
   const read = (): Permission => {
-    if (
-      /^(?:arn:[^:]*:lambda:.*:)?\*$/.test(resource.text() ?? '') &&
-      !resource.text()?.includes(':function:')
-    )
-      return ALL;
+    if (/^(?:arn:[^:]*:lambda:(?:[^:]*:){0,2})?\*$/.test(resource.text() ?? '')) return ALL;
     const { name, qualifier } = functionIn(resource);
     return { name, qualifier: name.endsWith('*') && qualifier === '$LATEST' ? '*' : qualifier };
   };
@@ -73,8 +69,11 @@ function permissionsIn(policy: Section): (Permission[] | null)[] {
   return ['PolicyDocument', 'Statement'].flatMap((key) => permissionsUnder(policy.get(key)));
 }
 
-const permissionsUnder = (list: Section): (Permission[] | null)[] =>
-  (tried(list, () => list.items()) ?? []).flatMap((each) => tried(each, () => permissionsIn(each)) ?? []);
+function permissionsUnder(list: Section): (Permission[] | null)[] {
+  const unread = ({ raw }: Section): null[] => (JSON.stringify(raw ?? '').includes('"Deny"') ? [null] : []);
+  const items = tried(list, () => list.items());
+  return items?.flatMap((each) => tried(each, () => permissionsIn(each)) ?? unread(each)) ?? unread(list);
+}
 
 function calleesOf({ name, qualifier }: Permission, functions: readonly PlannedFunction[]): string[] {
   const suffix = qualifier === '$LATEST' ? '' : `@${qualifier}`;
@@ -96,7 +95,9 @@ export function applyInvokePolicies(policies: readonly Section[], name: string, 
     .map((each) => each.place);
   if (planned === undefined || place === undefined || statements.includes(null)) return;
   const permissions = statements.flatMap((each) => each ?? []);
-  const calls = [...new Set(permissions.flatMap((each) => calleesOf(each, functions)))];
+  const calls = [...new Set(permissions.flatMap((each) => calleesOf(each, functions)))].filter((callee) =>
+    isValid(Callees, [callee]),
+  );
   const { config, secretEnvironment } = place.reading.inputs.amend?.(planned) ?? planned;
   const variables = { ...config.environment, ...secretEnvironment };
   // Such a function may already call another Lambda service, which its own endpoint would replace.

@@ -8,7 +8,7 @@ import { readEventConfig } from '../cloudformation/event-configs.ts';
 import { readFunction } from '../cloudformation/functions.ts';
 import { readPackaged } from '../cloudformation/packaged.ts';
 import { readCallers, readPlainFunctions } from '../cloudformation/read.ts';
-import { policiesOfRole } from '../cloudformation/roles.ts';
+import { policiesOfRole, withManagedPolicies } from '../cloudformation/roles.ts';
 import { readTiming } from '../cloudformation/schedules.ts';
 import { FUNCTION, SAM_FUNCTION, Template } from '../cloudformation/template.ts';
 import { type Data, fieldOf } from '../reading/document.ts';
@@ -70,7 +70,9 @@ function readInvokePolicies(template: Template, draft: Draft): void {
     const role = resources.properties(id).get('Role');
     // SAM ignores `Policies` beside a role.
     const policies =
-      role.raw === undefined ? [resources.properties(id).get('Policies')] : policiesOfRole(resources, role);
+      role.raw === undefined
+        ? withManagedPolicies(resources, resources.properties(id).get('Policies'))
+        : policiesOfRole(resources, role);
     const name = resources.reading.unasked(() => template.functionName(id));
     if (name !== undefined) applyInvokePolicies(policies, name, draft);
   }

@@ -20,7 +20,7 @@ function statementsOf({ provider }: Service, definition: Section): Section[] {
     const nested = hasStatements ? [owner.get('iam').get('role').get('statements')] : [];
     return [owner.get('iamRoleStatements'), ...nested].filter(({ raw }) => raw !== undefined);
   };
-  if (definition.get('role').raw !== undefined) return [];
+  if ([definition, provider].some((each) => each.get('role').raw !== undefined)) return [];
   const own = under(definition);
   const inherits = own.length === 0 || definition.get('iamRoleStatementsInherit').raw === true;
   return inherits ? [...own, ...under(provider)] : own;

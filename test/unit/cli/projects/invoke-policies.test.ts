@@ -52,6 +52,8 @@ describe('a SAM template', () => {
       [`${FUNCTION}:shop.mail`, undefined],
       [`${FUNCTION}:mail`, undefined],
       ['arn:aws:s3:::*', undefined],
+      ['arn:aws:lambda:*:*:layer:*', undefined],
+      [[arn('Work'), sub('{Mail.Arn}:li*')], ['shop-work']],
     ])
       assert.deepEqual(
         callsIn(sam({ Policies: [policy(allow(Resource))] })),
@@ -76,6 +78,11 @@ describe('a SAM template', () => {
       callsIn(sam({ Policies: [INVOKE_MAIL, policy({ Effect: 'Deny', Resource: '*', ...denied })] }));
     assert.equal(beside({ Action: 'lambda:*' }), undefined);
     assert.equal(beside({ NotAction: 's3:*' }), undefined);
+    assert.equal(beside({ Action: ref('Unknown') }), undefined);
+    const Managed = resource('IAM::ManagedPolicy', {
+      PolicyDocument: policy(allow('*', { Effect: 'Deny' })),
+    });
+    assert.equal(callsIn(sam({ Policies: [INVOKE_MAIL, ref('Managed')] }, { Managed })), undefined);
     assert.deepEqual(beside({ Action: 's3:*' }), ['shop-mail@*']);
   });
 
@@ -102,6 +109,8 @@ describe('a SAM template', () => {
     };
     const calls = ['shop-mail', 'shop-mailer'];
     assert.deepEqual(callsIn(sam({ Role: arn('Role'), Policies: 'AWSLambdaRole' }, resources)), calls);
+    const chosen = { 'Fn::If': ['Never', arn('Other'), arn('Role')] };
+    assert.equal(callsIn(sam({ Role: chosen }, resources)), undefined);
     const plain = { Work: lambda({ Role: arn('Role') }), Mail: lambda(), Mailer: lambda(), ...resources };
     assert.deepEqual(callsIn(template(plain, NEVER)), calls);
   });
@@ -163,6 +172,7 @@ describe('a serverless.yml', () => {
       SHARED,
       ['shop-dev-fn', 'shop-dev-mail'],
     ],
+    ["the provider's role has none of them", [], ['role: arn:aws:iam::1:role/all', ...SHARED], undefined],
     ["a function's own role has none of them", ['role: arn:aws:iam::1:role/own'], SHARED, undefined],
   ] as const)
     test(title, () => {
