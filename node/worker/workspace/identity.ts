@@ -1,6 +1,6 @@
 /** Gives a function with `--calls` its own endpoint of the API, and the variables with which clients find it. */
 import { randomBytes } from 'node:crypto';
-import { rm } from 'node:fs/promises';
+import { readFile, rm } from 'node:fs/promises';
 import { callerOf, NO_CALLS } from '../../../protocols/schema/callers.ts';
 import { messageOf } from '../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
@@ -18,13 +18,16 @@ const DEFAULT_REGION = 'us-east-1';
 
 /**
  * AWS's clients ask a container's endpoint for credentials only after they have found none in the environment or in a
- * file, so a function's own keys always win.
+ * file, so a function's own keys always win. But they ask it before EC2's metadata service.
  * @param own the function's variables, which override these
+ * @param reachesRole whether the function can get the credentials of an EC2 instance's role
  */
-export function apiVariables(port: number, token: string, own: Variables): Variables {
+export function apiVariables(port: number, token: string, own: Variables, reachesRole = false): Variables {
   const url = `http://127.0.0.1:${port}`;
   const region = own.AWS_REGION ?? own.AWS_DEFAULT_REGION ?? DEFAULT_REGION;
-  const hasOwnEndpoint = Object.keys(own).some((name) => name.startsWith('AWS_CONTAINER_'));
+  const hasOwnEndpoint =
+    Object.keys(own).some((name) => name.startsWith('AWS_CONTAINER_')) ||
+    (reachesRole && own.AWS_EC2_METADATA_DISABLED?.toLowerCase() !== 'true');
   return {
     FSCHED_API: url,
     FSCHED_API_TOKEN: token,
@@ -36,6 +39,12 @@ export function apiVariables(port: number, token: string, own: Variables): Varia
       AWS_CONTAINER_AUTHORIZATION_TOKEN: token,
     }),
   };
+}
+
+/** Nitro instances name Amazon as their vendor, and Xen instances in the version of their firmware. */
+async function isEc2(): Promise<boolean> {
+  const identity = await readFile('/sys/class/dmi/id/modalias', 'utf8').catch(() => '');
+  return /amazon/i.test(identity);
 }
 
 function fixedOrigins({ job, resident }: RunContext): readonly Origin[] | null {
@@ -58,7 +67,8 @@ export const identityStep: StepFactory = (run, { isolator, instanceApis }) => {
       const token = `fsi_${randomBytes(32).toString('hex')}`;
       if (isOnNetwork) plan.access.privatePort = PRIVATE_PORT_ON_NODE;
       plan.access.api = { port, path };
-      plan.defaultVariables = (own) => apiVariables(port, token, own);
+      const reachesRole = isOnNetwork && !plan.access.isConfined && (await isEc2());
+      plan.defaultVariables = (own) => apiVariables(port, token, own, reachesRole);
       const instance = {
         id: instanceIdOf(run.name, run.attempt),
         caller: callerOf({ tenant: run.policy.tenant?.name ?? DEFAULT_TENANT, name: identity.name }),

@@ -171,4 +171,10 @@ describe("a process's identity", () => {
     const variables = apiVariables(9, 't', { A: '', AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: '/own' });
     assert.doesNotMatch(Object.keys(variables).join(), /AWS_CONTAINER_/);
   });
+
+  test("does not hide an EC2 instance's role from a function that can use it", () => {
+    assert.equal(apiVariables(9, 't', {}, true).AWS_CONTAINER_AUTHORIZATION_TOKEN, undefined);
+    const declining = { AWS_EC2_METADATA_DISABLED: 'true' };
+    assert.equal(apiVariables(9, 't', declining, true).AWS_CONTAINER_AUTHORIZATION_TOKEN, 't');
+  });
 });
