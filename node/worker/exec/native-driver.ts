@@ -26,8 +26,8 @@ const NO_SPACE: readonly number[] = [constants.errno.ENOSPC, constants.errno.EDQ
 
 export interface NativeProcess extends LaunchedProcess {
   readonly program: NativeProgram;
-  /** Present for a pre-warmed process. The warm pool clears `isIdle` when it gives the process a run. */
-  readonly standby?: { isIdle: boolean };
+  /** Present for a pre-warmed process. The warm pool calls this when it gives the process a run. */
+  readonly wake?: () => void;
 }
 
 export function nativeDriver(
@@ -87,15 +87,18 @@ async function startNatively(
     program.terminate();
     return true;
   };
-  const standby = { isIdle: prepared.isWarm };
-  const isIdle = (): boolean => standby.isIdle;
+  let isOnStandby = prepared.isWarm;
+  const isIdle = (): boolean => isOnStandby;
   const supervisor = new ProcessSupervisor({ ...prepared, pid, group, isIdle }, dependencies);
   const ended = supervise(program, supervisor, directory, state);
   const output: LaunchedProcess['output'] = (stream, offset) => program[stream].from(offset);
   const { cpus } = isolated;
   return succeed({
     program,
-    standby,
+    wake() {
+      isOnStandby = false;
+      supervisor.meter?.wake();
+    },
     pid,
     cpus,
     preparedAtMs,

@@ -48,7 +48,7 @@ export class ProcessSupervisor {
   readonly #deps: SupervisorDependencies;
   readonly #unwatch: (() => void) | undefined;
   readonly #unwatchMemory: (() => void) | undefined;
-  readonly #meter: Meter | undefined;
+  readonly meter: Meter | undefined;
   readonly #unwatchWakes: (() => void) | undefined;
   readonly #memoryLimitBytes: number | null;
   readonly #markStopping = (): void => this.priority.markStopping();
@@ -74,12 +74,12 @@ export class ProcessSupervisor {
       this.observed?.noteWork(launch);
     }
     launch.resident?.attach(group);
-    this.#meter = dependencies.usage?.watch({
+    this.meter = dependencies.usage?.watch({
       tenant: launch.policy.tenant?.name ?? DEFAULT_TENANT,
       sample: () => sampleTree(root()),
       isFrozen: launch.resident?.isFrozen ?? program.isIdle ?? (() => false),
     });
-    this.#unwatchWakes = launch.resident?.woken.on(() => this.#meter?.wake());
+    this.#unwatchWakes = launch.resident?.woken.on(() => this.meter?.wake());
     const full = new AbortController();
     this.kills = AbortSignal.any([kill, full.signal, program.control.stopped]);
     this.kills.addEventListener('abort', this.#markStopping, { once: true });
@@ -166,7 +166,7 @@ export class ProcessSupervisor {
     this.observed?.end(usage);
     const cpuMs = usage === undefined ? 0 : (usage.userNs + usage.systemNs) / 1e6;
     this.#unwatchWakes?.();
-    this.#meter?.end(cpuMs);
+    this.meter?.end(cpuMs);
     this.#prioritized.remove(cpuMs);
     const [isCleared] = await Promise.all([onExit(exit), group?.remove()]);
     this.#unwatch?.();

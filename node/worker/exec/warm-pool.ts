@@ -82,7 +82,7 @@ export class WarmPool {
     if (idle === undefined) return null;
     const { process, end } = idle;
     this.#serving.add(end);
-    if (process.standby !== undefined) process.standby.isIdle = false;
+    process.wake?.();
     const { clock, variablesOf } = this.#deps;
     const preparedAtMs = clock.nowMs();
     kill.addEventListener('abort', () => end.abort(), { once: true });
