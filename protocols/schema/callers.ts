@@ -6,7 +6,8 @@ import { type QualifiedName, TenantName } from './tenant.ts';
 
 /** The longest chain of functions that call each other, as in Lambda's detection of loops. */
 export const MAX_CHAIN = 16;
-const MAX_LISTED = 64;
+export const MAX_LISTED = 64;
+const MAX_CALLER_LENGTH = 1000;
 /** Begins the reason why a node cannot give a function its own endpoint. The CLI looks for it. */
 export const NO_CALLS = '--calls does not work';
 
@@ -37,12 +38,15 @@ export const AcceptedCallers = listOf(
 );
 
 /** The functions whose calls have led to a call, each as `callerOf` writes it. The last one has made the call. */
-export const CallChain = listOf(Type.String({ pattern: '^[!#-\\[\\]-~]{3,1000}$' }), MAX_CHAIN);
+export const CallChain = listOf(
+  Type.String({ pattern: `^[!#-\\[\\]-~]{3,${MAX_CALLER_LENGTH}}$` }),
+  MAX_CHAIN,
+);
 export type CallChain = Value<typeof CallChain>;
 
-/** Percent-encodes the name, so that a header can hold any. */
+/** Percent-encodes the name, so that a header can hold any. The runtimes' buffers bound its length. */
 export const callerOf = ({ tenant, name }: QualifiedName): string =>
-  `${tenant}/${encodeURIComponent(name.toWellFormed())}`;
+  `${tenant}/${encodeURIComponent(name.toWellFormed())}`.slice(0, MAX_CALLER_LENGTH);
 
 export const tenantOfCaller = (caller: string): string => caller.slice(0, caller.indexOf('/'));
 

@@ -63,6 +63,7 @@ import {
   MAX_CHUNK_ITEMS,
 } from '../../protocols/schema/array.ts';
 import { MAX_HOPS, MAX_RUN_EVENT_BYTES } from '../../protocols/schema/async-event.ts';
+import { MAX_CHAIN, MAX_LISTED } from '../../protocols/schema/callers.ts';
 import { MAX_DOMAINS_PER_TENANT } from '../../protocols/schema/domain.ts';
 import {
   MAX_MEMBERS,
@@ -95,6 +96,7 @@ import {
   MAX_SECRETS_BYTES,
 } from '../../protocols/schema/secret.ts';
 import { MAX_VARIABLES_BYTES, Variable } from '../../protocols/schema/task.ts';
+import { MAX_NETWORK_RULES } from '../../protocols/schema/tenant.ts';
 import {
   BYTES_PER_FILE,
   MAX_MOUNTS,
@@ -200,6 +202,8 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
       `${size(MAX_RECORD_BYTES)} for a handler, and ${size(MAX_PARAMETERS_BYTES)} for a plain program`,
     ],
     ['Chain of destinations', 'object', count(MAX_HOPS)],
+    ['Chain of calls between functions', 'object', count(MAX_CHAIN)],
+    ['Names in `--calls` or `--callers`', 'object', count(MAX_LISTED)],
     [
       'Deliveries in progress, if there are tenants',
       'tenant',
@@ -353,6 +357,7 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
       '--run-uids',
     ],
     ['Tenants', 'admin', count(MAX_TENANTS)],
+    ['Network rules of a tenant', 'admin', count(MAX_NETWORK_RULES)],
     ['Valid tokens', 'admin', count(MAX_LIVE_TOKENS)],
     ['Schedules', 'pool', count(CLUSTER_LIMITS.schedules)],
     ['Webhooks', 'pool', count(CLUSTER_LIMITS.webhooks)],

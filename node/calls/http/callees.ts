@@ -25,6 +25,11 @@ export function calleeOf({ headers, principal }: Caller, reference: string): Qua
   const callee = principal?.callers
     ? withTenant(reference, String(headers[TENANT_HEADER] ?? principal.tenant))
     : { tenant: tenantAccessOf({ headers, principal }).own, name: reference };
+  if (!principal?.callers && principal?.calls?.includes(reference) && reference.includes('/'))
+    throw new ApiError(
+      'FORBIDDEN',
+      `give the tenant with --tenant or the header ${TENANT_HEADER}, and not in the function's name`,
+    );
   checkListed(principal, callee);
   return callee;
 }

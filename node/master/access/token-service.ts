@@ -7,6 +7,7 @@ import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, conflict, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import type { ApiToken, JoinToken, TokenId, TokenState } from '../../../protocols/schema/token.ts';
 import type { Random } from '../../base/lib/ports.ts';
+import { shellQuoted } from '../../base/lib/shell-quote.ts';
 import { tokenRecipe } from '../../base/lib/token-advice.ts';
 import { newToken } from '../../base/os/new-token.ts';
 import { faultOf } from '../../cluster/state/tokens.ts';
@@ -94,7 +95,7 @@ export class TokenService {
       const recipe =
         known.kind === 'join'
           ? 'fsched token create --join'
-          : tokenRecipe(['--scope', known.token.scope], known.token.tenant ?? null);
+          : tokenRecipe(flagsOf(known.token), known.token.tenant ?? null);
       return conflict(`the token ${id} was revoked: create a new one instead (${recipe})`);
     }
     const common = { name, ttlMs: expiresAtMs === null ? null : expiresAtMs - createdAtMs };
@@ -177,5 +178,11 @@ const rightsOf = ({ scope, tenant, calls }: Rights): Rights => ({
   ...(tenant !== undefined && { tenant }),
   ...(calls !== undefined && { calls }),
 });
+
+const flagsOf = ({ scope, calls }: Rights): string[] => [
+  '--scope',
+  scope,
+  ...(calls === undefined ? [] : ['--calls', shellQuoted(calls.join())]),
+];
 
 const unknown = (id: TokenId): Answer<never> => notFound(`there is no token ${id}; GET /tokens lists them`);

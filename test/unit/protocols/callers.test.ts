@@ -78,3 +78,7 @@ test('a flag refuses malformed entries, and more than 64', () => {
   assert.equal(parseCallees(names).ok, false);
   assert.equal(parseCallees(names.slice(1)).ok, true);
 });
+
+test('the longest name of a function fits into a chain', () => {
+  assert.equal(isValid(CallChain, [callerOf({ tenant: 'a', name: 'é'.repeat(255) })]), true);
+});

@@ -135,4 +135,7 @@ test('an invoke token needs its feature level, and keeps its functions when it i
   const old = unwrap(await service.create(request, 'root'));
   const { id } = unwrap(await service.rotate(old.token.id, 'root')).token;
   assert.partialDeepStrictEqual(stateStore.tokens.api(id), { scope: 'invoke', calls: ['mail@live'] });
+  await service.revoke(id);
+  const revoked = await service.rotate(id, 'root');
+  assert.match(revoked.ok ? '' : revoked.error.message, /--scope invoke --calls mail@live/);
 });
