@@ -44,6 +44,7 @@ export const TASKS = {
       launch: ['test/bench/launch.ts', 'the cost of starting a program'],
       model: ['test/bench/model.ts', 'the cost of predictions and training'],
       neighbours: ['test/bench/neighbours/main.ts', 'slowdown targets and CPU shares beside other tenants'],
+      network: ['test/bench/network.ts', 'network rules, and calls between functions'],
       'no-harm': ['test/bench/no-harm.ts', 'benchmarked runs without cache allocation'],
       observation: ['test/bench/observation.ts', 'the cost of observing live work'],
       placement: ['test/bench/placement.ts', 'the cost of placing a run'],

@@ -8,6 +8,7 @@ import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
+import { compileProbe } from '../../support/network-matrix.ts';
 import { prepareImage } from './image.ts';
 import { requireQemu, runMachine } from './machine.ts';
 
@@ -16,12 +17,20 @@ const image = prepareImage();
 const share = mkdtempSync(join(tmpdir(), 'fsched-vm-'));
 cpSync(join(import.meta.dirname, 'guest'), share, { recursive: true });
 buildSync({
-  entryPoints: [join(import.meta.dirname, '../../unit/node/worker/user-killer-host.ts')],
-  outfile: join(share, 'user-killer-host.mjs'),
+  entryPoints: {
+    'user-killer-host': join(import.meta.dirname, '../../unit/node/worker/user-killer-host.ts'),
+    'network-guest': join(import.meta.dirname, 'network-guest.ts'),
+  },
+  outdir: share,
+  outExtension: { '.js': '.mjs' },
+  banner: { js: "const require = process.getBuiltinModule('module').createRequire(import.meta.url);" },
+  // Only the inspection of a test cluster needs it.
+  external: ['*/unauthenticated-requests.ts', '*/key-file.ts'],
   bundle: true,
   platform: 'node',
   format: 'esm',
 });
+compileProbe(join(share, 'network-probe'));
 writeFileSync(join(share, 'patterns.json'), JSON.stringify(process.argv.slice(2)));
 execFileSync(process.execPath, [join(import.meta.dirname, '../../../packaging/debian.mjs'), share], {
   env: { ...process.env, FSCHED_DEB_COMPRESSION: 'none' },

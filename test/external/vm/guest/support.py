@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, Callable
 
 API = "http://127.0.0.1:8200"
+CONFIG = Path("/etc/fsched/config.json")
 PATIENCE_SECONDS = 1800
 
 
@@ -44,6 +45,12 @@ def is_healthy() -> bool:
         return request("/healthz")["status"] == "ok"
     except OSError:
         return False
+
+
+def restart(config: str) -> None:
+    CONFIG.write_text(config)
+    shell("systemctl restart fsched")
+    wait_until("the node", is_healthy)
 
 
 def main_pid() -> str:

@@ -3,11 +3,9 @@
 import json
 import socket
 import unittest
-from pathlib import Path
 
-from support import deploy, is_healthy, request, shell, wait_until
+from support import CONFIG, deploy, request, restart
 
-CONFIG = Path("/etc/fsched/config.json")
 PORT = 81
 SERVER = f"""import json, signal, socket, sys
 from http.server import BaseHTTPRequestHandler, HTTPServer
@@ -23,12 +21,6 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(open("page", "rb").read())
 HTTPServer(("", {PORT}), Handler).serve_forever()
 """
-
-
-def restart(config: str) -> None:
-    CONFIG.write_text(config)
-    shell("systemctl restart fsched")
-    wait_until("the node", is_healthy)
 
 
 class Servers(unittest.TestCase):
