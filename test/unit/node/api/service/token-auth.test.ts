@@ -157,3 +157,12 @@ test("an access key from an earlier release can only invoke functions, whatever 
     assert.equal(known.ok && known.value.principal.scope, expected, text);
   }
 });
+
+test("an invoke token's access key has its scope and its list of functions", async () => {
+  const { authenticator, apply } = setUp();
+  const { key, verifier } = issueAccessKey('invoker');
+  const rights = { scope: 'invoke', calls: ['mail'] };
+  apply(put('invoker', { ...rights, accessKey: verifier }));
+  const known = await authenticator.accessKey(key.id, async () => {});
+  assert.partialDeepStrictEqual(known.ok && known.value.principal, rights);
+});

@@ -5,11 +5,12 @@ import { Socket } from 'node:net';
 import { test } from 'node:test';
 import { RawBodies } from '../../../../../node/api/rest/lambda/raw-body.ts';
 import { finish } from '../../../../../node/base/lib/steps.ts';
-import { parseInvoke } from '../../../../../node/calls/entries/lambda/invoke-request.ts';
+import { parseInvoke, retryKeyOf } from '../../../../../node/calls/entries/lambda/invoke-request.ts';
 import { presentResult } from '../../../../../node/calls/entries/lambda/invoke-result.ts';
 import { CollectedStream, EventStream } from '../../../../../node/calls/entries/lambda/response-streams.ts';
 import { MAX_REMEMBERED, RetryGuard } from '../../../../../node/calls/entries/lambda/retry-guard.ts';
 import { ApiError } from '../../../../../node/calls/http/errors.ts';
+import { principalOfFunction } from '../../../../../node/calls/http/principal.ts';
 import { MAX_VALUE_BYTES } from '../../../../../protocols/schema/function.ts';
 import { LOG_TAIL_BYTES } from '../../../../../protocols/schema/invocation.ts';
 import { unexpected } from '../../../../support/builders/calls.ts';
@@ -175,4 +176,11 @@ test("a tenant's calls do not make the guard forget the call of another", async 
   for (let at = 0; at < MAX_REMEMBERED; at++) await call(`a.s${at}`);
   await assert.rejects(call('b'), { code: 'CONFLICT' });
   await call('a.s0');
+});
+
+test('each function has retry keys of its own, whoever has called it', () => {
+  const request = { headers: { 'amz-sdk-invocation-id': 'a' }, url: '/' };
+  const keyOf = (...callers: string[]) => retryKeyOf(request, principalOfFunction({ calls: [], callers }));
+  assert.notEqual(keyOf('shop/cart'), keyOf('web/front'));
+  assert.equal(keyOf('shop/cart'), keyOf('web/front', 'shop/cart'));
 });

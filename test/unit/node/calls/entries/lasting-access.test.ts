@@ -1,4 +1,4 @@
-/** Which changes of a URL or route end a server's response that has no length. */
+/** Which invoke tokens a URL or route admits, and which of its changes end a server's response that has no length. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Authorizers } from '../../../../../node/calls/entries/authorizers/authorizers.ts';
@@ -53,7 +53,7 @@ const OWN_TOKEN = 'Bearer fsa_a';
 /** Admits a request at `first`, and begins its response. */
 async function open(
   first: Answer<Host>,
-  { authorization = 'Bearer user', response = ENDLESS, hasLeft = false } = {},
+  { authorization = 'Bearer user', response = ENDLESS, hasLeft = false, principal = aPrincipal() } = {},
 ) {
   let host = first;
   const clock = new FakeClock();
@@ -68,7 +68,7 @@ async function open(
   authorizers.admit = async () => ({ type: 'jwt', claims: {}, scopes: null });
   const control: Control = {
     options: restDefaults,
-    authenticator: { bearer: async () => succeed(aPrincipal()), vouchFor: unexpected, accessKey: unexpected },
+    authenticator: { bearer: async () => succeed(principal), vouchFor: unexpected, accessKey: unexpected },
     lookUp: (name, ...query) => Reflect.apply(lookups[name], undefined, query),
     responses,
     retries: { claim: unexpected, settle: unexpected },
@@ -163,4 +163,14 @@ test('a response is no longer watched once it has closed', async () => {
   const { client, isEndedBy } = await open(url('public'));
   client.disconnect();
   assert.equal(await isEndedBy(REMOVED), false);
+});
+
+test('a URL or route admits an invoke token only if that lists its function', async () => {
+  const listing = (callee: string) => ({
+    principal: aPrincipal({ scope: 'invoke', tenant: 'a', calls: [callee] }),
+  });
+  for (const host of [url('token'), route({ access: 'token', functionName: 'f' })]) {
+    await assert.doesNotReject(open(host, listing('f')));
+    await assert.rejects(open(host, listing('g')), /may call only g, and not "f"/);
+  }
 });

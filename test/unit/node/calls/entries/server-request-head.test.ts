@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Grant } from '../../../../../node/calls/entries/authorizers/grant.ts';
 import { requestHeadOf } from '../../../../../node/calls/entries/urls/request.ts';
-import { aClient } from '../../../../support/builders/calls.ts';
+import { aClient, anHttpHead } from '../../../../support/builders/calls.ts';
 
 function forgedHeaders(revision: number, grant: Grant | null) {
   const rawHeaders = ['Host', 'a', 'X-Amzn-Request-Context', '{}', 'x_amzn_request_context', '{}'];
@@ -75,4 +75,14 @@ test('a server is told the length by which the node reads the body, whatever the
     );
     assert.equal(sent.input, 'body');
   }
+});
+
+test('a client cannot name a calling function to a server', () => {
+  const rawHeaders = ['X-Fsched-Caller', 'shop/cart', 'x_fsched_caller', 'shop/cart'];
+  const request = { head: anHttpHead({ headers: { host: 'a' }, rawHeaders }), client: aClient() };
+  const { headers } = requestHeadOf(request, {}, { principal: null, requestId: 'id', grant: null });
+  assert.deepEqual(
+    headers.filter(([name]) => /caller/i.test(name)),
+    [],
+  );
 });
