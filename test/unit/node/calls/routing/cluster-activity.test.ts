@@ -62,6 +62,7 @@ function setUp(level = 4) {
       stats: new CallStats(),
       unanswered: new UnansweredVersions({ stateStore, callsOf }),
       processes: [] as HostedProcess[],
+      memory: [] as { tenant: string; bytes: number }[],
       served: (count: number, task: Task, cache?: CallCache, type: 'value' | 'error' = 'value') => {
         const result = type === 'error' ? NODE_LOST : { type, value: new Uint8Array(), durationMs: 1 };
         const answer = succeed({ ...result, ...(cache && { cache }) });
@@ -99,6 +100,7 @@ function setUp(level = 4) {
       failedResponses: new RefusalLog(),
       unanswered: node.unanswered,
       hosted,
+      usage: { memory: () => node.memory },
       clock: { nowMs: () => time.ms },
     });
     if (node.kind === 'old' && response.type === 'function-stats')
@@ -345,4 +347,13 @@ test("the overview lists a function whose newest version is unanswered, within t
   assert.deepEqual(await listed('acme'), [], 'another tenant');
   a.unanswered.record(f2.id, null);
   assert.deepEqual(await listed(null), [], 'a later probe was answered');
+});
+
+test("a tenant's memory includes its sub-tenants' on the nodes that answer, once all nodes measure it", async () => {
+  const { a, b, c, activity } = setUp(8);
+  a.memory.push({ tenant: 'acme', bytes: 1 }, { tenant: 'acme.web', bytes: 2 });
+  b.memory.push({ tenant: 'acme.web', bytes: 4 });
+  c.kind = 'down';
+  assert.deepEqual(Object.fromEntries((await activity.memory()) ?? []), { acme: 7, 'acme.web': 6 });
+  assert.equal(await setUp(7).activity.memory(), null);
 });

@@ -294,3 +294,19 @@ test("under a limit, a router reports that a function's call is stuck in its que
   await returned.answer({ type: 'not-started', message: 'busy', waitedFor: 'process' });
   assert.equal(returned.reports.at(-1)?.loads[0]?.isAwaited, true);
 });
+
+test("a client's call that a busy node returns asks for no process beyond the quota", async () => {
+  const { call, answer, tick, reports } = setUp(1, { ...f, maxRunning: 9 });
+  call();
+  await answer({ type: 'not-started', message: 'busy', waitedFor: 'process' });
+  await tick();
+  assert.notEqual(reports.length, 0);
+  for (const { loads } of reports) assert.equal(loads[0]?.isAwaited, undefined);
+});
+
+test("a batch adds up a tenant's CPU time, and a call adds none", () => {
+  const batch = new UsageBatch();
+  for (const cpuMs of [3, 4]) batch.add({ tenant: 'a', calls: 0, callMs: 0, cpuMs });
+  batch.add({ tenant: 'a', calls: 1, callMs: 20 });
+  assert.deepEqual(batch.take(), [{ tenant: 'a', calls: 1, callMs: 20, wayMs: 0, cpuMs: 7 }]);
+});

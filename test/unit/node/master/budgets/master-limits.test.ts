@@ -155,3 +155,15 @@ test('a call that a function waits for gets a process beyond the quota, one at a
   assert.equal(await processesAfter(false), 1, 'only clients wait');
   assert.equal(await processesAfter(true), 2);
 });
+
+test('a process beyond the quota is taken back only after its call has had time to reach it', async () => {
+  const { report, blocks, world, pass } = masterRig([limited('f')]);
+  Object.assign(world, { limit: 'l', mayExceedQuota: true });
+  await report({}, { loads: [{ taskId: 'f', concurrency: 1, inputSize: null, isAwaited: true }] });
+  world.isOverLimit = true;
+  await report({ f: 1 });
+  await pass(2000);
+  assert.deepEqual(blocks(), ['f a active 1']);
+  await pass(2000);
+  assert.deepEqual(blocks(), ['f a releasing 1']);
+});

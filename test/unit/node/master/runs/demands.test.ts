@@ -157,3 +157,20 @@ test('a run that a function waits for starts beyond the quota or is refused, and
   scheduler.demands.reserveProcesses(instance('i', { tenant: 'a' }), placement, MAX_CHAIN);
   assert.equal(await admit('too-deep', { callers: ['a/callee'] }), 'QUEUE_FULL');
 });
+
+test("a function's event queues under the quota, because nobody waits for it", async () => {
+  const { scheduler, stateStore, apply } = setUp();
+  apply({ type: 'tenant-put', tenant: oneRun });
+  await scheduler.admit(spec('caller', { tenant: 'a', ways: 1 }));
+  await scheduler.admit(spec('event', { tenant: 'a', ways: 1, callers: ['a/caller'], asyncEvent: {} }));
+  assert.equal(stateStore.run('event')?.state, 'queued');
+});
+
+test("the work that functions wait for never exceeds its function's own limit", () => {
+  const { scheduler, apply } = setUp();
+  apply({ type: 'task-limit', taskId: TASK.id, maxRunning: 1 });
+  const demand = instance('i');
+  assert.equal(scheduler.demands.mayExceedQuota(demand), true);
+  scheduler.demands.reserveProcesses(demand, { node: NODE_A, domain: 0, ways: 1 }, 1);
+  assert.equal(scheduler.demands.mayExceedQuota(demand), false);
+});
