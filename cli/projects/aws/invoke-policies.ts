@@ -69,8 +69,11 @@ function permissionsIn(policy: Section): (Permission[] | null)[] {
   return ['PolicyDocument', 'Statement'].flatMap((key) => permissionsUnder(policy.get(key)));
 }
 
+/** Judges a policy as it is written, without evaluating it. */
+export const mayDeny = ({ raw }: Section): boolean => JSON.stringify(raw ?? '').includes('"Deny"');
+
 function permissionsUnder(list: Section): (Permission[] | null)[] {
-  const unread = ({ raw }: Section): null[] => (JSON.stringify(raw ?? '').includes('"Deny"') ? [null] : []);
+  const unread = (part: Section): null[] => (mayDeny(part) ? [null] : []);
   const items = tried(list, () => list.items());
   return items?.flatMap((each) => tried(each, () => permissionsIn(each)) ?? unread(each)) ?? unread(list);
 }

@@ -1,4 +1,5 @@
 /** Finds the policies of a function's execution role. */
+import { mayDeny } from '../aws/invoke-policies.ts';
 import { fieldOf } from '../reading/document.ts';
 import type { Section } from '../reading/section.ts';
 import { mentionsIn, type Resources } from './resources.ts';
@@ -19,13 +20,14 @@ export function policiesOfRole(resources: Resources, role: Section): Section[] {
     .ofType(ROLE)
     .find((each) => mentionsIn(role.raw).includes(each) && isUnconditional(each));
   if (id === undefined || fieldOf(role.raw, 'Fn::If') !== undefined) return [];
-  const attached = resources
-    .ofType(/^AWS::IAM::(?:Managed)?Policy$/)
-    .filter(
-      (policy) =>
-        isUnconditional(policy) && mentionsIn(resources.properties(policy).get('Roles').raw).includes(id),
-    )
-    .map((policy) => resources.properties(policy).get('PolicyDocument'));
+  const documentOf = (policy: string): Section => resources.properties(policy).get('PolicyDocument');
+  const ofRole = resources
+    .ofType(/^AWS::IAM::(?:Managed|Role)?Policy$/)
+    .filter((policy) =>
+      ['Roles', 'RoleName'].some((key) => mentionsIn(resources.properties(policy).get(key).raw).includes(id)),
+    );
+  if (ofRole.some((policy) => !isUnconditional(policy) && mayDeny(documentOf(policy)))) return [];
+  const attached = ofRole.filter(isUnconditional).map(documentOf);
   const properties = resources.properties(id);
   return [
     properties.get('Policies'),

@@ -111,6 +111,12 @@ describe('a SAM template', () => {
     assert.deepEqual(callsIn(sam({ Role: arn('Role'), Policies: 'AWSLambdaRole' }, resources)), calls);
     const chosen = { 'Fn::If': ['Never', arn('Other'), arn('Role')] };
     assert.equal(callsIn(sam({ Role: chosen }, resources)), undefined);
+    const PolicyDocument = policy(allow('*', { Effect: 'Deny' }));
+    for (const Denial of [
+      resource('IAM::RolePolicy', { RoleName: ref('Role'), PolicyDocument }),
+      resource('IAM::Policy', { Roles: [ref('Role')], PolicyDocument }, { Condition: 'Never' }),
+    ])
+      assert.equal(callsIn(sam({ Role: arn('Role') }, { ...resources, Denial })), undefined);
     const plain = { Work: lambda({ Role: arn('Role') }), Mail: lambda(), Mailer: lambda(), ...resources };
     assert.deepEqual(callsIn(template(plain, NEVER)), calls);
   });
