@@ -3372,6 +3372,8 @@ export type Schedule = {
   parameters: unknown;
   /** Each run gets EventBridge's scheduled event instead of the parameters. */
   event_bridge?: boolean | undefined;
+  /** The program and its arguments. No shell is involved. */
+  command?: Array<string> | undefined;
   /** Seconds after which the program is killed; default: the function's limit, else the node's. */
   time_limit_seconds?: number | undefined;
   paused: boolean;
@@ -3409,6 +3411,8 @@ export type ScheduleRequest = {
   timezone?: string | undefined;
   /** Any JSON value. The program receives it byte for byte on standard input and, up to 100 KiB, in FSCHED_PARAMETERS; FSCHED_PARAMETERS_BYTES has its size. A handler receives it as its event. The input size is the field that the function names in `size_from`, else `input_size`, else a guess: the length in bytes. */
   parameters?: unknown | undefined;
+  /** A command to run in the function's environment instead of calling it, as with POST /functions/{name}/exec. Needs the scope operate. */
+  command?: Array<string> | undefined;
   /** Maximum slowdown relative to having the whole last-level cache: 1.05 allows 5 %. The run waits for the fewest dedicated ways predicted to meet it. Default: the function's limit, or else best effort. */
   max_slowdown?: number | undefined;
   /** Seconds after which the program is killed; default: the function's limit, else the node's. */
@@ -4074,6 +4078,10 @@ export type Webhook = {
   created_at: string;
   /** Creator of the webhook. */
   created_by: string;
+  /** What the webhook receives: finished runs, problems and their end, or a request every minute. */
+  events?: "runs" | "problems" | "heartbeat" | undefined;
+  /** The format of messages about problems. By default it follows from the URL. */
+  format?: "json" | "slack" | "discord" | "ntfy" | undefined;
   tenant: string | null;
   /** Finished runs that await delivery. */
   pending: number;
@@ -4096,8 +4104,12 @@ export type WebhookRequest = {
   /** HTTP or HTTPS URL that receives events. Redirects are not followed. */
   url: string;
   function_name?: string | null | undefined;
-  /** Signing secret: 24 to 64 bytes in base64. It is never returned. */
-  secret: string;
+  /** What the webhook receives: finished runs, problems and their end, or a request every minute. */
+  events?: "runs" | "problems" | "heartbeat" | undefined;
+  /** The format of messages about problems. By default it follows from the URL. */
+  format?: "json" | "slack" | "discord" | "ntfy" | undefined;
+  /** Signing secret: 24 to 64 bytes in base64. It is never returned. A webhook for runs must have one. */
+  secret?: string | undefined;
 };
 
 export type Worker = {
@@ -5230,7 +5242,7 @@ export type Paths = {
         200: JsonBody<WebhookList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
-    /** Create a webhook. Each finished run is posted as JSON at least once: {"type": "run.succeeded", "timestamp", "data"}, where data is the run as GET /runs lists it. Requests carry a Standard Webhooks signature, and are retried for 24 hours until the response is 2xx. With the Fsched-Tenant header the webhook receives the runs of that tenant and its sub-tenants; without it, those of all tenants. `function_name` selects one function of that tenant, or of `default` without the header. */
+    /** Create a webhook. By default, each finished run is posted as JSON at least once: {"type": "run.succeeded", "timestamp", "data"}, where data is the run as GET /runs lists it. Requests carry a Standard Webhooks signature, and are retried for 24 hours until the response is 2xx. With the Fsched-Tenant header the webhook receives the runs of that tenant and its sub-tenants; without it, those of all tenants. `function_name` selects one function of that tenant, or of `default` without the header. */
     post: {
       parameters: {};
       requestBody: JsonBody<WebhookRequest>;

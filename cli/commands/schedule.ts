@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import type { Schedule, ScheduleRequest } from '../../client/index.ts';
+import { shellLine } from '../../node/base/lib/shell-quote.ts';
 import { Missed, Overlap } from '../../protocols/schema/schedule.ts';
 import {
   type ApiFlags,
@@ -29,15 +30,17 @@ across a failover. --missed handles occurrences that passed without a master:
 ignore them (skip), run the latest (once), or run all from the last 24 hours
 (all).
 
-Example:
-  fsched schedule add nightly report --cron '0 3 * * *'`;
+Examples:
+  fsched schedule add nightly report --cron '0 3 * * *'
+  fsched schedule add sessions shop --cron @daily -- ./manage.py cleanup`;
 
 export function registerSchedule(program: Command): void {
   const schedule = withStaleOption(withApiOptions(program.command('schedule')))
     .description('manage cron schedules')
     .action(list);
-  withRecurringOptions(withApiOptions(schedule.command('add <name> <function>')))
-    .description('run a function on a cron schedule')
+  withRecurringOptions(withApiOptions(schedule.command('add <name> <function> [command...]')))
+    .usage('[options] <name> <function> [-- <command...>]')
+    .description('run a function, or a command in its environment, on a cron schedule')
     .requiredOption('--cron <cron>', "cron expression, such as '*/5 * * * *'")
     .option('--timezone <zone>', 'time zone of --cron, such as Europe/Berlin (default: UTC)')
     .option('--input-size <n>', 'input size of each run')
@@ -83,7 +86,7 @@ interface AddFlags extends ApiFlags, SchedulingFlags {
   readonly overlap?: ScheduleRequest['overlap'];
 }
 
-async function add(name: string, functionName: string, flags: AddFlags): Promise<void> {
+async function add(name: string, functionName: string, command: string[], flags: AddFlags): Promise<void> {
   const { cron, timezone, inputSize, parameters, maxSlowdown, missed, overlap } = flags;
   if (inputSize !== undefined && parameters !== undefined)
     throw new CliError(
@@ -94,6 +97,7 @@ async function add(name: string, functionName: string, flags: AddFlags): Promise
     ...schedulingFieldsOf(flags),
     name,
     function_name: functionName,
+    command: command.length > 0 ? command : undefined,
     cron,
     timezone,
     race: flags.race,
@@ -146,6 +150,7 @@ function describe(schedule: Schedule): readonly string[] {
   return formatPairs([
     ['schedule', schedule.name],
     ['function', schedule.function_name],
+    ...(schedule.command ? [['command', shellLine(schedule.command)] as const] : []),
     ['cron', `${schedule.cron} (${schedule.timezone})`],
     ...(parameters === null ? [] : [['parameters', JSON.stringify(parameters)] as const]),
     ...(schedule.time_limit_seconds === undefined

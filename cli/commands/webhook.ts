@@ -1,6 +1,7 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { Webhook, WebhookRequest } from '../../client/index.ts';
 import { readSmallFile } from '../../node/base/os/small-file.ts';
+import { WebhookEvents, WebhookFormat } from '../../protocols/schema/webhook.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
@@ -17,16 +18,23 @@ retried for 24 hours until the response is 2xx.
 
 With --tenant a webhook receives the runs of that tenant and its sub-tenants;
 without, those of all tenants. --function names a function of that tenant, or of
-the default tenant.`;
+the default tenant.
+
+Example:
+  fsched webhook add team https://ntfy.sh/TOPIC --events problems`;
 
 export function registerWebhook(program: Command): void {
   const webhook = withStaleOption(withApiOptions(program.command('webhook')))
-    .description('manage webhooks for finished runs')
+    .description('manage webhooks for finished runs and problems')
     .action(list);
   withApiOptions(webhook.command('add <name> <url>'))
-    .description('create a webhook that posts finished runs to a URL')
-    .requiredOption('--secret-file <file>', 'file with the signing secret, in base64')
-    .option('--function <function>', 'only runs of this function (default: all)')
+    .description('post finished runs, problems or a heartbeat to a URL')
+    .addOption(new Option('--events <which>', 'what to post (default: runs)').choices(WebhookEvents.enum))
+    .addOption(
+      new Option('--format <format>', 'format of problems (default: by the URL)').choices(WebhookFormat.enum),
+    )
+    .option('--secret-file <file>', 'file with the signing secret, in base64; required for runs')
+    .option('--function <function>', 'only this function (default: all)')
     .addHelpText('after', MORE)
     .action(add);
   withStaleOption(withApiOptions(webhook.command('list')))
@@ -36,7 +44,9 @@ export function registerWebhook(program: Command): void {
 }
 
 interface AddFlags extends ApiFlags {
-  readonly secretFile: string;
+  readonly events?: WebhookRequest['events'];
+  readonly format?: WebhookRequest['format'];
+  readonly secretFile?: string;
   readonly function?: string;
 }
 
@@ -54,12 +64,30 @@ async function webhookClient(flags: ApiFlags): Promise<ApiClient> {
 }
 
 async function add(name: string, url: string, flags: AddFlags): Promise<void> {
-  const secret = await readSmallFile(flags.secretFile).catch((cause: unknown) => {
-    throw CliError.because(EXIT.USAGE, '--secret-file cannot be read', cause);
-  });
-  const body: WebhookRequest = { name, url, function_name: flags.function, secret: secret.trim() };
+  const { events, format, secretFile } = flags;
+  if (secretFile === undefined && (events ?? 'runs') === 'runs')
+    throw new CliError(EXIT.USAGE, 'give --secret-file for finished runs, or --events problems');
+  const secret =
+    secretFile === undefined
+      ? undefined
+      : await readSmallFile(secretFile).catch((cause: unknown) => {
+          throw CliError.because(EXIT.USAGE, '--secret-file cannot be read', cause);
+        });
+  const body: WebhookRequest = {
+    name,
+    url,
+    function_name: flags.function,
+    events,
+    format,
+    secret: secret?.trim(),
+  };
   const client = await webhookClient(flags);
-  show(flags, await client.post('/webhooks', { body }), () => [`webhook ${name} created`]);
+  show(flags, await client.post('/webhooks', { body }), (made) => [
+    `webhook ${name} created`,
+    ...(made.events
+      ? [`its first message follows within seconds; "fsched webhook list" shows a failure`]
+      : []),
+  ]);
 }
 
 const COLUMNS: readonly Column<Webhook>[] = [
@@ -76,9 +104,15 @@ const TENANT_COLUMN: Column<Webhook> = {
   cut: 'middle',
 };
 
+const EVENTS_COLUMN: Column<Webhook> = { title: 'EVENTS', value: ({ events = 'runs' }) => events };
+
 async function list(flags: ApiFlags): Promise<void> {
   const answer = await makeClient(flags).get('/webhooks');
-  const columns = answer.webhooks.some(({ tenant }) => tenant) ? [...COLUMNS, TENANT_COLUMN] : COLUMNS;
+  const columns = [
+    ...COLUMNS,
+    ...(answer.webhooks.some(({ tenant }) => tenant) ? [TENANT_COLUMN] : []),
+    ...(answer.webhooks.some(({ events }) => events) ? [EVENTS_COLUMN] : []),
+  ];
   show(flags, answer, ({ webhooks }) =>
     webhooks.length === 0
       ? ['no webhooks: "fsched webhook add NAME URL --secret-file FILE" creates one']

@@ -67,6 +67,13 @@ groups:
         annotations:
           summary: '{{ $value | humanizePercentage }} of runs are failing'
           description: '`fsched runs --state failed` lists them.'
+      - alert: FschedApplicationFailing
+        expr: fsched_problem{kind=~"function|schedule"} == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'The {{ $labels.kind }} {{ $labels.name }} of {{ $labels.tenant }} keeps failing'
+          description: '`fsched function list` and `fsched schedule list` say why.'
       - alert: FschedWorkersMissing
         expr: fsched_workers_running < fsched_workers_wanted
         for: 10m

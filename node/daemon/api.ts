@@ -1,10 +1,12 @@
 /** Builds authentication, the REST server and the backend behind it. */
 
 import type { NodeId } from '../../protocols/schema/fields.ts';
+import type { Findings } from '../../protocols/schema/problem.ts';
 import { LocalCallers, trustedUsers } from '../api/rest/local-callers.ts';
 import { createRestServer } from '../api/rest/server.ts';
 import { createBackend } from '../api/service/backend.ts';
 import { invite } from '../api/service/invitation.ts';
+import { findProblems } from '../api/service/problems.ts';
 import { TokenAuthenticator } from '../api/service/token-auth.ts';
 import { VERSION } from '../base/lib/version.ts';
 import { readOpenFilesLimit } from '../base/os/open-files.ts';
@@ -110,7 +112,12 @@ export function createApi(
     nodes.flatMap((node) => parts.stateStore.member(node)?.name ?? []);
   health.add(() => linkWarning('call link', namesOf(rest.gateways.unresponsive)));
   health.add(() => linkWarning('mesh link', namesOf(parts.invocations.unresponsive)));
-  return { backend, authenticator, rest, gateways: rest.gateways };
+  const search = async (): Promise<Findings> => {
+    const own = master();
+    if (own === null) throw new Error('this node is no longer the master');
+    return findProblems(own, { backend, clock: ports.clock, functionUrlOf: rest.functionUrlOf });
+  };
+  return { backend, authenticator, rest, gateways: rest.gateways, findProblems: search };
 }
 
 const tlsFilesOf = ({ tlsCert, tlsKey }: NodeConfig): TlsFiles | null =>

@@ -117,6 +117,7 @@ async function buildParts(context: Context) {
     cluster.stateStore.foundedLevel === undefined && cluster.stateStore.member(cluster.mesh.id) !== undefined;
   const later: LaterParts = {
     clusterId: () => membership.clusterId(),
+    findProblems: () => api.findProblems(),
     checkSource: (access) => sources.check(access),
     sendToQueue: (sending) => sources.sendToQueue(sending),
     isUnanswered: (taskId) => invocations.invocations.unanswered.has(taskId),

@@ -92,6 +92,7 @@ const CHANGES_CALLS: Readonly<Record<Command['type'], boolean>> = {
   'schedule-put': false,
   'schedule-skip': false,
   'webhook-delete': false,
+  'webhook-notified': false,
   'webhook-put': false,
   'webhook-secrets': false,
   'webhook-settle': false,

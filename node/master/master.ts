@@ -10,6 +10,7 @@ import type { LocalBlobStore } from '../../protocols/blob/index.ts';
 import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
 import { type Answer, conflict, notFound, succeed } from '../../protocols/schema/outcome.ts';
 import { isTerminal, type Run } from '../../protocols/schema/run.ts';
+import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { TokenId } from '../../protocols/schema/token.ts';
 import type { Clock, Logger, Random } from '../base/lib/ports.ts';
 import type { KeyRing } from '../base/secrets/key-ring.ts';
@@ -64,6 +65,7 @@ import { RouteService } from './functions/route-service.ts';
 import { SandboxSurvey } from './functions/sandbox-survey.ts';
 import { TaskService } from './functions/task-service.ts';
 import { LambdaService } from './lambda/service.ts';
+import { resolveFunction } from './names.ts';
 import { BackgroundProfiler, type BackgroundProfilerOptions } from './profiling/background-profiler.ts';
 import { BenchmarkService } from './profiling/benchmark-service.ts';
 import { createFunctions, type Functions } from './projects/deploy-services.ts';
@@ -82,6 +84,7 @@ import { Trainer } from './sizing/trainer.ts';
 import { WayPlanner } from './sizing/way-planner.ts';
 import { SourceService, type SourceServiceDependencies } from './sources/service.ts';
 import { CronRunner } from './triggers/cron-runner.ts';
+import { ProblemNotifier, type ProblemNotifierDependencies } from './triggers/problems/notifier.ts';
 import { type TriggerDependencies, TriggerService } from './triggers/queue/service.ts';
 import { ScheduleService } from './triggers/schedule-service.ts';
 import { WebhookSender, type WebhookSenderDependencies } from './triggers/webhook-sender.ts';
@@ -105,6 +108,7 @@ export interface MasterOptions
 
 export interface MasterDependencies
   extends Pick<WebhookSenderDependencies, 'post' | 'eventOf'>,
+    Pick<ProblemNotifierDependencies, 'findProblems'>,
     Pick<TriggerDependencies, 'connectBroker' | 'readOutput'>,
     Pick<DiskSharesDependencies, 'diskStatus'>,
     Pick<CourierDependencies, 'sendToQueue'>,
@@ -167,6 +171,7 @@ export class Master {
   readonly tokens: TokenService;
   readonly tenants: TenantService;
   readonly cronRunner: CronRunner;
+  readonly problems: ProblemNotifier;
   readonly schedules: ScheduleService;
   readonly webhookSender: WebhookSender;
   readonly webhooks: WebhookService;
@@ -331,9 +336,20 @@ export class Master {
     this.joinHandler = new JoinHandler({ ...dependencies, propose });
     this.tokens = new TokenService({ ...dependencies, propose });
     this.tenants = new TenantService({ ...dependencies, scheduler: this.scheduler, propose });
-    this.cronRunner = new CronRunner({ ...dependencies, runs: this.runs, propose });
+    this.cronRunner = new CronRunner({
+      ...dependencies,
+      runs: this.runs,
+      exec: async ({ functionName: name, timeLimitMs = null, ...owner }, argv, idempotencyKey) => {
+        const found = resolveFunction(dependencies.stateStore, { tenant: tenantOf(owner), name });
+        return found.ok
+          ? this.functions.execScheduled({ task: found.value, argv, timeLimitMs, idempotencyKey })
+          : found;
+      },
+      propose,
+    });
     this.schedules = new ScheduleService({ ...dependencies, cronRunner: this.cronRunner, propose });
     this.webhookSender = new WebhookSender({ ...dependencies, secretService, propose });
+    this.problems = new ProblemNotifier({ ...dependencies, sender: this.webhookSender, propose });
     this.webhooks = new WebhookService({
       ...dependencies,
       webhookSender: this.webhookSender,
@@ -370,6 +386,7 @@ export class Master {
       new BackgroundProfiler(options, forBenchmarks),
       this.cronRunner,
       this.webhookSender,
+      this.problems,
       this.asyncEvents.deliveries,
       this.blobs,
       pushes,

@@ -102,9 +102,12 @@ export interface SubmitRequest
 
 export type ScheduleRequest = Omit<Schedule, 'id' | 'createdAtMs' | 'createdBy' | 'tenantScoped'>;
 
-export type WebhookRequest = Pick<Webhook, 'name' | 'url' | 'functionName' | 'tenant'> & {
+export type WebhookRequest = Pick<
+  Webhook,
+  'name' | 'url' | 'functionName' | 'tenant' | 'events' | 'format'
+> & {
   /** The key that signs the webhook's events. */
-  readonly secret: Uint8Array;
+  readonly secret: Uint8Array | null;
 };
 
 export interface ExplainRequest {

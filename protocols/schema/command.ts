@@ -38,6 +38,7 @@ import { Member } from './member.ts';
 import { DroppedModel, NewModel } from './model.ts';
 import { MAX_OBSERVED_BATCH, Observation } from './observation.ts';
 import { Architectures } from './oci-image.ts';
+import { ReportedProblem } from './problem.ts';
 import { PROJECT_COMMANDS } from './project.ts';
 import { LOGIN_COMMANDS } from './registry-login.ts';
 import { ROUTE_COMMANDS } from './route-set.ts';
@@ -235,6 +236,8 @@ export const Command = Type.Union([
   variant('webhook-secrets', { id: WebhookId, secrets: SealedSecrets }),
   /** Records that the run's event was delivered or, with `failure`, that delivery was abandoned. */
   variant('webhook-settle', { id: WebhookId, runId: RunId, atMs: moment(), failure: nullable(sentence()) }),
+  /** A notification was delivered. A problem without causes has ended. Needs the feature `notifications`. */
+  variant('webhook-notified', { id: WebhookId, atMs: moment(), problem: nullable(ReportedProblem) }),
   variant('webhook-delete', { id: WebhookId }),
   /**
    * Makes the model the current version, with the next version number. Fails with `STALE` unless the model was trained

@@ -85,6 +85,8 @@ export const FEATURES = {
   functionIdentity: { level: 8, title: 'calls between functions' },
   invokeTokens: { level: 8, title: 'tokens with the scope invoke' },
   cpuUsage: { level: 8, title: "tenants' CPU time and memory" },
+  scheduledCommands: { level: 8, title: 'scheduled commands' },
+  notifications: { level: 8, title: 'webhooks for problems and heartbeats' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 

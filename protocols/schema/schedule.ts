@@ -1,4 +1,4 @@
-/** Schedules, which run a function periodically, and their progress. */
+/** Schedules, which run a function or a command periodically, and their progress. */
 import Type from 'typebox';
 import {
   FunctionName,
@@ -14,6 +14,7 @@ import {
   TimeLimitMs,
   type Value,
 } from './fields.ts';
+import { ArgumentVector } from './function.ts';
 import { RecurringOptions } from './run-options.ts';
 import { TenantName } from './tenant.ts';
 
@@ -51,6 +52,8 @@ export const Schedule = Type.Object({
   parameters: nullable(Type.String({ maxLength: MAX_SCHEDULED_PARAMETERS_BYTES })),
   /** Each run gets EventBridge's scheduled event instead of `parameters`. Needs the feature `projects`. */
   eventBridge: Type.Optional(Type.Literal(true)),
+  /** Each run executes this instead of the function. Needs the feature `scheduledCommands`. */
+  argv: Type.Optional(ArgumentVector),
   /** The slowdown target of the schedule's runs. Null selects the default limit. */
   maxSlowdown: nullable(MaxSlowdown),
   /** The time limit of the schedule's runs. If absent, the function's time limit applies. */

@@ -1,4 +1,4 @@
-/** Webhooks, which receive an event for each finished run, and their undelivered events. */
+/** Webhooks, which receive finished runs, problems or a heartbeat, and the state of their deliveries. */
 import Type from 'typebox';
 import {
   FunctionName,
@@ -8,15 +8,26 @@ import {
   moment,
   name,
   nullable,
+  oneOf,
   RunId,
   sentence,
   type Value,
 } from './fields.ts';
+import { MAX_REPORTED_PROBLEMS, ReportedProblem } from './problem.ts';
 import { SealedSecrets } from './secret.ts';
 import { TenantName } from './tenant.ts';
 
 export const WebhookId = id('webhook');
 export const WebhookName = handle('webhook');
+
+export const WebhookEvents = oneOf(['runs', 'problems', 'heartbeat'], {
+  description: 'What the webhook receives: finished runs, problems and their end, or a request every minute.',
+});
+
+export const WebhookFormat = oneOf(['json', 'slack', 'discord', 'ntfy'], {
+  description: 'The format of messages about problems. By default it follows from the URL.',
+});
+export type WebhookFormat = Value<typeof WebhookFormat>;
 
 export const Webhook = Type.Object({
   id: WebhookId,
@@ -29,7 +40,11 @@ export const Webhook = Type.Object({
     ...FunctionName,
     description: 'The function whose runs the webhook receives. Null for all functions.',
   }),
-  /** The single secret with which the webhook's events are signed. */
+  /** Absent for finished runs. Needs the feature `notifications`. */
+  events: Type.Optional(WebhookEvents),
+  /** Present for problems. */
+  format: Type.Optional(WebhookFormat),
+  /** The single secret with which the webhook's events are signed. Only a webhook for runs must have one. */
   secrets: SealedSecrets,
   createdAtMs: moment(),
   createdBy: name(255, { description: 'Creator of the webhook.' }),
@@ -51,6 +66,8 @@ export const WebhookState = Type.Object({
   webhook: Webhook,
   /** The undelivered events, oldest first. */
   pending: listOf(PendingEvent, MAX_PENDING_EVENTS),
+  /** The problems whose start has been delivered, and whose end has not. */
+  reported: Type.Optional(listOf(ReportedProblem, MAX_REPORTED_PROBLEMS)),
   lastSentAtMs: nullable(moment()),
   lastGivenUp: nullable(Type.Object({ runId: RunId, atMs: moment(), reason: sentence() })),
 });

@@ -222,6 +222,14 @@ export const AREAS: Readonly<Record<string, Area>> = {
   locks: {
     sources: ['node/base/lib/mutex.ts'],
   },
+  notifications: {
+    sources: ['node/master/triggers/problems/*.ts'],
+    moreTests: ['node/master/triggers/problem-*'],
+    partly: {
+      sources: ['node/api/service/problems.ts'],
+      mentioning: /warned|lastSkipped|lastRunState|reason|known|paused/,
+    },
+  },
   triggers: {
     sources: ['node/master/triggers/*.ts', 'node/master/triggers/queue/*.ts'],
     moreTests: ['node/master/triggers/*'],

@@ -14,6 +14,8 @@ import type { WorkerGroup } from './workers.ts';
 export const MANY_MISSES = 0.1;
 /** A function is failing if at least this share of its calls failed or had no capacity. */
 const FAILING = 0.5;
+/** Fewer failed calls than this wake nobody up. */
+const REPEATED_FAILURES = 3;
 /** A worker's crash counts for as long as the call statistics reach back. */
 const RECENT_CRASH_MS = 15 * 60_000;
 
@@ -62,11 +64,33 @@ export const countBadResponses = ({ failed_responses: responses = [] }: Stats): 
 export const countRejected = (stats: Stats): number => stats.total.rejected + countRefused(stats);
 
 /** Refusals with a status below 500 do not count against the function, because any client can cause them. */
-export function healthOf(sources: HealthSources): Health {
-  const { stats, deploys, events, runs, workers, crash, aliases = [], volumes = [], nowMs } = sources;
+function countCalls(stats: Stats | null) {
   const { calls = 0, errors = 0, rejected = 0 } = stats?.total ?? {};
   const unserved = stats === null ? 0 : rejected + countRefused(stats, 500);
   const bad = stats === null ? 0 : countBadResponses(stats);
+  const failures = errors + bad + unserved;
+  const areMostlyFailing = failures > 0 && failures >= FAILING * (calls + unserved);
+  return { calls, errors, unserved, bad, failures, areMostlyFailing };
+}
+
+/** Whether a function keeps failing. Without a sign that it works, that is unknown. */
+export type Alarm = 'raised' | 'clear' | 'unknown';
+
+export function alarmOf({ stats, events, runs: [lastRun], workers }: HealthSources): Alarm {
+  const { calls, failures, areMostlyFailing } = countCalls(stats);
+  const isRaised =
+    stats?.unanswered !== undefined ||
+    (areMostlyFailing && failures >= REPEATED_FAILURES) ||
+    workers.some(({ failing }) => failing > 0) ||
+    (events.total > 0 && lastRun !== undefined && isBad(lastRun.state));
+  if (isRaised) return 'raised';
+  const hasWorked = calls > 0 || lastRun?.state === 'succeeded' || workers.some(({ running }) => running > 0);
+  return hasWorked && !areMostlyFailing ? 'clear' : 'unknown';
+}
+
+export function healthOf(sources: HealthSources): Health {
+  const { stats, deploys, events, runs, workers, crash, aliases = [], volumes = [], nowMs } = sources;
+  const { calls, errors, unserved, bad, areMostlyFailing } = countCalls(stats);
   const missed = stats?.target?.missed ?? 0;
   const isUnanswered = stats?.unanswered !== undefined;
   const hasCrashed = crash !== undefined && nowMs - Date.parse(crash.at) < RECENT_CRASH_MS;
@@ -98,7 +122,7 @@ export function healthOf(sources: HealthSources): Health {
   const isFailing =
     isUnanswered ||
     volumes.some(({ unavailable }) => unavailable) ||
-    (calls + unserved > 0 && errors + bad + unserved >= FAILING * (calls + unserved)) ||
+    areMostlyFailing ||
     workers.some(({ running, failing }) => running === 0 && failing > 0);
   return { verdict: isFailing ? 'Failing' : 'Needs attention', problems };
 }

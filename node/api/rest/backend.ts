@@ -18,6 +18,7 @@ import type { LimitStatus } from '../../../protocols/schema/limits.ts';
 import type { Member } from '../../../protocols/schema/member.ts';
 import type { DroppedModel, LearnedFrom, ModelVersion } from '../../../protocols/schema/model.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
+import type { Problem } from '../../../protocols/schema/problem.ts';
 import type { RegistryLogin } from '../../../protocols/schema/registry-login.ts';
 import type { RouteSet } from '../../../protocols/schema/route-set.ts';
 import type { Mode, Run, RunState } from '../../../protocols/schema/run.ts';
@@ -345,6 +346,8 @@ export interface FunctionsBackend {
   withBackups<T>(
     use: (services: Pick<Master, 'backups' | 'restores'>) => Promise<Answer<T>>,
   ): Promise<Answer<T>>;
+  /** The lasting problems, as of the master's latest search. Empty on other nodes. */
+  problems(): readonly Problem[];
   /** Null on other nodes than the master, and if no backups are set up. */
   backupHealth(): { readonly plan: BackupPlan; readonly warning: string | null } | null;
   /** Applies a change to domains or grants. On success, resolves once all reachable nodes have applied the change. */

@@ -1,5 +1,6 @@
 /** Gathers the kind, health, URL and recent calls of functions. */
 
+import { setImmediate } from 'node:timers/promises';
 import pMap from 'p-map';
 import type { FunctionStats, Task as TaskJson } from '../../../client/index.ts';
 import { FEATURES } from '../../../protocols/schema/features.ts';
@@ -11,7 +12,7 @@ import { shutOutAdvice } from '../../calls/routing/successor.ts';
 import { isRefused } from '../../master/functions/pinned-aliases.ts';
 import { deletedWarning, stopsFunction } from '../../master/volumes/condition.ts';
 import { isBad } from '../health/run-state.ts';
-import { countBadResponses, type Health, healthOf } from '../health/verdict.ts';
+import { type Alarm, alarmOf, countBadResponses, type Health, healthOf } from '../health/verdict.ts';
 import { hasOnlyWorkers } from '../health/workers.ts';
 import type { RestBackend } from './backend.ts';
 import { toJson } from './json.ts';
@@ -30,15 +31,22 @@ const HEALTH: Readonly<Record<Health['verdict'], FunctionSummaryJson['health']>>
   Failing: 'failing',
 };
 
+export type SummaryContext = Pick<RouteContext, 'backend' | 'clock' | 'functionUrlOf'>;
+
+interface Examined {
+  readonly summary: FunctionSummaryJson;
+  readonly alarm: Alarm;
+}
+
 /**
  * @param newest the newest version of each function
  * @param within the tenant whose functions the caller may see; null for all
  */
-export async function summarize(
+export async function examine(
   newest: readonly Task[],
   within: string | null,
-  { backend, clock, functionUrlOf }: RouteContext,
-): Promise<{ functions: FunctionSummaryJson[]; unreachable: string[] }> {
+  { backend, clock, functionUrlOf }: SummaryContext,
+): Promise<{ functions: Examined[]; unreachable: string[] }> {
   const overview = await backend.invoker.activity.overview(within);
   const active = new Set([...overview.functions, ...(overview.refused ?? [])].map(functionKey));
   const deploys = unwrap(await backend.failedDeploys());
@@ -50,7 +58,9 @@ export async function summarize(
   const lastRuns = lastRunsOf(backend);
   const conditions = backend.volumeConditions();
 
-  async function summaryOf(stored: Task): Promise<FunctionSummaryJson> {
+  async function summaryOf(stored: Task): Promise<Examined> {
+    // Thousands of idle functions must not hold up the event loop.
+    await setImmediate();
     const key = functionKey(stored);
     const task = presentTaskDetail(
       backend.task(stored.id) ?? { task: stored, profiles: [], drift: null },
@@ -68,7 +78,7 @@ export async function summarize(
       if (found === undefined) return { message: deletedWarning({ ...mount, tenant }), unavailable: true };
       return found.warning ? { message: found.warning, unavailable: stopsFunction(found) } : [];
     });
-    const { verdict, problems } = healthOf({
+    const sources = {
       stats,
       deploys: deploys.filter(isOwn),
       events: {
@@ -87,12 +97,13 @@ export async function summarize(
         .map(({ alias }) => shutOutAdvice(alias)),
       volumes,
       nowMs: clock.nowMs(),
-    });
+    };
+    const { verdict, problems } = healthOf(sources);
     const hasWorkers = Object.values(task.settings?.scale ?? {}).some(Boolean);
     const routeSet = backend
       .routeSets()
       .find((set) => set.tenant === tenant && set.routes.some((route) => refersTo(name, route.functionName)));
-    return {
+    const summary = {
       tenant,
       name,
       version: task.version,
@@ -105,6 +116,7 @@ export async function summarize(
       calls: stats?.total.calls ?? 0,
       errors: stats ? stats.total.errors + countBadResponses(stats) : 0,
     };
+    return { summary, alarm: alarmOf(sources) };
   }
 
   const functions = await pMap(newest, summaryOf, { concurrency: STATS_AT_ONCE });

@@ -49,6 +49,7 @@ export class RestMetrics {
       clusterMetrics(registers, backend),
       blobMetrics(registers, backend),
       backupMetrics([ofAllTenants], backend),
+      problemMetrics([ofAllTenants], backend),
       asyncEventMetrics([ofAllTenants], backend),
       workerMetrics([ofAllTenants], backend),
       volumeMetrics([ofAllTenants], backend),
@@ -102,6 +103,16 @@ export class RestMetrics {
 
 const troublesGauge = (registry: Registry): Gauge =>
   metricFactory([registry]).gauge('troubles', 'Number of health warnings on this node; /healthz lists them.');
+
+function problemMetrics(registers: Registry[], backend: RestBackend): () => void {
+  const help = '1 for each problem that a webhook would report.';
+  const problem = metricFactory(registers, MASTER_ONLY).gauge('problem', help, ['kind', 'tenant', 'name']);
+  return () => {
+    problem.reset();
+    for (const { kind, tenant, name } of backend.problems().map(({ subject }) => subject))
+      problem.set({ kind, tenant: tenant ?? '', name: name ?? '' }, 1);
+  };
+}
 
 function backupMetrics(registers: Registry[], backend: RestBackend): () => void {
   const { gauge } = metricFactory(registers, MASTER_ONLY);

@@ -263,7 +263,10 @@ export class StateStore implements StateMachine<ApplyResult> {
   get blocks(): Pick<State['blocks'], 'get' | 'all' | 'ofTask' | 'onNode' | 'nodes' | 'allocated'> {
     return this.#state.blocks;
   }
-  get webhooks(): Pick<State['webhooks'], 'get' | 'isPending' | 'all' | 'secrets' | 'isEmpty'> {
+  get webhooks(): Pick<
+    State['webhooks'],
+    'get' | 'isPending' | 'all' | 'secrets' | 'isEmpty' | 'forNotifications'
+  > {
     return this.#state.webhooks;
   }
   get lambdaResources(): Pick<State['lambdaResources'], 'get' | 'at'> {

@@ -2,6 +2,7 @@
 
 import type { Command } from '../../../protocols/schema/command.ts';
 import { supports } from '../../../protocols/schema/features.ts';
+import { keyOfSubject, MAX_REPORTED_PROBLEMS } from '../../../protocols/schema/problem.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { SealedSecret } from '../../../protocols/schema/secret.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -18,10 +19,10 @@ const toState = ({ pending, ...state }: Entry): WebhookState => ({
 });
 
 /**
- * Whether a webhook gets events for a run of this tenant and function. A tenant's webhook also covers sub-tenants,
+ * Whether a webhook gets the events of this tenant and function. A tenant's webhook also covers sub-tenants,
  * unless the webhook names a function, because a function name belongs to one tenant.
  */
-function receives(webhook: Webhook, tenant: string, functionName: string | undefined): boolean {
+export function receives(webhook: Webhook, tenant: string, functionName: string | undefined): boolean {
   if (webhook.functionName === null) return webhook.tenant === undefined || isWithin(tenant, webhook.tenant);
   return webhook.functionName === functionName && (webhook.tenant === undefined || webhook.tenant === tenant);
 }
@@ -76,7 +77,7 @@ export class WebhookTable implements Table {
   onRunFinished({ spec, finishedAtMs }: Run, functionName: string | undefined, keepsAll: boolean): void {
     if (spec.purpose !== 'run' || spec.rivalOf !== undefined) return;
     for (const { webhook, pending } of this.#entries.values()) {
-      if (!receives(webhook, tenantOf(spec), functionName)) continue;
+      if (webhook.events !== undefined || !receives(webhook, tenantOf(spec), functionName)) continue;
       pending.set(spec.id, finishedAtMs ?? 0);
       if (keepsAll) continue;
       const [oldest] = pending.keys();
@@ -92,6 +93,22 @@ export class WebhookTable implements Table {
       failure === null ? { lastSentAtMs: atMs } : { lastGivenUp: { runId, atMs, reason: failure } };
     this.#entries.set(id, { ...entry, ...changes });
     return true;
+  }
+
+  /** Records a delivered notification. Returns false for an unknown id. */
+  notified({ id, atMs, problem }: Extract<Command, { type: 'webhook-notified' }>): boolean {
+    const entry = this.#entries.get(id);
+    if (entry === undefined) return false;
+    const key = problem && keyOfSubject(problem.subject);
+    const others = (entry.reported ?? []).filter(({ subject }) => keyOfSubject(subject) !== key);
+    const reported = problem?.causes.length ? [...others, problem].slice(0, MAX_REPORTED_PROBLEMS) : others;
+    this.#entries.set(id, { ...entry, lastSentAtMs: atMs, reported });
+    return true;
+  }
+
+  /** The webhooks for problems and heartbeats. */
+  forNotifications(): Omit<WebhookState, 'pending'>[] {
+    return [...this.#entries.values()].filter(({ webhook }) => webhook.events !== undefined);
   }
 
   /** Pending events get their own snapshot rows, except at feature level 1, whose nodes cannot read such rows. */

@@ -1,5 +1,5 @@
 /**
- * Runs release commands and one-off commands. Each is a run that executes an argument vector in the environment of a
+ * Runs release, one-off and scheduled commands. Each is a run that executes an argument vector in the environment of a
  * version. Unlike other runs, it is never started twice: if its node fails, it ends as `lost`.
  */
 import { supports } from '../../../protocols/schema/features.ts';
@@ -16,6 +16,7 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 import { asUnavailable } from '../../cluster/store/history/lookup.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
+import { checkCommand } from '../inputs/command.ts';
 import { hashOf } from './build-products.ts';
 import { stageSpec } from './stage-spec.ts';
 
@@ -36,7 +37,7 @@ export interface ExecRequest {
   readonly idempotencyKey: string;
 }
 
-interface CommandOrder extends Pick<RunSpec, 'timeLimitMs' | 'mayUseReplaced'> {
+interface CommandOrder extends Pick<RunSpec, 'timeLimitMs' | 'mayUseReplaced' | 'priority'> {
   readonly purpose: 'release' | 'exec';
   readonly argv: readonly string[];
   /** The text that listings show. */
@@ -61,11 +62,8 @@ export class CommandService {
   async exec({ task, argv, timeLimitMs, idempotencyKey: sent }: ExecRequest): Promise<Answer<Run>> {
     const supported = requireFeature('oneOffCommands', this.#deps);
     if (!supported.ok) return supported;
-    if (task.deployment === undefined) {
-      const message = `${task.name} was uploaded and not deployed, so it has no environment for a command: deploy it`;
-      return fail({ code: 'UNPROCESSABLE', message });
-    }
-    if (argv[0] === '') return fail({ code: 'BAD_REQUEST', message: 'the name of the program is empty' });
+    const refusal = checkCommand(task, argv);
+    if (refusal !== null) return refusal;
     // Headers are ASCII, so no client can send a key with this prefix.
     const idempotencyKey = `§exec ${hashOf(tenantOf(task), task.name, sent)}`;
     const known = await this.find(idempotencyKey);
@@ -88,6 +86,21 @@ export class CommandService {
     return fail({
       code: 'CONFLICT',
       message: 'the Idempotency-Key belongs to a different command; use a new key',
+    });
+  }
+
+  /** Submits the command of a schedule. Nobody waits for it, so it has no priority. */
+  async execScheduled({ task, argv, timeLimitMs, idempotencyKey }: ExecRequest): Promise<Answer<Run>> {
+    const known = checkCommand(task, argv) ?? (await this.find(idempotencyKey));
+    if (!known.ok) return known;
+    if (known.value) return succeed(known.value);
+    return this.submit(task, {
+      purpose: 'exec',
+      argv,
+      command: describeCommand(argv),
+      timeLimitMs: timeLimitMs ?? DEFAULT_EXEC_TIME_LIMIT_MS,
+      idempotencyKey,
+      priority: 0,
     });
   }
 

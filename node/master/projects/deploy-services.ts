@@ -18,7 +18,7 @@ import type { DeployedProject, ProjectRequest } from './types.ts';
 
 export interface Functions
   extends Pick<DeployJobs<VersionRequest, Deployed>, 'deploy'>,
-    Pick<CommandService, 'exec'>,
+    Pick<CommandService, 'exec' | 'execScheduled'>,
     Pick<PlatformBuilds, 'awaitsBuild'> {
   readonly service: RecordingDeployService;
   readonly deployProject: DeployJobs<ProjectRequest, DeployedProject>['deploy'];
@@ -57,6 +57,7 @@ export function createFunctions(options: BuildServiceOptions, dependencies: Depe
     deleteProject: (name) => projects.delete(name),
     deploy: (...request) => jobs.deploy(...request),
     exec: (request) => commands.exec(request),
+    execScheduled: (request) => commands.execScheduled(request),
     awaitsBuild: (spec) => platforms.awaitsBuild(spec),
     start: () => {
       service.start();

@@ -21,12 +21,20 @@ const PERIOD_MS = 1_000;
 /** The number of runs that are proposed together, and so share a commit. */
 const BATCH_SIZE = 32;
 const RETRY_SECONDS = 5;
+/** Ends the reason of a skip that the overlap policy asks for. */
+export const UNFINISHED = 'had not finished yet';
 /** After a longer outage, missed times wait until the clock is confirmed, because the outage may be a wrong clock. */
 const LONG_OUTAGE_MS = 86_400_000;
 
 export interface CronRunnerDependencies {
   readonly stateStore: Pick<StateStore, 'schedules' | 'run'>;
   readonly runs: Pick<RunService, 'submit'>;
+  /** Submits the run of a schedule that has a command. */
+  readonly exec: (
+    schedule: Schedule,
+    argv: readonly string[],
+    idempotencyKey: string,
+  ) => Promise<Answer<Run>>;
   readonly propose: Propose;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -129,7 +137,7 @@ export class CronRunner {
   #overlap({ schedule, lastRun }: ScheduleState): string | null {
     const last = lastRun && this.#deps.stateStore.run(lastRun.runId);
     return schedule.overlap === 'skip' && last && !isTerminal(last)
-      ? `run ${last.spec.id} had not finished yet`
+      ? `run ${last.spec.id} ${UNFINISHED}`
       : null;
   }
 
@@ -152,7 +160,8 @@ export class CronRunner {
   }
 
   #submit(schedule: Schedule, dueAtMs: number, idempotencyKey: string): Promise<Answer<Run>> {
-    const { tenant } = schedule;
+    const { tenant, argv } = schedule;
+    if (argv !== undefined) return this.#deps.exec(schedule, argv, idempotencyKey);
     const parameters = schedule.eventBridge ? scheduledEvent(schedule, dueAtMs) : schedule.parameters;
     return this.#deps.runs.submit({
       ...schedule.options,

@@ -16,6 +16,7 @@ import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { limitRefusal } from '../access/cluster-limits.ts';
 import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
+import { checkCommand } from '../inputs/command.ts';
 import { prepareCall } from '../inputs/function-call.ts';
 import { resolveFunction, resolveSchedule, unknownName } from '../names.ts';
 import { unavailable } from '../propose.ts';
@@ -60,7 +61,8 @@ export class ScheduleService {
     const name = { tenant: tenantOf(request), name: request.name };
     const same = resolveSchedule(stateStore, name);
     if (same.ok) return this.#sameOrConflict(same.value, request);
-    const refusal = checkSchedule(request, clock.nowMs()) ?? this.#checkState(request);
+    const refusal =
+      checkSchedule(request, clock.nowMs()) ?? checkCommandSchedule(request) ?? this.#checkState(request);
     if (refusal) return refusal;
     const schedule: Schedule = {
       ...request,
@@ -105,9 +107,12 @@ export class ScheduleService {
 
   #sameOrConflict(state: ScheduleState, wanted: ScheduleRequest): Answer<ScheduleView> {
     const { schedule } = state;
-    const isSame = Object.entries({ timeLimitMs: undefined, options: undefined, ...wanted }).every(
-      ([key, value]) => isDeepStrictEqual(schedule[key as keyof ScheduleRequest], value),
-    );
+    const isSame = Object.entries({
+      timeLimitMs: undefined,
+      options: undefined,
+      argv: undefined,
+      ...wanted,
+    }).every(([key, value]) => isDeepStrictEqual(schedule[key as keyof ScheduleRequest], value));
     if (isSame) return succeed(this.#view(state));
     const message = `a different schedule ${schedule.name} exists: delete it first, or choose another name`;
     return fail({ code: 'CONFLICT', message });
@@ -118,7 +123,10 @@ export class ScheduleService {
     const { stateStore } = this.#deps;
     const found = resolveFunction(stateStore, { tenant: tenantOf(request), name: request.functionName });
     if (!found.ok) return found;
-    const call = prepareCall(stateStore, found.value, request);
+    const call =
+      request.argv === undefined
+        ? prepareCall(stateStore, found.value, request)
+        : (checkCommand(found.value, request.argv) ?? requireFeature('scheduledCommands', this.#deps));
     if (!call.ok) return call;
     const supported = request.timeLimitMs === undefined ? null : requireFeature('functions', this.#deps);
     if (supported?.ok === false) return supported;
@@ -149,6 +157,23 @@ export function checkSchedule(
     return fail({ code: 'TOO_LARGE', message });
   }
   return null;
+}
+
+function checkCommandSchedule({
+  argv,
+  parameters,
+  maxSlowdown,
+  options,
+}: ScheduleRequest): Answer<never> | null {
+  if (argv === undefined) return null;
+  if ((parameters ?? maxSlowdown ?? options) !== undefined) {
+    const message =
+      'a scheduled command takes a time limit, but no parameters, slowdown target or other run options';
+    return fail({ code: 'BAD_REQUEST', message });
+  }
+  if (Buffer.byteLength(argv.join(' ')) <= MAX_SCHEDULED_PARAMETERS_BYTES) return null;
+  const message = `a scheduled command is at most ${MAX_SCHEDULED_PARAMETERS_BYTES / 1024} KiB: deploy it as a script`;
+  return fail({ code: 'TOO_LARGE', message });
 }
 
 export function viewSchedule(

@@ -38,6 +38,12 @@ export type Post = (
   body: string,
 ) => Promise<Outcome<void, PostFailure>>;
 
+export interface Message {
+  /** The content type is JSON, unless one is given here. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string;
+}
+
 export interface WebhookSenderDependencies {
   readonly stateStore: Pick<StateStore, 'webhooks'>;
   readonly history: Pick<RunHistory, 'run'>;
@@ -90,6 +96,21 @@ export class WebhookSender {
     return this.#isGone(webhookId) ? GONE : (this.#lastErrors.get(webhookId) ?? null);
   }
 
+  /** Sends one message, unless the webhook is paused or disabled. Returns whether it was delivered. */
+  async notify(webhook: Webhook, id: string, message: Message): Promise<boolean> {
+    if (this.#isGone(webhook.id) || this.#throttle.isPaused(webhook.id)) return false;
+    const sent = await this.#post(webhook, id, message);
+    this.#note(webhook.id, sent);
+    return sent.ok;
+  }
+
+  #note(id: string, sent: Outcome<void, PostFailure>): void {
+    if (sent.ok) return void this.#lastErrors.delete(id);
+    if (sent.error.status === 410) this.#gone.add(id);
+    this.#throttle.record(id, sent.error);
+    this.#lastErrors.set(id, sent.error.message);
+  }
+
   #isGone(id: string): boolean {
     return this.#gone.has(id) || this.#deps.stateStore.webhooks.get(id)?.lastGivenUp?.reason === GONE;
   }
@@ -132,14 +153,9 @@ export class WebhookSender {
     if (this.#isGone(id)) return this.#settle(webhook, runId, GONE);
     if (!run) return this.#settle(webhook, runId, 'the run expired before its event was delivered');
     const sent = await this.#send(webhook, run);
-    if (sent.ok) {
-      this.#lastErrors.delete(webhook.id);
-      return this.#settle(webhook, runId, null);
-    }
-    if (sent.error.status === 410) this.#gone.add(id);
+    this.#note(id, sent);
+    if (sent.ok) return this.#settle(webhook, runId, null);
     if (this.#isGone(id)) return this.#settle(webhook, runId, GONE);
-    this.#throttle.record(id, sent.error);
-    this.#lastErrors.set(webhook.id, sent.error.message);
     if (certainMs(clock) - endedAtMs > GIVE_UP_MS) return this.#settle(webhook, runId, sent.error.message);
     const key = `${webhook.id} ${runId}`;
     const failures = (this.#retries.get(key)?.failures ?? 0) + 1;
@@ -152,21 +168,8 @@ export class WebhookSender {
   }
 
   async #send(webhook: Webhook, run: Run): Promise<Outcome<void, PostFailure>> {
-    const { secretService, clock, post, eventOf } = this.#deps;
-    const opened = secretService.open(`webhook ${webhook.id}`, webhook.secrets);
-    if (!opened.ok) return fail(opened.error);
-    const [secret] = opened.value;
-    if (!secret) return fail({ message: 'it has no signing secret: create it again' });
-    const body = eventOf(run);
-    const timestamp = String(Math.floor(clock.nowMs() / 1000));
-    const signature = createHmac('sha256', secret.value).update(`${run.spec.id}.${timestamp}.${body}`);
-    const headers = {
-      'content-type': 'application/json',
-      'webhook-id': run.spec.id,
-      'webhook-timestamp': timestamp,
-      'webhook-signature': `v1,${signature.digest('base64')}`,
-    };
     const { spec } = run;
+    const body = this.#deps.eventOf(run);
     const step = {
       cause: this.#deps.tracing?.ofRun(spec),
       name: 'webhook',
@@ -175,9 +178,28 @@ export class WebhookSender {
     } as const;
     const send = (at: TraceParent | null) => {
       const traceparent = at ?? spec.traceparent;
-      return post(webhook.url, { ...headers, ...(traceparent && { traceparent }) }, body);
+      return this.#post(webhook, spec.id, { headers: { ...(traceparent && { traceparent }) }, body });
     };
     return traced(this.#deps, step, send, (sent) => (sent.ok ? null : sent.error.message));
+  }
+
+  async #post(webhook: Webhook, id: string, { headers, body }: Message): Promise<Outcome<void, PostFailure>> {
+    const { secretService, clock, post } = this.#deps;
+    const opened = secretService.open(`webhook ${webhook.id}`, webhook.secrets);
+    if (!opened.ok) return fail(opened.error);
+    const timestamp = String(Math.floor(clock.nowMs() / 1000));
+    const [signature] = opened.value.map(({ value }) =>
+      createHmac('sha256', value).update(`${id}.${timestamp}.${body}`).digest('base64'),
+    );
+    if (signature === undefined && webhook.events === undefined)
+      return fail({ message: 'it has no signing secret: create it again' });
+    const standard = {
+      'content-type': 'application/json',
+      'webhook-id': id,
+      'webhook-timestamp': timestamp,
+      ...(signature && { 'webhook-signature': `v1,${signature}` }),
+    };
+    return post(webhook.url, { ...standard, ...headers }, body);
   }
 
   async #settle({ id, name, tenant }: Webhook, runId: string, failure: string | null): Promise<void> {

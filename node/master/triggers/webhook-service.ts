@@ -12,6 +12,7 @@ import { requireFeature, type ServiceDependencies } from '../cluster/feature-lev
 import { resolveFunction, resolveWebhook } from '../names.ts';
 import { unavailable } from '../propose.ts';
 import type { WebhookRequest } from '../requests.ts';
+import { formatOf } from './problems/messages.ts';
 import type { WebhookSender } from './webhook-sender.ts';
 
 export interface WebhookView extends WebhookState {
@@ -39,11 +40,18 @@ export class WebhookService {
   async create({ secret, ...wanted }: WebhookRequest, createdBy: string): Promise<Answer<WebhookView>> {
     const { random, secretService, clock, propose } = this.#deps;
     // A function name belongs to one tenant, so a webhook that names a function is never cluster-wide.
-    const request = wanted.functionName === null ? wanted : { ...wanted, tenant: tenantOf(wanted) };
-    const refusal = this.#checkState(request);
+    const request = {
+      ...wanted,
+      ...(wanted.functionName !== null && { tenant: tenantOf(wanted) }),
+      ...(wanted.events === 'problems' && { format: wanted.format ?? formatOf(wanted.url) }),
+    };
+    const refusal = checkEvents({ ...wanted, secret }) ?? this.#checkState(request);
     if (refusal !== null) return refusal;
     const id = random.id();
-    const secrets = await secretService.seal(`webhook ${id}`, [{ name: 'SIGNING', value: secret }]);
+    const secrets = await secretService.seal(
+      `webhook ${id}`,
+      secret ? [{ name: 'SIGNING', value: secret }] : [],
+    );
     if (!secrets.ok) return secrets;
     const webhook = { ...request, id, secrets: secrets.value, createdAtMs: clock.nowMs(), createdBy };
     const outcome = await propose({ type: 'webhook-put', webhook });
@@ -77,6 +85,8 @@ export class WebhookService {
         return badRequest(message);
       }
     }
+    const supported = request.events && requireFeature('notifications', this.#deps);
+    if (supported?.ok === false) return supported;
     const full = limitRefusal(stateStore, 'webhooks', tenant);
     if (full !== null) return conflict(full);
     if (request.tenant === undefined) return null;
@@ -85,6 +95,18 @@ export class WebhookService {
     const gate = requireFeature('tenantNames', this.#deps);
     return gate.ok ? null : gate;
   }
+}
+
+function checkEvents({ events, format, functionName, secret }: WebhookRequest): Answer<never> | null {
+  if (events === undefined && secret === null)
+    return badRequest(
+      'a webhook for finished runs needs a secret: create one with "openssl rand -base64 32"',
+    );
+  if (events !== 'problems' && format !== undefined)
+    return badRequest('only a webhook for problems has a format');
+  if (events === 'heartbeat' && functionName !== null)
+    return badRequest('a heartbeat is for the whole cluster: omit the function');
+  return null;
 }
 
 const INITIAL_STATE = { pending: [], lastSentAtMs: null, lastGivenUp: null, trouble: null };

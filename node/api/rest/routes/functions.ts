@@ -5,7 +5,7 @@ import { functionKey } from '../../../base/lib/function-reference.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { unknownTenant } from '../../../master/access/tenants.ts';
-import { summarize } from '../function-summaries.ts';
+import { examine } from '../function-summaries.ts';
 import { toJson } from '../json.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { FunctionList, FunctionQuery, FunctionResources, WholeFunctionParams } from '../schemas/functions.ts';
@@ -36,11 +36,11 @@ export function functionRoutes(app: App, context: RouteContext): void {
         .filter((task) => wanted === null || functionKey(task) === wanted)
         .sort((a, b) => b.createdAtMs - a.createdAtMs);
       const { items, ...page } = pageOf(newest, paging, (task) => task);
-      // Only the master lists tenants, and `summarize` fails on any other node.
-      const summaries = await summarize(items, within, context);
+      // Only the master lists tenants, and `examine` fails on any other node.
+      const { functions, unreachable } = await examine(items, within, context);
       if (within && page.total === 0 && !backend.tenants().some(({ tenant }) => tenant.name === within))
         unwrap(unknownTenant(within));
-      return { ...summaries, ...page };
+      return { functions: functions.map(({ summary }) => summary), unreachable, ...page };
     },
   });
 

@@ -1,5 +1,6 @@
 /** Routes for cron schedules. */
 import { orNull } from '../../../base/lib/or-null.ts';
+import { checkScope } from '../../../calls/http/auth.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { masterErrors } from '../schemas/fields.ts';
@@ -55,6 +56,7 @@ export function scheduleRoutes(app: App, { backend }: RouteContext): void {
     response: { 201: ScheduleAnswer, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
       const { body, bodyText } = request;
+      if (body.command !== undefined && request.principal) checkScope(request.principal, 'operate');
       checkShowable(body.parameters);
       const wanted = toScheduleRequest(body, bodyText ?? '', tenantAccessOf(request).own);
       const made = await backend.createSchedule(wanted, callerName(request));

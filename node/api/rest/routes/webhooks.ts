@@ -1,4 +1,4 @@
-/** Routes for webhooks, which are notified of finished runs. */
+/** Routes for webhooks, which are notified of finished runs or of problems. */
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { masterErrors } from '../schemas/fields.ts';
@@ -37,7 +37,7 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
     operationId: 'createWebhook',
     summary: 'Create a webhook',
     description:
-      'Each finished run is posted as JSON at least once: {"type": "run.succeeded", "timestamp", "data"}, where data is the run as GET /runs lists it. Requests carry a Standard Webhooks signature, and are retried for 24 hours until the response is 2xx. With the Fsched-Tenant header the webhook receives the runs of that tenant and its sub-tenants; without it, those of all tenants. `function_name` selects one function of that tenant, or of `default` without the header.',
+      'By default, each finished run is posted as JSON at least once: {"type": "run.succeeded", "timestamp", "data"}, where data is the run as GET /runs lists it. Requests carry a Standard Webhooks signature, and are retried for 24 hours until the response is 2xx. With the Fsched-Tenant header the webhook receives the runs of that tenant and its sub-tenants; without it, those of all tenants. `function_name` selects one function of that tenant, or of `default` without the header.',
     config: { scope, subject: (request) => auditSubject(request, request.body) },
     body: WebhookBody,
     response: { 201: WebhookAnswer, ...masterErrors(404, 409) },

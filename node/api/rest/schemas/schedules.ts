@@ -1,6 +1,7 @@
 /** Schedules as JSON. */
 import Type, { type Static } from 'typebox';
 import { nullable } from '../../../../protocols/schema/fields.ts';
+import { ArgumentVector } from '../../../../protocols/schema/function.ts';
 import { RunState } from '../../../../protocols/schema/run.ts';
 import { Schedule, ScheduleName } from '../../../../protocols/schema/schedule.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../../protocols/schema/tenant.ts';
@@ -37,6 +38,11 @@ export const ScheduleBody = documented('ScheduleRequest', {
     cron,
     timezone: Type.Optional({ ...timezone, default: DEFAULTS.timezone }),
     parameters,
+    command: Type.Optional({
+      ...ArgumentVector,
+      description:
+        "A command to run in the function's environment instead of calling it, as with POST /functions/{name}/exec. Needs the scope operate.",
+    }),
     max_slowdown,
     time_limit_seconds,
     ...recurringOptionFields,
@@ -61,12 +67,14 @@ const {
   tenantScoped: _scoped,
   timeLimitMs: _limit,
   eventBridge: _event,
+  argv: _argv,
   ...told
 } = Schedule.properties;
 const ScheduleObject = named('Schedule', {
   ...jsonProperties(told),
   parameters: Type.Unknown({ description: 'Parameters of each run, as submitted. Null if there are none.' }),
   event_bridge: Type.Optional(flag("Each run gets EventBridge's scheduled event instead of the parameters.")),
+  command: Type.Optional(ArgumentVector),
   time_limit_seconds,
   options: RecurringOptionsJson,
   paused: Type.Boolean(),
@@ -118,11 +126,12 @@ export const ScheduleList = documented('ScheduleList', {
 
 export function presentSchedule(view: ScheduleView): ScheduleJson {
   const { schedule, paused, nextAtMs, lastRun, lastRunState, lastSkipped, trouble } = view;
-  const { id: _, tenantScoped: _scoped, parameters, eventBridge, timeLimitMs, ...rest } = schedule;
+  const { id: _, tenantScoped: _scoped, parameters, eventBridge, argv, timeLimitMs, ...rest } = schedule;
   return {
     ...toJson({ ...rest, tenant: tenantOf(schedule) }),
     parameters: parameters === null ? null : JSON.parse(parameters),
     ...(eventBridge && { event_bridge: true }),
+    ...(argv && { command: [...argv] }),
     ...(timeLimitMs !== undefined && { time_limit_seconds: timeLimitMs / 1000 }),
     paused,
     next_at: timestampOrNull(nextAtMs),
@@ -143,6 +152,7 @@ export const toScheduleRequest = (
   cron: body.cron,
   timezone: body.timezone ?? DEFAULTS.timezone,
   parameters: memberSource(text, 'parameters'),
+  ...(body.command && { argv: body.command }),
   maxSlowdown: body.max_slowdown ?? null,
   ...(body.time_limit_seconds !== undefined && { timeLimitMs: Math.ceil(body.time_limit_seconds * 1000) }),
   ...toRecurringOptions(body),

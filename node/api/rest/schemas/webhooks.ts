@@ -4,7 +4,7 @@ import Type, { type Static } from 'typebox';
 import { nullable } from '../../../../protocols/schema/fields.ts';
 import type { Run } from '../../../../protocols/schema/run.ts';
 import { TenantName } from '../../../../protocols/schema/tenant.ts';
-import { Webhook, WebhookName } from '../../../../protocols/schema/webhook.ts';
+import { Webhook, WebhookEvents, WebhookFormat, WebhookName } from '../../../../protocols/schema/webhook.ts';
 import type { WebhookRequest } from '../../../master/requests.ts';
 import type { WebhookView } from '../../../master/triggers/webhook-service.ts';
 import { jsonProperties, timestamp, toJson } from '../json.ts';
@@ -20,20 +20,27 @@ export const WebhookBody = documented('WebhookRequest', {
     name,
     url,
     function_name: Type.Optional(functionName),
-    secret: Type.String({
-      pattern: '^(whsec_)?[A-Za-z0-9+/]{32,86}={0,2}$',
-      description: 'Signing secret: 24 to 64 bytes in base64. It is never returned.',
-      'x-expected': '24 to 64 bytes in base64, such as the output of "openssl rand -base64 32"',
-    }),
+    events: Type.Optional({ ...WebhookEvents, default: 'runs' }),
+    format: Type.Optional(WebhookFormat),
+    secret: Type.Optional(
+      Type.String({
+        pattern: '^(whsec_)?[A-Za-z0-9+/]{32,86}={0,2}$',
+        description:
+          'Signing secret: 24 to 64 bytes in base64. It is never returned. A webhook for runs must have one.',
+        'x-expected': '24 to 64 bytes in base64, such as the output of "openssl rand -base64 32"',
+      }),
+    ),
   },
   examples: [{ ...bodyExample, secret: `${PREFIX}${'MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw'}` }],
 });
 
 export const WebhookParams = Type.Object({ name: WebhookName });
 
-const { id: _, secrets: __, tenant: _tenant, ...told } = Webhook.properties;
+const { id: _, secrets: __, tenant: _tenant, events, format, ...told } = Webhook.properties;
 const WebhookObject = named('Webhook', {
   ...jsonProperties(told),
+  events,
+  format,
   tenant: nullable({
     ...TenantName,
     description: 'The tenant whose runs the webhook receives. Null for all tenants.',
@@ -69,7 +76,13 @@ export const WebhookList = documented('WebhookList', {
   examples: [{ webhooks: [example] }],
 });
 
-export function presentWebhook({ webhook, pending, trouble, ...state }: WebhookView): WebhookJson {
+export function presentWebhook({
+  webhook,
+  pending,
+  trouble,
+  reported: _reported,
+  ...state
+}: WebhookView): WebhookJson {
   const { id: _, secrets: __, tenant = null, ...rest } = webhook;
   return { ...toJson(rest), ...toJson(state), tenant, pending: pending.length, trouble };
 }
@@ -81,7 +94,12 @@ export const toWebhookRequest = (
   name: body.name,
   url: body.url,
   functionName: body.function_name ?? null,
-  secret: Uint8Array.from(Buffer.from(body.secret.replace(PREFIX, ''), 'base64')),
+  ...(body.events && body.events !== 'runs' && { events: body.events }),
+  ...(body.format && { format: body.format }),
+  secret:
+    body.secret === undefined
+      ? null
+      : Uint8Array.from(Buffer.from(body.secret.replace(PREFIX, ''), 'base64')),
   ...(tenant !== null && { tenant }),
 });
 

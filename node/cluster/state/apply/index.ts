@@ -162,6 +162,8 @@ const HANDLERS: Handlers = {
     return state.webhooks.seal(command.id, command.secrets) ? changed(state, 'tasks') : NOT_FOUND;
   },
   'webhook-settle': (state, command) => (state.webhooks.settle(command) ? changed(state, 'tasks') : STALE),
+  'webhook-notified': (state, command) =>
+    state.webhooks.notified(command) ? changed(state, 'tasks') : NOT_FOUND,
   'webhook-delete': (state, command) =>
     state.webhooks.delete(command.id) ? changed(state, 'tasks') : NOT_FOUND,
 

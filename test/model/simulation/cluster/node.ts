@@ -172,6 +172,7 @@ export class WholeNode implements Listener {
         directoryProblem: async () => 'backups are not simulated',
         readOutput: async () => null,
         eventOf: () => '',
+        findProblems: async () => ({ problems: [], undecided: [] }),
         blobStore: {
           path: () => '',
           open: async () => null,

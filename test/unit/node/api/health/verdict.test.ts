@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { countRejected, type HealthSources, healthOf } from '../../../../../node/api/health/verdict.ts';
+import {
+  alarmOf,
+  countRejected,
+  type HealthSources,
+  healthOf,
+} from '../../../../../node/api/health/verdict.ts';
 
 const at = (second: number): string => new Date(1000 * second).toISOString();
 const stats = (calls: number, errors: number, rejected = 0, status?: number) => ({
@@ -80,4 +85,32 @@ test("a handler's 5xx responses count against its health", () => {
 test('a function that has not answered since its deploy is failing, also if its runs succeed', () => {
   const unanswered = { ...stats(0, 0), unanswered: 'GET / returned 500' };
   assert.deepEqual(judge({ stats: unanswered, runs: [{ state: 'succeeded' }] }), ['Failing', 'logs']);
+});
+
+test('the alarm needs repeated failures, and ends only with a sign that the function works', () => {
+  const quiet = {
+    stats: null,
+    deploys: [],
+    events: { total: 0, destinations: [] },
+    runs: [],
+    workers: [],
+    crash: undefined,
+    nowMs: 0,
+  };
+  const alarm = (changes: Partial<Parameters<typeof alarmOf>[0]>) => alarmOf({ ...quiet, ...changes });
+  const called = (calls: number, errors: number, more = {}) => ({
+    stats: { total: { calls, errors, rejected: 0 }, ...more },
+  });
+  const workers = (failing: number) => [{ type: 'worker', wanted: 2, running: 1, outdated: 0, failing }];
+  const events = { total: 1, destinations: [] };
+  assert.equal(alarm({}), 'unknown');
+  assert.equal(alarm(called(2, 2)), 'unknown');
+  assert.equal(alarm(called(6, 3)), 'raised');
+  assert.equal(alarm(called(7, 3)), 'clear');
+  assert.equal(alarm(called(0, 0, { unanswered: 'status 500' })), 'raised');
+  assert.equal(alarm({ workers: workers(1) }), 'raised');
+  assert.equal(alarm({ workers: workers(0) }), 'clear');
+  assert.equal(alarm({ events, runs: [{ state: 'failed' }] }), 'raised');
+  assert.equal(alarm({ runs: [{ state: 'failed' }] }), 'unknown');
+  assert.equal(alarm({ events, runs: [{ state: 'succeeded' }] }), 'clear');
 });

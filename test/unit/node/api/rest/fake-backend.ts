@@ -436,6 +436,7 @@ export class FakeBackend implements RestBackend {
   domains: RestBackend['domains'] = () => ({ domains: [], grants: [] });
   domain: RestBackend['domain'] = () => undefined;
   withBackups: RestBackend['withBackups'] = async () => fail({ code: 'NOT_FOUND', message: 'no backups' });
+  problems: RestBackend['problems'] = () => [];
   backupHealth: RestBackend['backupHealth'] = () => null;
   volumeConditions: RestBackend['volumeConditions'] = () => [];
   withVolumes: RestBackend['withVolumes'] = async () => fail({ code: 'NOT_FOUND', message: 'no volume' });

@@ -122,6 +122,9 @@ test('the Grafana dashboard and the alerts use only metrics that exist', async (
   rest.backend.processTypes = () => ({ ok: true, value: [workers] });
   rest.backend.volumeConditions = () => [{ volume: aVolume(), status: 'ready', warning: null, usedShare: 0 }];
   rest.backend.backupHealth = () => ({ plan: aPlan(), warning: null });
+  rest.backend.problems = () => [
+    { subject: { kind: 'node', tenant: null, name: 'a' }, cause: '', message: '' },
+  ];
   // The first scrape creates the request metrics that the second one reports.
   await scrape(rest);
   const known = new Set((await scrape(rest)).match(/^[a-z]\w*/gm));

@@ -31,6 +31,11 @@ function setUp(changes: Partial<Schedule> = {}, since = '2025-01-31T12:00:30Z') 
       clock,
       logger: silentLogger,
       propose,
+      exec: async (_schedule, argv, idempotencyKey) => {
+        const id = `${argv.join('-')}${++state.made}`;
+        await propose({ type: 'run-create', spec: spec(id, { idempotencyKey }), assignment: assignment() });
+        return succeed(stateStore.run(id) ?? assert.fail());
+      },
       runs: {
         submit: async (request) => {
           requests.push(request);
@@ -318,4 +323,12 @@ describe('a wrong clock', () => {
       assert.ok(runs().length > 0);
     }
   });
+});
+
+test('a schedule with a command runs that instead of the function', async () => {
+  const { newMaster, pass, requests, now } = setUp({ cron: '* * * * *', argv: ['tidy', 'up'] });
+  newMaster();
+  await pass(31_000);
+  assert.equal(now()?.lastRun?.runId, 'tidy-up1');
+  assert.deepEqual(requests, []);
 });

@@ -4,6 +4,7 @@ import { keyIdOf, open, seal } from '../../../../../node/base/secrets/sealing.ts
 import type { Propose } from '../../../../../node/master/propose.ts';
 import type { WebhookRequest } from '../../../../../node/master/requests.ts';
 import { viewWebhooks, WebhookService } from '../../../../../node/master/triggers/webhook-service.ts';
+import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { putTenant } from '../../../../support/builders/tenants.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
@@ -107,4 +108,20 @@ test('a sub-tenant leaves webhooks to its sibling, and all siblings leave some t
     created.push(count);
   }
   assert.deepEqual(created, [100, 12, 3, 14]);
+});
+
+test('a webhook for problems needs its feature level but no secret, and takes its format from its URL', async () => {
+  const { create, apply, stateStore } = setUp();
+  const wanted = { events: 'problems', url: 'https://ntfy.sh/topic', secret: null } as const;
+  assert.equal(codeOf(await create(wanted)), 'CONFLICT');
+  apply({ type: 'feature-level', level: FEATURES.notifications.level, members: [] });
+  assert.equal(codeOf(await create({ secret: null })), 'BAD_REQUEST');
+  assert.equal(codeOf(await create({ format: 'slack' })), 'BAD_REQUEST');
+  assert.equal(codeOf(await create({ events: 'heartbeat', functionName: TASK.name })), 'BAD_REQUEST');
+  await create(wanted);
+  await create({ ...wanted, name: 'own', format: 'json' });
+  assert.deepEqual(
+    stateStore.webhooks.all().map(({ webhook }) => webhook.format),
+    ['ntfy', 'json'],
+  );
 });

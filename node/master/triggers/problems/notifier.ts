@@ -1,0 +1,160 @@
+/**
+ * Tells webhooks of problems and their end, and sends heartbeats. There is no queue: the replicated state has what each
+ * webhook was told, and the master sends the difference to what it finds. So a new master repeats at most the message
+ * that was in flight, and a receiver that was down learns the present.
+ */
+import { hash } from 'node:crypto';
+import {
+  type Findings,
+  keyOfSubject,
+  MAX_CAUSES,
+  MAX_REPORTED_PROBLEMS,
+  type Problem,
+  type ReportedProblem,
+} from '../../../../protocols/schema/problem.ts';
+import type { Webhook, WebhookState } from '../../../../protocols/schema/webhook.ts';
+import { type BackOffRange, backOff } from '../../../base/lib/back-off.ts';
+import type { Cancel, Clock, Logger } from '../../../base/lib/ports.ts';
+import type { StateStore } from '../../../cluster/state/state-store.ts';
+import { receives } from '../../../cluster/state/webhooks.ts';
+import type { Propose } from '../../propose.ts';
+import type { WebhookSender } from '../webhook-sender.ts';
+import { messageOf, type Notification } from './messages.ts';
+import { ProblemTracker } from './tracker.ts';
+
+export const PERIOD_MS = 10_000;
+export const HEARTBEAT_MS = 60_000;
+/** The search asks every node, so without a webhook it runs only for this long after metrics were read. */
+const WANTED_MS = 600_000;
+const RETRY: BackOffRange = { firstMs: PERIOD_MS / 2, longestMs: 300_000 };
+
+export interface ProblemNotifierDependencies {
+  readonly stateStore: Pick<StateStore, 'webhooks'>;
+  readonly findProblems: () => Promise<Findings>;
+  readonly sender: Pick<WebhookSender, 'notify'>;
+  readonly propose: Propose;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface Step {
+  readonly notification: Notification;
+  /** What the webhook knows afterwards. */
+  readonly problem: ReportedProblem | null;
+}
+
+const isFor = (webhook: Webhook, { subject, functionName }: Problem): boolean =>
+  subject.tenant === null ? webhook.tenant === undefined : receives(webhook, subject.tenant, functionName);
+
+function nextStep(
+  { webhook, reported = [], lastSentAtMs }: Omit<WebhookState, 'pending'>,
+  tracker: ProblemTracker,
+): Step | null {
+  if (lastSentAtMs === null) return { notification: { type: 'webhook.created' }, problem: null };
+  const known = new Map(reported.map(({ subject, causes }) => [keyOfSubject(subject), causes]));
+  for (const { subject, cause, message } of tracker.confirmed.filter((each) => isFor(webhook, each))) {
+    const causes = known.get(keyOfSubject(subject)) ?? [];
+    const hasRoom = causes.length > 0 ? causes.length < MAX_CAUSES : known.size < MAX_REPORTED_PROBLEMS;
+    if (hasRoom && !causes.includes(cause))
+      return {
+        notification: { type: 'problem.started', subject, message },
+        problem: { subject, causes: [...causes, cause] },
+      };
+  }
+  const { subject } = reported.find((each) => tracker.hasEnded(each.subject)) ?? {};
+  return subject
+    ? { notification: { type: 'problem.ended', subject }, problem: { subject, causes: [] } }
+    : null;
+}
+
+export class ProblemNotifier {
+  readonly #deps: ProblemNotifierDependencies;
+  readonly #tracker = new ProblemTracker();
+  /** When each webhook may get its next request, which is never while it has one in flight. */
+  readonly #turns = new Map<string, { readonly atMs: number; readonly failures: number }>();
+  #wantedUntilMs = Number.NEGATIVE_INFINITY;
+  #isSearching = false;
+  #cancel: Cancel | null = null;
+
+  constructor(dependencies: ProblemNotifierDependencies) {
+    this.#deps = dependencies;
+  }
+
+  start(): void {
+    this.#cancel = this.#deps.clock.every(PERIOD_MS, () => void this.#tick());
+  }
+
+  stop(): void {
+    this.#cancel?.();
+    this.#cancel = null;
+  }
+
+  /** The lasting problems that the latest search has found. This keeps the searches going. */
+  watch(): readonly Problem[] {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const isFresh = nowMs < this.#wantedUntilMs;
+    this.#wantedUntilMs = nowMs + WANTED_MS;
+    return isFresh ? this.#tracker.confirmed : [];
+  }
+
+  async #tick(): Promise<void> {
+    const { stateStore, findProblems, clock, logger } = this.#deps;
+    const webhooks = stateStore.webhooks.forNotifications().map(({ webhook }) => webhook);
+    const isWanted =
+      webhooks.some(({ events }) => events === 'problems') || clock.monotonicMs() < this.#wantedUntilMs;
+    for (const id of this.#turns.keys()) if (!stateStore.webhooks.get(id)) this.#turns.delete(id);
+    for (const { id, events } of webhooks) if (events === 'heartbeat') void this.#serve(id);
+    if (!isWanted || this.#isSearching) return;
+    this.#isSearching = true;
+    try {
+      this.#tracker.observe(await findProblems(), clock.monotonicMs());
+      for (const { id, events } of webhooks) if (events === 'problems') void this.#serve(id);
+    } catch (err) {
+      if (this.#cancel !== null) logger.warn({ err }, 'the search for problems failed');
+    } finally {
+      this.#isSearching = false;
+    }
+  }
+
+  async #serve(id: string): Promise<void> {
+    const { stateStore, clock } = this.#deps;
+    const startedAtMs = clock.monotonicMs();
+    const { atMs = startedAtMs, failures = 0 } = this.#turns.get(id) ?? {};
+    if (startedAtMs < atMs) return;
+    this.#turns.set(id, { atMs: Number.POSITIVE_INFINITY, failures });
+    const isHeartbeat = stateStore.webhooks.get(id)?.webhook.events === 'heartbeat';
+    const isDone = await (isHeartbeat
+      ? this.#send(id, { notification: { type: 'heartbeat' }, problem: null })
+      : this.#catchUp(id));
+    // The next heartbeat goes with the tick that is nearest to its time.
+    const pauseMs = isHeartbeat ? HEARTBEAT_MS - PERIOD_MS / 2 : 0;
+    const retryMs = Math.min(backOff(RETRY, failures), pauseMs || Number.POSITIVE_INFINITY);
+    this.#turns.set(id, {
+      atMs: startedAtMs + (isDone ? pauseMs : retryMs),
+      failures: isDone ? 0 : failures + 1,
+    });
+  }
+
+  /** Returns false after a failure. */
+  async #catchUp(id: string): Promise<boolean> {
+    for (;;) {
+      const state = this.#deps.stateStore.webhooks.get(id);
+      const step = state && nextStep(state, this.#tracker);
+      if (!step) return true;
+      if (!(await this.#send(id, step))) return false;
+    }
+  }
+
+  async #send(id: string, { notification, problem }: Step): Promise<boolean> {
+    const { stateStore, sender, propose, clock } = this.#deps;
+    const state = stateStore.webhooks.get(id);
+    if (state === undefined || this.#cancel === null) return false;
+    const { webhook, lastSentAtMs } = state;
+    // A message that is sent again has the same id.
+    const messageId = hash('sha256', JSON.stringify([id, lastSentAtMs, problem])).slice(0, 32);
+    const message = messageOf(notification, webhook.format ?? 'json', clock.nowMs());
+    if (!(await sender.notify(webhook, messageId, message))) return false;
+    const outcome = await propose({ type: 'webhook-notified', id, atMs: clock.nowMs(), problem });
+    return outcome.ok && outcome.value.ok;
+  }
+}

@@ -1,0 +1,61 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { causeOf, ofNodes, ofSchedule, ofTenants } from '../../../../../node/api/service/problems.ts';
+import type { ScheduleView } from '../../../../../node/master/triggers/schedule-service.ts';
+import { scheduleOf } from '../../../../support/builders/entities.ts';
+
+test("a warning's cause stays the same while its figures change", () => {
+  assert.equal(causeOf('1.2 GiB free, expires in 9 days'), causeOf('980 MiB free, expires in 1 day'));
+  assert.equal(causeOf('the volume is 91 % full'), causeOf('the volume is 100% full'));
+  assert.notEqual(causeOf('the certificate expires in 1 day'), causeOf('the certificate has expired'));
+});
+
+test("a node has the warnings with its name, except the master's that have another subject", () => {
+  const reasons = [
+    'a (::1) is unresponsive: start it',
+    'ab (10.0.0.2): the certificate expires in 9 days',
+    'ab (10.0.0.2): the backup is 25 h old',
+    'one more voter failure would break the quorum',
+  ];
+  assert.deepEqual(
+    ofNodes(['a', 'ab'], reasons, ['the backup is 26 h old']).map(
+      ({ subject, message }) => `${subject.name}: ${message}`,
+    ),
+    ['a: is unresponsive: start it', 'ab: the certificate expires in 9 days'],
+  );
+});
+
+test('a warning belongs to the innermost tenant that has it', () => {
+  const warningOf = (within = '') => ('acme.web'.startsWith(within) ? 'stalled' : null);
+  const problems = ofTenants('trigger', ['acme', 'acme.web', 'beta'], warningOf);
+  assert.deepEqual(
+    problems.map(({ subject }) => subject.tenant),
+    ['acme.web'],
+  );
+});
+
+test('a schedule has a problem if its command has failed, or a time was lost', () => {
+  const verdictOf = (changes: Partial<ScheduleView>) => {
+    const { problems, undecided } = ofSchedule({
+      schedule: scheduleOf('nightly', { argv: ['tidy'] }),
+      paused: false,
+      settledAtMs: 5,
+      lastRun: { runId: 'r', dueAtMs: 5 },
+      lastRunState: 'succeeded',
+      lastSkipped: null,
+      nextAtMs: 9,
+      trouble: null,
+      ...changes,
+    });
+    return problems.length > 0 ? 'problem' : undecided.length > 0 ? 'unknown' : 'fine';
+  };
+  assert.equal(verdictOf({}), 'fine');
+  assert.equal(verdictOf({ lastRunState: 'timed_out' }), 'problem');
+  assert.equal(verdictOf({ lastRunState: 'running' }), 'unknown');
+  assert.equal(verdictOf({ lastRunState: null }), 'unknown');
+  assert.equal(verdictOf({ lastRunState: 'failed', paused: true }), 'fine');
+  assert.equal(verdictOf({ lastRunState: 'failed', schedule: scheduleOf('call') }), 'fine');
+  assert.equal(verdictOf({ lastSkipped: { dueAtMs: 6, reason: 'there is no function' } }), 'problem');
+  assert.equal(verdictOf({ lastSkipped: { dueAtMs: 4, reason: 'there is no function' } }), 'fine');
+  assert.equal(verdictOf({ lastSkipped: { dueAtMs: 6, reason: 'run r had not finished yet' } }), 'fine');
+});

@@ -1,0 +1,204 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Propose } from '../../../../../node/master/propose.ts';
+import {
+  HEARTBEAT_MS,
+  PERIOD_MS,
+  ProblemNotifier,
+} from '../../../../../node/master/triggers/problems/notifier.ts';
+import { HOLD_MS, QUIET } from '../../../../../node/master/triggers/problems/tracker.ts';
+import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { MAX_CAUSES, type Problem, type Subject } from '../../../../../protocols/schema/problem.ts';
+import type { Webhook } from '../../../../../protocols/schema/webhook.ts';
+import { FakeClock, settled } from '../../../../support/fake-clock.ts';
+import { silentLogger as logger } from '../../../../support/silent-logger.ts';
+import { assignment, finish, spec, stateWithTask } from '../../cluster/state/fixtures.ts';
+
+const problem = (name: string, tenant: string | null = 'acme', cause = 'failing'): Problem => ({
+  subject: { kind: tenant === null ? 'node' : 'function', tenant, name },
+  cause,
+  message: cause,
+  functionName: name,
+});
+const SHOP = problem('shop');
+const CONFIRMED_MS = HOLD_MS + PERIOD_MS;
+
+function setUp(...hooks: Partial<Webhook>[]) {
+  const { stateStore, apply } = stateWithTask();
+  const clock = new FakeClock();
+  for (const [at, changes] of hooks.entries()) {
+    const common = { url: 'http://hook', functionName: null, secrets: [], createdAtMs: 1, createdBy: 'root' };
+    apply({
+      type: 'webhook-put',
+      webhook: { ...common, id: `w${at}`, name: `w${at}`, events: 'problems', ...changes },
+    });
+  }
+  const world = {
+    problems: [] as Problem[],
+    undecided: [] as Subject[],
+    searches: 0,
+    isDown: false,
+    hangs: false,
+  };
+  const sent: { hook: string; id: string; line: string }[] = [];
+  const propose: Propose = async (command) => succeed(apply(command));
+  const elect = () => {
+    const notifier = new ProblemNotifier({
+      stateStore,
+      propose,
+      clock,
+      logger,
+      async findProblems() {
+        world.searches += 1;
+        if (world.hangs) await new Promise(() => {});
+        return world;
+      },
+      sender: {
+        async notify({ name: hook }, id, { body }) {
+          const { type, data } = JSON.parse(body);
+          sent.push({ hook, id, line: [type, data.name].filter(Boolean).join(' ') });
+          return !world.isDown;
+        },
+      },
+    });
+    notifier.start();
+    return notifier;
+  };
+  /** Returns the messages of that time, except greetings. */
+  const pass = async (ms: number) => {
+    const before = sent.length;
+    for (let left = ms; left > 0; left -= PERIOD_MS) {
+      clock.advance(PERIOD_MS);
+      await settled();
+    }
+    return sent.slice(before).flatMap(({ line }) => (line === 'webhook.created' ? [] : line));
+  };
+  return { stateStore, apply, world, sent, pass, elect, notifier: elect() };
+}
+
+test('a lasting problem is reported once, and so is its end', async () => {
+  const { world, pass, sent } = setUp({});
+  world.problems = [SHOP];
+  assert.deepEqual(await pass(HOLD_MS), []);
+  assert.equal(sent[0]?.line, 'webhook.created');
+  assert.deepEqual(await pass(PERIOD_MS), ['problem.started shop']);
+  assert.deepEqual(await pass(QUIET.longestMs), []);
+  world.problems = [];
+  assert.deepEqual(await pass(QUIET.firstMs - PERIOD_MS), []);
+  assert.deepEqual(await pass(PERIOD_MS), ['problem.ended shop']);
+  assert.deepEqual(await pass(QUIET.longestMs), []);
+});
+
+test('short problems are never reported, however often they occur', async () => {
+  const { world, pass } = setUp({});
+  for (const problems of [[SHOP], [], [SHOP], [], [SHOP]]) {
+    world.problems = problems;
+    assert.deepEqual(await pass(HOLD_MS), []);
+  }
+});
+
+test('a problem that keeps returning soon counts as one, until it has stayed away', async () => {
+  const { world, pass } = setUp({});
+  const round = async (awayMs: number) => {
+    world.problems = [SHOP];
+    const lines = await pass(CONFIRMED_MS);
+    world.problems = [];
+    return [...lines, ...(await pass(awayMs))];
+  };
+  const both = ['problem.started shop', 'problem.ended shop'];
+  assert.deepEqual(await round(QUIET.firstMs), both);
+  assert.deepEqual(await round(QUIET.firstMs), ['problem.started shop']);
+  assert.deepEqual(await round(QUIET.firstMs), []);
+  assert.deepEqual(await round(2 * QUIET.longestMs), ['problem.ended shop']);
+  assert.deepEqual(await round(QUIET.firstMs), both);
+});
+
+test('a problem does not end while nothing shows that its subject works', async () => {
+  const { world, pass } = setUp({});
+  world.problems = [SHOP];
+  await pass(CONFIRMED_MS);
+  Object.assign(world, { problems: [], undecided: [SHOP.subject] });
+  assert.deepEqual(await pass(3 * QUIET.longestMs), []);
+  world.undecided = [];
+  assert.deepEqual(await pass(PERIOD_MS), ['problem.ended shop']);
+});
+
+test('the time without knowledge does not interrupt a problem, and does not confirm it', async () => {
+  const { world, pass } = setUp({});
+  world.problems = [SHOP];
+  await pass(PERIOD_MS);
+  Object.assign(world, { problems: [], undecided: [SHOP.subject] });
+  assert.deepEqual(await pass(HOLD_MS), []);
+  Object.assign(world, { problems: [SHOP], undecided: [] });
+  assert.deepEqual(await pass(PERIOD_MS), ['problem.started shop']);
+});
+
+test('another cause gets a message, and does not end the first', async () => {
+  const { world, pass } = setUp({});
+  for (let cause = 0; cause <= MAX_CAUSES; cause++) {
+    world.problems = [problem('a', null, `cause ${cause}`)];
+    assert.deepEqual(await pass(2 * QUIET.firstMs), cause < MAX_CAUSES ? ['problem.started a'] : []);
+  }
+});
+
+test('a new master repeats nothing, and reports the end of what the old one reported', async () => {
+  const { world, pass, notifier, elect } = setUp({});
+  world.problems = [SHOP, problem('mail')];
+  await pass(CONFIRMED_MS);
+  notifier.stop();
+  world.problems = [SHOP];
+  elect();
+  assert.deepEqual(await pass(QUIET.firstMs), []);
+  assert.deepEqual(await pass(QUIET.firstMs), ['problem.ended mail']);
+});
+
+test('a tenant hears only of itself and its sub-tenants, and a function only of itself', async () => {
+  const { world, pass, sent } = setUp({}, { tenant: 'acme' }, { tenant: 'acme', functionName: 'shop' });
+  world.problems = [SHOP, problem('blog', 'acme.web'), problem('mail', 'acmex'), problem('a', null)];
+  await pass(CONFIRMED_MS);
+  const namesOf = (name: string) =>
+    sent.flatMap(({ hook, line }) => (hook === name && line.split(' ')[1]) || []);
+  assert.deepEqual(namesOf('w0'), ['shop', 'blog', 'mail', 'a']);
+  assert.deepEqual(namesOf('w1'), ['shop', 'blog']);
+  assert.deepEqual(namesOf('w2'), ['shop']);
+});
+
+test('a failed message is repeated with the same id, at growing intervals', async () => {
+  const { world, pass, sent } = setUp({});
+  await pass(PERIOD_MS);
+  Object.assign(world, { problems: [SHOP], isDown: true });
+  assert.equal((await pass(60 * PERIOD_MS)).length, 7);
+  world.isDown = false;
+  assert.deepEqual(await pass(60 * PERIOD_MS), ['problem.started shop']);
+  assert.equal(new Set(sent.map(({ id }) => id)).size, 2);
+});
+
+test('a heartbeat is sent every minute, even while a search hangs, and a failed one is repeated sooner', async () => {
+  const { world, pass } = setUp({ events: 'heartbeat' }, {});
+  world.hangs = true;
+  assert.deepEqual(await pass(3 * HEARTBEAT_MS), ['heartbeat', 'heartbeat', 'heartbeat']);
+  assert.equal(world.searches, 1);
+  world.isDown = true;
+  assert.equal((await pass(2 * PERIOD_MS)).length, 2);
+  await pass(10 * HEARTBEAT_MS);
+  assert.equal((await pass(3 * HEARTBEAT_MS)).length, 3);
+});
+
+test('without a webhook for problems, the search runs only while the metrics are read', async () => {
+  const { world, pass, notifier } = setUp({ events: 'heartbeat' });
+  world.problems = [SHOP];
+  await pass(CONFIRMED_MS);
+  assert.equal(world.searches, 0);
+  notifier.watch();
+  await pass(CONFIRMED_MS);
+  assert.deepEqual(notifier.watch(), [SHOP]);
+  await pass(QUIET.longestMs);
+  assert.deepEqual(notifier.watch(), [], 'the last search is outdated');
+});
+
+test('a webhook for problems gets no runs', () => {
+  const { stateStore, apply } = setUp({});
+  apply({ type: 'run-create', spec: spec('r'), assignment: assignment() });
+  apply(finish('r'));
+  assert.deepEqual(stateStore.webhooks.all()[0]?.pending, []);
+});
