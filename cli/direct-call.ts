@@ -11,7 +11,8 @@ import { note, noteLines, passOn, show } from './output.ts';
 /** Connection errors after which the node may have received the call. */
 const INTERRUPTIONS: readonly unknown[] = ['ECONNRESET', 'EPIPE'];
 
-export const isForbidden = (error: unknown): boolean => error instanceof ApiFailure && error.code === 'FORBIDDEN';
+export const isForbidden = (error: unknown): boolean =>
+  error instanceof ApiFailure && error.code === 'FORBIDDEN';
 
 /**
  * Calls a handler and prints the result. If `name` is not a handler, executes nothing and returns the refusal. Logs
