@@ -84,6 +84,7 @@ export const FEATURES = {
   networkRules: { level: 8, title: "tenants' network rules" },
   functionIdentity: { level: 8, title: 'calls between functions' },
   invokeTokens: { level: 8, title: 'tokens with the scope invoke' },
+  deployTokens: { level: 8, title: 'tokens with the scope deploy' },
   cpuUsage: { level: 8, title: "tenants' CPU time and memory" },
   scheduledCommands: { level: 8, title: 'scheduled commands' },
   notifications: { level: 8, title: 'webhooks for problems and heartbeats' },

@@ -35,11 +35,14 @@ export const MemberRole = oneOf(['voter', 'worker'], {
 });
 export type MemberRole = Value<typeof MemberRole>;
 
-/** Each scope includes those before it, except that `read` lacks `invoke`. `invoke` needs the feature `invokeTokens`. */
-export const SCOPES = ['invoke', 'read', 'submit', 'operate', 'admin'] as const;
+/**
+ * Each scope includes those before it, except that `read` lacks `invoke`. `invoke` needs the feature `invokeTokens`, and
+ * `deploy` the feature `deployTokens`.
+ */
+export const SCOPES = ['invoke', 'read', 'submit', 'deploy', 'operate', 'admin'] as const;
 export const Scope = oneOf(SCOPES, {
   description:
-    'Token permissions: invoke (only call functions); read; submit (upload, benchmark, run, cancel, schedule); operate (models, nodes, deleting tasks, webhooks, triggers); admin (members, tenants, tokens, the audit log). From submit on, each scope includes those before it.',
+    'Token permissions: invoke (only call functions); read; submit (upload, benchmark, run, cancel, schedule); deploy (keep secrets in a new version); operate (models, nodes, deleting tasks, webhooks, triggers); admin (members, tenants, tokens, the audit log). From submit on, each scope includes those before it.',
 });
 export type Scope = Value<typeof Scope>;
 

@@ -149,8 +149,9 @@ async function run(
     const options = { report, warn, asks: asks && !flags.yes, onStart };
     const deployed = await send(client, plan, { functions, upgrade, verify }, options).catch(
       async (error) => {
-        if (stored === null || error.code !== 'FORBIDDEN' || (await client.get('/whoami')).scope !== 'submit')
-          throw error;
+        if (stored === null || error.code !== 'FORBIDDEN') throw error;
+        const { scope } = await client.get('/whoami');
+        if (scope !== 'submit' && scope !== 'deploy') throw error;
         const parts = dispensableParts(plan, (await client.get('/aliases')).aliases, triggers);
         if (parts.length === 0) throw error;
         warn(`these aliases and triggers need the scope operate, and are left out: ${parts.join(', ')}`);

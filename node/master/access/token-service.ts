@@ -3,9 +3,9 @@
 import { type AccessKey, issueAccessKey } from '../../../protocols/proof/access-keys.ts';
 import { apiTokenHash, joinKey, tokenId } from '../../../protocols/proof/token-keys.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
-import { supports } from '../../../protocols/schema/features.ts';
+import { type Feature, supports } from '../../../protocols/schema/features.ts';
 import { type Answer, conflict, notFound, succeed } from '../../../protocols/schema/outcome.ts';
-import type { ApiToken, JoinToken, TokenId, TokenState } from '../../../protocols/schema/token.ts';
+import type { ApiToken, JoinToken, Scope, TokenId, TokenState } from '../../../protocols/schema/token.ts';
 import type { Random } from '../../base/lib/ports.ts';
 import { shellQuoted } from '../../base/lib/shell-quote.ts';
 import { tokenRecipe } from '../../base/lib/token-advice.ts';
@@ -39,6 +39,9 @@ const STATES: Readonly<Record<TokenFault, TokenState>> = {
   // A stored token is never unknown, so this entry is never used.
   UNKNOWN_TOKEN: 'revoked',
 };
+
+/** Older nodes cannot read a token with one of these scopes. */
+const FEATURE_OF_SCOPE: Partial<Record<Scope, Feature>> = { invoke: 'invokeTokens', deploy: 'deployTokens' };
 
 export interface TokenServiceDependencies extends ServiceDependencies {
   readonly random: Random;
@@ -76,8 +79,8 @@ export class TokenService {
       const supported = requireFeature('lambda', this.#deps);
       if (!supported.ok) return supported;
     }
-    const known =
-      request.kind === 'api' && request.scope === 'invoke' && requireFeature('invokeTokens', this.#deps);
+    const feature = request.kind === 'api' && FEATURE_OF_SCOPE[request.scope];
+    const known = feature && requireFeature(feature, this.#deps);
     if (known && !known.ok) return known;
     const manages =
       request.kind === 'api' &&

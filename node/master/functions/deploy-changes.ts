@@ -166,7 +166,7 @@ export function keptSecrets<T extends Named[number]>(
 
 export const secretsForbidden = (name: string): ApiFailure => ({
   code: 'FORBIDDEN',
-  message: `${name} has secrets, which a changed version could reveal: use a token with the scope operate, or give all secrets again`,
+  message: `${name} has secrets, which a changed version could reveal: use a token with the scope deploy, or give all secrets again`,
 });
 
 /**

@@ -32,7 +32,7 @@ import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
 const mayReadSecrets = ({ principal }: FastifyRequest): boolean =>
-  principal !== null && includes(principal.scope, 'operate');
+  principal !== null && includes(principal.scope, 'deploy');
 
 function versionOf(request: FastifyRequest, body: Static<typeof DeployBody>): VersionRequest {
   const version = toDeployRequest(tenantAccessOf(request).own, body);
@@ -160,7 +160,7 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
     operationId: 'updateFunction',
     summary: 'Change settings of a function',
     description:
-      'Creates a version from the stored code, dependencies, secrets and settings of the newest one. An absent field stays, and null removes it. Concurrent updates apply one after the other. Keeping a secret needs the scope `operate`. It is verified and polled like POST /functions.',
+      'Creates a version from the stored code, dependencies, secrets and settings of the newest one. An absent field stays, and null removes it. Concurrent updates apply one after the other. Keeping a secret needs the scope `deploy`. It is verified and polled like POST /functions.',
     config,
     params: PlainNameParams,
     body: UpdateBody,

@@ -57,7 +57,7 @@ export const DeployBody = documented('DeployRequest', {
     upgrade: Type.Optional(flag('Resolve the dependencies again, even if their declaration is unchanged.')),
     keep_settings: Type.Optional(
       flag(
-        "Keep the previous version's settings, variables and secrets, unless this request or fsched.json gives them. Keeping a secret needs the scope `operate`. Default: false.",
+        "Keep the previous version's settings, variables and secrets, unless this request or fsched.json gives them. Keeping a secret needs the scope `deploy`. Default: false.",
       ),
     ),
   },

@@ -75,14 +75,14 @@ test('the audit trail names the tenant of an object, unless it is the default te
   );
 });
 
-test("an update may keep a function's secrets only with the scope operate", async (t) => {
+test("an update may keep a function's secrets only from the scope deploy on", async (t) => {
   await using rest = await startRest();
   const deploy = t.mock.method(rest.backend, 'deploy').mock;
-  for (const scope of ['submit', 'operate'] as const)
+  for (const scope of ['submit', 'deploy', 'operate'] as const)
     await rest.call('PATCH', '/functions/f', {}, rest.backend.addToken(scope.repeat(8), scope));
   assert.deepEqual(
     deploy.calls.map(({ arguments: [request] }) => 'mayKeepSecrets' in request && request.mayKeepSecrets),
-    [false, true],
+    [false, true, true],
   );
 });
 

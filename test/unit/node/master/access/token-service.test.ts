@@ -139,3 +139,13 @@ test('an invoke token needs its feature level, and keeps its functions when it i
   const revoked = await service.rotate(id, 'root');
   assert.match(revoked.ok ? '' : revoked.error.message, /--scope invoke --calls mail@live/);
 });
+
+test('a deploy token needs its feature level, because older nodes cannot read its scope', async () => {
+  const { service, stateStore } = setUp();
+  const request = { ...API, scope: 'deploy' } as const;
+  const refused = await service.create(request, 'root');
+  assert.equal(!refused.ok && refused.error.code, 'CONFLICT');
+  stateStore.applyDecoded({ type: 'feature-level', level: FEATURES.deployTokens.level, members: [] }, 0);
+  const { id } = unwrap(await service.create(request, 'root')).token;
+  assert.equal(stateStore.tokens.api(id)?.scope, 'deploy');
+});
