@@ -7,11 +7,11 @@ import { type Column, formatTable, wrap } from '../table.ts';
 
 const TARGETS = `
 The target is FUNCTION, FUNCTION@ALIAS, or routes:NAME for the routes of a
-project. Its URL or routes decide who may call the domain. An admin must first
-allow the tenant to use the name.
+project. Its URL or routes decide who may call the domain. The tenant needs a
+grant from "fsched domains allow". On a cluster without tenants, an admin's
+command adds that grant.
 
 Example:
-  fsched domains allow '*.example.com' default
   fsched domains add shop.example.com routes:shop`;
 
 const PATTERNS = `

@@ -8,6 +8,7 @@ import {
   MAX_GRANTS_PER_TENANT,
 } from '../../../protocols/schema/domain.ts';
 import { type Answer, conflict, fail, notFound, succeed } from '../../../protocols/schema/outcome.ts';
+import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { isTenant, unknownTenant } from '../access/tenants.ts';
@@ -33,12 +34,21 @@ export class DomainService {
     this.#deps = dependencies;
   }
 
-  /** Creates the domain, or changes its target. */
-  async put(wanted: DomainRequest): Promise<Answer<DomainView>> {
+  /**
+   * Creates the domain, or changes its target.
+   * @param mayGrant whether the caller may grant names. On a cluster without tenants, a missing grant is then added.
+   */
+  async put(wanted: DomainRequest, mayGrant = false): Promise<Answer<DomainView>> {
     const { stateStore, propose, clock } = this.#deps;
     const supported = requireFeature('domains', this.#deps);
-    const valid = supported.ok ? this.#check(wanted) : supported;
+    const grantsName =
+      mayGrant &&
+      stateStore.tenants.all().every(({ name }) => name === DEFAULT_TENANT) &&
+      !stateStore.domains.mayUse(wanted.tenant, wanted.name);
+    const valid = supported.ok ? this.#check(wanted, grantsName) : supported;
     if (!valid.ok) return valid;
+    const granted = grantsName && (await this.grant(wanted.name, wanted.tenant));
+    if (granted && !granted.ok) return granted;
     const domain = { ...wanted, updatedAtMs: clock.nowMs() };
     const outcome = await propose({ type: 'domain-put', domain });
     if (!outcome.ok) return unavailable(outcome.error);
@@ -102,11 +112,11 @@ export class DomainService {
     );
   }
 
-  #check({ name, tenant, target }: DomainRequest): Answer<void> {
+  #check({ name, tenant, target }: DomainRequest, grantsName: boolean): Answer<void> {
     const { stateStore } = this.#deps;
     if (!isTenant(stateStore, tenant)) return unknownTenant(tenant);
     // The message is the same whether or not the name belongs to another tenant.
-    if (!stateStore.domains.mayUse(tenant, name)) {
+    if (!grantsName && !stateStore.domains.mayUse(tenant, name)) {
       const message = `tenant ${tenant} may not use the name ${name}; an admin can allow it with: fsched domains allow ${name} ${tenant}`;
       return fail({ code: 'FORBIDDEN', message });
     }

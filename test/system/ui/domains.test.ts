@@ -13,6 +13,8 @@ test('the domains page grants names, adds a domain and removes both', {
   using user = new FunctionUser(node);
   user.write({ 'f.py': 'def handler(event): return 1\n' });
   await user.ok('deploy', 'f.py', '--url', 'public');
+  // Without a tenant, an admin would need no grant.
+  await user.ok('tenants', 'set', 'acme');
   await using browser = await launchBrowser();
   const { page } = await visit(browser, `${node.rest}/ui#/domains`, node.apiToken);
   const click = (name: string) => page.getByRole('button', { name, exact: true }).click();

@@ -59,7 +59,7 @@ export function domainRoutes(app: App, context: RouteContext): void {
     operationId: 'putDomain',
     summary: 'Add a custom domain or change its target',
     description:
-      "The tenant needs a grant for the name. The target's URL or routes decide who may call the domain.",
+      "The tenant needs a grant for the name. On a cluster without tenants, an admin's request adds that grant. The target's URL or routes decide who may call the domain.",
     config: {
       ...OPERATES_TENANT,
       subject: (request) =>
@@ -78,7 +78,9 @@ export function domainRoutes(app: App, context: RouteContext): void {
       const flag = reservedBy(name, options);
       if (flag !== null)
         throw new ApiError('CONFLICT', `${name} is reserved by ${flag}; choose another name`);
-      return presentDomain(unwrap(await backend.changeDomains((service) => service.put(wanted))), context);
+      const mayGrant = request.principal?.scope === 'admin' && request.principal.tenant === null;
+      const added = await backend.changeDomains((service) => service.put(wanted, mayGrant));
+      return presentDomain(unwrap(added), context);
     },
   });
 

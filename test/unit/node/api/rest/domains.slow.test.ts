@@ -137,3 +137,26 @@ test('a grant names what it conflicts with, and what its withdrawal removes', as
   const names = rest.names();
   assert.deepEqual([(await withdraw('*.a.test?force=true')).json.removed_domains, rest.names()], [names, []]);
 });
+
+test("on a cluster without tenants, only an admin's valid request also grants the name", async () => {
+  await using rest = await startDomains();
+  rest.deploy('web', { url: 'public' });
+  const put = async (name: string, headers = {}, target = 'web'): Promise<number> =>
+    (await rest.call('PUT', `/domains/${name}`, { target }, headers)).status;
+  const patterns = (): string[] => rest.stateStore.domains.grants().map(({ pattern }) => pattern);
+  assert.equal(await put('a.test'), 403, 'with the tenant acme');
+  assert.equal(rest.run({ type: 'tenant-delete', name: 'acme' }), 'OK');
+  rest.addTenant('default');
+
+  assert.equal(await put('a.test', rest.backend.addToken('o'.repeat(32), 'operate')), 403, 'an operator');
+  assert.equal(await put('a.test', {}, 'missing'), 404);
+  assert.deepEqual(patterns(), []);
+
+  assert.equal(await put('a.test'), 200);
+  rest.grant('*.b.test');
+  assert.equal(await put('x.b.test'), 200);
+  assert.deepEqual(patterns().sort(), ['*.b.test', 'a.test']);
+
+  rest.backend.bound = 'default';
+  assert.equal(await put('c.test', rest.backend.addToken('a'.repeat(32), 'admin')), 403, "a tenant's admin");
+});
