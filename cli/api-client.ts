@@ -339,7 +339,8 @@ function readCertificates(path: string): string {
   throw new CliError(EXIT.USAGE, `--ca-file: no PEM certificate in ${path}`);
 }
 
-const TOKEN_HINT = '; fsched reads its token from --api-token-file, FSCHED_API_TOKEN or FSCHED_DATA_DIR';
+const TOKEN_HINT =
+  '; fsched reads its token from --api-token-file, FSCHED_API_TOKEN, "fsched login" or FSCHED_DATA_DIR';
 
 function toFailure(status: number, body: string, url: string): CliError {
   const parsed: unknown = orNull(() => JSON.parse(body));

@@ -12,12 +12,13 @@ import { findToken } from './api-token.ts';
 import { knownCluster } from './clusters.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { note } from './output.ts';
+import { readLogin } from './stored-login.ts';
 
 /** The default request timeout. It is long enough for a request that has to wait for the election of a new master. */
 export const QUERY_TIMEOUT = '30s';
 
 export interface ApiFlags {
-  readonly api: string;
+  readonly api?: string;
   readonly apiTokenFile?: string;
   readonly caFile?: string;
   readonly json?: boolean;
@@ -26,21 +27,21 @@ export interface ApiFlags {
   readonly tenant?: string;
 }
 
+export const caFileOption = (): Option =>
+  new Option('--ca-file <file>', 'trust only these CA certificates (PEM) for HTTPS').env('FSCHED_CA_FILE');
+
 /** Adds `--api`, `--api-token-file`, `--ca-file`, `--timeout` and `--json`. `patient` removes the default timeout. */
 export function withApiOptions(command: Command, { patient = false } = {}): Command {
   const timeout = new Option('--timeout <time>', 'request timeout, such as 500ms or 30s');
   return command
     .addOption(
-      new Option('--api <url>', 'URL of any node, or a name from clusters.json')
-        .env('FSCHED_API')
-        .default(DEFAULT_API),
+      new Option(
+        '--api <url>',
+        `URL of any node, or a name from clusters.json (default: the login, or ${DEFAULT_API})`,
+      ).env('FSCHED_API'),
     )
     .option('--api-token-file <file>', 'file with the API token (see fsched token --help)')
-    .addOption(
-      new Option('--ca-file <file>', 'trust only these CA certificates (PEM) for HTTPS').env(
-        'FSCHED_CA_FILE',
-      ),
-    )
+    .addOption(caFileOption())
     .addOption(
       new Option('--tenant <name>', 'act as this tenant (the token must have access to it)').env(
         'FSCHED_TENANT',
@@ -83,14 +84,15 @@ export function makeClient(
   flags: ApiFlags,
   onStaleResponse: ((seconds: number) => void) | null = flags.stale ? noteAge : null,
 ): ApiClient {
-  const known = knownCluster(flags.api, process.env);
+  const login = flags.api === undefined ? readLogin(process.env) : null;
+  const known = flags.api === undefined ? null : knownCluster(flags.api, process.env);
   const file = flags.apiTokenFile || known?.apiTokenFile || null;
   return new ApiClient({
     ...(onStaleResponse !== null && { onStaleResponse }),
     onWarning: (warning) => note(`warning: the node ${warning}; it may run an older release`),
-    api: known?.api ?? flags.api,
-    token: (api) => findToken(api, { file, environment: process.env }),
-    caFile: flags.caFile || known?.caFile || null,
+    api: known?.api ?? flags.api ?? login?.api ?? DEFAULT_API,
+    token: (api) => findToken(api, { file, environment: process.env, stored: login?.token }),
+    caFile: flags.caFile || (known ?? login)?.caFile || null,
     tenant: flags.tenant || known?.tenant || null,
     // Continue the caller's trace. fsched also sets this variable for the programs that it runs.
     traceparent: readTraceParent(process.env.TRACEPARENT),

@@ -19,14 +19,20 @@ export interface TokenSources {
   /** `--api-token-file`. */
   readonly file: string | null;
   readonly environment: Environment;
+  /** The token of the stored login, if the request goes to that login's address. */
+  readonly stored?: string | undefined;
 }
 
 /** @throws CliError if an explicitly configured token cannot be read */
-export async function findToken(api: URL, { file, environment }: TokenSources): Promise<string | null> {
+export async function findToken(
+  api: URL,
+  { file, environment, stored }: TokenSources,
+): Promise<string | null> {
   if (file !== null) return readToken('--api-token-file', file);
   const { FSCHED_API_TOKEN: given, FSCHED_API_TOKEN_FILE: named } = environment;
   if (given) return checkToken('FSCHED_API_TOKEN', given.trim());
   if (named) return readToken('FSCHED_API_TOKEN_FILE', named);
+  if (stored !== undefined) return stored;
   return isLoopback(api.hostname) ? localNodeToken(api, environment) : null;
 }
 
@@ -40,8 +46,10 @@ export function readToken(what: string, path: string): string {
   return checkToken(`${what}: ${path}`, token);
 }
 
-function checkToken(what: string, token: string): string {
-  if (/^[\x21-\x7e]+$/.test(token)) return token;
+export const isToken = (text: string): boolean => /^[\x21-\x7e]+$/.test(text);
+
+export function checkToken(what: string, token: string): string {
+  if (isToken(token)) return token;
   throw new CliError(EXIT.USAGE, `${what} must contain one token of printable ASCII characters`);
 }
 

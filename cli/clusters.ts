@@ -19,13 +19,14 @@ const KEYS = ['api', 'apiTokenFile', 'caFile', 'tenant'];
 /** A value of this form is looked up as a cluster name first, and is otherwise treated as a host name. */
 const NAME = /^[A-Za-z][\w-]*$/;
 
-const fileOf = ({ XDG_CONFIG_HOME: given = '' }: Environment): string =>
-  join(isAbsolute(given) ? given : join(homeDirectory(), '.config'), 'fsched', 'clusters.json');
+/** The path of one of the CLI's own configuration files. */
+export const configFile = (name: string, { XDG_CONFIG_HOME: given = '' }: Environment): string =>
+  join(isAbsolute(given) ? given : join(homeDirectory(), '.config'), 'fsched', name);
 
 /** Looks up a cluster by name, and returns null if there is none. Throws `CliError` if clusters.json is invalid. */
 export function knownCluster(api: string, environment: Environment): KnownCluster | null {
   if (!NAME.test(api)) return null;
-  const path = fileOf(environment);
+  const path = configFile('clusters.json', environment);
   let clusters: Readonly<Record<string, unknown>>;
   try {
     const json = parseJson(readSmallFileSync(path));

@@ -1,4 +1,4 @@
-/** Asks a person at a terminal before a change that cannot be undone. */
+/** Questions to a person at a terminal: a confirmation before a change that cannot be undone, or a secret. */
 import { createInterface } from 'node:readline/promises';
 import { printable } from '../protocols/schema/text.ts';
 import { CliError, EXIT } from './exit-codes.ts';
@@ -15,4 +15,21 @@ export async function confirm(question: string, refusal: string): Promise<void> 
   const answer = await Promise.race([terminal.question(`${printable(question)} [y/N] `), closed]);
   terminal.close();
   if (!/^y(es)?$/i.test(answer.trim())) throw new CliError(EXIT.FAILED, refusal);
+}
+
+/** Reads a line from the terminal without showing it. Returns an empty line if the input ends. */
+export async function askHidden(prompt: string): Promise<string> {
+  // Readline turns off the terminal's echo, and has no output to which it could echo the line itself.
+  const terminal = createInterface({ input: process.stdin, terminal: true });
+  process.stderr.write(prompt);
+  try {
+    return await new Promise<string>((resolve, reject) => {
+      terminal.once('line', resolve);
+      terminal.once('close', () => resolve(''));
+      terminal.once('SIGINT', () => reject(new CliError(EXIT.INTERRUPTED, 'interrupted')));
+    });
+  } finally {
+    terminal.close();
+    process.stderr.write('\n');
+  }
 }

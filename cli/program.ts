@@ -62,6 +62,8 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Regi
     undrain: async () => (await import('./commands/drain.ts')).registerUndrain,
   },
   'Access control': {
+    login: async () => (await import('./commands/login.ts')).registerLogin,
+    logout: async () => (await import('./commands/login.ts')).registerLogout,
     token: async () => (await import('./commands/token.ts')).registerToken,
     tenants: async () => (await import('./commands/tenants.ts')).registerTenants,
     registry: async () => (await import('./commands/registry.ts')).registerRegistry,
@@ -106,7 +108,7 @@ Examples:
   fsched invoke hello '{"name": "world"}'   call it and print the result
   fsched function list                      list functions with health and URL
   fsched function show hello                show its versions and settings
-  fsched logs --function hello              show its recent logs
+  fsched logs hello                         show its recent logs
   fsched rollback hello                     return to the previous version
   fsched function delete hello              delete it with all its versions`;
 

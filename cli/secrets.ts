@@ -130,7 +130,7 @@ async function readSecret({ flag, encode }: SecretKind, name: string, file: stri
 }
 
 /** There is no timeout, because the user may be typing the secret. */
-async function readStandardInput(): Promise<Buffer> {
+export async function readStandardInput(): Promise<Buffer> {
   const pieces: Buffer[] = [];
   let size = 0;
   for await (const piece of process.stdin) {

@@ -50,14 +50,17 @@ export class StartSummary {
     return '';
   }
 
-  /** Returns the summary. All later log records are shown. */
-  finish({ rest, function_urls: urls }: Daemon['ready'], environment: Environment): string {
+  /**
+   * Returns the summary. All later log records are shown.
+   * @param hasLogin whether a command without `--api` would go to the cluster of a stored login
+   */
+  finish({ rest, function_urls: urls }: Daemon['ready'], environment: Environment, hasLogin = false): string {
     this.#isStarting = false;
     const isClone = environment.npm_package_name === 'fsched';
     const fsched = isClone ? 'npx fsched' : 'fsched';
     const api = rest.replace('//0.0.0.0:', '//127.0.0.1:').replace('//[::]:', '//[::1]:');
     const isUsual = api === `http://${FIXED_DEFAULTS.rest.host}:${FIXED_DEFAULTS.rest.port}`;
-    const flag = isUsual ? '' : ` --api ${api}`;
+    const flag = isUsual && !hasLogin ? '' : ` --api ${api}`;
     const example = urls === undefined ? 'examples/hello' : 'examples/page';
     return [
       styleText('bold', 'fsched is running.', { stream: process.stderr }),

@@ -16,6 +16,7 @@ import { note } from '../output.ts';
 import { onInterrupt } from '../signals.ts';
 import { explainStartFailure } from '../start-failure.ts';
 import { erased, StartSummary, wantsSummary } from '../start-summary.ts';
+import { hasLogin } from '../stored-login.ts';
 import { exitOnUncaughtErrors } from '../uncaught-errors.ts';
 
 const EXAMPLES = `
@@ -137,7 +138,8 @@ async function start(flags: NodeFlags, environment: Environment): Promise<void> 
   const line = JSON.stringify({ event: 'ready', ...daemon.ready });
   const erases = summary !== null && process.stdout.isTTY && environment.TERM !== 'dumb';
   process.stdout.write(erases ? erased(line) : `${line}\n`);
-  if (summary !== null) process.stderr.write(summary.finish(daemon.ready, environment));
+  if (summary !== null)
+    process.stderr.write(summary.finish(daemon.ready, environment, hasLogin(environment)));
   let end = await Promise.race([interrupted.promise, daemon.failed]);
   if (end === 'interrupted') {
     waiting = new AbortController();

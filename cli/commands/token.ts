@@ -22,11 +22,11 @@ import { type Column, formatTable } from '../table.ts';
 const MORE = `
 API requests need a token, except local requests from root and, if runs are
 isolated from it, the node's user. fsched uses the first of --api-token-file,
-FSCHED_API_TOKEN, FSCHED_API_TOKEN_FILE and, for a local node, the token in its
-data directory (FSCHED_DATA_DIR).
+FSCHED_API_TOKEN, FSCHED_API_TOKEN_FILE, the token of "fsched login" and, for a
+local node, the token in its data directory (FSCHED_DATA_DIR).
 
 Examples:
-  fsched token create --name ci --scope submit --of default --ttl 90d
+  fsched token create --name ci --scope deploy --of default --ttl 90d
   fsched token create --scope invoke --calls billing --of acme
   fsched token create --join --role worker --uses 3`;
 

@@ -71,7 +71,7 @@ const CHANGES: Readonly<Record<string, readonly [args: string, shortestId: numbe
 /** The other commands with arguments. They only read or run a task, or their arguments are files, addresses or numbers. */
 const OTHERS = `alias list, alias show, array results, array status, array wait, backup, completion, deploy,
   failed-events, failed-events list, failed-events show, files get, files list, files upload, function show, inspect,
-  logs, model explain, model select, node add, node show, profile, project show, restore, routes list, runs, runs show,
+  login, logs, model explain, model select, node add, node show, profile, project show, restore, routes list, runs, runs show,
   schedule show, stats, support-bundle, task show, task upload, trigger show, volume export, watch, workers add,
   backups setup, benchmark, invoke, run, selftest calls`;
 

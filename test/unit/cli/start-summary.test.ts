@@ -48,6 +48,13 @@ test('the summary reports a master that is still missing', () => {
   assert.doesNotMatch(after('no master', 'master known'), /no master/);
 });
 
+test('with a stored login, the next command names this node', () => {
+  assert.match(
+    new StartSummary().finish(READY, {}, true),
+    /deploy DIRECTORY --api http:\/\/127\.0\.0\.1:8200\n/,
+  );
+});
+
 test('the summary gives addresses and a command that work for this node', () => {
   const withUrls = { ...READY, function_urls: 'http://*.localhost:8400' };
   const inClone = new StartSummary().finish(withUrls, { npm_package_name: 'fsched' });

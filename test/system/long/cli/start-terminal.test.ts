@@ -15,7 +15,7 @@ test('a start at a terminal prints a summary, and a program finds the ready line
   using data = mkdtempDisposableSync(join(tmpdir(), 'fsched-terminal-'));
   const flags = `--data-dir '${data.path}' --rest 127.0.0.1:0 --listen 127.0.0.1:0 ${RUN_AS.join(' ')}`;
   const command = `exec '${process.execPath}' '${BUNDLE}' start ${flags}`;
-  const env = { ...process.env, TERM: 'xterm', NO_COLOR: '1' };
+  const env = { ...process.env, XDG_CONFIG_HOME: data.path, TERM: 'xterm', NO_COLOR: '1' };
   const terminal = spawn('script', ['-qec', command, '/dev/null'], { env });
   const exited = once(terminal, 'exit');
   const lines: string[] = [];
