@@ -4,6 +4,7 @@ import { CommanderError } from 'commander';
 import { printableJson, printableLines } from '../protocols/schema/text.ts';
 import { CliError, EXIT, messageOf } from './exit-codes.ts';
 import { ERROR_PREFIX, logsToJournal } from './journal.ts';
+import { withCommandName } from './nouns.ts';
 import { note, noteCommands, noteLines } from './output.ts';
 import { makeProgram, refuseLikelySlips } from './program.ts';
 
@@ -34,11 +35,12 @@ function report(error: unknown): number {
 
 export async function runCommandLine(): Promise<void> {
   try {
+    const words = withCommandName(process.argv.slice(2));
     // Without arguments, Commander prints the help as an error.
-    const [, , first = '--help', ...rest] = process.argv;
+    const [first = '--help', ...rest] = words;
     const program = await makeProgram(process.env, first, ...rest);
     refuseLikelySlips(program, [first, ...rest]);
-    await program.parseAsync();
+    await program.parseAsync(words, { from: 'user' });
   } catch (error) {
     process.exitCode = report(error);
   }

@@ -8,6 +8,7 @@ import { expectedAt, type Suggestion } from '../completion/expected.ts';
 import { joinPieces, SCRIPTS, SHELLS, type Shell } from '../completion/scripts.ts';
 import { EXIT } from '../exit-codes.ts';
 import { ownTenant } from '../lookup.ts';
+import { withCommandName } from '../nouns.ts';
 
 const MORE = `
 To enable completion in new shells:
@@ -38,7 +39,9 @@ export function registerCompletion(
     .addOption(new Option('--words', 'complete the last of these words instead').hideHelp())
     .action(async (shell: Shell, pieces: readonly string[], flags: { readonly words?: true }) => {
       if (flags.words !== true) return void process.stdout.write(SCRIPTS[shell]);
-      const { words, cut } = shell === 'bash' ? joinPieces(pieces) : { words: pieces, cut: 0 };
+      const { words: typed, cut } = shell === 'bash' ? joinPieces(pieces) : { words: pieces, cut: 0 };
+      // The last word is incomplete: `log` may become `login`.
+      const words = [...withCommandName(typed.slice(0, -1)), ...typed.slice(-1)];
       const lines = await complete(await make(environment, words.length > 1 ? (words[0] ?? '') : ''), words);
       process.stdout.write(
         lines.map((line) => `${line.startsWith(':') ? line : line.slice(cut)}\n`).join(''),
@@ -71,6 +74,11 @@ const listTasks = async (client: ApiClient): Promise<readonly Suggestion[]> => {
   return [...new Set(tasks.map(({ name }) => name))].map((name) => ({ value: name, about: 'function' }));
 };
 
+const listRuns = async (client: ApiClient): Promise<readonly Suggestion[]> => {
+  const { runs } = await client.get('/runs', { query: { limit: MAX_RUNS } });
+  return runs.map(({ run_id: id, function_name: name, state }) => ({ value: id, about: `${name} ${state}` }));
+};
+
 /** Completion sources, keyed by the name of the argument in the help text. */
 const NAMES: Readonly<Record<string, (client: ApiClient) => Promise<readonly Suggestion[]>>> = {
   task: listTasks,
@@ -79,12 +87,10 @@ const NAMES: Readonly<Record<string, (client: ApiClient) => Promise<readonly Sug
     const { members } = await client.get('/cluster');
     return members.map(({ name, alive }) => ({ value: name, about: alive ? 'node' : 'node that is down' }));
   },
-  run: async (client) => {
-    const { runs } = await client.get('/runs', { query: { limit: MAX_RUNS } });
-    return runs.map(({ run_id: id, function_name: name, state }) => ({
-      value: id,
-      about: `${name} ${state}`,
-    }));
+  run: listRuns,
+  'function|run': async (client) => {
+    const lists = [listTasks(client), listRuns(client)].map((list) => list.catch(() => []));
+    return (await Promise.all(lists)).flat();
   },
 };
 

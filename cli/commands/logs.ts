@@ -1,14 +1,14 @@
 import { once } from 'node:events';
 import type { Command } from 'commander';
-import type { Paths } from '../../client/index.ts';
+import type { Paths, RunDetail } from '../../client/index.ts';
 import { FRAMES_TYPE, OutputReader } from '../../node/api/rest/output-frames.ts';
 import type { ApiClient } from '../api-client.ts';
-import { ApiFailure } from '../api-client.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
 import { printAttemptOutput } from '../attempts.ts';
 import { IDLE_TIMEOUT_MS } from '../event-stream.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { printFunctionLogs } from '../function-logs.ts';
+import { looksLikeId, refuseEmpty, SHORTEST_ID } from '../ids.ts';
 import { findRun } from '../lookup.ts';
 import { passOn } from '../output.ts';
 import { exitCodeOfRun, noteBinary, noteTruncated } from '../run-result.ts';
@@ -28,29 +28,59 @@ program failed. A terminal shows control characters as �; pipes and files
 receive the exact bytes.`;
 
 export function registerLogs(program: Command): void {
-  withRangeOptions(withApiOptions(program.command('logs [run]'), { patient: true }))
-    .description("show the output of a run, or the logs of a function's direct calls")
-    .option('--function <name>', 'show the logs of this function; -f follows them')
-    .option('--request <id>', 'with --function: show only this call, or this type of worker')
-    .option('--search <text>', 'with --function: show only entries with this text')
+  withRangeOptions(withApiOptions(program.command('logs [function|run]'), { patient: true }))
+    .description("show the logs of a function's direct calls, or the output of a run")
+    .option('--function <name>', 'a function, even if its name is also a run id')
+    .option('--request <id>', 'show only this call of a function, or this type of worker')
+    .option('--search <text>', "show only a function's entries with this text")
     .option('--stderr', 'print standard error instead of standard output')
     .option('--attempt <n>', 'the output of this finished attempt, counted from 1')
-    .option('-f, --follow', 'follow the output until the run finishes', true)
+    .option('-f, --follow', "follow a function's logs; a run is followed by default", true)
     .option('--no-follow', 'print the output so far and exit')
     .addHelpText('after', MORE)
-    .action((run: string | undefined, flags: LogsFlags, command: Command) => {
+    .action((wanted: string | undefined, flags: LogsFlags, command: Command) => {
+      const name = wanted ?? flags.function;
       const ofFunction = flags.function ?? flags.request ?? flags.search ?? flags.since ?? flags.until;
-      if (run !== undefined && ofFunction === undefined) return followOutput(run, flags);
-      if (flags.function === undefined || (run ?? flags.attempt) !== undefined)
+      const isNamedTwice = wanted !== undefined && flags.function !== undefined;
+      if (name === undefined || isNamedTwice || (ofFunction !== undefined && flags.attempt !== undefined))
         throw new CliError(
           EXIT.USAGE,
-          'give either RUN [--attempt N] or --function NAME [--request ID] [--search TEXT] [--since TIME] [--until TIME]',
+          'give either FUNCTION [--request ID] [--search TEXT] [--since TIME] [--until TIME] or RUN [--attempt N]',
         );
       const follow = flags.follow && command.getOptionValueSource('follow') === 'cli';
       if (follow && flags.until !== undefined)
         throw new CliError(EXIT.USAGE, '--follow has no end, so it cannot be combined with --until');
-      return printFunctionLogs(makeClient(flags), flags.function, { ...flags, follow });
+      const client = makeClient(flags);
+      const showFunction = (): Promise<void> => printFunctionLogs(client, name, { ...flags, follow });
+      const showRun = async (): Promise<void> =>
+        followOutput(client, await findRun(client, name, 'read'), flags);
+      if (ofFunction !== undefined) return showFunction();
+      if (flags.attempt !== undefined) return showRun();
+      return showEither(name, showFunction, showRun);
     });
+}
+
+/**
+ * An id as long as the CLI prints it selects a run first. Any other word selects a function first, because a name such
+ * as `db` is also the prefix of one in 256 run ids. If neither exists, the error is that of the likelier one.
+ */
+async function showEither(
+  text: string,
+  showFunction: () => Promise<void>,
+  showRun: () => Promise<void>,
+): Promise<void> {
+  refuseEmpty({ kind: 'run', text, purpose: 'read' });
+  const isId = looksLikeId(text) && text.length >= SHORTEST_ID.run;
+  let failure: CliError | undefined;
+  for (const show of isId ? [showRun, showFunction] : [showFunction, showRun]) {
+    try {
+      return await show();
+    } catch (error) {
+      if (!(error instanceof CliError) || error.exitCode !== EXIT.NOT_FOUND) throw error;
+      if (show === (looksLikeId(text) ? showRun : showFunction)) failure = error;
+    }
+  }
+  throw failure;
 }
 
 interface LogsFlags extends ApiFlags, RangeFlags {
@@ -62,14 +92,7 @@ interface LogsFlags extends ApiFlags, RangeFlags {
   readonly follow: boolean;
 }
 
-async function followOutput(wanted: string, flags: LogsFlags): Promise<void> {
-  const client = makeClient(flags);
-  const found = await findRun(client, wanted, 'read').catch((error: unknown) => {
-    // New users often give a function's name here.
-    if (error instanceof ApiFailure && error.code === 'NOT_FOUND' && /[^0-9a-f]/.test(wanted))
-      error.message += `; for a function, use --function ${wanted}`;
-    throw error;
-  });
+async function followOutput(client: ApiClient, found: RunDetail, flags: LogsFlags): Promise<void> {
   const { run_id: id } = found;
   // A build writes all its output to standard error.
   const stream = flags.stderr || found.purpose === 'build' ? 'stderr' : 'stdout';

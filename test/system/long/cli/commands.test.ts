@@ -351,20 +351,20 @@ describe('other commands', () => {
   });
 
   test('logs passes the output through, and its exit code reflects the state of the run', async () => {
-    const { exitCode, stdout, seen } = await fsched(['logs', 'run123', '--follow'], {
-      'GET /runs/run123': [200, { ...run, state: 'failed' }],
-      'GET /runs/run123/output': [200, 'line\n'],
+    const { exitCode, stdout, seen } = await fsched(['logs', '0123abcd', '--follow'], {
+      'GET /runs/0123abcd': [200, { ...run, run_id: '0123abcd', state: 'failed' }],
+      'GET /runs/0123abcd/output': [200, 'line\n'],
     });
     assert.deepEqual([exitCode, stdout], [1, 'line\n']);
-    assert.equal(seen[1]?.request, 'GET /runs/run123/output?stream=stdout&follow=true');
+    assert.equal(seen[1]?.request, 'GET /runs/0123abcd/output?stream=stdout&follow=true');
   });
 
   test('logs --follow gives up when --timeout expires, and not before', async () => {
     await using server = await serving(({ url }, response) => {
-      if (url === '/runs/run123') response.end(JSON.stringify(run));
+      if (url === '/runs/0123abcd') response.end(JSON.stringify(run));
       else response.write('begun\n');
     });
-    const args = ['logs', 'run123', '--follow', '--timeout', '300ms', '--api', server.url];
+    const args = ['logs', '0123abcd', '--follow', '--timeout', '300ms', '--api', server.url];
     const { exitCode, stdout, stderr } = await bundle.run(args);
     assert.deepEqual([exitCode, stdout], [7, 'begun\n'], stderr);
     assert.match(stderr, /within 300 ms/);

@@ -146,7 +146,7 @@ const COMMANDS = [
   'submit sort',
   'submit sort --wait 5s',
   'run sort 1000',
-  'logs run123',
+  'logs 0123abcd',
   'watch run123',
   'events',
   'token list',
@@ -158,7 +158,7 @@ const PRINTS_OUTPUT = new Set([
   'submit sort',
   'submit sort --wait 5s',
   'run sort 1000',
-  'logs run123',
+  'logs 0123abcd',
   'watch run123',
 ]);
 
@@ -243,7 +243,7 @@ describe('untrusted output', { skip: hasTerminal ? false : 'there is no working 
 
   test('untrusted output reaches a pipe byte for byte', async () => {
     Object.assign(hostile, { numbers: false, refuses: false });
-    assert.equal((await bundle.run(['logs', 'run123', '--api', hostile.url])).stdout, `out${ESCAPES}`);
+    assert.equal((await bundle.run(['logs', '0123abcd', '--api', hostile.url])).stdout, `out${ESCAPES}`);
     const piped = await bundle.run(['run', 'sort', '1', '--api', hostile.url]);
     assert.equal(piped.stdout, `${result.stdout}${ESCAPES}`);
   });
