@@ -133,5 +133,6 @@ function describeHandler(
 ): string {
   if (runtime === 'http' && name === 'site') return 'static site';
   if (runtime === 'http') return serve === undefined ? 'workers only' : 'web server';
-  return runtime === 'provided' ? `Lambda bootstrap with _HANDLER=${name}` : `handler ${name} in ${file}`;
+  if (runtime === 'provided') return `Lambda bootstrap with _HANDLER=${name}`;
+  return name === 'handler' ? `handler in ${file}` : `handler ${name} in ${file}`;
 }
