@@ -18,7 +18,7 @@ function pagesIn(folder: string, first: string): readonly string[] {
 
 export const SECTIONS: readonly Section[] = Object.entries({
   Start: ['README.md', ...pagesIn('start', 'tutorial installation lambda heroku')],
-  Deploy: pagesIn('deploy', 'deploying detection dependencies secrets stages versions projects'),
+  Deploy: pagesIn('deploy', 'deploying detection dependencies secrets stages versions ci projects'),
   Write: pagesIn('write', 'handlers servers static-sites volumes workers django images programs runtimes'),
   Call: pagesIn(
     'call',
