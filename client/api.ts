@@ -478,7 +478,7 @@ export type Caller = {
   /** Name of the token, user or node. */
   who: string;
   /** The caller's permissions. */
-  scope: "invoke" | "read" | "submit" | "operate" | "admin";
+  scope: "invoke" | "read" | "submit" | "deploy" | "operate" | "admin";
   tenant: string | null;
 };
 
@@ -766,7 +766,7 @@ export type DeployRequest = {
   verify?: boolean | undefined;
   /** Resolve the dependencies again, even if their declaration is unchanged. */
   upgrade?: boolean | undefined;
-  /** Keep the previous version's settings, variables and secrets, unless this request or fsched.json gives them. Keeping a secret needs the scope `operate`. Default: false. */
+  /** Keep the previous version's settings, variables and secrets, unless this request or fsched.json gives them. Keeping a secret needs the scope `deploy`. Default: false. */
   keep_settings?: boolean | undefined;
 };
 
@@ -3830,7 +3830,7 @@ export type Token = {
   kind: "api" | "join";
   name: string;
   state: "active" | "used_up" | "expired" | "revoked";
-  scope: "invoke" | "read" | "submit" | "operate" | "admin" | null;
+  scope: "invoke" | "read" | "submit" | "deploy" | "operate" | "admin" | null;
   tenant: string | null;
   /** The functions that may be called: NAME, NAME@ALIAS, NAME@VERSION or NAME@*, after TENANT/ for a function of another tenant. */
   calls?: Array<string> | undefined;
@@ -3856,7 +3856,7 @@ export type TokenRequest = {
   /** Display name of the token. */
   name?: string | undefined;
   /** Permissions of an API token. Default: submit. */
-  scope?: "invoke" | "read" | "submit" | "operate" | "admin" | undefined;
+  scope?: "invoke" | "read" | "submit" | "deploy" | "operate" | "admin" | undefined;
   /** The tenant that an API token is restricted to. Default: all tenants. */
   tenant?: string | undefined;
   /** With the scope invoke: the only functions that the token may call. Default: all. */
@@ -4379,7 +4379,7 @@ export type Paths = {
         200: JsonBody<FunctionResources>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
-    /** Change settings of a function. Creates a version from the stored code, dependencies, secrets and settings of the newest one. An absent field stays, and null removes it. Concurrent updates apply one after the other. Keeping a secret needs the scope `operate`. It is verified and polled like POST /functions. */
+    /** Change settings of a function. Creates a version from the stored code, dependencies, secrets and settings of the newest one. An absent field stays, and null removes it. Concurrent updates apply one after the other. Keeping a secret needs the scope `deploy`. It is verified and polled like POST /functions. */
     patch: {
       parameters: {
         path: {
@@ -5433,7 +5433,7 @@ export type Paths = {
     };
   };
   "/domains/{name}": {
-    /** Add a custom domain or change its target. The tenant needs a grant for the name. The target's URL or routes decide who may call the domain. */
+    /** Add a custom domain or change its target. The tenant needs a grant for the name. On a cluster without tenants, an admin's request adds that grant. The target's URL or routes decide who may call the domain. */
     put: {
       parameters: {
         path: {
