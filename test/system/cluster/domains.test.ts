@@ -31,7 +31,13 @@ test('a custom domain is served by every node, and survives a backup', async (t)
   user.write({ 'web.py': HANDLER });
   await user.ok('deploy', 'web.py', '--url', 'public');
 
-  await t.test('a domain needs a grant, and is served as soon as it is added', async () => {
+  await t.test('without tenants, an admin needs no grant', async () => {
+    await user.ok('domains', 'add', 'first.example.org', 'web');
+    assert.equal((await visit(other, 'first.example.org'))[1], 'first.example.org 1');
+  });
+
+  await t.test('with tenants, a domain needs a grant, and is served as soon as it is added', async () => {
+    await user.ok('tenants', 'set', 'acme');
     assert.match(await user.fails(5, 'domains', 'add', 'shop.example.com', 'web'), /fsched domains\s+allow/);
     await user.ok('domains', 'allow', '*.example.com', 'default');
     await user.ok('domains', 'add', 'Shop.Example.com.', 'web');
