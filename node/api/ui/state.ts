@@ -34,7 +34,7 @@ export function togglePause(): void {
 /** The run under the pointer, which is highlighted wherever it is drawn. */
 export const pointedRun = signal<string | null>(null);
 
-const SCOPES = ['read', 'submit', 'operate', 'admin'];
+const SCOPES = ['read', 'submit', 'deploy', 'operate', 'admin'];
 const may = (scope: string) =>
   computed(() => SCOPES.indexOf(caller.value?.scope ?? '') >= SCOPES.indexOf(scope));
 export const maySubmit = may('submit');

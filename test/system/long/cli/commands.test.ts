@@ -99,8 +99,8 @@ describe('other commands', () => {
       'PUT /tenants/acme.web': [200, tenant],
     } as const;
     const listed = await fsched(['tenants'], answers);
-    assert.match(listed.stdout, /TENANT +WEIGHT +RUNS +WAYS +QUEUED +TODAY +FILES/);
-    assert.match(listed.stdout, /acme\.web +3 +2 of 8 +7 +1 +12 of 5000 +2 KiB of 2 GiB/);
+    assert.match(listed.stdout, /TENANT +WEIGHT +RUNS +WAYS +QUEUED +TODAY +CALLS +CPU +MEMORY +FILES/);
+    assert.match(listed.stdout, /acme\.web +3 +2 of 8 +7 +1 +12 of 5000 +\d+ +0 s +2 KiB of 2 GiB/);
     const { seen, exitCode } = await fsched(
       ['tenants', 'set', 'acme.web', '--runs', 'none', '--ways', '5'],
       answers,

@@ -58,7 +58,8 @@ describe('tokens', () => {
     for (const { route, method, path, needed, isOpen } of ROUTES) {
       for (const [rank, scope] of SCOPES.entries()) {
         const reply = await rest.call(method, path, method === 'POST' ? {} : undefined, headers[scope]);
-        const fits = isOpen || rank >= SCOPES.indexOf(needed as Scope);
+        const fits =
+          isOpen || (needed === 'invoke' ? scope !== 'read' : rank >= SCOPES.indexOf(needed as Scope));
         assert.equal([401, 403].includes(reply.status), !fits, `${route} with ${scope}: ${reply.status}`);
         if (fits) continue;
         assert.equal(reply.status, 403, route);

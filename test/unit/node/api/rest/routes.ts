@@ -108,7 +108,7 @@ export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {
   'POST /files': 'submit',
   'POST /functions': 'submit',
   'POST /functions/{name}/exec': 'operate',
-  'POST /functions/{name}/invoke': 'submit',
+  'POST /functions/{name}/invoke': 'invoke',
   'POST /functions/{name}/rollback': 'submit',
   'POST /functions/{name}/volume-plan': 'submit',
   'POST /predictor/model/select': 'operate',
