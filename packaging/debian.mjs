@@ -67,6 +67,7 @@ function dropForeign(folder) {
     `launcher-${other[0]}`,
     `sandbox/lambda-bridge-${other[0]}`,
     `sandbox/server-bridge-${other[0]}`,
+    `sandbox/restart-${other[0]}.so`,
     `onepass/onepass-${other[1]}-linux`,
   ])
     rmSync(join(folder, 'dist', name), { force: true });

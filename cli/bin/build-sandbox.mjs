@@ -44,12 +44,13 @@ async function bundle(source, directory) {
 
 const filesIn = (folder) => readdirSync(join(root, folder)).map((name) => join(root, folder, name));
 
-/** Returns the source files of each C bridge program, keyed by the program's name. */
+/** Returns the source files of each C program or library, keyed by its name. */
 function bridges() {
   const lambda = filesIn('node/code/runtimes/provided');
   const shared = lambda.filter((path) => !['main.c', 'calls.c'].includes(basename(path)));
   return {
     'lambda-bridge': lambda,
+    'restart.so': [join(root, 'node/worker/launcher/restart.c')],
     'server-bridge': [
       ...shared,
       ...filesIn('node/code/runtimes/http'),
@@ -64,7 +65,7 @@ async function buildBridge(name, inputs, directory) {
   const changedAt = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
   const built = [];
   for (const [architecture, compiler] of Object.entries(CROSS_COMPILERS)) {
-    const output = join(directory, `${name}-${architecture}`);
+    const output = join(directory, name.replace(/^[\w-]+/, `$&-${architecture}`));
     try {
       if (inputs.some((path) => changedAt(path) >= changedAt(output)))
         await compileProgram(

@@ -29,12 +29,14 @@ export const SOURCES = [
 export const HEADERS = ['launcher.h', 'runs.h', 'dialer.h', 'supervisor.h'];
 /** Static linking is tried first. Without a static C library, the program is linked dynamically. */
 const FLAGS = ['-std=gnu11', '-O2', '-s'];
+const LIBRARY_FLAGS = ['-shared', '-fPIC', '-nostdlib', '-fno-stack-protector'];
 export const CROSS_COMPILERS = { x64: 'x86_64-linux-gnu-gcc', arm64: 'aarch64-linux-gnu-gcc' };
 const LIMIT_MS = 60_000;
 
 /**
  * Compiles C files and replaces `output` atomically.
  * @param compiler a command such as `cc`
+ * @param output ends with `.so` for a library, which is linked against nothing
  * @throws if the compiler is missing or fails
  */
 export async function compileProgram(
@@ -45,9 +47,8 @@ export async function compileProgram(
   const draft = `${output}.${randomUUID()}.tmp`;
   const options = { timeout: LIMIT_MS };
   try {
-    await run(compiler, [...FLAGS, '-static', '-o', draft, ...files], options).catch(() =>
-      run(compiler, [...FLAGS, '-o', draft, ...files], options),
-    );
+    const link = (...flags: string[]) => run(compiler, [...FLAGS, ...flags, '-o', draft, ...files], options);
+    await (output.endsWith('.so') ? link(...LIBRARY_FLAGS) : link('-static').catch(() => link()));
     await rename(draft, output);
   } finally {
     await rm(draft, { force: true });

@@ -59,6 +59,7 @@ const struct sock_fprog CONFINING_FILTER = {sizeof rules / sizeof *rules, rules}
 union address {
   struct sockaddr any;
   struct sockaddr_in v4;
+  struct sockaddr_in6 v6;
   struct sockaddr_un local;
   struct sockaddr_storage storage;
 };
@@ -115,6 +116,11 @@ static int bind_to_path(const struct target *target, const union address *addres
   return error;
 }
 
+static int is_loopback(const union address *address) {
+  if (address->any.sa_family == AF_INET6) return IN6_IS_ADDR_LOOPBACK(&address->v6.sin6_addr);
+  return ntohl(address->v4.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+}
+
 static int execute_bind(struct target *target) {
   const struct seccomp_notif *call = target->call;
   union address address = {0};
@@ -126,6 +132,8 @@ static int execute_bind(struct target *target) {
     if (address.local.sun_path[0] != 0) return bind_to_path(target, &address, length);
     if (!is_in_private_network(target->fd)) return EPERM;
   } else if (is_inet(target->fd) && option_of(target->fd, SO_TYPE) != SOCK_STREAM) {
+    /* This is a server for the program itself, which would never get a datagram. */
+    if (address.v4.sin_port != 0 && is_loopback(&address)) return EACCES;
     /* Resolvers bind random ports, and then need the node's network. The kernel chooses one for them. */
     address.v4.sin_port = 0;
   } else if (is_inet(target->fd) && address.v4.sin_port != 0) {

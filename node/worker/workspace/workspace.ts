@@ -28,6 +28,7 @@ import { isFilledByDriver, layoutStep } from './layout.ts';
 import { networkStep } from './network.ts';
 import { outputsStep } from './outputs.ts';
 import { programStep } from './program.ts';
+import { restartStep } from './restart.ts';
 import { withRevision } from './runtime.ts';
 import {
   type LaunchPlan,
@@ -98,6 +99,7 @@ const STEPS: readonly StepFactory[] = [
   instrumentStep,
   secretsStep,
   variablesStep,
+  restartStep,
   // This comes last, because the previous version stops for it.
   volumesStep,
 ];
