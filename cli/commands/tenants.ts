@@ -121,7 +121,11 @@ async function set(name: string, flags: SetFlags): Promise<void> {
   if (body.network && made.network === undefined)
     throw new CliError(EXIT.FAILED, 'the cluster does not support network rules: upgrade all its nodes');
   show(flags, made, (tenant) => [
-    ...formatTable([tenant], TENANT_COLUMNS),
+    // Only a listing measures the memory.
+    ...formatTable(
+      [tenant],
+      TENANT_COLUMNS.filter(({ title }) => title !== 'MEMORY'),
+    ),
     ...describeRetention(tenant),
     ...describeNetwork(tenant, tenants),
   ]);

@@ -53,8 +53,9 @@ export const createCommands = (table: string, group: number): string[] => [
   `add set ${table} logged { type uid; flags dynamic, timeout; timeout 1m; size 65535; }`,
   `add chain ${table} refuse`,
   `add rule ${table} refuse update @logged { meta skuid limit rate 5/second burst 20 packets } log group ${group} queue-threshold 1`,
-  `add rule ${table} refuse meta l4proto tcp reject with tcp reset`,
-  // A dropped datagram fails the call that sent it.
+  `add rule ${table} refuse tcp flags & syn == syn reject with tcp reset`,
+  // A dropped datagram fails the call that sent it. The firewall aborts an open connection, which unlike a reset from
+  // here also tells the peer.
   `add rule ${table} refuse drop`,
   `add chain ${table} output { type filter hook output priority ${PRIORITY}; }`,
   `add rule ${table} output meta skuid vmap @users`,

@@ -15,7 +15,7 @@ import { NetworkMatrix, RULES } from '../../support/network-matrix.ts';
 import { NO_SERVER_SANDBOX } from '../../support/server-sandbox.ts';
 
 /** Evaluates an expression. Its sockets stay open in `kept`. */
-const SHELL = `import errno, os, socket, subprocess
+const SHELL = `import errno, os, signal, socket, subprocess
 from socket import *
 kept = {}
 def dial(host, port): return kept.__setitem__(port, create_connection((host, port), 60)) or "reached"
@@ -25,6 +25,17 @@ def bound(address, family=AF_INET, kind=SOCK_STREAM, share=0):
     own.bind(address)
     if kind == SOCK_STREAM: own.listen()
     return own
+def under_signals():
+    signal.signal(signal.SIGALRM, lambda *_: None)
+    signal.setitimer(signal.ITIMER_REAL, 0.0002, 0.0002)
+    try:
+        for _ in range(1000):
+            with create_connection(("127.0.0.1", ${OWN_PORTS.acme})) as link, socket(AF_UNIX) as own:
+                link.send(b"x")
+                own.bind("")
+                own.listen()
+    finally: signal.setitimer(signal.ITIMER_REAL, 0)
+    return "unharmed"
 def handler(event, context):
     try: return eval(event)
     except OSError as error: return errno.errorcode.get(error.errno, str(error))
@@ -116,6 +127,25 @@ testOnLoopback("tenants' network rules", options, async (t) => {
     assert.equal(await evaluate(echo, 'beta'), 'x');
   });
 
+  await t.test('a narrowed rule also closes a busy connection at the far end', async () => {
+    await using server = createServer().listen(7101, '127.0.0.1');
+    await setRules('beta', '+127.0.0.1:7101');
+    const accepted = once(server, 'connection');
+    await eventually('the new rule', async () => (await dial('127.0.0.1', 7101, 'beta')) === 'reached');
+    const [peer] = (await accepted) as [Socket];
+    using _open = { [Symbol.dispose]: () => peer.destroy() };
+    peer.on('error', () => undefined).resume();
+    const busy = evaluate('all(kept[7101].send(b"x") for _ in iter(int, 1))', 'beta');
+    await once(peer, 'data');
+    await setRules('beta', RULES.beta);
+    assert.match(await busy, /^E(CONN|PIPE)/);
+    await eventually('the end of the connection', () => peer.closed);
+  });
+
+  await t.test('signals break no call that the supervisor handles', async () => {
+    assert.equal(await evaluate('under_signals()'), 'unharmed');
+  });
+
   await t.test('a sub-tenant gets only what its parent has too', async () => {
     await setRules('beta.team', `public,127.0.0.1:${OWN_PORTS.beta},127.0.0.1:${OWN_PORTS.acme}`);
     await deployShell('beta.team');
@@ -134,6 +164,7 @@ testOnLoopback("tenants' network rules", options, async (t) => {
     await using server = createServer().listen(7200);
     await once(server, 'listening');
     assert.notEqual(await evaluate('bound(("0.0.0.0", 7201), kind=SOCK_DGRAM).getsockname()[1]'), 7201);
+    assert.equal(await evaluate('bound(("127.0.0.1", 7201), kind=SOCK_DGRAM)'), 'EACCES');
     await using datagrams = createSocket('udp4').bind(7201);
     await once(datagrams, 'listening');
   });

@@ -68,7 +68,7 @@ test('a table has an owner, and limits its log apart from the refusal itself', (
   const [log = '', ...verdicts] = commands.filter((each) => each.startsWith('add rule t refuse '));
   assert.match(log, /limit rate .* log group 9 /);
   assert.deepEqual(verdicts, [
-    'add rule t refuse meta l4proto tcp reject with tcp reset',
+    'add rule t refuse tcp flags & syn == syn reject with tcp reset',
     'add rule t refuse drop',
   ]);
 });
