@@ -45,7 +45,7 @@ export class WebhookService {
       ...(wanted.functionName !== null && { tenant: tenantOf(wanted) }),
       ...(wanted.events === 'problems' && { format: wanted.format ?? formatOf(wanted.url) }),
     };
-    const refusal = checkEvents({ ...wanted, secret }) ?? this.#checkState(request);
+    const refusal = this.#checkState(request);
     if (refusal !== null) return refusal;
     const id = random.id();
     const secrets = await secretService.seal(
@@ -95,18 +95,6 @@ export class WebhookService {
     const gate = requireFeature('tenantNames', this.#deps);
     return gate.ok ? null : gate;
   }
-}
-
-function checkEvents({ events, format, functionName, secret }: WebhookRequest): Answer<never> | null {
-  if (events === undefined && secret === null)
-    return badRequest(
-      'a webhook for finished runs needs a secret: create one with "openssl rand -base64 32"',
-    );
-  if (events !== 'problems' && format !== undefined)
-    return badRequest('only a webhook for problems has a format');
-  if (events === 'heartbeat' && functionName !== null)
-    return badRequest('a heartbeat is for the whole cluster: omit the function');
-  return null;
 }
 
 const INITIAL_STATE = { pending: [], lastSentAtMs: null, lastGivenUp: null, trouble: null };

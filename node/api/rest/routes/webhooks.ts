@@ -1,6 +1,7 @@
 /** Routes for webhooks, which are notified of finished runs or of problems. */
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import type { WebhookRequest } from '../../../master/requests.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
   presentWebhook,
@@ -44,6 +45,7 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
     handler: async (request, reply) => {
       checkUrl(request.body.url);
       const wanted = toWebhookRequest(request.body, tenantAccessOf(request).within);
+      checkEvents(wanted);
       const made = await backend.createWebhook(wanted, callerName(request));
       return reply.code(201).send(presentWebhook(unwrap(made)));
     },
@@ -59,6 +61,16 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
     handler: async (request) =>
       presentWebhook(unwrap(await backend.deleteWebhook(qualify(request, request.params.name)))),
   });
+}
+
+function checkEvents({ events, format, functionName, secret }: WebhookRequest): void {
+  const invalid = (why: string): ApiError => new ApiError('BAD_REQUEST', why);
+  if (events === undefined && secret === null)
+    throw invalid('a webhook for finished runs needs a "secret": create one with "openssl rand -base64 32"');
+  if (events !== 'problems' && format !== undefined)
+    throw invalid('only a webhook for problems has a format');
+  if (events === 'heartbeat' && functionName !== null)
+    throw invalid('a heartbeat is for the whole cluster: omit the function');
 }
 
 /** Requires an HTTP(S) URL without credentials, which would be visible to anyone who can list webhooks. */

@@ -56,6 +56,9 @@ test('an invalid webhook URL or secret is refused without echoing the secret', a
     { url: `https://example.com/${'x'.repeat(2048)}` },
     { secret: 'too-short-a-secret' },
     { secret: undefined },
+    { secret: undefined, events: 'runs' },
+    { format: 'slack' },
+    { events: 'heartbeat', function_name: 'sort' },
   ]) {
     const refused = await rest.call('POST', '/webhooks', { ...BODY, ...changes });
     assert.equal(refused.status, 400, `${JSON.stringify(changes)}: ${refused.text}`);

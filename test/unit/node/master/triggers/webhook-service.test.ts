@@ -115,9 +115,6 @@ test('a webhook for problems needs its feature level but no secret, and takes it
   const wanted = { events: 'problems', url: 'https://ntfy.sh/topic', secret: null } as const;
   assert.equal(codeOf(await create(wanted)), 'CONFLICT');
   apply({ type: 'feature-level', level: FEATURES.notifications.level, members: [] });
-  assert.equal(codeOf(await create({ secret: null })), 'BAD_REQUEST');
-  assert.equal(codeOf(await create({ format: 'slack' })), 'BAD_REQUEST');
-  assert.equal(codeOf(await create({ events: 'heartbeat', functionName: TASK.name })), 'BAD_REQUEST');
   await create(wanted);
   await create({ ...wanted, name: 'own', format: 'json' });
   assert.deepEqual(
