@@ -12,8 +12,12 @@ import { AS_SHIPPED, TestCluster } from '../support/daemon-process.ts';
 import { FunctionUser } from '../support/function-user.ts';
 import { UNSHARE } from '../support/loopback-only.ts';
 import { startRedis } from '../support/redis.ts';
+import { TenantCaller } from '../support/tenant-caller.ts';
 
-const ROUNDS = Number(process.argv[2] ?? 21);
+const ROUNDS = Number(process.argv[2] ?? 31);
+/** Cold starts vary by far more than the few milliseconds in question. */
+const COLD_ROUNDS = 5 * ROUNDS;
+const EMPTY_HANDLER = 'def handler(event, context): return 0\n';
 /** Each measurement returns its median in milliseconds. A local client runs this same file. */
 const PROGRAM = String.raw`import http.client, os, socket, statistics, sys, time
 def timed(step, count):
@@ -69,13 +73,18 @@ async function invoke(tenant: string, name: string, what: string): Promise<numbe
 }
 
 let deployed = 0;
-async function coldMs(tenant: string, ...flags: string[]): Promise<number> {
+async function coldMs(tenant: string, settings: object = {}): Promise<number> {
   const name = `cold-${deployed++}`;
-  await deploy(tenant, name, '--no-verify', ...flags);
-  await setTimeout(300);
+  const api = new TenantCaller(node, { actsFor: tenant });
+  const headers = { 'fsched-tenant': tenant, 'content-type': 'application/octet-stream' };
+  const { sha256 } = (await node.post('/files', EMPTY_HANDLER, headers)).json;
+  await api.ok('POST', '/functions', { name, sha256, file_name: 'app.py', verify: false, ...settings });
+  await setTimeout(100);
   const startedAt = performance.now();
   await invoke(tenant, name, 'int');
-  return performance.now() - startedAt;
+  const elapsedMs = performance.now() - startedAt;
+  await api.ok('DELETE', `/functions/${name}`);
+  return elapsedMs;
 }
 
 async function localCallMs(): Promise<number> {
@@ -83,9 +92,14 @@ async function localCallMs(): Promise<number> {
   return Number((await promisify(execFile)('python3', [join(user.directory, 'app.py')], { env })).stdout);
 }
 
-async function compare(figure: string, baseline: () => Promise<number>, ours: () => Promise<number>) {
+async function compare(
+  figure: string,
+  baseline: () => Promise<number>,
+  ours: () => Promise<number>,
+  rounds = ROUNDS,
+) {
   const sides = [baseline, ours].map((measure) => ({ measure, samples: [] as number[] }));
-  for (let round = 0; round < ROUNDS; round++)
+  for (let round = 0; round < rounds; round++)
     for (const { measure, samples } of round % 2 ? sides : sides.toReversed()) samples.push(await measure());
   const [baseMs = 0, ms = 0] = sides.map(({ samples }) => median(samples));
   const rounded = (value: number): number => Number(value.toPrecision(3));
@@ -95,11 +109,12 @@ async function compare(figure: string, baseline: () => Promise<number>, ours: ()
 for (const tenant of ['open', 'ruled']) await deploy(tenant, 'client', '--network');
 await deploy('open', 'callee');
 await deploy('open', 'caller', '--calls', 'callee');
-const underRules = (figure: string, measure: (tenant: string) => Promise<number>) =>
+const underRules = (figure: string, measure: (tenant: string) => Promise<number>, rounds?: number) =>
   compare(
     `${figure}: rules against the host's network`,
     () => measure('open'),
     () => measure('ruled'),
+    rounds,
   );
 console.table([
   await underRules('Redis round trip', (tenant) => invoke(tenant, 'client', 'round_trip')),
@@ -107,10 +122,11 @@ console.table([
   await compare('call: from a function against a local client', localCallMs, () =>
     invoke('open', 'caller', 'call'),
   ),
-  await underRules('cold start', (tenant) => coldMs(tenant, '--network')),
+  await underRules('cold start', (tenant) => coldMs(tenant, { network: true }), COLD_ROUNDS),
   await compare(
     'cold start: with --calls against without',
     () => coldMs('open'),
-    () => coldMs('open', '--calls', 'callee'),
+    () => coldMs('open', { calls: ['callee'] }),
+    COLD_ROUNDS,
   ),
 ]);
