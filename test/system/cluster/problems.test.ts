@@ -87,9 +87,9 @@ test('problems are reported once, also across a failover, and so is their end', 
     ),
   );
 
-  const [{ node: host }] = (await user.json('volume', 'list', '--tenant', 'acme')).volumes;
-  const lost =
-    cluster.nodes.find((each) => each !== node && ![each.name, each.peer].includes(host)) ?? assert.fail();
+  const [{ node_id: host }] = (await user.json('volume', 'list', '--tenant', 'acme')).volumes;
+  const keeper = cluster.nodes.find(({ peer }) => peer === host) ?? assert.fail('no node has the volume');
+  const lost = cluster.nodes.find((each) => each !== node && each !== keeper) ?? assert.fail();
   await eventually('the commit of each message', async () => {
     const { webhooks } = await user.json('webhook', 'list');
     const last = Math.max(...bodiesOf('/all').map(({ timestamp }) => Date.parse(timestamp)));

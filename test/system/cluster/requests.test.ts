@@ -20,6 +20,51 @@ describe('requests to a real node', () => {
   const submit = (body: unknown, query = ''): ReturnType<DaemonProcess['post']> =>
     node.post(`/submit${query}`, body);
 
+  // This test is first because it compares whole tables, which the runs of other tests can change after they end.
+  test('bad input is refused with a code and a message, and changes nothing', async () => {
+    const task = await node.upload('squares.mjs', SQUARES);
+    const run = (body: unknown): ReturnType<DaemonProcess['post']> => node.post('/controller/task/run', body);
+    const form = (fileName: string, size = 10): RequestInit => {
+      const data = new FormData();
+      data.set('file', new Blob([new Uint8Array(size)]), fileName);
+      return { method: 'POST', body: data };
+    };
+    const upload = (init: RequestInit): ReturnType<DaemonProcess['request']> =>
+      node.request('/controller/task/new', init);
+    const valid = { command: NODE, task_id: task, input_size: 1 };
+    const cases: readonly [string, number, () => ReturnType<DaemonProcess['request']>][] = [
+      ['no file', 400, () => upload({ method: 'POST', body: new FormData() })],
+      ['a path as file name', 400, () => upload(form('../../etc/passwd'))],
+      ['too large', 413, () => upload(form('large.bin', 2 * 1024 * 1024))],
+      ['missing keys', 400, () => run({ command: NODE })],
+      ['unknown task', 404, () => run({ ...valid, task_id: 'nope' })],
+      ['negative size', 400, () => run({ ...valid, input_size: -1 })],
+      ['huge size', 400, () => run({ ...valid, input_size: 1e300 })],
+      ['control characters', 400, () => run({ ...valid, command: 'sh\u0000 -c' })],
+      [
+        'not JSON',
+        400,
+        () =>
+          node.request('/controller/task/run', {
+            method: 'POST',
+            body: '{',
+            headers: { 'content-type': 'application/json' },
+          }),
+      ],
+      ['unknown run', 404, () => node.get('/runs/nope')],
+      ['unknown path', 404, () => node.get('/nope')],
+    ];
+    const before = await node.inspect();
+    for (const [what, status, ask] of cases) {
+      const reply = await ask();
+      assert.equal(reply.status, status, `${what}: ${JSON.stringify(reply.json)}`);
+      assert.ok(reply.json.message.length > 10 && typeof reply.json.code === 'string', what);
+    }
+    const after = await node.inspect();
+    assert.deepEqual(after.tables, before.tables);
+    assert.equal((await node.get('/healthz')).status, 200);
+  });
+
   test('submit finds the newest function, passes parameters, and responds with 202 or the result', async () => {
     await node.upload('echo.mjs', 'throw new Error("the older one")');
     await node.upload('echo.mjs', ECHO, { command: NODE });
@@ -163,49 +208,5 @@ describe('requests to a real node', () => {
     const { result } = (await submit({ function_name: 'loud' }, '?wait=300')).json;
     assert.equal(result.stdout.length, 1024 * 1024);
     assert.equal(result.stdout_truncated, true);
-  });
-
-  test('bad input is refused with a code and a message, and changes nothing', async () => {
-    const task = await node.upload('squares.mjs', SQUARES);
-    const run = (body: unknown): ReturnType<DaemonProcess['post']> => node.post('/controller/task/run', body);
-    const form = (fileName: string, size = 10): RequestInit => {
-      const data = new FormData();
-      data.set('file', new Blob([new Uint8Array(size)]), fileName);
-      return { method: 'POST', body: data };
-    };
-    const upload = (init: RequestInit): ReturnType<DaemonProcess['request']> =>
-      node.request('/controller/task/new', init);
-    const valid = { command: NODE, task_id: task, input_size: 1 };
-    const cases: readonly [string, number, () => ReturnType<DaemonProcess['request']>][] = [
-      ['no file', 400, () => upload({ method: 'POST', body: new FormData() })],
-      ['a path as file name', 400, () => upload(form('../../etc/passwd'))],
-      ['too large', 413, () => upload(form('large.bin', 2 * 1024 * 1024))],
-      ['missing keys', 400, () => run({ command: NODE })],
-      ['unknown task', 404, () => run({ ...valid, task_id: 'nope' })],
-      ['negative size', 400, () => run({ ...valid, input_size: -1 })],
-      ['huge size', 400, () => run({ ...valid, input_size: 1e300 })],
-      ['control characters', 400, () => run({ ...valid, command: 'sh\u0000 -c' })],
-      [
-        'not JSON',
-        400,
-        () =>
-          node.request('/controller/task/run', {
-            method: 'POST',
-            body: '{',
-            headers: { 'content-type': 'application/json' },
-          }),
-      ],
-      ['unknown run', 404, () => node.get('/runs/nope')],
-      ['unknown path', 404, () => node.get('/nope')],
-    ];
-    const before = await node.inspect();
-    for (const [what, status, ask] of cases) {
-      const reply = await ask();
-      assert.equal(reply.status, status, `${what}: ${JSON.stringify(reply.json)}`);
-      assert.ok(reply.json.message.length > 10 && typeof reply.json.code === 'string', what);
-    }
-    const after = await node.inspect();
-    assert.deepEqual(after.tables, before.tables);
-    assert.equal((await node.get('/healthz')).status, 200);
   });
 });
