@@ -280,6 +280,12 @@ export abstract class Borrowed {
     if (isIdle && this.slots > 0) this.#park(nowMs);
   }
 
+  /** Parks a loan that was borrowed for later calls, unless one has come. A durable run can take only a parked process. */
+  parkSpare(): void {
+    if (this.terms.mayPark && this.slots === 1 && this.calls === 0 && !this.isParked)
+      this.#park(this.deps.clock.monotonicMs());
+  }
+
   /** Sends the activity and the logs so far, if there are any. */
   report(): void {
     this.tally.account(this.#pending, this.deps.clock.monotonicMs());

@@ -119,6 +119,7 @@ export class LocalRoute {
     if (!this.#processes.includes(process)) this.#processes.push(process);
     this.#queue.dispatch();
     if (this.#queue.length > 0) this.#expectSlots();
+    else if (isSpare) process.parkSpare();
   }
 
   readonly #onRecall = (): void => this.#pause(BORROW_BACKOFF.firstMs);

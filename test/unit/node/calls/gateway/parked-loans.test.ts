@@ -106,6 +106,22 @@ test('an eviction ends a parked process, but not a call that has begun meanwhile
   assert.deepEqual([call.outcome, process.state, process.fault], ['value', 'ended', EVICTED]);
 });
 
+test('a loan for later calls is parked at once, so that it never keeps a durable run from the process', async () => {
+  using rig = await lendingSite({ runtime: 'node', concurrency: 1 });
+  rig.site.setBudget(BUDGET);
+  const gateway = rig.gateway();
+  const first = gateway.queue('first');
+  await settled();
+  rig.resident.write('first', 'value', '1');
+  await until(() => first.outcome === 'value');
+  const process = rig.pool.find(instanceWorkload(rig.dispatch), () => true) ?? assert.fail();
+  for (let step = 0; step < 30; step++) {
+    await rig.clock.pass(100);
+    assert.equal(process.isIdle, true, `after ${step + 1} steps`);
+  }
+  assert.equal(process.parkedSlots, 1);
+});
+
 test('a parked process expires', async () => {
   using rig = await parked();
   rig.site.review();
