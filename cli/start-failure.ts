@@ -15,6 +15,21 @@ export function explainStartFailure(error: unknown, config: NodeConfig): CliErro
   const find = (...codes: readonly string[]) => clues.find((clue) => codes.includes(clue.code));
   const explain = (exitCode: ExitCode, message: string) => new CliError(exitCode, message, { cause: error });
 
+  if (find('HTTPS_LISTEN_FAILED')) {
+    const subject = '--https needs ports 443 and 80';
+    if (find('EADDRINUSE'))
+      return explain(
+        EXIT.ADDRESS_IN_USE,
+        `${subject}, and one is in use: stop the web server that has it, or choose another address with --https-listen`,
+      );
+    if (find('EACCES', 'EPERM'))
+      return explain(EXIT.NO_PERMISSION, `${subject}: run the node as root, or with CAP_NET_BIND_SERVICE`);
+    if (find('EADDRNOTAVAIL', 'ENOTFOUND'))
+      return explain(
+        EXIT.START_FAILED,
+        `this machine has no address ${config.httpsListen}: choose a local one with --https-listen`,
+      );
+  }
   // These codes distinguish the REST and function URL listeners from the mesh listener.
   const urls = find('URL_LISTEN_FAILED') && config.functionUrls;
   const isRest = find('LISTEN_FAILED', 'URL_LISTEN_FAILED') !== undefined;

@@ -510,6 +510,19 @@ export type CancelRequest = {
   run_ids: Array<string>;
 };
 
+export type Certificate = {
+  /** Host name. It is stored in lower-case ASCII (Punycode), without a final dot. */
+  name: string;
+  kind: "domain" | "function_url" | "api";
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
+  tenant: string;
+  /** `pending`: the first certificate is being ordered. `failed`: it could not be obtained yet. */
+  state: "pending" | "valid" | "failed" | "expired";
+  expires_at: string | null;
+  error: string | null;
+  retry_at: string | null;
+};
+
 export type ChangedLogLevel = {
   id: string;
   /** Log level of a node. */
@@ -567,11 +580,15 @@ export type CustomDomain = {
   /** The values that the Domain attribute of a cookie may have. */
   cookie_domains: Array<string>;
   updated_at: string;
+  /** In the response to PUT: whether the master knows of a node with `--https`. `GET /domains` has the result. */
+  orders_certificate?: boolean | undefined;
 };
 
 export type CustomDomainList = {
   domains: Array<CustomDomain>;
   grants: Array<DomainGrant>;
+  /** The certificates for nodes with `--https`. Absent unless the master responds. */
+  certificates?: Array<Certificate> | undefined;
 };
 
 export type CustomDomainRequest = {

@@ -1,15 +1,22 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
-import type { CustomDomain, DomainGrant } from '../../client/index.ts';
-import { DOMAIN_STATUS } from '../../node/api/ui/shared/domain-text.ts';
+import type { Certificate, CustomDomain, DomainGrant } from '../../client/index.ts';
+import { certificateFailure, certificateState, DOMAIN_STATUS } from '../../node/api/ui/shared/domain-text.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
 import { show } from '../output.ts';
 import { type Column, formatTable, wrap } from '../table.ts';
+
+const POLL_MS = 500;
+const CERTIFICATE_WAIT_MS = 30_000;
 
 const TARGETS = `
 The target is FUNCTION, FUNCTION@ALIAS, or routes:NAME for the routes of a
 project. Its URL or routes decide who may call the domain. The tenant needs a
 grant from "fsched domains allow". On a cluster without tenants, an admin's
 command adds that grant.
+
+With --https on the nodes, the command waits up to 30 s for the certificate.
+Repeat it to try a failed order again at once.
 
 Example:
   fsched domains add shop.example.com routes:shop`;
@@ -26,7 +33,7 @@ export function registerDomains(program: Command): void {
     .description('serve functions and routes at your own host names')
     .action(list);
   withStaleOption(withApiOptions(domains.command('list')))
-    .description('list the domains, and the names that tenants may use')
+    .description('list domains, certificates and the names that tenants may use')
     .action(list);
   withApiOptions(domains.command('add <name> <target>'))
     .description('serve a target at a host name, in place of any earlier target')
@@ -51,17 +58,23 @@ const DOMAIN_COLUMNS: readonly Column<CustomDomain>[] = [
   { title: 'TARGET', value: ({ target }) => target, cut: 'end' },
   { title: 'STATUS', value: ({ status }) => DOMAIN_STATUS[status] },
 ];
+const CERTIFICATE_COLUMNS: readonly Column<Certificate>[] = [
+  { title: 'CERTIFICATE', value: ({ name }) => name, cut: 'end' },
+  { title: 'STATE', value: certificateState },
+];
 const GRANT_COLUMNS: readonly Column<DomainGrant>[] = [
   { title: 'ALLOWED NAMES', value: ({ pattern }) => pattern, cut: 'end' },
   { title: 'TENANT', value: ({ tenant }) => tenant, cut: 'end' },
 ];
 
 async function list(flags: ApiFlags): Promise<void> {
-  show(flags, await makeClient(flags).get('/domains'), ({ domains, grants }) => [
+  show(flags, await makeClient(flags).get('/domains'), ({ domains, grants, certificates = [] }) => [
     ...(domains.length === 0
       ? ['no domains; run: fsched domains add NAME TARGET']
       : formatTable(domains, DOMAIN_COLUMNS)),
     '',
+    ...(certificates.length === 0 ? [] : [...formatTable(certificates, CERTIFICATE_COLUMNS), '']),
+    ...certificates.flatMap((each) => certificateFailure(each) ?? []).flatMap((text) => [...wrap(text), '']),
     ...(grants.length === 0
       ? ['no names are allowed; an admin can run: fsched domains allow PATTERN TENANT']
       : formatTable(grants, GRANT_COLUMNS)),
@@ -70,10 +83,38 @@ async function list(flags: ApiFlags): Promise<void> {
 
 async function add(name: string, target: string, flags: ApiFlags): Promise<void> {
   const added = await makeClient(flags).put('/domains/{name}', { path: { name }, body: { target } });
+  const certificate =
+    added.orders_certificate && !flags.json ? await awaitCertificate(added.name, flags) : undefined;
   show(flags, added, ({ target_url: url }) => [
     ...wrap(`${added.name} serves ${added.target}${url === null ? '' : `, with the access rules of ${url}`}`),
-    'point its DNS record at nodes started with --function-urls, or at their proxy',
+    ...describeHttps(added.name, certificate).flatMap((text) => wrap(text)),
   ]);
+}
+
+/** Returns undefined if no node has asked for the certificate. */
+async function awaitCertificate(name: string, flags: ApiFlags): Promise<Certificate | undefined> {
+  const client = makeClient(flags);
+  for (let waitedMs = 0; ; waitedMs += POLL_MS) {
+    const { certificates } = await client.get('/domains');
+    const found = certificates?.find((each) => each.name === name);
+    if ((found && found.state !== 'pending') || waitedMs >= CERTIFICATE_WAIT_MS) return found;
+    await sleep(POLL_MS);
+  }
+}
+
+function describeHttps(name: string, certificate: Certificate | undefined): string[] {
+  if (certificate === undefined)
+    return ['point its DNS record at nodes started with --https or --function-urls, or at their proxy'];
+  if (certificate.state === 'valid')
+    return [`https://${name} has a certificate, ${certificateState(certificate)}`];
+  const failure = certificateFailure(certificate);
+  return failure === null
+    ? [`https://${name} does not work yet: its certificate is being ordered; see "fsched domains list"`]
+    : [
+        `https://${name} does not work yet, because it has no valid certificate`,
+        failure,
+        'fix the cause, and repeat this command',
+      ];
 }
 
 async function remove(name: string, flags: ApiFlags): Promise<void> {

@@ -2,13 +2,17 @@
 
 import type { NodeId } from '../../protocols/schema/fields.ts';
 import type { Findings } from '../../protocols/schema/problem.ts';
+import { describeHost } from '../api/rest/control/hosts.ts';
 import { LocalCallers, trustedUsers } from '../api/rest/local-callers.ts';
 import { createRestServer } from '../api/rest/server.ts';
 import { createBackend } from '../api/service/backend.ts';
 import { invite } from '../api/service/invitation.ts';
 import { findProblems } from '../api/service/problems.ts';
+import { ServedCertificates } from '../api/service/served-certificates.ts';
 import { TokenAuthenticator } from '../api/service/token-auth.ts';
+import type { Cancel } from '../base/lib/ports.ts';
 import { VERSION } from '../base/lib/version.ts';
+import { isPublicDomain } from '../base/net/domain-names.ts';
 import { readOpenFilesLimit } from '../base/os/open-files.ts';
 import { connectionsFor } from '../calls/http/connections.ts';
 import type { TlsFiles } from '../calls/http/tls.ts';
@@ -22,6 +26,7 @@ import type { InvocationParts } from './invocations.ts';
 import type { MasterParts } from './master.ts';
 import type { MembershipParts } from './membership.ts';
 import type { StorageParts } from './storage.ts';
+import { changesCalls } from './stored-state.ts';
 import type { SyncParts } from './sync.ts';
 
 export type ApiParts = ReturnType<typeof createApi>;
@@ -82,14 +87,25 @@ export function createApi(
   const callers = new LocalCallers({ trusted }, { owners: loopback });
   // A gateway inside the daemon shares its descriptors.
   const openFiles = readOpenFilesLimit() / (config.gateways === 0 ? 2 : 1);
+  const { apiDomain } = config;
+  const names = {
+    functionUrls: config.functionUrls && { ...config.functionUrls, domain: config.functionDomain },
+    https: config.https ? { host: config.httpsListen, apiDomain } : null,
+    // A request under an allowed name never counts as a local user's.
+    allowedHosts: [...config.allowedHost, ...(apiDomain === null ? [] : [apiDomain])],
+  };
+  const isServed = async (name: string): Promise<boolean> => {
+    const host = await describeHost(backend, names, name);
+    return host.ok && host.value.type !== 'refused';
+  };
+  const certificates = config.https ? serveCertificates(context, parts, isServed) : undefined;
   const rest = createRestServer(
     {
       ...config.rest,
       ...connectionsFor(openFiles),
-      functionUrls: config.functionUrls && { ...config.functionUrls, domain: config.functionDomain },
+      ...names,
       functionPublicUrl: config.functionPublicUrl,
       tls: tlsFilesOf(config),
-      allowedHosts: config.allowedHost,
       trustedProxies: config.trustedProxy,
       allowDial: config.allowDial,
       proxyTimeout: config.proxyTimeout,
@@ -101,6 +117,7 @@ export function createApi(
       ...ports,
       ...traces,
       backend,
+      certificates,
       logger: log('rest'),
       localUser: (socket) => callers.trusted(socket),
       createGateways: gatewayFactory(context, parts),
@@ -117,7 +134,37 @@ export function createApi(
     if (own === null) throw new Error('this node is no longer the master');
     return findProblems(own, { backend, clock: ports.clock, functionUrlOf: rest.functionUrlOf });
   };
-  return { backend, authenticator, rest, gateways: rest.gateways, findProblems: search };
+  return { backend, authenticator, rest, certificates, gateways: rest.gateways, findProblems: search };
+}
+
+function serveCertificates(
+  { config, clock, health, changed }: Context,
+  { stateStore, consensus, mesh, keys }: StorageParts & ClusterParts,
+  isServed: (name: string) => Promise<boolean>,
+): ServedCertificates {
+  const { acmeDirectory: directory, apiDomain, functionDomain } = config;
+  const onChange = (notify: () => void): Cancel => {
+    let { leader } = consensus.status();
+    const stops = [
+      stateStore.onApplied((command) => {
+        if (changesCalls(command) || command.type === 'certificate-put') notify();
+      }),
+      stateStore.onReplaced(notify),
+      changed.on(() => {
+        if (leader !== consensus.status().leader) notify();
+        leader = consensus.status().leader;
+      }),
+    ];
+    return () => {
+      for (const stop of stops) stop();
+    };
+  };
+  const certificates = new ServedCertificates(
+    { directory, apiDomain, functionDomain: isPublicDomain(functionDomain) ? functionDomain : null },
+    { stateStore, consensus, mesh, keys, clock, isServed, onChange },
+  );
+  health.add(() => certificates.healthWarning);
+  return certificates;
 }
 
 const tlsFilesOf = ({ tlsCert, tlsKey }: NodeConfig): TlsFiles | null =>

@@ -169,6 +169,7 @@ async function startParts(context: Context, parts: Awaited<ReturnType<typeof bui
   // `giveUp` runs early in the shutdown, so that no component waits for a log write on a full disk.
   stack.defer(() => parts.store.giveUp());
   startServices(parts.loop);
+  if (parts.certificates) startServices(parts.certificates);
   await untilServing(parts.consensus, parts.stateStore, parts.mesh.id);
 }
 

@@ -53,6 +53,7 @@ export function createMasterRole(
     watch,
     post: postBy({ timeoutMs: WEBHOOK_TIMEOUT_MS }, dialRules),
     connectBroker,
+    authority: async () => (await import('../base/net/acme.ts')).acmeAuthority(clock),
     ...later,
     ...backupParts(context, parts, later.clusterId),
     createBlobService: parts.createBlobService,
@@ -90,6 +91,7 @@ export function createMasterRole(
   health.add(() => masterLifecycle.master?.sources.healthWarning());
   health.add(() => masterLifecycle.master?.asyncEvents.deliveries.healthWarning());
   health.add(() => masterLifecycle.master?.aliases.healthWarning());
+  health.add(() => masterLifecycle.master?.certificates.healthWarning);
   health.add(() => masterLifecycle.master?.blobs.healthWarning);
   health.add(() => masterLifecycle.master?.restores.healthWarning);
   health.add(() => masterLifecycle.master?.backups.healthWarning);

@@ -45,6 +45,10 @@ import { PlanStore } from './backups/plan-store.ts';
 import { VolumeRestores } from './backups/volume-restores.ts';
 import { BudgetService } from './budgets/budget-service.ts';
 import type { LoadOptions } from './budgets/version-loader.ts';
+import {
+  CertificateService,
+  type CertificateServiceDependencies,
+} from './certificates/certificate-service.ts';
 import { Autopilot, type AutopilotOptions } from './cluster/autopilot.ts';
 import { ClockRepair } from './cluster/clock-repair.ts';
 import { LevelRaiser } from './cluster/feature-level.ts';
@@ -109,6 +113,7 @@ export interface MasterOptions
 export interface MasterDependencies
   extends Pick<WebhookSenderDependencies, 'post' | 'eventOf'>,
     Pick<ProblemNotifierDependencies, 'findProblems'>,
+    Pick<CertificateServiceDependencies, 'authority'>,
     Pick<TriggerDependencies, 'connectBroker' | 'readOutput'>,
     Pick<DiskSharesDependencies, 'diskStatus'>,
     Pick<CourierDependencies, 'sendToQueue'>,
@@ -155,6 +160,7 @@ export class Master {
   readonly lambda: LambdaService;
   readonly routes: RouteService;
   readonly domains: DomainService;
+  readonly certificates: CertificateService;
   readonly volumes: VolumeService;
   readonly volumeTransfers: VolumeTransfers;
   readonly backups: BackupService;
@@ -233,6 +239,7 @@ export class Master {
     });
     this.tasks = new TaskService(options, { ...dependencies, ...shares, propose, secretService });
     this.domains = new DomainService({ ...dependencies, propose });
+    this.certificates = new CertificateService({ ...dependencies, secretService, propose });
     this.routes = new RouteService({ ...dependencies, propose });
     const load = (taskId: string, how: LoadOptions) => this.budgets.load(taskId, how, call);
     this.aliases = new AliasService({ ...dependencies, propose, load });
@@ -387,6 +394,7 @@ export class Master {
       this.cronRunner,
       this.webhookSender,
       this.problems,
+      this.certificates,
       this.asyncEvents.deliveries,
       this.blobs,
       pushes,
@@ -445,6 +453,9 @@ export class Master {
         return this.budgets.reload(request.taskId, (...call) => this.#deps.mesh.call(...call));
       case 'footprint-sample':
         this.#observations.add(request);
+        return { type: 'ok' };
+      case 'certificates-wanted':
+        this.certificates.want(from, request);
         return { type: 'ok' };
       case 'source-sync':
         return this.sources.coordinator.sync(from, request);

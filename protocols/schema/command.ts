@@ -11,6 +11,7 @@ import { BackupPlan } from './backup-plan.ts';
 import { BLOB_STORAGE_COMMANDS } from './blob-storage.ts';
 import { BlockFence, BudgetBlock, LoadReport } from './budget.ts';
 import { CallTimes, MAX_CALL_SERIES } from './call-times.ts';
+import { CERTIFICATE_COMMANDS } from './certificate.ts';
 import { DOMAIN_COMMANDS } from './domain.ts';
 import { EVENT_SOURCE_COMMANDS } from './event-source.ts';
 import { FeatureLevel } from './features.ts';
@@ -256,6 +257,7 @@ export const Command = Type.Union([
   ...LAMBDA_COMMANDS,
   ...BLOB_STORAGE_COMMANDS,
   ...DOMAIN_COMMANDS,
+  ...CERTIFICATE_COMMANDS,
   ...EVENT_SOURCE_COMMANDS,
   ...ASYNC_EVENT_COMMANDS,
   /**

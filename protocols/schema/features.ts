@@ -88,6 +88,7 @@ export const FEATURES = {
   cpuUsage: { level: 8, title: "tenants' CPU time and memory" },
   scheduledCommands: { level: 8, title: 'scheduled commands' },
   notifications: { level: 8, title: 'webhooks for problems and heartbeats' },
+  certificates: { level: 8, title: 'automatic certificates' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 

@@ -13,6 +13,7 @@ import {
 } from './budget.ts';
 import { LinkKind, LinkPass } from './call-link.ts';
 import { NodeOverview } from './call-overview.ts';
+import { WantedCertificates } from './certificate.ts';
 import { EPHEMERAL_LIMITS, EphemeralFile } from './ephemeral-files.ts';
 import { ConsumerOrder, ConsumerReport, MAX_CONSUMERS } from './event-source.ts';
 import { FeatureLevel } from './features.ts';
@@ -201,6 +202,7 @@ export const ControlRequest = Type.Union([
     reports: listOf(ConsumerReport, MAX_CONSUMERS),
     isLeaving: Type.Boolean(),
   }),
+  WantedCertificates,
 ]);
 export type ControlRequest = Value<typeof ControlRequest>;
 

@@ -5,7 +5,17 @@ import { TenantName } from './tenant.ts';
 
 /** What has a problem. */
 export const Subject = Type.Object({
-  kind: oneOf(['function', 'schedule', 'volume', 'trigger', 'destination', 'alias', 'node', 'backup']),
+  kind: oneOf([
+    'function',
+    'schedule',
+    'volume',
+    'trigger',
+    'destination',
+    'alias',
+    'node',
+    'backup',
+    'certificate',
+  ]),
   /** Null for what belongs to the whole cluster. */
   tenant: nullable(TenantName),
   /** Null if the problem is about all objects of the kind. */

@@ -44,6 +44,7 @@ import type { ArrayService } from '../../master/arrays/service.ts';
 import type { OutletStatus } from '../../master/async-events/delivery-loop.ts';
 import type { FailedEventService } from '../../master/async-events/failed-events.ts';
 import type { WorkerStatus } from '../../master/budgets/workers/status.ts';
+import type { CertificateView } from '../../master/certificates/schedule.ts';
 import type { MigrationProgress } from '../../master/files/blob-migration.ts';
 import type { AliasService, AliasView } from '../../master/functions/alias-service.ts';
 import type { DeletedTask } from '../../master/functions/delete-task.ts';
@@ -336,6 +337,8 @@ export interface FunctionsBackend {
   /** Applies a change to route sets. On success, resolves once all reachable nodes have applied the change. */
   changeRoutes<T>(change: (service: RouteService) => Promise<Answer<T>>): Promise<Answer<T>>;
   domains(): { readonly domains: readonly DomainView[]; readonly grants: readonly DomainGrant[] };
+  /** Null on other nodes than the master. */
+  certificates(): readonly CertificateView[] | null;
   /** Looks up a custom domain by its normalised name, in this node's own copy of the state. */
   domain(name: string): DomainView | undefined;
   /** Empty except on the master. */

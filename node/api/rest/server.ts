@@ -3,6 +3,7 @@
  * gets all other requests from them, and the requests that other members forward over the mesh.
  */
 
+import { existsSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
@@ -14,6 +15,7 @@ import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
 import { unbracket } from '../../base/net/addresses.ts';
 import { bindSocket } from '../../base/net/bound-socket.ts';
 import type { Tracing } from '../../base/tracing/tracing.ts';
+import type { Lookups } from '../../calls/entries/lookups.ts';
 import type { CallListeners, GatewayPool } from '../../calls/gateway/gateway-pool.ts';
 import { createAuthenticator, type LocalUser } from '../../calls/http/auth.ts';
 import { type Client, clientOf } from '../../calls/http/client.ts';
@@ -31,13 +33,17 @@ import { RestMetrics } from './metrics.ts';
 import { NextMaster } from './next-master.ts';
 import type { App, RouteContext } from './routes/context.ts';
 
-export class RestServerError extends CodedError<'TLS' | 'LISTEN_FAILED' | 'URL_LISTEN_FAILED' | 'STOPPED'> {
+export class RestServerError extends CodedError<
+  'TLS' | 'LISTEN_FAILED' | 'URL_LISTEN_FAILED' | 'HTTPS_LISTEN_FAILED' | 'STOPPED'
+> {
   override readonly name = 'RestServerError';
 }
 
 export interface RestDependencies {
   readonly localUser: LocalUser;
   readonly backend: RestBackend;
+  /** Absent without `--https`. */
+  readonly certificates?: Pick<Lookups, 'keyPair' | 'thumbprint'> | undefined;
   readonly logger: Logger;
   /** Absent if tracing is disabled. */
   readonly tracing?: Tracing;
@@ -56,11 +62,19 @@ const FUNCTION_URLS = {
   flag: '--function-urls',
   code: 'URL_LISTEN_FAILED',
 } as const;
+const PUBLIC = { subject: '--https', flag: '--https-listen', code: 'HTTPS_LISTEN_FAILED' } as const;
+const PUBLIC_PORTS = [
+  { ...PUBLIC, name: 'https', port: 443 },
+  { ...PUBLIC, name: 'http', port: 80 },
+] as const;
+
+/** `::` also accepts IPv4, but a kernel without IPv6 refuses it. */
+const anyAddress = (): string => (existsSync('/proc/net/if_inet6') ? '::' : '0.0.0.0');
 
 async function listen(
   gateways: GatewayPool,
   { host, port }: Pick<RestOptions, 'host' | 'port'>,
-  { name, subject, flag, code }: typeof REST | typeof FUNCTION_URLS,
+  { name, subject, flag, code }: typeof REST | typeof FUNCTION_URLS | (typeof PUBLIC_PORTS)[number],
 ): Promise<AddressInfo> {
   try {
     const socket = await bindSocket(unbracket(host), port);
@@ -92,7 +106,7 @@ export class RestServer implements AsyncDisposable {
   readonly #unwatch: Cancel;
 
   constructor(options: RestOptions, dependencies: RestDependencies) {
-    const { backend, logger, clock, random, localUser, tracing } = dependencies;
+    const { backend, logger, clock, random, localUser, tracing, certificates } = dependencies;
     this.#options = options;
     this.#deps = dependencies;
     this.#server = new ApiServer(options, {
@@ -126,7 +140,7 @@ export class RestServer implements AsyncDisposable {
       logger,
     };
     const observeRequest = metrics.observeRequest.bind(metrics);
-    const control = createGatewayControl(options, { ...common, localUser, observeRequest });
+    const control = createGatewayControl(options, { ...common, localUser, observeRequest, certificates });
     this.gateways = dependencies.createGateways({
       options,
       control,
@@ -167,7 +181,7 @@ export class RestServer implements AsyncDisposable {
 
   /** Starts listening. Throws a `RestServerError` with the code TLS, LISTEN_FAILED or STOPPED. */
   async start(): Promise<{ readonly host: string; readonly port: number }> {
-    const { tls, functionUrls } = this.#options;
+    const { tls, functionUrls, https } = this.#options;
     if (this.#state !== 'new') throw new RestServerError('STOPPED', 'the REST server was already started');
     await this.#certificate?.start().catch((error: unknown) => {
       throw error instanceof TlsError ? new RestServerError('TLS', error.message, { cause: error }) : error;
@@ -181,6 +195,8 @@ export class RestServer implements AsyncDisposable {
       const { port } = await listen(this.gateways, functionUrls, FUNCTION_URLS);
       this.functionUrls = `${scheme}://*.${functionUrls.domain}:${port}`;
     }
+    for (const each of https === null ? [] : PUBLIC_PORTS)
+      await listen(this.gateways, { host: https?.host ?? anyAddress(), port: each.port }, each);
     const shown = address.family === 'IPv6' ? `[${address.address}]` : address.address;
     this.url = `${scheme}://${shown}:${address.port}`;
     return { host: address.address, port: address.port };

@@ -100,7 +100,11 @@ export function ofNodes(
 
 export async function findProblems(master: Master, context: SummaryContext): Promise<Findings> {
   const { backend } = context;
-  const parts = [await ofFunctions(context), ...backend.schedules().map(ofSchedule)];
+  const parts = [
+    await ofFunctions(context),
+    ...backend.schedules().map(ofSchedule),
+    master.certificates.findings(),
+  ];
   const tenants = backend.tenants().map(({ tenant }) => tenant.name);
   const sources = [
     ['trigger', master.triggers],
@@ -128,7 +132,7 @@ export async function findProblems(master: Master, context: SummaryContext): Pro
       ...ofNodes(
         members.map(({ member }) => member.name),
         health.reasons,
-        [...ofBackups, ...ofWork],
+        [...ofBackups, ...ofWork, master.certificates.healthWarning ?? []].flat(),
       ),
     ],
     undecided: parts.flatMap(({ undecided }) => undecided),

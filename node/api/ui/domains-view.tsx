@@ -1,13 +1,13 @@
 /** Custom domains, and the names that tenants may use. */
 
 import { useState } from 'preact/hooks';
-import type { CustomDomain, DomainGrant } from '../../../client/index.ts';
+import type { Certificate, CustomDomain, DomainGrant } from '../../../client/index.ts';
 import { bodyOf, fsched } from './api.ts';
 import { Action } from './forms.tsx';
 import { domainUrl } from './function-addresses.ts';
 import { headersFor } from './function-names.ts';
 import { RequestButton } from './request-button.tsx';
-import { DOMAIN_STATUS } from './shared/domain-text.ts';
+import { certificateFailure, certificateState, DOMAIN_STATUS } from './shared/domain-text.ts';
 import { caller, mayAdminister, mayManage, tenants } from './state.ts';
 import { POLL_MS, useApi } from './use-api.ts';
 import { ExternalLink, Section, Table, TextField } from './widgets.tsx';
@@ -24,6 +24,7 @@ export function DomainsView() {
       <h1>Domains</h1>
       {error !== null && <p class="refusal">{error}</p>}
       {value !== null && <Domains domains={value.domains} change={change} />}
+      {value?.certificates?.length ? <Certificates certificates={value.certificates} /> : null}
       {value !== null && <Grants grants={value.grants} change={change} />}
     </div>
   );
@@ -82,6 +83,29 @@ function Domains({
           <p class="soft">A target is FUNCTION, FUNCTION@ALIAS or routes:NAME.</p>
         </Action>
       )}
+    </Section>
+  );
+}
+
+function Certificates({ certificates }: { readonly certificates: readonly Certificate[] }) {
+  return (
+    <Section title="Certificates">
+      <Table<Certificate>
+        rows={certificates}
+        keyOf={({ name }) => name}
+        empty="No certificates."
+        columns={{
+          Name: ({ name }) => name,
+          State: (certificate) => <span class="whole-words">{certificateState(certificate)}</span>,
+        }}
+      />
+      {certificates
+        .flatMap((each) => certificateFailure(each) ?? [])
+        .map((text) => (
+          <p key={text} class="refusal">
+            {text}
+          </p>
+        ))}
     </Section>
   );
 }

@@ -31,15 +31,20 @@ export function parseDomainPattern(text: string): Outcome<string, string> {
 
 const isAtOrBelow = (name: string, parent: string): boolean => name === parent || name.endsWith(`.${parent}`);
 
+/** Whether the names below a function domain can be those of other machines' visitors. */
+export const isPublicDomain = (domain: string): boolean => !isAtOrBelow(domain, 'localhost');
+
 /** The settings of one node that decide which names it keeps for itself. */
 export interface OwnNames {
   readonly allowedHosts: readonly string[];
+  readonly https?: { readonly apiDomain: string | null } | null;
   /** Null if the node serves no function URLs. */
   readonly functionUrls: { readonly domain: string } | null;
 }
 
 /** Returns the flag that reserves the name on this node, or null if a custom domain may have the name. */
-export function reservedBy(name: string, { allowedHosts, functionUrls }: OwnNames): string | null {
+export function reservedBy(name: string, { allowedHosts, functionUrls, https }: OwnNames): string | null {
+  if (name === https?.apiDomain) return '--api-domain';
   if (allowedHosts.some((host) => hostNameOf(host) === name)) return '--allowed-host';
   return functionUrls !== null && isAtOrBelow(name, functionUrls.domain) ? '--function-domain' : null;
 }

@@ -15,17 +15,25 @@ interface TlsHandle {
   enableCertCb(): void;
   oncertcb(hello: { readonly servername?: string }): void;
   certCbDone(): void;
+  /** The context whose certificate `certCbDone` uses. */
+  sni_context?: unknown;
   readStart(): void;
   readStop(): void;
   onnewsession(): void;
   newSessionDone(): void;
 }
 
-/** @param paceOf gets the server name that the client has asked for, which is empty if it has named none */
+export interface Handshake {
+  readonly pace: Pace;
+  /** Has the certificate for the server name. By default, the connection's own context has it. */
+  readonly context?: SecureContext | undefined;
+}
+
+/** @param prepare gets the server name that the client has asked for, which is empty if it has named none */
 export function secured(
   raw: Socket,
   secureContext: SecureContext,
-  paceOf: (serverName: string) => Promise<Pace>,
+  prepare: (serverName: string) => Promise<Handshake>,
 ): TLSSocket {
   const socket = new TLSSocket(raw, {
     isServer: true,
@@ -38,12 +46,14 @@ export function secured(
     hasWaited = true;
     // Node would buffer without limit what the client sends meanwhile.
     handle.readStop();
-    const job = (): void => {
-      if (socket.destroyed) return;
-      handle.readStart();
-      proceed();
-    };
-    void paceOf(serverName).then((pace) => pace.later(job));
+    void prepare(serverName).then(({ pace, context }) =>
+      pace.later(() => {
+        if (socket.destroyed) return;
+        if (context !== undefined) handle.sni_context = context.context;
+        handle.readStart();
+        proceed();
+      }),
+    );
   };
   handle.onclienthello = ({ servername }) => wait(servername, () => handle.endParser());
   // Node does not report a ClientHello that spans several records.

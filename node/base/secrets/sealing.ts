@@ -4,6 +4,7 @@
  */
 
 import { createCipheriv, createDecipheriv, createHash, randomBytes } from 'node:crypto';
+import { type CertificateKey, keyOfCertificate } from '../../../protocols/schema/certificate.ts';
 import type { LoginKey } from '../../../protocols/schema/registry-login.ts';
 import type { KeyId, SealedSecret, Secret } from '../../../protocols/schema/secret.ts';
 
@@ -20,11 +21,16 @@ export type Owner =
   | `array ${string}`
   | `trigger ${string}`
   | `registry ${string}`
+  | `certificate ${string}`
+  | `account ${string}`
   | typeof BACKUP_OWNER;
 
 export const BACKUP_OWNER = 'backups';
 
 export const ownerOfLogin = ({ tenant, registry }: LoginKey): Owner => `registry ${registry} ${tenant}`;
+
+export const ownerOfCertificate = (key: CertificateKey): Owner => `certificate ${keyOfCertificate(key)}`;
+export const ownerOfAccount = (directory: string): Owner => `account ${directory}`;
 
 export function keyIdOf(key: Uint8Array): KeyId {
   return createHash('sha256').update('fsched cluster key\0').update(key).digest('hex').slice(0, 32);

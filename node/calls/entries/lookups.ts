@@ -5,9 +5,12 @@ import type { SigningKey } from './authorizers/key-set.ts';
 import type { KeySource } from './authorizers/signing-keys.ts';
 import type { Host } from './urls/host.ts';
 
+/** A certificate chain and its private key, in PEM. */
+export type KeyPair = Readonly<Record<'cert' | 'key', string>>;
+
 /**
  * Questions to the daemon, with plain data in and out. A gateway caches each successful answer until the cluster
- * state changes, and keys for 30 s at most. Lookups of the state fail with UNAVAILABLE once the lease for
+ * state changes, and keys for a limited time. Lookups of the state fail with UNAVAILABLE once the lease for
  * `calls` has ended.
  */
 export interface Lookups {
@@ -17,6 +20,9 @@ export interface Lookups {
   host(hostName: string): Promise<Answer<Host>>;
   /** See `SigningKeys.find`. */
   signingKeys(source: KeySource, kid: string): Promise<Answer<readonly SigningKey[]>>;
+  /** See `ServedCertificates`. */
+  keyPair(hostName: string): Promise<Answer<KeyPair>>;
+  thumbprint(): Promise<Answer<string>>;
 }
 
 export type LookUp = <Name extends keyof Lookups>(

@@ -4,7 +4,7 @@ import type { Clock } from '../../base/lib/ports.ts';
 import type { InstanceIdentity, Origin } from '../../worker/process/instance-apis.ts';
 import { GatewayService, LEASE_MS, type ServiceDependencies } from './gateway-service.ts';
 import { MessageBatch } from './message-batch.ts';
-import type { FromGateway, GatewayLoad, GatewaySettings, ListenerName, ToGateway } from './messages.ts';
+import type { FromGateway, GatewayLoad, GatewaySettings, SocketName, ToGateway } from './messages.ts';
 
 /**
  * A gateway that sends nothing for this many health checks is killed. If the daemon itself stalls, the whole stall
@@ -53,7 +53,7 @@ export class GatewayLink {
   /** The share of the time between its last two pings in which its event loop was busy. */
   busyShare = 0;
   /** The listeners on which it has been told to accept. */
-  readonly listeners = new Set<ListenerName>();
+  readonly listeners = new Set<SocketName>();
   readonly #deps: LinkDependencies;
   readonly #process: GatewayProcess;
   readonly #batch: MessageBatch<ToGateway>;
@@ -110,7 +110,7 @@ export class GatewayLink {
   }
 
   /** Resolves with the error if the gateway cannot listen. */
-  async listen(listener: ListenerName, handle: object): Promise<Confirmation> {
+  async listen(listener: SocketName, handle: object): Promise<Confirmation> {
     this.listeners.add(listener);
     const error = await this.#giveSocket((id) => ({ type: 'listen', id, listener }), handle);
     if (error !== undefined) this.listeners.delete(listener);
@@ -133,7 +133,7 @@ export class GatewayLink {
     return origins;
   }
 
-  unlisten(listener: ListenerName): void {
+  unlisten(listener: SocketName): void {
     if (this.listeners.delete(listener)) this.send({ type: 'unlisten', listener });
   }
 

@@ -20,7 +20,7 @@ import { GatewayDemand, shouldAccept } from './demand.ts';
 import { GatewayLink, type SpawnGateway } from './gateway-link.ts';
 import type { GatewayControl, NodeDependencies } from './gateway-service.ts';
 import { EndpointOwners } from './instances/endpoint-owners.ts';
-import type { CallPath, GatewayReport, GatewaySettings, ListenerName, Purpose } from './messages.ts';
+import type { CallPath, GatewayReport, GatewaySettings, Purpose, SocketName } from './messages.ts';
 import { LinkPasses } from './peers/link-passes.ts';
 
 const TICK_MS = 1000;
@@ -66,7 +66,7 @@ export class GatewayPool {
   readonly #endpoints: EndpointOwners;
   readonly #demand: GatewayDemand;
   readonly #links = new Set<GatewayLink>();
-  readonly #sockets = new Map<ListenerName, BoundSocket>();
+  readonly #sockets = new Map<SocketName, BoundSocket>();
   /** The members that the mesh has just lost, each with the ticks since then. */
   readonly #lost = new Map<NodeId, number>();
   readonly #stack = new DisposableStack();
@@ -136,7 +136,7 @@ export class GatewayPool {
   }
 
   /** Takes the socket over, and resolves once a gateway accepts on it. @throws if none can */
-  async listen(listener: ListenerName, socket: BoundSocket): Promise<void> {
+  async listen(listener: SocketName, socket: BoundSocket): Promise<void> {
     this.#stack.use(socket);
     await this.start();
     await this.#firstReady.promise;
@@ -263,7 +263,7 @@ export class GatewayPool {
     for (const link of this.#ready())
       for (const [listener, { handle }] of this.#sockets) {
         if (link.listeners.size === 0) this.#sendCertificate(link);
-        if (listener === 'urls' && !shouldAccept(link, ready)) link.unlisten(listener);
+        if (listener !== 'api' && !shouldAccept(link, ready)) link.unlisten(listener);
         else if (!link.listeners.has(listener)) void link.listen(listener, handle);
       }
   }

@@ -25,6 +25,8 @@ import type { FromRouter, ToRouter } from './peers/placements.ts';
 
 /** The REST listener, or the listener for function URLs. */
 export type ListenerName = 'api' | 'urls';
+/** The sockets of `--https` belong to the listener for function URLs, and share its limits. */
+export type SocketName = ListenerName | 'https' | 'http';
 
 export interface GatewaySettings extends LinkWatchOptions {
   readonly options: RestOptions;
@@ -183,8 +185,8 @@ export type ToGateway =
   /** `fromMs` is on the gateway's monotonic clock, and no later than the ping was sent. */
   | { readonly type: 'ping'; readonly lease?: CacheLease & { readonly fromMs: number } }
   /** The listening socket is attached to the message. */
-  | { readonly type: 'listen'; readonly id: number; readonly listener: ListenerName }
-  | { readonly type: 'unlisten'; readonly listener: ListenerName }
+  | { readonly type: 'listen'; readonly id: number; readonly listener: SocketName }
+  | { readonly type: 'unlisten'; readonly listener: SocketName }
   /** The listening socket of a process's own endpoint is attached to the message. */
   | { readonly type: 'instance'; readonly id: number; readonly identity: InstanceIdentity }
   | { readonly type: 'instance-ended'; readonly instance: string }

@@ -76,7 +76,7 @@ export function clientOf(
   { tls, trustedProxies }: Pick<RestOptions, 'tls' | 'trustedProxies'>,
   member: NodeId | null,
 ): Client {
-  const isTls = tls !== null;
+  const isTls = tls !== null || 'encrypted' in socket;
   const isVouchedFor = member !== null && headers.authorization === undefined;
   if (socket.isInstance || (isVouchedFor && headers[CLAIM_HEADER] !== undefined))
     return clientOfFunction(decodeClaim(headers[CLAIM_HEADER]), member);

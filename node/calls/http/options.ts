@@ -12,6 +12,8 @@ export interface RestOptions {
   readonly functionPublicUrl: string | null;
   /** Certificate and key. Null serves plain HTTP. @default null */
   readonly tls: TlsFiles | null;
+  /** The address of ports 443 and 80 (null: all), and the API's name there. Null serves neither. @default null */
+  readonly https: { readonly host: string | null; readonly apiDomain: string | null } | null;
   /** Names (without port) that are accepted in the Host header, besides IP addresses and localhost. @default [] */
   readonly allowedHosts: readonly string[];
   /** Networks (CIDR) or addresses of the reverse proxies whose forwarded headers count. @default [] */
@@ -76,6 +78,7 @@ export const restDefaults: RestOptions = {
   functionUrls: null,
   functionPublicUrl: null,
   tls: null,
+  https: null,
   allowedHosts: [],
   trustedProxies: [],
   allowDial: [],

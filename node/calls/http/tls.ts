@@ -24,7 +24,7 @@ export class TlsError extends CodedError<'CERTIFICATE' | 'KEY' | 'MISMATCH'> {
 }
 
 /** Older TLS versions are deprecated as insecure (RFC 8996). */
-const MIN_VERSION = 'TLSv1.2';
+export const MIN_VERSION = 'TLSv1.2';
 const DAY_MS = 86_400_000;
 /**
  * Warn this long before the certificate expires. Automatic renewal normally happens much earlier, so a warning means

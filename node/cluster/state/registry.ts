@@ -5,6 +5,12 @@
 
 import type { BackupPlan } from '../../../protocols/schema/backup-plan.ts';
 import { type BlobStorage, DEFAULT_STORAGE } from '../../../protocols/schema/blob-storage.ts';
+import {
+  type AcmeAccount,
+  type Certificate,
+  type CertificateKey,
+  keyOfCertificate,
+} from '../../../protocols/schema/certificate.ts';
 import type { EventSource } from '../../../protocols/schema/event-source.ts';
 import type { BlobRef, StoredFile } from '../../../protocols/schema/files.ts';
 import type { Project } from '../../../protocols/schema/project.ts';
@@ -147,6 +153,38 @@ class BackupPlanTable implements Table {
   }
 }
 
+/** The table of accounts at ACME authorities. */
+class AcmeAccountTable extends RecordsByKey<Pick<AcmeAccount, 'directory'>, AcmeAccount> implements Table {
+  readonly rowTypes = ['acme-account'] as const;
+
+  protected keyOf({ directory }: Pick<AcmeAccount, 'directory'>): string {
+    return directory;
+  }
+
+  rows(): RowOf<'acme-account'>[] {
+    return this.all().map((account) => ({ type: 'acme-account', account }));
+  }
+  restore({ account }: RowOf<'acme-account'>): void {
+    this.put(account);
+  }
+}
+
+/** The table of HTTPS certificates. One outlives its name, so that adding the name again orders nothing. */
+class CertificateTable extends RecordsByKey<CertificateKey, Certificate> implements Table {
+  readonly rowTypes = ['certificate'] as const;
+
+  protected keyOf(key: CertificateKey): string {
+    return keyOfCertificate(key);
+  }
+
+  rows(): RowOf<'certificate'>[] {
+    return this.all().map((certificate) => ({ type: 'certificate', certificate }));
+  }
+  restore({ certificate }: RowOf<'certificate'>): void {
+    this.put(certificate);
+  }
+}
+
 /** The table of event sources. Their consumers and offsets are not recorded here. */
 class EventSourceTable extends RecordsById<EventSource> implements Table {
   readonly rowTypes = ['event-source'] as const;
@@ -199,6 +237,8 @@ export function createState(retention: RunRetention) {
     observations: new ObservationTable(),
     volumes: new VolumeTable(),
     backupPlan: new BackupPlanTable(),
+    acmeAccounts: new AcmeAccountTable(),
+    certificates: new CertificateTable(),
   } satisfies Record<string, Table>;
 }
 

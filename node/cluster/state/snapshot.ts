@@ -13,6 +13,7 @@ import { BackupPlan } from '../../../protocols/schema/backup-plan.ts';
 import { BlobStorage } from '../../../protocols/schema/blob-storage.ts';
 import { BlockRecord } from '../../../protocols/schema/budget.ts';
 import { TableVersions } from '../../../protocols/schema/capacity.ts';
+import { AcmeAccount, Certificate } from '../../../protocols/schema/certificate.ts';
 import { Change } from '../../../protocols/schema/change.ts';
 import { Domain, DomainGrant } from '../../../protocols/schema/domain.ts';
 import { EventSource } from '../../../protocols/schema/event-source.ts';
@@ -120,6 +121,8 @@ export const Row = Type.Union([
   variant('observation', { observation: Observation }),
   variant('volume', { volume: Volume }),
   variant('backup-plan', { plan: BackupPlan }),
+  variant('acme-account', { account: AcmeAccount }),
+  variant('certificate', { certificate: Certificate }),
   variant('deliveries', { outlet: Outlet, pending: PendingDeliveries }),
   variant('array', { header: ArrayHeader, states: ItemBytes, rounds: ItemBytes }),
   variant('array-chunk', { arrayId: ArrayId, chunk: ArrayChunk }),
@@ -173,6 +176,7 @@ function weightOf(each: Row): number {
     each.type === 'project'
   )
     return CHUNK_BYTES;
+  if (each.type === 'certificate') return each.certificate.issued?.chain.length ?? 0;
   if (each.type === 'segment')
     return (each.segment.listed.length + (each.segment.failedEvents?.length ?? 0)) * LISTED_ENTRY_BYTES;
   if (each.type !== 'run' && each.type !== 'pinned-run') return 0;

@@ -278,6 +278,12 @@ export class StateStore implements StateMachine<ApplyResult> {
   get backupPlan(): State['backupPlan']['value'] {
     return this.#state.backupPlan.value;
   }
+  get acmeAccounts(): Pick<State['acmeAccounts'], 'all' | 'get'> {
+    return this.#state.acmeAccounts;
+  }
+  get certificates(): Pick<State['certificates'], 'all' | 'get'> {
+    return this.#state.certificates;
+  }
   get projects(): Pick<State['projects'], 'all' | 'named'> {
     return this.#state.projects;
   }

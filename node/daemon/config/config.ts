@@ -48,6 +48,14 @@ export interface NodeConfig {
   readonly tlsCert: string | null;
   /** Private key of `tlsCert`. @default null */
   readonly tlsKey: string | null;
+  /** Whether the node serves ports 443 and 80, with certificates by ACME. @default false */
+  readonly https: boolean;
+  /** The address of those ports. Null means all addresses. @default null */
+  readonly httpsListen: string | null;
+  /** The URL of the certificate authority's ACME directory. @default that of Let's Encrypt */
+  readonly acmeDirectory: string;
+  /** The host name under which port 443 serves the API. @default null */
+  readonly apiDomain: string | null;
   /** Host names that REST accepts besides IP addresses and localhost, such as a reverse proxy's. @default [] */
   readonly allowedHost: readonly string[];
   /** Networks (CIDR) or addresses of the reverse proxies whose forwarded headers count. @default [] */
@@ -245,6 +253,10 @@ export const FIXED_DEFAULTS = {
   apiTokenFile: null,
   tlsCert: null,
   tlsKey: null,
+  https: false,
+  httpsListen: null,
+  acmeDirectory: 'https://acme-v02.api.letsencrypt.org/directory',
+  apiDomain: null,
   allowedHost: [],
   trustedProxy: [],
   proxyTimeout: 'auto',

@@ -6,9 +6,10 @@
 import { dirname, resolve } from 'node:path';
 import { parseJson } from '../../../protocols/input/text.ts';
 import { memberSource } from '../../base/lib/json-source.ts';
+import { isPublicDomain } from '../../base/net/domain-names.ts';
 import { readSmallFile } from '../../base/os/small-file.ts';
 import { deletesData, findAmbiguity } from './ambiguity.ts';
-import { defaultsOf, type Environment, type Host, type NodeConfig } from './config.ts';
+import { defaultsOf, type Environment, FIXED_DEFAULTS, type Host, type NodeConfig } from './config.ts';
 import { NODE_OPTIONS, type NodeOption } from './options.ts';
 import { textOf } from './values.ts';
 
@@ -99,7 +100,7 @@ export async function examineConfig(sources: ConfigSources): Promise<ExaminedCon
     } else if (ambiguity !== null) warnings.push(`${written.place}: ${ambiguity.message}`);
     if (!faults.some(({ keys }) => keys.includes(option.key))) config[option.key] = parsed;
   }
-  const whole = deepFreeze(config as unknown as NodeConfig);
+  const whole = deepFreeze(withImplied(config as unknown as NodeConfig));
   const wrong = new Set(faults.flatMap(({ keys }) => keys));
   // Skip conflicts that involve an invalid option, because its intended value is unknown.
   faults.push(...conflicts(whole).filter(({ keys }) => !keys.some((key) => wrong.has(key))));
@@ -191,6 +192,18 @@ function unknownKeys({ path, entries }: ConfigFile): readonly ConfigError[] {
     });
 }
 
+/** `--https` also serves function URLs: to everyone if their domain is public, and else to this machine. */
+function withImplied(config: NodeConfig): NodeConfig {
+  if (!config.https) return config;
+  const { functionUrls, functionPublicUrl, functionDomain } = config;
+  return {
+    ...config,
+    functionUrls: functionUrls ?? { host: '127.0.0.1', port: 8400 },
+    functionPublicUrl:
+      functionPublicUrl ?? (isPublicDomain(functionDomain) ? `https://${functionDomain}` : null),
+  };
+}
+
 /** Checks the constraints that involve several options. */
 function conflicts(config: NodeConfig): readonly ConfigError[] {
   const { tlsCert, tlsKey, electionTimeoutMs, heartbeatMs } = config;
@@ -199,6 +212,15 @@ function conflicts(config: NodeConfig): readonly ConfigError[] {
     const [given, missing] = tlsKey === null ? ['--tls-cert', '--tls-key'] : ['--tls-key', '--tls-cert'];
     const message = `${given} requires ${missing}: TLS needs both a certificate and its key`;
     found.push(new ConfigError('CONFLICT', ['tlsCert', 'tlsKey'], message));
+  }
+  for (const key of ['httpsListen', 'acmeDirectory', 'apiDomain'] as const)
+    if (!config.https && config[key] !== FIXED_DEFAULTS[key]) {
+      const flag = NODE_OPTIONS.find((option) => option.key === key)?.flag;
+      found.push(new ConfigError('CONFLICT', [key, 'https'], `${flag} requires --https accept-terms`));
+    }
+  if (config.apiDomain?.endsWith(`.${config.functionDomain}`)) {
+    const message = `--api-domain is below --function-domain ${config.functionDomain}, where a function could have that name and set its cookies: choose another name`;
+    found.push(new ConfigError('CONFLICT', ['apiDomain', 'functionDomain'], message));
   }
   const publicDomain = URL.parse(config.functionPublicUrl ?? '')?.hostname ?? config.functionDomain;
   if (publicDomain !== config.functionDomain) {

@@ -9,7 +9,16 @@ import { type Answer, fail, type Outcome, succeed } from '../../../protocols/sch
 import { KEY_BYTES, type SealedSecret, type Secret } from '../../../protocols/schema/secret.ts';
 import type { Cancel, Logger } from '../../base/lib/ports.ts';
 import type { KeyRing } from '../../base/secrets/key-ring.ts';
-import { BACKUP_OWNER, keyIdOf, type Owner, open, ownerOfLogin, seal } from '../../base/secrets/sealing.ts';
+import {
+  BACKUP_OWNER,
+  keyIdOf,
+  type Owner,
+  open,
+  ownerOfAccount,
+  ownerOfCertificate,
+  ownerOfLogin,
+  seal,
+} from '../../base/secrets/sealing.ts';
 import type { Configuration, NodeId } from '../../cluster/consensus/types.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import { storeOnMajority } from '../../cluster/store/majority.ts';
@@ -154,6 +163,16 @@ export class SecretService {
           arrayId: id,
           secrets: resealed,
           atMs: this.#deps.clock.nowMs(),
+        }));
+      for (const account of stateStore.acmeAccounts.all())
+        await this.#reseal(ownerOfAccount(account.directory), account.secrets, (secrets) => ({
+          type: 'acme-account-put',
+          account: { ...account, secrets, revision: account.revision + 1 },
+        }));
+      for (const certificate of stateStore.certificates.all())
+        await this.#reseal(ownerOfCertificate(certificate), certificate.secrets, (secrets) => ({
+          type: 'certificate-put',
+          certificate: { ...certificate, secrets, revision: certificate.revision + 1 },
         }));
       const plan = stateStore.backupPlan;
       if (plan !== null)

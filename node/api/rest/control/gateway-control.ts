@@ -1,5 +1,6 @@
 /** The daemon's side of the call path: it answers its gateways from this node's state. */
 
+import { notFound } from '../../../../protocols/schema/outcome.ts';
 import type { Clock, Logger } from '../../../base/lib/ports.ts';
 import { DialRules } from '../../../base/net/dial-rules.ts';
 import { getJsonBy } from '../../../base/net/http-client.ts';
@@ -15,15 +16,19 @@ import { underLease } from '../token-lease.ts';
 import { describeHost } from './hosts.ts';
 import { answerProbe } from './readiness.ts';
 
+const NO_HTTPS = notFound('this node does not serve HTTPS');
+
 interface Dependencies extends Pick<GatewayControl, 'authenticator' | 'localUser' | 'observeRequest'> {
   readonly backend: RestBackend;
+  /** Absent without `--https`. */
+  readonly certificates?: Pick<Lookups, 'keyPair' | 'thumbprint'> | undefined;
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'error' | 'warn' | 'debug'>;
 }
 
 /** The REST API shares `rates.api`, `shares` and `signingKeys` with the gateways. */
 export function createGatewayControl(options: RestOptions, dependencies: Dependencies) {
-  const { backend, authenticator, localUser, observeRequest, clock, logger } = dependencies;
+  const { backend, authenticator, localUser, observeRequest, certificates, clock, logger } = dependencies;
   const shares = new ConnectionShares(halved(options));
   const getJson = getJsonBy(KEY_FETCH_LIMITS, new DialRules({ listen: [], allowed: options.allowDial }));
   const signingKeys = new SigningKeys({ getJson, clock, logger });
@@ -31,6 +36,8 @@ export function createGatewayControl(options: RestOptions, dependencies: Depende
     signingKeys: (source, kid) => signingKeys.find(source, kid),
     function: (reference, tenant) => backend.invoker.resolve(reference, tenant),
     host: (hostName) => describeHost(backend, options, hostName),
+    keyPair: async (hostName) => certificates?.keyPair(hostName) ?? NO_HTTPS,
+    thumbprint: async () => certificates?.thumbprint() ?? NO_HTTPS,
   };
   return {
     shares,

@@ -7,6 +7,7 @@ import type { Outcome } from '../../../../protocols/schema/outcome.ts';
 import { parseDomainName, parseDomainPattern, reservedBy } from '../../../base/net/domain-names.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { toJson } from '../json.ts';
 import {
   DomainAnswer,
   DomainBody,
@@ -46,7 +47,9 @@ export function domainRoutes(app: App, context: RouteContext): void {
     response: { 200: DomainList, ...masterErrors() },
     handler: async (request) => {
       const { domains, grants } = backend.domains();
+      const certificates = backend.certificates();
       return {
+        ...(certificates && { certificates: toJson(visibleTo(request, certificates, (each) => each)) }),
         domains: visibleTo(request, domains, ({ domain }) => domain).map((view) =>
           presentDomain(view, context),
         ),
@@ -75,12 +78,16 @@ export function domainRoutes(app: App, context: RouteContext): void {
         tenant: tenantAccessOf(request).own,
         target: valid(parseTarget(request.body.target)),
       };
-      const flag = reservedBy(name, options);
+      const certificates = backend.certificates() ?? [];
+      // The master need not be one of the nodes that serve the API under the name.
+      const isApi = certificates.some((each) => each.name === name && each.kind === 'api');
+      const flag = reservedBy(name, options) ?? (isApi ? '--api-domain' : null);
       if (flag !== null)
         throw new ApiError('CONFLICT', `${name} is reserved by ${flag}; choose another name`);
       const mayGrant = request.principal?.scope === 'admin' && request.principal.tenant === null;
       const added = await backend.changeDomains((service) => service.put(wanted, mayGrant));
-      return presentDomain(unwrap(added), context);
+      const hasHttps = options.https !== null || certificates.length > 0;
+      return { ...presentDomain(unwrap(added), context), orders_certificate: hasHttps };
     },
   });
 

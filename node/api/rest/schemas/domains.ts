@@ -51,8 +51,25 @@ const DomainObject = named('CustomDomain', {
   ),
   cookie_domains: textList('The values that the Domain attribute of a cookie may have.'),
   updated_at: Timestamp,
+  orders_certificate: Type.Optional(
+    flag(
+      'In the response to PUT: whether the master knows of a node with `--https`. `GET /domains` has the result.',
+    ),
+  ),
 });
 const GrantObject = named('DomainGrant', { pattern: Pattern, tenant: TenantName, created_at: Timestamp });
+
+const CertificateObject = named('Certificate', {
+  name: HostName,
+  kind: oneOf(['domain', 'function_url', 'api']),
+  tenant: TenantName,
+  state: oneOf(['pending', 'valid', 'failed', 'expired'], {
+    description: '`pending`: the first certificate is being ordered. `failed`: it could not be obtained yet.',
+  }),
+  expires_at: nullable(Timestamp),
+  error: nullable(text('Why the latest order or renewal has failed, or has to wait.')),
+  retry_at: nullable(Timestamp),
+});
 
 const domain = {
   name: 'shop.example.com',
@@ -69,7 +86,15 @@ export const DomainAnswer = { ...DomainObject, description: 'The domain.', examp
 export const GrantAnswer = { ...GrantObject, description: 'The grant.', examples: [grant] };
 export const DomainList = documented('CustomDomainList', {
   description: 'Domains and grants, oldest first.',
-  properties: { domains: Type.Array(DomainObject), grants: Type.Array(GrantObject) },
+  properties: {
+    domains: Type.Array(DomainObject),
+    grants: Type.Array(GrantObject),
+    certificates: Type.Optional(
+      Type.Array(CertificateObject, {
+        description: 'The certificates for nodes with `--https`. Absent unless the master responds.',
+      }),
+    ),
+  },
   examples: [{ domains: [domain], grants: [grant] }],
 });
 export const WithdrawalAnswer = documented('DomainWithdrawal', {

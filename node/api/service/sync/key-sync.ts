@@ -161,6 +161,8 @@ function keysInUse(stateStore: StateStore): Set<KeyId> {
     ...stateStore.webhooks.secrets(),
     ...(stateStore.backupPlan?.secrets ?? []),
     ...stateStore.registryLogins.all().flatMap(({ secrets }) => secrets),
+    ...stateStore.acmeAccounts.all().flatMap(({ secrets }) => secrets),
+    ...stateStore.certificates.all().flatMap(({ secrets }) => secrets),
     ...stateStore.triggers.all().flatMap(({ secrets }) => secrets),
     ...stateStore.eventSources.all().flatMap(({ secrets }) => secrets),
     ...stateStore.arrays.all().flatMap(({ header }) => header.spec.secrets),

@@ -44,6 +44,7 @@ import type {
   GatewaySettings,
   ListenerName,
   Purpose,
+  SocketName,
   ToGateway,
 } from '../messages.ts';
 import { Accounts } from './accounts.ts';
@@ -52,7 +53,8 @@ import type { CallParts } from './call-path.ts';
 import { openCallPath } from './call-path.ts';
 import { DaemonChannel } from './daemon-channel.ts';
 import type { Dispatcher } from './dispatcher.ts';
-import { createRemoteControl } from './remote-control.ts';
+import { admittedHost, PublicPorts } from './public-ports.ts';
+import { createRemoteControl, remoteLookUp } from './remote-control.ts';
 import { remoteRetries } from './remote-retries.ts';
 import { Reports } from './reports.ts';
 
@@ -82,6 +84,8 @@ export class Gateway {
   readonly #buffers = new TenantPool(BUFFER_BYTES);
   readonly #urlShares: ConnectionShares;
   readonly #listeners: Readonly<Record<ListenerName, Listener>>;
+  readonly #controls: Readonly<Record<ListenerName, Control<SocketExchange>>>;
+  readonly #publicPorts: PublicPorts;
   readonly #relays = new WeakMap<ClientConnection, ApiRelay>();
   readonly #origins = new Origins();
   readonly #stack = new DisposableStack();
@@ -118,9 +122,14 @@ export class Gateway {
     this.#retries = remoteRetries(channel, clock);
     this.#responses = new OpenResponses({ ...dependencies, beforeCheck: () => answers.confirm() });
     this.#urlShares = new ConnectionShares(urlLimits);
+    this.#publicPorts = new PublicPorts({ lookUp: remoteLookUp({ channel, answers }) });
+    this.#controls = {
+      api: this.#controlOf('api', new ConnectionShares(halved(options))),
+      urls: this.#controlOf('urls', this.#urlShares),
+    };
     this.#listeners = {
-      api: this.#openListener('api', options, new ConnectionShares(halved(options))),
-      urls: this.#openListener('urls', urlLimits, this.#urlShares),
+      api: this.#openListener('api', options),
+      urls: this.#openListener('urls', urlLimits),
     };
   }
 
@@ -179,9 +188,12 @@ export class Gateway {
         this.#secureContext = createSecureContext({ honorCipherOrder: true, ...message.certificate });
         return;
       case 'listen':
-        return void this.#confirm(message.id, this.#listeners[message.listener].listen(handle ?? {}));
+        return void this.#confirm(
+          message.id,
+          this.#listenerOf(message.listener).listen(message.listener, handle ?? {}),
+        );
       case 'unlisten':
-        return void this.#listeners[message.listener].unlisten();
+        return void this.#listenerOf(message.listener).unlisten(message.listener);
       case 'instance':
         return void this.#confirm(message.id, this.#serveInstance(message.identity, handle ?? {}));
       case 'instance-ended':
@@ -262,17 +274,19 @@ export class Gateway {
     this.#deps.clock.soon(() => poll(false));
   }
 
-  #openListener(name: ListenerName, limits: ConnectionLimits, shares: ConnectionShares): Listener {
-    const { options } = this.#settings;
-    const accounts = this.#accounts;
-    const control = createRemoteControl({
+  #listenerOf(socket: SocketName): Listener {
+    return this.#listeners[socket === 'api' ? 'api' : 'urls'];
+  }
+
+  #controlOf(name: ListenerName, shares: ConnectionShares): Control<SocketExchange> {
+    return createRemoteControl({
       ...this.#deps,
       listener: name,
       isAlone: () => this.#node.isAlone === true,
-      options,
+      options: this.#settings.options,
       channel: this.#channel,
       answers: this.#answers,
-      accounts,
+      accounts: this.#accounts,
       shares,
       dispatcher: this.#deps.dispatcher ?? this.#calls.dispatcher,
       retries: this.#retries,
@@ -280,41 +294,54 @@ export class Gateway {
       responses: this.#responses,
       observe: (exchange, served) => this.#observe(exchange, served),
     });
+  }
+
+  #openListener(name: ListenerName, limits: ConnectionLimits): Listener {
+    const accounts = this.#accounts;
+    const control = this.#controls[name];
+    const publicPorts = this.#publicPorts;
     return new Listener({
-      options,
+      options: this.#settings.options,
       limits,
       acceptsWebSockets: name === 'urls',
       buffers: this.#buffers,
       clock: this.#deps.clock,
-      secureContext: () => this.#secureContext,
+      secureContext: (socket) =>
+        socket === 'https' ? publicPorts.initialContext : socket === 'http' ? null : this.#secureContext,
       newPace: () => accounts.newPace(accounts.arrivals),
-      async paceOfHandshake(serverName) {
+      async prepareHandshake(socket, serverName) {
+        const context = socket === 'https' ? await publicPorts.contextFor(serverName) : undefined;
         const payer = name === 'urls' && serverName !== '' ? await payerOfHost(control, serverName) : null;
-        return accounts.newPace(payer === null ? accounts.handshakes : accounts.of(payer));
+        return { context, pace: accounts.newPace(payer === null ? accounts.handshakes : accounts.of(payer)) };
       },
       onAccept: () => accounts.turns.hurry(),
       isTrusted: (socket) => this.#channel.ask('isTrusted', endpointsOf(socket)).catch(() => false),
-      serve: (exchange, connection) =>
-        void (name === 'urls'
-          ? this.#serveUrl(exchange, control)
-          : this.#serveApi(exchange, connection, control)),
+      serve: (exchange, connection) => this.#serve(exchange, connection),
     });
   }
 
-  async #serveUrl(exchange: SocketExchange, control: Control<SocketExchange>): Promise<void> {
+  #serve(exchange: SocketExchange, connection: ClientConnection): void {
+    const { acceptedOn } = connection;
+    const host = acceptedOn === 'https' ? admittedHost(exchange) : undefined;
+    if (host === null) return;
+    const isApi =
+      acceptedOn === 'api' || (host !== undefined && host === this.#settings.options.https?.apiDomain);
+    void (isApi ? this.#serveApi(exchange, connection) : this.#serveUrl(exchange, acceptedOn));
+  }
+
+  async #serveUrl(exchange: SocketExchange, acceptedOn: SocketName): Promise<void> {
     const { url, method } = exchange.head;
     const renewal = this.#answers.confirm();
     if (renewal !== undefined) await renewal;
     if (url === CALLS_PROBE && isRead(method) && (await answerProbe(exchange, this.#channel.ask))) return;
     if (!this.#wasCrowded && this.#urlShares.isCrowded) this.#sendLoad();
-    return serve(urlEntry, exchange, control);
+    return acceptedOn === 'http'
+      ? this.#publicPorts.servePlain(exchange)
+      : serve(urlEntry, exchange, this.#controls.urls);
   }
 
-  async #serveApi(
-    exchange: SocketExchange,
-    connection: ClientConnection,
-    control: Control<SocketExchange>,
-  ): Promise<void> {
+  async #serveApi(exchange: SocketExchange, connection: ClientConnection): Promise<void> {
+    const control = this.#controls.api;
     const { head } = exchange;
     if (connection.endpoint !== null && !(await connection.endpoint.admit(exchange))) return;
     // The daemon refuses an oversized request, with or without credentials.

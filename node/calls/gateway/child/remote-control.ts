@@ -24,8 +24,12 @@ import { RateCredits } from './rate-credits.ts';
 
 /** Which local users are trusted can change without a change of the cluster state. */
 const LOCAL_USER_MS = 1000;
-/** So can an identity provider's keys. */
-const SIGNING_KEYS_MS = 30_000;
+/** So can an identity provider's keys. A new certificate or ACME account does not empty the cache either. */
+const CACHED_MS: Partial<Record<keyof Lookups, number>> = {
+  signingKeys: 30_000,
+  keyPair: 5_000,
+  thumbprint: 100,
+};
 
 export interface RemoteControlDependencies
   extends Pick<
@@ -45,6 +49,7 @@ export interface RemoteControlDependencies
 function ownerOf(name: keyof Lookups, subject: unknown, found: unknown): string {
   if (name === 'signingKeys') return tenantOf(subject as KeySource);
   if (name === 'function') return tenantOf(found as ResolvedTask);
+  if (name !== 'host') return NO_TENANT;
   const host = found as Host;
   return host.type === 'refused' ? NO_TENANT : tenantOf(host);
 }
@@ -61,7 +66,7 @@ export const remoteLookUp = ({
       // Only the last word of a key can have a space.
       name === 'signingKeys' ? JSON.stringify(words) : `${name} ${words[1] ?? ''} ${words[0]}`,
       () => channel.ask('lookUp', { name, words }),
-      ({ ok }) => (!ok ? 0 : name === 'signingKeys' ? SIGNING_KEYS_MS : Number.POSITIVE_INFINITY),
+      ({ ok }) => (ok ? (CACHED_MS[name] ?? Number.POSITIVE_INFINITY) : 0),
       (answer) => (answer.ok ? ownerOf(name, words[0], answer.value) : NO_TENANT),
     )) as LookUp;
 

@@ -22,6 +22,7 @@ import type { Transfer } from '../../http/pace.ts';
 import { framingError, isVolumeImport, normalizeTarget } from '../../http/request-target.ts';
 import { isWebSocketHandshake } from '../../http/upgrades.ts';
 import type { InstanceEndpoint } from '../instances/instance-endpoint.ts';
+import type { SocketName } from '../messages.ts';
 import { closeWhenQuiet } from './linger.ts';
 import type { ExchangeOwner } from './socket-exchange.ts';
 import { SocketExchange } from './socket-exchange.ts';
@@ -46,6 +47,7 @@ export class ClientConnection implements ExchangeOwner, ByteConsumer, Transfer {
   place: Place | null = null;
   /** Null unless a process has connected to its own endpoint. */
   endpoint: InstanceEndpoint | null = null;
+  acceptedOn: SocketName = 'api';
   readonly #deps: ConnectionDependencies;
   readonly #reader: PacedReader;
   readonly #parser: RequestParser;

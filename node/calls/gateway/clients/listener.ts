@@ -1,4 +1,4 @@
-/** One of the node's two listening sockets in a gateway: accepts connections, within the limits, and times them out. */
+/** One of the node's two listeners in a gateway: accepts connections, within the limits, and times them out. */
 
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -7,9 +7,9 @@ import { tenantOfCaller } from '../../../../protocols/schema/callers.ts';
 import { topTenantOf } from '../../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import type { Steps } from '../../../base/lib/steps.ts';
-import { inTurns, type Pace } from '../../../base/lib/turns.ts';
+import { inTurns } from '../../../base/lib/turns.ts';
 import { acceptFrom } from '../../../base/net/accept.ts';
-import { secured } from '../../../base/net/paced-tls.ts';
+import { type Handshake, secured } from '../../../base/net/paced-tls.ts';
 import { readSendQueues } from '../../../base/os/send-queues.ts';
 import type { Endpoints } from '../../http/client.ts';
 import type { ConnectionLimits } from '../../http/connections.ts';
@@ -17,6 +17,7 @@ import { Connections, tooManyConnections } from '../../http/connections.ts';
 import { ApiError } from '../../http/errors.ts';
 import { SlowClientGuard } from '../../http/pace.ts';
 import type { InstanceEndpoint } from '../instances/instance-endpoint.ts';
+import type { SocketName } from '../messages.ts';
 import type { ConnectionDependencies } from './client-connection.ts';
 import { ClientConnection } from './client-connection.ts';
 
@@ -31,9 +32,9 @@ const SWEPT_PER_STEP = 500;
 export interface ListenerDependencies extends ConnectionDependencies {
   readonly limits: ConnectionLimits;
   /** Null for plain HTTP. */
-  readonly secureContext: () => SecureContext | null;
+  readonly secureContext: (socket: SocketName) => SecureContext | null;
   /** See `secured`. Never rejects. */
-  readonly paceOfHandshake: (serverName: string) => Promise<Pace>;
+  readonly prepareHandshake: (socket: SocketName, serverName: string) => Promise<Handshake>;
   readonly isTrusted: (socket: Endpoints) => Promise<boolean>;
   readonly onAccept: () => void;
   readonly clock: Clock;
@@ -44,7 +45,7 @@ export class Listener {
   readonly #limits: Connections;
   readonly #connections = new Set<ClientConnection>();
   readonly #slowClients: SlowClientGuard<ClientConnection>;
-  #server: Server | null = null;
+  readonly #servers = new Map<SocketName, Server>();
   /** The endpoints of processes, by instance id. */
   readonly #instances = new Map<string, Server>();
   #refusing = 0;
@@ -65,12 +66,12 @@ export class Listener {
   }
 
   /** @param handle the bound socket, which the daemon and the other gateways also have */
-  async listen(handle: object): Promise<void> {
-    this.unlisten();
+  async listen(name: SocketName, handle: object): Promise<void> {
+    this.unlisten(name);
     const server = createServer().listen(handle, BACKLOG);
-    const isPlain = (): boolean => this.#deps.secureContext() === null;
-    this.#server = server;
-    acceptFrom(server, isPlain, (raw) => this.#accept(raw));
+    const isPlain = (): boolean => this.#deps.secureContext(name) === null;
+    this.#servers.set(name, server);
+    acceptFrom(server, isPlain, (raw) => this.#accept(raw, name));
     await once(server, 'listening');
   }
 
@@ -82,7 +83,7 @@ export class Listener {
     acceptFrom(
       server,
       () => true,
-      (raw) => this.#accept(raw, endpoint),
+      (raw) => this.#accept(raw, 'api', endpoint),
     );
     await Promise.race([once(server, 'listening'), once(server, 'close')]);
   }
@@ -93,9 +94,9 @@ export class Listener {
   }
 
   /** Leaves new connections to the other gateways. */
-  unlisten(): void {
-    this.#server?.close();
-    this.#server = null;
+  unlisten(name: SocketName): void {
+    this.#servers.get(name)?.close();
+    this.#servers.delete(name);
   }
 
   /** Closes each connection after its next response. With `isUrgent`, those without a request close at once. */
@@ -111,11 +112,11 @@ export class Listener {
   }
 
   #unlistenAll(): void {
-    this.unlisten();
+    for (const name of this.#servers.keys()) this.unlisten(name);
     for (const instance of this.#instances.keys()) this.unlistenFor(instance);
   }
 
-  #accept(raw: Socket, endpoint: InstanceEndpoint | null = null): void {
+  #accept(raw: Socket, name: SocketName, endpoint: InstanceEndpoint | null = null): void {
     const { secureContext, onAccept, isTrusted } = this.#deps;
     const { remoteAddress } = raw;
     onAccept();
@@ -125,10 +126,12 @@ export class Listener {
       ? this.#limits.admitTenant(topTenantOf(tenantOfCaller(endpoint.identity.caller)), evict)
       : this.#limits.admit(remoteAddress, evict);
     if (place instanceof ApiError && this.#refusing >= MAX_PENDING_REFUSALS) return void raw.destroy();
-    const context = endpoint ? null : secureContext();
-    const socket = context === null ? raw : secured(raw, context, this.#deps.paceOfHandshake);
+    const context = endpoint ? null : secureContext(name);
+    const socket =
+      context === null ? raw : secured(raw, context, (host) => this.#deps.prepareHandshake(name, host));
     const connection = this.#add(socket);
     connection.endpoint = endpoint;
+    connection.acceptedOn = name;
     if (place instanceof ApiError) return void this.#refuse(connection, place);
     connection.place = place;
     if (!place.needsTrust) return;

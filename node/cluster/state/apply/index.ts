@@ -13,6 +13,7 @@ import type { ApplyResult } from '../types.ts';
 import { ALIAS_HANDLERS } from './aliases.ts';
 import { ASYNC_EVENT_HANDLERS } from './async-events.ts';
 import { BLOCK_HANDLERS } from './blocks.ts';
+import { CERTIFICATE_HANDLERS } from './certificates.ts';
 import { DOMAIN_HANDLERS } from './domains.ts';
 import { EVENT_SOURCE_HANDLERS } from './event-sources.ts';
 import { type CommandOf, changed, type Handlers } from './handler.ts';
@@ -30,6 +31,7 @@ const HANDLERS: Handlers = {
   ...ALIAS_HANDLERS,
   ...ASYNC_EVENT_HANDLERS,
   ...VOLUME_HANDLERS,
+  ...CERTIFICATE_HANDLERS,
   ...DOMAIN_HANDLERS,
   ...EVENT_SOURCE_HANDLERS,
   ...HISTORY_HANDLERS,

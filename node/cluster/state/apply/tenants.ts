@@ -12,7 +12,16 @@ import { changed, type Handlers } from './handler.ts';
 type IsOwned = (entity: { readonly tenant?: string }) => boolean;
 
 /** The tables that hold nothing for a tenant to read. */
-type ClusterWide = 'versions' | 'clusterKeys' | 'models' | 'members' | 'audit' | 'blobStorage' | 'backupPlan';
+type ClusterWide =
+  | 'versions'
+  | 'clusterKeys'
+  | 'models'
+  | 'members'
+  | 'audit'
+  | 'blobStorage'
+  | 'backupPlan'
+  | 'acmeAccounts'
+  | 'certificates';
 /** The tables whose rows end with their task. A name with tasks is in use. */
 type OfTasks = 'tasks' | 'profiles' | 'observations' | 'runTimes' | 'aliases' | 'lambdaResources' | 'blocks';
 /** A name with volumes is in use too, and nobody can read a deleted one. */

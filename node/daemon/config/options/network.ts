@@ -2,15 +2,19 @@
 
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { parseAnnounced, parseHostPort, parseListen } from '../../../base/net/addresses.ts';
+import { parseDomainName } from '../../../base/net/domain-names.ts';
 import { FIXED_DEFAULTS } from '../config.ts';
 import { parseCount, parseDuration, parseOrNone, parseSwitch, parseText, textOf } from '../values.ts';
 import { type NodeOption, option } from './option.ts';
 import {
   parseAddresses,
+  parseConsent,
   parseDirectory,
   parseDomain,
   parseFile,
   parseHostNames,
+  parseHttpsUrl,
+  parseIpAddress,
   parseJoin,
   parseLabels,
   parseNetworks,
@@ -109,6 +113,20 @@ export const NETWORK_OPTIONS: readonly NodeOption[] = [
     "file with this node's API token, which has the node's permissions",
     parseFile,
     { default: 'DATA-DIR/api-token' },
+  ),
+  option(
+    'https',
+    'accept-terms|off',
+    "serve ports 443 and 80 with certificates by ACME, and accept the certificate authority's terms",
+    parseConsent,
+    { default: 'off' },
+  ),
+  option('httpsListen', 'ADDRESS', 'IP address of the ports of --https', parseIpAddress, { default: 'all' }),
+  option('acmeDirectory', 'URL', 'ACME directory of the certificate authority for --https', parseHttpsUrl, {
+    default: "Let's Encrypt",
+  }),
+  option('apiDomain', 'NAME', 'host name at which --https serves the API and the dashboard', (value) =>
+    parseDomainName(textOf(value)),
   ),
   option(
     'tlsCert',

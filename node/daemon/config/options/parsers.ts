@@ -1,9 +1,11 @@
 /** Parsers for the values of particular options. `../values.ts` has the general ones. */
 
+import { isIP } from 'node:net';
+import { MAX_URL_LENGTH } from '../../../../protocols/schema/certificate.ts';
 import { isValid } from '../../../../protocols/schema/check.ts';
 import { MAX_ADVERTISED_ADDRESSES, MAX_LABELS, NodeLabel } from '../../../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
-import { isHost } from '../../../base/net/addresses.ts';
+import { isHost, unbracket } from '../../../base/net/addresses.ts';
 import { parseNetwork } from '../../../base/net/dial-rules.ts';
 import { checkJoin } from '../../../base/net/join-targets.ts';
 import { parseRegistry } from '../../../base/net/registry-policy.ts';
@@ -114,6 +116,29 @@ export function parseOrigin(value: unknown): Outcome<string, string> {
     : fail(
         `expected a URL with a domain name and no path, such as https://apps.example.net, not ${JSON.stringify(textOf(value))}`,
       );
+}
+
+/** `on` is refused, because it would not show that the operator knows of the terms. */
+export function parseConsent(value: unknown): Outcome<boolean, string> {
+  if (['accept-terms', 'off', 'false'].includes(textOf(value)))
+    return succeed(textOf(value) === 'accept-terms');
+  return fail(
+    `expected "off", or "accept-terms" to accept the terms of the certificate authority (by default https://letsencrypt.org/repository/), not ${JSON.stringify(textOf(value))}`,
+  );
+}
+
+export function parseIpAddress(value: unknown): Outcome<string, string> {
+  const address = unbracket(textOf(value));
+  return isIP(address) === 0
+    ? fail(`expected an IP address without a port, such as 192.0.2.1, not ${JSON.stringify(textOf(value))}`)
+    : succeed(address);
+}
+
+export function parseHttpsUrl(value: unknown): Outcome<string, string> {
+  const url = URL.parse(textOf(value));
+  return url?.protocol === 'https:' && url.username + url.password === '' && url.href.length <= MAX_URL_LENGTH
+    ? succeed(url.href)
+    : fail('expected an HTTPS URL without a user name, such as https://ca.example.net/acme/directory');
 }
 
 export function parseLlcGeometry(value: unknown): Outcome<NodeConfig['llcGeometry'], string> {

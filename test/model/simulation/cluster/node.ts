@@ -164,6 +164,7 @@ export class WholeNode implements Listener {
         }),
         post: async () => fail({ message: 'there is nobody outside' }),
         connectBroker: () => Promise.reject(new Error('the simulation has no broker')),
+        authority: () => Promise.reject(new Error('the simulation has no certificate authority')),
         clusterId: () => null,
         openState: async () => fail({ code: 'UNAVAILABLE', message: 'backups are not simulated' }),
         connectRepository: () => {

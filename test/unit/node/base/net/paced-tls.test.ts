@@ -17,8 +17,7 @@ async function listen(t: TestContext) {
   const context = createSecureContext({ cert: readFileSync(certFile), key: readFileSync(keyFile) });
   const server = createServer((raw) => {
     const socket = secured(raw, context, async (name) => ({
-      mayRun: () => false,
-      later: (proceed) => server.emit('hello', { name, proceed, socket, raw }),
+      pace: { mayRun: () => false, later: (proceed) => server.emit('hello', { name, proceed, socket, raw }) },
     }));
     socket.on('data', (bytes) => socket.end(bytes)).on('error', () => undefined);
   });

@@ -53,7 +53,13 @@ const TRACE = `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`;
 
 /** Looks up functions with `find`. Every other lookup fails the test. */
 function lookUpWith(find: Lookups['function']): LookUp {
-  const lookups: Lookups = { function: find, host: unexpected, signingKeys: unexpected };
+  const lookups: Lookups = {
+    function: find,
+    host: unexpected,
+    signingKeys: unexpected,
+    keyPair: unexpected,
+    thumbprint: unexpected,
+  };
   return (name, ...query) => Reflect.apply(lookups[name], undefined, query);
 }
 

@@ -63,6 +63,8 @@ async function open(
     host: async (name) => (name === 'f.test' ? host : REMOVED),
     function: async (name) => succeed(server(name)),
     signingKeys: unexpected,
+    keyPair: unexpected,
+    thumbprint: unexpected,
   };
   const authorizers = new Authorizers();
   authorizers.admit = async () => ({ type: 'jwt', claims: {}, scopes: null });

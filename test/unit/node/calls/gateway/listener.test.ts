@@ -49,14 +49,14 @@ async function listen(
     limits: { ...options, maxConnections },
     acceptsWebSockets: true,
     buffers: new TenantPool(BUFFER_BYTES),
-    paceOfHandshake: async () => UNPACED,
+    prepareHandshake: async () => ({ pace: UNPACED }),
     secureContext: () => tls?.context ?? null,
     newPace: () => accounts.newPace(accounts.arrivals),
     onAccept: () => void seen.accepted++,
     serve: (exchange) => void exchanges.push(exchange),
   });
   const { handle, address } = await bindSocket('127.0.0.1', 0);
-  await listener.listen(handle);
+  await listener.listen('urls', handle);
   t.after(() => listener.close());
   function dial(text: string, { allowHalfOpen = false, isPlain = false } = {}) {
     const raw = connect({ port: address.port, host: '127.0.0.1', allowHalfOpen }).on('error', () => {});

@@ -22,8 +22,8 @@ import {
 } from '../../../../../node/calls/gateway/gateway-pool.ts';
 import type {
   FromGateway,
-  ListenerName,
   Purpose,
+  SocketName,
   ToGateway,
 } from '../../../../../node/calls/gateway/messages.ts';
 import { restDefaults } from '../../../../../node/calls/http/options.ts';
@@ -39,7 +39,7 @@ import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 class FakeGateway {
   readonly inbox: ToGateway[] = [];
-  readonly accepting = new Set<ListenerName>();
+  readonly accepting = new Set<SocketName>();
   readonly say: (message: FromGateway) => void;
   readonly isInDaemon: boolean;
   readonly end = Promise.withResolvers<string>();
@@ -152,7 +152,7 @@ async function setUp(gateways: number | 'auto' = 1, { doesLoad = true, hasTls = 
     members,
     seconds,
     at: (index: number) => all.at(index) ?? assert.fail(`no gateway ${index}`),
-    listen: (name: ListenerName) =>
+    listen: (name: SocketName) =>
       pool.listen(name, { handle: {}, address, [Symbol.dispose]: () => void closed.push(name) }),
     async [Symbol.asyncDispose]() {
       const stopped = pool.stop();

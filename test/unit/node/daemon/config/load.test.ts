@@ -83,6 +83,10 @@ describe('loadConfig', () => {
       apiTokenFile: '/a',
       tlsCert: '/c',
       tlsKey: '/k',
+      https: 'accept-terms',
+      httpsListen: '[::1]',
+      acmeDirectory: 'https://ca.example/dir',
+      apiDomain: 'API.example.com',
       allowedHost: 'a.example,b.example',
       trustedProxy: '10.0.0.0/24,2001:db8::1',
       rateLimit: 'none',
@@ -160,6 +164,10 @@ describe('loadConfig', () => {
       apiTokenFile: '/a',
       tlsCert: '/c',
       tlsKey: '/k',
+      https: true,
+      httpsListen: '::1',
+      acmeDirectory: 'https://ca.example/dir',
+      apiDomain: 'api.example.com',
       allowedHost: ['a.example', 'b.example'],
       trustedProxy: ['10.0.0.0/24', '2001:db8::1'],
       rateLimit: null,
@@ -405,4 +413,29 @@ test('an unknown FSCHED_ variable is reported with the closest valid name', () =
     { variable: 'FSCHED_DATADIR', meant: 'FSCHED_DATA_DIR' },
     { variable: 'FSCHED_RESTS', meant: 'FSCHED_REST' },
   ]);
+});
+
+test('--https needs the consent to the terms, and the options that belong to it need --https', async () => {
+  for (const https of ['on', 'true', 'me@example.com'])
+    await refuses({ flags: { https } }, 'BAD_VALUE', /"accept-terms" to accept the terms/);
+  const parts = { httpsListen: '::1', acmeDirectory: 'https://ca.example/', apiDomain: 'api.example.com' };
+  for (const [key, value] of Object.entries(parts))
+    await refuses({ flags: { [key]: value } }, 'CONFLICT', /requires --https accept-terms/);
+  const https = 'accept-terms';
+  await refuses({ flags: { https, acmeDirectory: 'http://ca.example/' } }, 'BAD_VALUE', /HTTPS URL/);
+  await refuses({ flags: { https, httpsListen: '10.0.0.1:443' } }, 'BAD_VALUE', /without a port/);
+  const nested = { https, apiDomain: 'api.example.com', functionDomain: 'example.com' };
+  await refuses({ flags: nested }, 'CONFLICT', /below --function-domain/);
+});
+
+test('--https serves function URLs to everyone only under a public domain', async () => {
+  const local = await load({ flags: { https: 'accept-terms' } });
+  assert.deepEqual(local.functionUrls, { host: '127.0.0.1', port: 8400 });
+  assert.equal(local.functionPublicUrl, null);
+  const flags = { https: 'accept-terms', functionDomain: 'apps.example', functionUrls: '127.0.0.1:1' };
+  assert.partialDeepStrictEqual(await load({ flags }), {
+    functionUrls: { port: 1 },
+    functionPublicUrl: 'https://apps.example',
+  });
+  assert.equal((await load({ flags: { https: 'off' } })).functionUrls, null);
 });

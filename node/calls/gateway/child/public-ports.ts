@@ -1,0 +1,71 @@
+/** What a gateway does on ports 443 and 80 of a node with `--https`, before a request reaches a function or the API. */
+import { createSecureContext, type SecureContext, type TLSSocket } from 'node:tls';
+import { LRUCache } from 'lru-cache';
+import { hostNameOf } from '../../../../protocols/schema/function-url.ts';
+import { parseDomainName } from '../../../base/net/domain-names.ts';
+import type { KeyPair, LookUp } from '../../entries/lookups.ts';
+import { type Exchange, sendBody } from '../../http/exchange.ts';
+import { MIN_VERSION } from '../../http/tls.ts';
+
+const MAX_CONTEXTS = 1024;
+const CHALLENGE = /^\/\.well-known\/acme-challenge\/([\w-]{16,256})$/;
+const TEXT = { 'content-type': 'text/plain', 'x-content-type-options': 'nosniff' };
+
+const contextOf = (pair?: KeyPair): SecureContext =>
+  createSecureContext({ honorCipherOrder: true, minVersion: MIN_VERSION, ...pair });
+
+export class PublicPorts {
+  readonly #lookUp: LookUp;
+  /** By certificate. */
+  readonly #contexts = new LRUCache<string, SecureContext>({ max: MAX_CONTEXTS });
+  #withoutCertificate: SecureContext | undefined;
+
+  constructor(dependencies: { readonly lookUp: LookUp }) {
+    this.#lookUp = dependencies.lookUp;
+  }
+
+  /** Every connection starts with this context, so the handshake fails for a name that has no other. */
+  get initialContext(): SecureContext {
+    this.#withoutCertificate ??= contextOf();
+    return this.#withoutCertificate;
+  }
+
+  /** Never rejects. */
+  async contextFor(serverName: string): Promise<SecureContext | undefined> {
+    try {
+      const pair = await this.#lookUp('keyPair', hostNameOf(serverName));
+      if (!pair.ok) return undefined;
+      const context = this.#contexts.get(pair.value.cert) ?? contextOf(pair.value);
+      this.#contexts.set(pair.value.cert, context);
+      return context;
+    } catch {
+      return undefined;
+    }
+  }
+
+  /**
+   * Serves port 80, where no function is called. The response to a challenge (RFC 8555, section 8.3) proves control
+   * only for the cluster's own account, so it is safe for any token, and nodes need not know the orders.
+   */
+  async servePlain(exchange: Exchange): Promise<void> {
+    const { url, headers } = exchange.head;
+    const token = CHALLENGE.exec(url)?.[1];
+    const host = parseDomainName(hostNameOf(headers.host ?? ''));
+    if (token === undefined && host.ok && url.startsWith('/'))
+      return sendBody(exchange, 308, { location: `https://${host.value}${url}` }, new Uint8Array());
+    const thumbprint = token === undefined ? null : await this.#lookUp('thumbprint').catch(() => null);
+    if (thumbprint?.ok) sendBody(exchange, 200, TEXT, Buffer.from(`${token}.${thumbprint.value}`));
+    else sendBody(exchange, 404, TEXT, Buffer.from('nothing is served at this address\n'));
+  }
+}
+
+/**
+ * Returns the host name of a request on port 443, or refuses the request and returns null. It must be the name of the
+ * handshake, because any other could be one that is meant for this machine alone, such as NAME.localhost.
+ */
+export function admittedHost(exchange: Exchange): string | null {
+  const host = hostNameOf(exchange.head.headers.host ?? '');
+  if (host === hostNameOf((exchange.client.socket as TLSSocket).servername || '')) return host;
+  sendBody(exchange, 421, TEXT, Buffer.from('the Host header differs from the name in the TLS handshake\n'));
+  return null;
+}

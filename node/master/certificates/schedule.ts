@@ -1,0 +1,88 @@
+/** Decides when a certificate is ordered, and what users are told of it. Pure. */
+import { type Certificate, renewalAtMs, type ServedName } from '../../../protocols/schema/certificate.ts';
+import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
+import { formatIso } from '../../base/lib/format.ts';
+
+/** Let's Encrypt allows five failed validations of a name at once, and one more every twelve minutes. */
+export const RETRY: BackOffRange = { firstMs: 60_000, longestMs: 6 * 3_600_000 };
+/** A renewal has weeks to succeed, so its first failures are no problem yet. */
+export const TOLERATED_FAILURES = 2;
+/** A record without a valid certificate is kept for this long after its last change, for its back-off. */
+export const KEPT_MS = 7 * 86_400_000;
+
+export interface Standing {
+  readonly served: ServedName;
+  readonly record: Certificate | undefined;
+  /** Whether the certificate's key is lost, as after a restore without the cluster key. */
+  readonly isKeyLost: boolean;
+  /** When its domain was last added. Adding it again says that the cause of a failure is gone. */
+  readonly addedAtMs: number;
+}
+
+export interface CertificateView extends ServedName {
+  readonly state: 'pending' | 'valid' | 'failed' | 'expired';
+  readonly expiresAtMs: number | null;
+  /** Why the latest attempt has failed. */
+  readonly error: string | null;
+  readonly retryAtMs: number | null;
+}
+
+const issuedOf = ({ record, isKeyLost }: Standing): Certificate['issued'] =>
+  isKeyLost ? null : (record?.issued ?? null);
+
+/** Returns the earliest time for the next attempt. */
+export function dueAtMs(standing: Standing): number {
+  const issued = issuedOf(standing);
+  const failure = standing.record?.failure;
+  const neededAtMs = issued === null ? 0 : renewalAtMs(issued);
+  // With a clock that is far ahead, every new certificate would be due at once.
+  if (!failure) return issued === null ? 0 : Math.max(neededAtMs, earliestRenewalMs(standing));
+  const pauseMs = standing.addedAtMs > failure.atMs ? 0 : backOff(RETRY, failure.count - 1);
+  return Math.max(neededAtMs, failure.atMs + pauseMs, failure.notBeforeMs);
+}
+
+function earliestRenewalMs({ record }: Standing): number {
+  if (!record?.issued || record.orderUrl !== null) return 0;
+  return record.updatedAtMs + (record.issued.validToMs - record.issued.validFromMs) / 10;
+}
+
+/** Renewals go first, and names that keep failing last. */
+export const byUrgency = (left: Standing, right: Standing): number =>
+  Number(issuedOf(left) === null) - Number(issuedOf(right) === null) ||
+  (left.record?.failure?.count ?? 0) - (right.record?.failure?.count ?? 0);
+
+/** Whether an attempt counts against its tenant's share of the authority's limits. A first renewal does not. */
+export const isCharged = (standing: Standing): boolean =>
+  issuedOf(standing) === null || Boolean(standing.record?.failure);
+
+export const isObsolete = ({ issued, updatedAtMs }: Certificate, nowMs: number): boolean =>
+  nowMs >= (issued?.validToMs ?? 0) && nowMs >= updatedAtMs + KEPT_MS;
+
+/** @param delay why the master does not order a certificate that is due, if it does not */
+export function viewOf(standing: Standing, delay: string | null, nowMs: number): CertificateView {
+  const { name, kind, tenant } = standing.served;
+  const issued = issuedOf(standing);
+  const failure = standing.record?.failure ?? null;
+  const isAskedAgain = failure !== null && standing.addedAtMs > failure.atMs && nowMs >= failure.notBeforeMs;
+  const error = delay ?? (isAskedAgain ? null : (failure?.message ?? null));
+  const withoutOne = error === null ? 'pending' : 'failed';
+  return {
+    name,
+    kind,
+    tenant,
+    state: issued === null ? withoutOne : nowMs < issued.validToMs ? 'valid' : 'expired',
+    expiresAtMs: issued?.validToMs ?? null,
+    error,
+    retryAtMs: error === null || delay !== null ? null : dueAtMs(standing),
+  };
+}
+
+/** Describes a certificate that visitors cannot use, or soon will not be able to. Null for any other. */
+export function troubleOf(standing: Standing, view: CertificateView, nowMs: number): string | null {
+  const issued = issuedOf(standing);
+  if (issued === null) return view.error && `it cannot be obtained: ${view.error}`;
+  const isLate = nowMs >= (renewalAtMs(issued) + issued.validToMs) / 2;
+  if (!isLate && (standing.record?.failure?.count ?? 0) <= TOLERATED_FAILURES) return null;
+  const end = `${view.state === 'expired' ? 'expired' : 'expires'} at ${formatIso(issued.validToMs)}`;
+  return `it ${end}, and has not been renewed${view.error === null ? '' : `: ${view.error}`}`;
+}
