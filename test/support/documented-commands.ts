@@ -1,7 +1,8 @@
 /**
  * Runs the shell blocks of a page in bash. Every command must succeed, unless its comment says otherwise.
  * `# prints TEXT` is its whole standard output, `# shows TEXT` is a part of it, and `# fails with TEXT` means exit code
- * 1 with that text on standard error. A test node on free ports takes the place of `npm start`.
+ * 1 with that text on standard error. A test node on free ports takes the place of `npm start`. A node that the page
+ * starts in the background stops when the script ends.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -15,7 +16,13 @@ import { EXAMPLES, FunctionUser } from './function-user.ts';
 const PRELUDE = `
 set -euo pipefail
 trap 'echo "failed: $BASH_COMMAND" >&2' ERR
-npx() { [ "$1" = fsched ] && shift && "$TEST_NODE" "$TEST_BUNDLE" "$@"; }
+trap 'for job in $(jobs -pr); do kill $job; done; wait' EXIT
+npx() {
+  [ "$1" = fsched ] && shift
+  # A node would take the client's token file for its own.
+  [ "$1" != start ] || exec env -u FSCHED_API_TOKEN_FILE "$TEST_NODE" "$TEST_BUNDLE" "$@" $TEST_NODE_FLAGS
+  "$TEST_NODE" "$TEST_BUNDLE" "$@"
+}
 fsched() { npx fsched "$@"; }
 `;
 
@@ -31,7 +38,7 @@ interface Expectation {
  */
 function scriptOf(
   markdown: string,
-  { rest, functionUrls }: DaemonProcess,
+  { rest, functionUrls, meshTarget, dataDir }: DaemonProcess,
 ): { script: string; expectations: Expectation[] } {
   const expectations: Expectation[] = [];
   const script = [...markdown.matchAll(/^```sh\n(.*?)^```$/gms)]
@@ -39,6 +46,8 @@ function scriptOf(
     .join('')
     .replace(/^npm start &.*$/m, '')
     .replaceAll('127.0.0.1:8200', new URL(rest).host)
+    .replaceAll('127.0.0.1:8300', meshTarget)
+    .replaceAll('~/.local/state/fsched', dataDir)
     .replaceAll('.localhost:8400', functionUrls?.split('*')[1] ?? '$&')
     .replace(/^(.+?) +# (prints|shows|fails with) (.+)$/gm, (_, command, verb, text) => {
       const index = expectations.push({ command, verb, text }) - 1;
@@ -47,12 +56,23 @@ function scriptOf(
   return { script: PRELUDE + script, expectations };
 }
 
-export async function runPage(page: string, node: DaemonProcess, signal: AbortSignal): Promise<void> {
+/** @param nodeFlags further flags for each node that the page starts */
+export async function runPage(
+  page: string,
+  node: DaemonProcess,
+  signal: AbortSignal,
+  nodeFlags: readonly string[] = [],
+): Promise<void> {
   using user = new FunctionUser(node);
   cpSync(EXAMPLES, join(user.directory, 'examples'), { recursive: true });
   const { script, expectations } = scriptOf(readFileSync(join(ROOT, page), 'utf8'), node);
   assert.notEqual(expectations.length, 0);
-  const env = { ...node.environment, TEST_NODE: process.execPath, TEST_BUNDLE: BUNDLE };
+  const env = {
+    ...node.environment,
+    TEST_NODE: process.execPath,
+    TEST_BUNDLE: BUNDLE,
+    TEST_NODE_FLAGS: nodeFlags.join(' '),
+  };
   await promisify(execFile)('bash', ['-c', script], { cwd: user.directory, env, signal });
 
   for (const [index, { command, verb, text }] of expectations.entries()) {

@@ -26,7 +26,8 @@ test('the documented tokens', async (t) => {
   const operator = new TenantCaller(node);
   user.write({ 'hello.py': 'def handler(event): return "hello"' });
   for (const tenant of ['acme', 'acme.web', 'other']) await operator.ok('PUT', `/tenants/${tenant}`, {});
-  for (const tenant of ['default', 'acme.web']) await user.ok('deploy', 'hello.py', '--tenant', tenant);
+  for (const tenant of ['default', 'acme', 'acme.web'])
+    await user.ok('deploy', 'hello.py', '--tenant', tenant);
   const foreign = await user.json('deploy', 'hello.py', '--tenant', 'other');
   assert.ok(recipes.some(({ page }) => page === 'docs/secure/authentication.md'));
 
