@@ -1,4 +1,18 @@
-/** Predicts a task's slowdown curve from its benchmarks and run times, with the neural network. */
+/**
+ * Predicts a task's slowdown curve from its benchmarks and run times, with the neural network.
+ *
+ * 1. The evidence consists of profiles and the times of runs with enforced ways. After a function's behaviour changes,
+ *    older evidence loses weight. `reference-curves.ts` takes the two curves with the nearest input sizes.
+ * 2. `features.ts` converts them to bytes of cache and ratios of times, so that one machine's profile serves another.
+ *    The page faults of ordinary runs show how the working set grows.
+ * 3. The network estimates the probability of each slowdown.
+ * 4. `postprocess.ts` adjusts the result to agree with the measurements. This gives an expected curve, and a band from
+ *    the 5th to the 95th percentile.
+ *
+ * `../choose-ways.ts` then takes the number of ways with the lowest expected cost. Unlike a fixed quantile, that rule
+ * adds a safety margin only where it is cheap. For a task without a profile, `../observed/footprint-model.ts` takes
+ * the place of steps 1 to 3.
+ */
 
 import { probabilityAbove } from '../slowdown-tail.ts';
 import {
