@@ -3,7 +3,13 @@
  * that is not frozen. Every call executes on a loan.
  *
  * A loan for a call that has queued ends with that call, which the daemon counts. On a standing loan, a gateway executes
- * as many calls as it has, and reports them. While it is parked, it counts only for the budget.
+ * as many calls as it has, and reports them.
+ *
+ * After `LOAN_IDLE_MS` without a call, a function's last standing loan is parked: its process counts as idle and is
+ * frozen, and the loan counts only for the budget. The gateway thaws the process for the next call and tells the daemon
+ * meanwhile, so pauses and memory checks begin one message late. Any other use, an eviction and a new cache mask first
+ * recall the loan. If a gateway crashes, its parked handlers start again. A function with a slowdown target is never
+ * parked, because its calls must wait for their ways.
  */
 
 import type { FinishedCache } from '../../../protocols/schema/invocation.ts';

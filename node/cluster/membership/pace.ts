@@ -12,7 +12,11 @@ const MESSAGES_PER_SECOND = 100;
  * `mesh/connection-watch.ts` aborts a connection after a minute without gossip.
  */
 export const LONGEST_GOSSIP_MS = 20_000;
-/** A larger cluster gossips its heartbeats, so that a node need not write to every member each second. */
+/**
+ * Members gossip each change of their status. Up to this many send the heartbeats in between directly to each other,
+ * which needs no signatures, and gossip them only while a link fails. A larger cluster gossips its heartbeats, so that
+ * a node need not write to every member each second.
+ */
 export const MAX_DIRECT_MEMBERS = 32;
 /** Number of consecutive capacity reports that may be lost or late. */
 const MAX_MISSED_NOTICES = 3;

@@ -5,8 +5,25 @@
  *     to the runtime:    ID DEADLINE TRACEPARENT LENGTH [VARIABLES]
  *     from the runtime:  ID KIND LENGTH
  *
+ * A runtime sends these frames:
+ *
+ *     - ready 0               The handler is loaded. This comes before any response.
+ *     - exception LENGTH      Loading failed. The runtime exits with status 1.
+ *     ID value LENGTH         The response to a call, as UTF-8 JSON.
+ *     ID exception LENGTH     The same for a call that failed.
+ *     ID stdout|stderr LENGTH Up to 64 KiB of a call's output, with a concurrency above 1.
+ *     ID head LENGTH          The content type of a streamed body.
+ *     ID data LENGTH          A chunk of that body, of up to 64 KiB.
+ *     ID end 0                The end of that body.
+ *     - retire 0              The process takes no more calls, for example after an uncaught exception in Node. The
+ *                             node kills it when its calls have ended.
+ *     ID retire 0             The same, and the handler has not seen this call, so another instance takes it. A web
+ *                             server's bridge sends it when a server that has taken a request no longer listens.
+ *
  * A call with the variable FSCHED_STREAM may be answered by `head`, any number of `data` and `end`, before its `value`
- * or `exception`. After `head`, the runtime gets `ID ack BYTES 0` (protocols/stream/flow.ts) and `ID cancel 0 0`.
+ * or `exception`. After `head`, the runtime gets `ID ack BYTES 0` as the client takes data (protocols/stream/flow.ts),
+ * and `ID cancel 0 0` if the client disconnects. A `data` frame counts as its length plus 256, and may be sent while
+ * less than 256 KiB is unacknowledged.
  *
  * A runtime loads the handler, sends `ready`, and serves calls until the end of its input. The function can write to
  * the same descriptor as its runtime, so nothing in a frame is trusted.
