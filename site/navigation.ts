@@ -17,7 +17,7 @@ function pagesIn(folder: string, first: string): readonly string[] {
 }
 
 export const SECTIONS: readonly Section[] = Object.entries({
-  Start: ['README.md', ...pagesIn('start', 'tutorial installation lambda heroku')],
+  Start: ['README.md', ...pagesIn('start', 'tutorial first-server installation lambda heroku')],
   Deploy: pagesIn('deploy', 'deploying detection dependencies secrets stages versions ci projects'),
   Write: pagesIn('write', 'handlers servers static-sites volumes workers django images programs runtimes'),
   Call: pagesIn(
@@ -30,7 +30,7 @@ export const SECTIONS: readonly Section[] = Object.entries({
   ],
   Operate: pagesIn(
     'operate',
-    'operations networking reverse-proxy tenants dashboard monitoring function-logs tuning',
+    'operations networking https reverse-proxy tenants dashboard monitoring function-logs tuning',
   ),
   Secure: pagesIn('secure', 'security'),
   Reference: pagesIn('reference', 'cli settings options limits metrics errors input-formats'),

@@ -74,6 +74,13 @@ groups:
         annotations:
           summary: 'The {{ $labels.kind }} {{ $labels.name }} of {{ $labels.tenant }} keeps failing'
           description: '`fsched function list` and `fsched schedule list` say why.'
+      - alert: FschedCertificateFailing
+        expr: fsched_problem{kind="certificate"} == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: 'The certificate of {{ $labels.name }} cannot be obtained or renewed'
+          description: '`fsched domains list` says why.'
       - alert: FschedWorkersMissing
         expr: fsched_workers_running < fsched_workers_wanted
         for: 10m

@@ -41,6 +41,10 @@ import { MAX_TENANTS } from '../../node/master/access/tenant-service.ts';
 import { MAX_LIVE_TOKENS } from '../../node/master/access/token-service.ts';
 import { KEEP_FINISHED_MS, TENANT_ARRAYS, TENANT_MIB } from '../../node/master/arrays/limits.ts';
 import { TENANT_SLOTS } from '../../node/master/async-events/delivery-loop.ts';
+import {
+  MAX_CERTIFICATES_PER_TENANT,
+  TENANT_ORDERS,
+} from '../../node/master/certificates/certificate-service.ts';
 import { MAX_UPLOADS } from '../../node/master/files/file-service.ts';
 import { TENANT_PUSHES } from '../../node/master/files/push-shares.ts';
 import { MAX_ACTIVE_PER_TENANT } from '../../node/master/functions/deploy-jobs.ts';
@@ -366,6 +370,11 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ['Projects of a tenant', 'tenant', count(MAX_PROJECTS_PER_TENANT)],
     ['Route sets of a tenant', 'tenant', count(MAX_ROUTE_SETS_PER_TENANT)],
     ['Custom domains of a tenant', 'tenant', count(MAX_DOMAINS_PER_TENANT)],
+    [
+      'Certificates of a tenant',
+      'tenant',
+      `${count(MAX_CERTIFICATES_PER_TENANT)}; ${TENANT_ORDERS.burst} orders at once, then ${TENANT_ORDERS.perHour} an hour, besides renewals`,
+    ],
     ['Volumes of a tenant', 'tenant', `${MAX_VOLUMES_PER_TENANT}, and ${MAX_MOUNTS} per function`],
     [
       'Volume',

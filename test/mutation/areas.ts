@@ -222,6 +222,16 @@ export const AREAS: Readonly<Record<string, Area>> = {
   locks: {
     sources: ['node/base/lib/mutex.ts'],
   },
+  certificates: {
+    sources: [
+      'node/master/certificates/*.ts',
+      'node/api/service/served-certificates.ts',
+      'node/base/net/acme.ts',
+      'node/calls/gateway/child/public-ports.ts',
+      'node/cluster/state/apply/certificates.ts',
+    ],
+    moreTests: ['node/master/certificates/*', 'node/base/net/acme*', 'node/calls/gateway/public-ports*'],
+  },
   notifications: {
     sources: ['node/master/triggers/problems/*.ts'],
     moreTests: ['node/master/triggers/problem-*'],

@@ -16,6 +16,8 @@ const credentials = { accessKeyId: 'fsched-test', secretAccessKey: 'not-a-real-s
 const SERVICES = ['master', 'volume', 'filer', 's3'];
 export const BUCKET = 'files';
 
+export const installWeed = async (): Promise<string> => join(await condaPrefix('seaweedfs=4.18'), 'bin/weed');
+
 export class SeaweedFs implements AsyncDisposable {
   readonly endpoint: string;
   readonly #directory: string;
@@ -30,7 +32,7 @@ export class SeaweedFs implements AsyncDisposable {
 
   /** Starts the store. Also configures the AWS SDK, in this process and its children, to use only this store. */
   static async start(): Promise<SeaweedFs> {
-    const program = join(await condaPrefix('seaweedfs=4.18'), 'bin/weed');
+    const program = await installWeed();
     const directory = await mkdtemp(join(tmpdir(), 'fsched-weed-'));
     const identity = {
       name: 'test',

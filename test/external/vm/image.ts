@@ -18,6 +18,8 @@ const SUITE = 'bookworm';
 const SYSTEM = ['systemd-sysv', 'udev', 'dbus', 'linux-image-amd64', 'libgc1'];
 /** The test of network rules starts its own servers. */
 const DATABASES = ['postgresql', 'python3-psycopg2', 'python3-redis', 'redis-server'];
+/** The certificate authority for "Your first server". */
+const OUTSIDE = ['pebble'];
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'fsched-vm');
 
 const FILES: Readonly<Record<string, string>> = {
@@ -48,6 +50,7 @@ export function prepareImage(): string {
   const packages = [
     ...SYSTEM,
     ...DATABASES,
+    ...OUTSIDE,
     ...(/^Recommends: (.*)$/m.exec(control)?.[1]?.split(', ') ?? []),
   ];
   const key = createHash('sha256')

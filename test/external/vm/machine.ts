@@ -10,7 +10,7 @@ const KERNEL_OPTIONS =
 export function requireQemu(): void {
   if (process.arch !== 'x64' || spawnSync(QEMU, ['--version']).status !== 0)
     throw new Error(
-      'test:vm needs an x86-64 host and the packages qemu-system-x86, debootstrap, e2fsprogs and gcc',
+      'test:vm needs an x86-64 host and the packages qemu-system-x86, debootstrap, e2fsprogs and gcc, and micromamba',
     );
 }
 

@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { compileProbe } from '../../support/network-matrix.ts';
+import { installWeed } from '../../support/seaweedfs.ts';
 import { prepareImage } from './image.ts';
 import { requireQemu, runMachine } from './machine.ts';
 
@@ -30,6 +31,8 @@ buildSync({
   platform: 'node',
   format: 'esm',
 });
+cpSync(await installWeed(), join(share, 'weed'));
+cpSync(join(import.meta.dirname, '../../../docs/start/first-server.md'), join(share, 'first-server.md'));
 compileProbe(join(share, 'network-probe'));
 writeFileSync(join(share, 'patterns.json'), JSON.stringify(process.argv.slice(2)));
 execFileSync(process.execPath, [join(import.meta.dirname, '../../../packaging/debian.mjs'), share], {
