@@ -230,7 +230,12 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/calls/gateway/child/public-ports.ts',
       'node/cluster/state/apply/certificates.ts',
     ],
-    moreTests: ['node/master/certificates/*', 'node/base/net/acme*', 'node/calls/gateway/public-ports*'],
+    moreTests: [
+      'node/master/certificates/*',
+      'node/base/net/acme*',
+      'node/calls/gateway/public-ports*',
+      'node/api/service/served-*',
+    ],
   },
   notifications: {
     sources: ['node/master/triggers/problems/*.ts'],

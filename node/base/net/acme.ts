@@ -21,8 +21,9 @@ interface Problem {
   readonly detail?: string;
 }
 
-// The library would wait out a rate limit in memory, where a failover forgets it.
-Object.assign(Reflect.get(acme.axios.defaults, 'acmeSettings'), { retryMaxAttempts: 0 });
+// The library's interceptors would wait out a rate limit in memory, where a failover forgets it.
+acme.axios.interceptors.request.clear();
+acme.axios.interceptors.response.clear();
 Object.assign(acme.axios.defaults, { timeout: REQUEST_TIMEOUT_MS, maxContentLength: MAX_RESPONSE_BYTES });
 // The library passes on neither the type of a problem nor Retry-After.
 acme.axios.interceptors.response.use((response) => {

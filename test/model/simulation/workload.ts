@@ -123,6 +123,7 @@ const SPECULATION_INTERVAL = 5;
 const HEAD_START = 18;
 const VOLUME_INTERVAL = 29;
 const PLAN_INTERVAL = 97;
+const CERTIFICATE_INTERVAL = 53;
 
 function drawCommand(random: Prng, atMs: number): Command {
   const runId = `run${random.between(Math.max(1, atMs - 60), atMs)}`;
@@ -136,6 +137,7 @@ function drawCommand(random: Prng, atMs: number): Command {
   if (atMs > 100 && atMs % 41 === 0) return drawEventCommand(prng(atMs), atMs);
   if (atMs > 100 && atMs % VOLUME_INTERVAL === 0) return drawVolume(prng(atMs), atMs);
   if (atMs > 100 && atMs % PLAN_INTERVAL === 0) return drawPlan(prng(atMs), atMs);
+  if (atMs > 100 && atMs % CERTIFICATE_INTERVAL === 0) return drawCertificate(prng(atMs));
   if (dice < 0.08) {
     return {
       type: 'member-put',
@@ -253,6 +255,22 @@ const drawPlan = (random: Prng, atMs: number): Command => ({
   type: 'backup-plan-put',
   plan: aPlan({ revision: random.between(1, 3), secrets: sealedUnder(random), dueAtMs: atMs }),
 });
+
+/** The revision and the key may be stale. */
+function drawCertificate(random: Prng): Command {
+  const common = { directory: 'https://ca.test/', revision: random.between(1, 2) };
+  const secrets = sealedUnder(random);
+  const dice = random.next();
+  if (dice < 0.25) return { type: 'certificate-delete', ...common, name: 'a.test' };
+  if (dice < 0.5)
+    return { type: 'acme-account-put', account: { ...common, secrets, url: 'u', thumbprint: 't' } };
+  const issued = { chain: 'chain', validFromMs: 1, validToMs: 2 };
+  const name = { name: 'a.test', kind: 'domain', tenant: 'default' } as const;
+  return {
+    type: 'certificate-put',
+    certificate: { ...common, ...name, secrets, issued, orderUrl: null, failure: null, updatedAtMs: 1 },
+  };
+}
 
 function drawImage(random: Prng, atMs: number): Command {
   const id = `image${random.between(1, 2)}`;

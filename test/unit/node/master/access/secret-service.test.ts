@@ -6,15 +6,23 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { KeySync } from '../../../../../node/api/service/sync/key-sync.ts';
 import { KeyRing } from '../../../../../node/base/secrets/key-ring.ts';
-import { BACKUP_OWNER, ownerOfLogin } from '../../../../../node/base/secrets/sealing.ts';
+import {
+  BACKUP_OWNER,
+  type Owner,
+  ownerOfAccount,
+  ownerOfCertificate,
+  ownerOfLogin,
+} from '../../../../../node/base/secrets/sealing.ts';
 import { emptyStatus } from '../../../../../node/cluster/consensus/status-view.ts';
 import type { Mesh } from '../../../../../node/cluster/mesh/types.ts';
 import { SecretService } from '../../../../../node/master/access/secret-service.ts';
+import type { Certificate } from '../../../../../protocols/schema/certificate.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import type { ControlRequest } from '../../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../../../protocols/schema/secret.ts';
 import { aPlan } from '../../../../support/builders/backups.ts';
+import { aCertificate } from '../../../../support/builders/certificates.ts';
 import { joinTokenOf, memberOf, peerId, webhookOf } from '../../../../support/builders/entities.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
@@ -350,4 +358,44 @@ test("a rotation seals the backups' password again, and its old key stays until 
   assert.deepEqual(secretService.open(BACKUP_OWNER, secrets()), succeed([SECRET]));
   assert.equal(stateStore.backupPlan?.failures, 2);
   await until('the learner forgets the old key', () => !holders(old).includes('d'));
+});
+
+test('the keys of certificates and of ACME accounts are resealed under a new cluster key', async () => {
+  await using rig = await setUp();
+  const { apply, secretService, stateStore, ids, current, until, keySync, ring } = rig;
+  apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: Object.values(ids) });
+  const certificate = aCertificate();
+  const { directory } = certificate;
+  const sealedFor = async (owner: Owner) => {
+    const sealed = await secretService.seal(owner, [SECRET]);
+    return sealed.ok ? sealed.value : assert.fail();
+  };
+  const account = { directory, url: 'u', thumbprint: 't', revision: 1 };
+  const stored = [
+    {
+      owner: ownerOfCertificate(certificate),
+      put: (secrets: Certificate['secrets']) =>
+        apply({ type: 'certificate-put', certificate: { ...certificate, secrets } }),
+      read: () => stateStore.certificates.get(certificate)?.secrets ?? [],
+    },
+    {
+      owner: ownerOfAccount(directory),
+      put: (secrets: Certificate['secrets']) =>
+        apply({ type: 'acme-account-put', account: { ...account, secrets } }),
+      read: () => stateStore.acmeAccounts.get(account)?.secrets ?? [],
+    },
+  ];
+  // Each is the only secret under its key, so a learner must fetch that key for it.
+  for (const [index, { owner, put }] of stored.entries()) {
+    put(await sealedFor(owner));
+    apply({ type: 'member-remove', id: index === 0 ? ids.c : ids.w, atMs: 1 });
+  }
+  await sealedFor(OWNER);
+  keySync('d').start();
+  await until('a learner has all keys', () => ring('d').ids().length === 3);
+  secretService.start();
+  for (const { owner, read } of stored) {
+    await until(`${owner} is under the new key`, () => read()[0]?.sealed?.keyId === current());
+    assert.deepEqual(secretService.open(owner, read()), succeed([SECRET]));
+  }
 });

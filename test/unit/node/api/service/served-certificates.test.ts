@@ -1,0 +1,152 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { ServedCertificates, WAIT_MS } from '../../../../../node/api/service/served-certificates.ts';
+import { emptyStatus } from '../../../../../node/cluster/consensus/status-view.ts';
+import { ASK_MS } from '../../../../../node/master/certificates/certificate-service.ts';
+import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import {
+  aCertificate,
+  certificateRig,
+  DAY_MS,
+  DIRECTORY,
+  refusal,
+  VOTER,
+  WORKER,
+} from '../../../../support/builders/certificates.ts';
+import { settled } from '../../../../support/fake-clock.ts';
+
+function setUp({ id = VOTER, apiDomain = null as string | null, level = 8 } = {}) {
+  const rig = certificateRig(level);
+  const own = { leader: VOTER as string | null, served: new Set<string>(), lists: [] as string[][] };
+  const node = new ServedCertificates(
+    { directory: DIRECTORY, apiDomain, functionDomain: 'apps.test' },
+    {
+      ...rig,
+      isServed: async (name) => own.served.has(name),
+      onChange: (listener) => rig.stateStore.onApplied(listener),
+      consensus: { status: () => ({ ...emptyStatus(id), leader: own.leader }) },
+      mesh: {
+        id,
+        async call(_to, request) {
+          assert.equal(request.type, 'certificates-wanted');
+          own.lists.push(request.names.map(({ name, kind, tenant }) => `${kind} ${name} ${tenant}`));
+          rig.service.want(id, request);
+          return succeed({ type: 'ok' });
+        },
+      },
+    },
+  );
+  node.start();
+  const visit = async (name: string, withinMs = 300) => {
+    const reply = node.keyPair(name);
+    await rig.clock.pass(withinMs);
+    return Promise.race([
+      reply.then((pair) => (pair.ok ? pair.value : 'none')),
+      settled().then(() => 'waiting'),
+    ]);
+  };
+  return { ...rig, own, node, visit };
+}
+
+test('served domains and the API are asked for at once, and then the node is quiet until their renewal', async () => {
+  const { own, clock, addDomain, world } = setUp({ apiDomain: 'api.test' });
+  own.served.add('shop.test');
+  for (const name of ['shop.test', 'no-url.test']) addDomain(name);
+  await clock.pass(2 * ASK_MS);
+  assert.deepEqual(own.lists.splice(0), [['api api.test default', 'domain shop.test default'], []]);
+  world.asked.length = 0;
+  await clock.block(60 * DAY_MS - 3 * ASK_MS);
+  assert.deepEqual(own.lists, []);
+  await clock.pass(ASK_MS + 100);
+  assert.deepEqual(world.asked.sort(), [
+    'complete api.test',
+    'complete shop.test',
+    'order api.test',
+    'order shop.test',
+  ]);
+});
+
+test("a function URL's first visit waits for its certificate, which is renewed only while it is served", async () => {
+  const { own, visit, clock } = setUp();
+  own.served.add('f.acme.apps.test');
+  await clock.pass(100);
+  assert.deepEqual(own.lists, []);
+  assert.deepEqual(await visit('f.acme.apps.test'), { cert: 'order 3 with key 2', key: 'key 2' });
+  assert.deepEqual(own.lists.splice(0), [['function_url f.acme.apps.test acme'], []]);
+  own.served.clear();
+  await clock.block(61 * DAY_MS);
+  assert.deepEqual(own.lists, []);
+  own.served.add('f.acme.apps.test');
+  await clock.block(DAY_MS);
+  assert.deepEqual(own.lists.at(0), ['function_url f.acme.apps.test acme']);
+});
+
+test('an unknown name is refused at once, and orders nothing', async () => {
+  const { own, visit } = setUp();
+  own.served.add('f.localhost');
+  for (const name of ['other.test', 'f.apps.test', 'f.localhost', ''])
+    assert.equal(await visit(name), 'none');
+  assert.deepEqual(own.lists, []);
+});
+
+test('a visit stops waiting after a failure, and without a master only stored certificates serve', async () => {
+  const { own, visit, world, node, clock } = setUp();
+  for (const name of 'abc') own.served.add(`${name}.apps.test`);
+  const pair = await visit('a.apps.test');
+  world.onOrder = () => Promise.reject(refusal('FAILED'));
+  assert.equal(await visit('b.apps.test'), 'none');
+  own.leader = null;
+  assert.deepEqual(await visit('a.apps.test', 10), pair);
+  assert.equal(await visit('c.apps.test'), 'waiting');
+  const last = node.keyPair('c.apps.test');
+  await clock.pass(WAIT_MS + 100);
+  assert.equal((await last).ok, false);
+});
+
+test('a certificate whose key the node lacks is asked for, and not served', async () => {
+  const { own, visit, world, clock } = setUp({ apiDomain: 'api.test' });
+  await clock.pass(300);
+  world.hasKey = false;
+  world.onOrder = () => Promise.reject(refusal('FAILED'));
+  assert.equal(await visit('api.test'), 'none');
+  await clock.block(DAY_MS);
+  assert.deepEqual(own.lists.at(-1), ['api api.test default']);
+});
+
+test('a challenge waits for the account only while an order is expected', async () => {
+  const idle = setUp();
+  assert.equal((await idle.node.thumbprint()).ok, false);
+  const { node, world, clock } = setUp({ apiDomain: 'api.test' });
+  world.canCommit = false;
+  await clock.pass(59_000);
+  const thumbprint = node.thumbprint();
+  world.canCommit = true;
+  await clock.pass(2 * ASK_MS);
+  assert.deepEqual(await thumbprint, succeed('print'));
+});
+
+test('tenants take turns in the list, each with its failing names last', async () => {
+  const { own, apply, clock } = setUp();
+  const failure = { message: 'no', count: 3, atMs: 0, notBeforeMs: 0 };
+  for (const name of ['a.big', 'b.big.sub', 'c.big', 'a.small']) {
+    own.served.add(`${name}.apps.test`);
+    const changes = { name: `${name}.apps.test`, ...(name === 'a.big' && { failure }) };
+    apply({ type: 'certificate-put', certificate: aCertificate(changes) });
+  }
+  await clock.pass(10);
+  const tenants = own.lists[0]?.map((each) => each.split(' ')[1]?.replace('.apps.test', ''));
+  assert.deepEqual(tenants, ['b.big.sub', 'a.small', 'c.big', 'a.big']);
+});
+
+test('a worker-only member and a cluster below the feature level say that they cannot serve HTTPS', async () => {
+  assert.equal(setUp().node.healthWarning, null);
+  for (const [changes, warning] of [
+    [{ id: WORKER }, /worker-only/],
+    [{ level: 7 }, /upgraded/],
+  ] as const) {
+    const { node, visit, own } = setUp({ ...changes, apiDomain: 'api.test' });
+    assert.match(node.healthWarning ?? '', warning);
+    assert.equal(await visit('api.test'), 'none');
+    assert.deepEqual(own.lists, []);
+  }
+});

@@ -1,0 +1,245 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+  ASK_MS,
+  MAX_ATTEMPTS,
+  MAX_CERTIFICATES_PER_TENANT,
+  TENANT_ORDERS,
+} from '../../../../../node/master/certificates/certificate-service.ts';
+import { MAX_RETRY_AFTER_MS } from '../../../../../node/master/certificates/issuer.ts';
+import { KEPT_MS, RETRY, TOLERATED_FAILURES } from '../../../../../node/master/certificates/schedule.ts';
+import {
+  aCertificate,
+  certificateRig,
+  DAY_MS,
+  DIRECTORY,
+  refusal,
+  served,
+  WORKER,
+} from '../../../../support/builders/certificates.ts';
+import { settled } from '../../../../support/fake-clock.ts';
+
+const A = [served('a.test')];
+const DOMAIN = [served('a.test', 'default', 'domain')];
+const ORDERED = ['order a.test', 'complete a.test'];
+const never = () => new Promise<void>(() => {});
+const many = (count: number, tenant: string) =>
+  Array.from({ length: count }, (_, index) => served(`${index}.${tenant}.test`, tenant));
+const ordersIn = (asked: string[]) => asked.filter((each) => each.startsWith('order '));
+
+test('a certificate is ordered once, and again after two thirds of its lifetime, with a new key', async () => {
+  const { want, record, service } = certificateRig();
+  assert.deepEqual(await want([...A, ...A]), ['register', ...ORDERED]);
+  const first = record('a.test');
+  assert.partialDeepStrictEqual(first, { orderUrl: null, failure: null, secrets: [{ name: 'key' }] });
+  assert.equal(first?.secrets.length, 1);
+  assert.partialDeepStrictEqual(service.views(), [{ state: 'valid', error: null, retryAtMs: null }]);
+  assert.deepEqual(await want(A, 60 * DAY_MS - 1), []);
+  assert.deepEqual(await want(A, 1), ORDERED);
+  assert.equal(record('a.test')?.issued?.chain, 'order 5 with key 4');
+});
+
+test('nothing is ordered for a worker-only member, or below the feature level', async () => {
+  assert.deepEqual(await certificateRig().want(A, 0, WORKER), []);
+  assert.deepEqual(await certificateRig(7).want(A), []);
+});
+
+test('the next master continues the order of the last one, whose late failure counts for nothing', async () => {
+  const { want, service, world, newMaster, record } = certificateRig();
+  const lost = Promise.withResolvers<void>();
+  world.onComplete = () => lost.promise;
+  await want(A);
+  assert.deepEqual(await want(A, ASK_MS), []);
+  assert.equal(service.views()[0]?.state, 'pending');
+  service.stop();
+  lost.reject(refusal('ORDER_LOST'));
+  await settled();
+  world.onComplete = async () => {};
+  assert.deepEqual(await newMaster().want(A), ['complete a.test']);
+  assert.equal(record('a.test')?.issued?.chain, 'order 3 with key 2');
+});
+
+test('failures pause for twice as long each time, also across a failover', async () => {
+  const { want, world, newMaster, service, clock } = certificateRig();
+  world.onComplete = () => Promise.reject(refusal('ORDER_LOST'));
+  await want(A);
+  assert.partialDeepStrictEqual(service.views(), [
+    { state: 'failed', error: 'no', retryAtMs: clock.nowMs() + RETRY.firstMs },
+  ]);
+  for (const factor of [1, 2, 4]) {
+    const next = newMaster();
+    assert.deepEqual(await next.want(A, factor * RETRY.firstMs - 1), []);
+    assert.deepEqual(await next.want(A, 1), ORDERED);
+  }
+});
+
+test('a passing failure keeps the order, and a lost account is replaced', async () => {
+  const { want, world } = certificateRig();
+  world.onComplete = () => Promise.reject(refusal('FAILED'));
+  await want(A);
+  world.onComplete = () => Promise.reject(refusal('ACCOUNT_LOST'));
+  assert.deepEqual(await want(A, DAY_MS), ['complete a.test']);
+  world.onComplete = async () => {};
+  assert.deepEqual(await want(A, DAY_MS), ['register', ...ORDERED]);
+});
+
+test("adding a domain again ends our pause, but not the authority's", async () => {
+  const { want, world, addDomain, clock, service } = certificateRig();
+  addDomain('a.test');
+  world.onOrder = () => Promise.reject(refusal('FAILED'));
+  await want(DOMAIN);
+  assert.deepEqual(await want(DOMAIN, 1), []);
+  addDomain('a.test');
+  assert.partialDeepStrictEqual(service.views(), [{ state: 'pending', error: null }]);
+  world.onOrder = () => Promise.reject(refusal('FAILED', DAY_MS));
+  assert.deepEqual(await want(DOMAIN), ['order a.test']);
+  clock.advance(1);
+  addDomain('a.test');
+  assert.equal(service.views()[0]?.state, 'failed');
+  assert.deepEqual(await want(DOMAIN, DAY_MS - 2), []);
+  world.onOrder = () => Promise.reject(refusal('FAILED', 1e20));
+  assert.deepEqual(await want(DOMAIN, 1), ['order a.test']);
+  assert.equal(service.views()[0]?.retryAtMs, clock.nowMs() + MAX_RETRY_AFTER_MS);
+});
+
+test('an attempt that cannot be committed is not repeated at once, and says why', async () => {
+  const { want, world, service } = certificateRig();
+  world.canCommit = false;
+  assert.deepEqual(await want(A), ['register']);
+  assert.deepEqual(await want(A, RETRY.firstMs - 1), []);
+  assert.match(service.views()[0]?.error ?? '', /could not be committed/);
+  world.canCommit = true;
+  assert.deepEqual(await want(A, 1), ['register', ...ORDERED]);
+  assert.equal(service.views()[0]?.error, null);
+});
+
+test('a clock that is far ahead does not renew in a loop', async () => {
+  const { want, world, clock } = certificateRig();
+  clock.advance(100 * DAY_MS);
+  world.skewMs = 70 * DAY_MS;
+  assert.deepEqual(await want(A), ['register', ...ORDERED]);
+  assert.deepEqual(await want(A, DAY_MS), []);
+});
+
+test('a certificate whose key is lost is replaced, but a new master first waits for the key', async () => {
+  const { want, world, newMaster } = certificateRig();
+  await want(A);
+  world.hasKey = false;
+  world.onComplete = async () => {
+    world.hasKey = true;
+  };
+  const next = newMaster();
+  assert.deepEqual(await next.want(A), []);
+  assert.deepEqual(await next.want(A, 6 * ASK_MS), ['register', ...ORDERED]);
+});
+
+test("a tenant's orders are limited, with its sub-tenants', but not its renewals or other tenants' orders", async () => {
+  const { want, service } = certificateRig();
+  const names = many(TENANT_ORDERS.burst, 'acme');
+  assert.equal(ordersIn(await want(names)).length, TENANT_ORDERS.burst);
+  const more = [served('web.test', 'acme.web'), served('other.test', 'other')];
+  assert.deepEqual(ordersIn(await want(more)), ['order other.test']);
+  assert.match(
+    service.views().find(({ name }) => name === 'web.test')?.error ?? '',
+    /has used its 50 orders/,
+  );
+  assert.deepEqual(ordersIn(await want(more, 3_600_000 / TENANT_ORDERS.perHour + 1)), ['order web.test']);
+  assert.equal(ordersIn(await want([...names, ...more], 61 * DAY_MS)).length, names.length + more.length);
+});
+
+test('a tenant cannot fill the state with certificates', async () => {
+  const { want, apply } = certificateRig();
+  for (const each of many(MAX_CERTIFICATES_PER_TENANT, 'acme'))
+    apply({ type: 'certificate-put', certificate: aCertificate(each) });
+  const names = [served('new.test', 'acme'), served('0.acme.test', 'acme'), served('other.test', 'other')];
+  assert.deepEqual(ordersIn(await want(names)), ['order 0.acme.test', 'order other.test']);
+});
+
+test('orders that hang leave room for other tenants, and a renewal goes first', async () => {
+  const { want, world } = certificateRig();
+  await want([served('old.test', 'a')]);
+  world.onComplete = never;
+  const names = [...['a', 'b', 'c', 'd', 'e'].flatMap((tenant) => many(3, tenant)), served('old.test', 'a')];
+  const orders = ordersIn(await want(names, 61 * DAY_MS));
+  assert.equal(orders.length, MAX_ATTEMPTS.total);
+  assert.deepEqual(orders.slice(0, 3), ['order old.test', 'order 0.a.test', 'order 0.b.test']);
+});
+
+test('a missing certificate is a problem while a node wants it, and a new master does not know yet', async () => {
+  const { want, world, service, clock, newMaster } = certificateRig();
+  world.onComplete = () => Promise.reject(refusal('ORDER_LOST'));
+  await want(A, DAY_MS);
+  const subject = { kind: 'certificate', tenant: 'default', name: 'a.test' };
+  assert.deepEqual(service.findings(), {
+    problems: [{ subject, cause: 'failing', message: 'it cannot be obtained: no' }],
+    undecided: [],
+  });
+  assert.match(service.healthWarning ?? '', /fsched domains list/);
+  assert.deepEqual(newMaster().service.findings(), { problems: [], undecided: [subject] });
+  clock.advance(6 * ASK_MS);
+  assert.equal(service.healthWarning, null);
+  assert.deepEqual(service.views(), []);
+});
+
+test('a renewal is a problem once it keeps failing, or is late, and the old certificate stays', async () => {
+  const { want, world, service, record } = certificateRig();
+  await want(A);
+  const { issued, secrets } = record('a.test') ?? assert.fail();
+  world.onComplete = () => Promise.reject(refusal('ORDER_LOST'));
+  await want([], 60 * DAY_MS);
+  for (let count = 0; count < TOLERATED_FAILURES; count++) await want(A, DAY_MS);
+  assert.deepEqual(service.findings().problems, []);
+  await want(A, DAY_MS);
+  assert.match(service.findings().problems[0]?.message ?? '', /^it expires at .* not been renewed: no$/);
+  assert.deepEqual(record('a.test')?.issued, issued);
+  assert.deepEqual(record('a.test')?.secrets, secrets);
+  await want(A, 26 * DAY_MS);
+  await want(A, DAY_MS);
+  assert.equal(service.views()[0]?.state, 'expired');
+
+  const late = certificateRig();
+  await late.want(A);
+  late.world.onComplete = never;
+  await late.want(A, 75 * DAY_MS - 1);
+  assert.equal(late.service.healthWarning, null);
+  await late.want(A, 1);
+  assert.notEqual(late.service.healthWarning, null);
+});
+
+test("a removed domain's certificate is hidden, used again, and deleted after it has expired", async () => {
+  const { want, service, addDomain, apply, record, clock } = certificateRig();
+  addDomain('a.test');
+  await want(DOMAIN);
+  apply({ type: 'domain-delete', tenant: 'default', name: 'a.test' });
+  assert.deepEqual(service.views(), []);
+  addDomain('a.test');
+  assert.deepEqual(await want(DOMAIN), []);
+  apply({
+    type: 'certificate-put',
+    certificate: aCertificate({ name: 'b.test', updatedAtMs: clock.nowMs() }),
+  });
+  const kept = async (afterMs: number) => {
+    await clock.block(afterMs);
+    return ['a.test', 'b.test'].filter(record);
+  };
+  assert.deepEqual(await kept(KEPT_MS - DAY_MS), ['a.test', 'b.test']);
+  assert.deepEqual(await kept(DAY_MS), ['a.test']);
+  assert.deepEqual(await kept(83 * DAY_MS), []);
+});
+
+test('the state takes only the next revision, and new secrets only under a current key', async () => {
+  const { want, apply, record } = certificateRig();
+  await want(A);
+  const old = record('a.test') ?? assert.fail();
+  const put = (changes: object) => apply({ type: 'certificate-put', certificate: { ...old, ...changes } }).ok;
+  assert.equal(put({}), false);
+  assert.equal(
+    apply({ type: 'certificate-delete', directory: DIRECTORY, name: 'a.test', revision: 1 }).ok,
+    false,
+  );
+  apply({ type: 'member-remove', id: WORKER, atMs: 1 });
+  const secrets = old.secrets.map((each) => ({ ...each, sealed: { ...each.sealed, box: 'new' } }));
+  assert.equal(put({ revision: old.revision + 1, secrets }), false);
+  assert.equal(put({ revision: old.revision + 1 }), true);
+  assert.equal(certificateRig(7).apply({ type: 'certificate-put', certificate: aCertificate() }).ok, false);
+});
