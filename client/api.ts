@@ -580,14 +580,14 @@ export type CustomDomain = {
   /** The values that the Domain attribute of a cookie may have. */
   cookie_domains: Array<string>;
   updated_at: string;
-  /** In the response to PUT: whether the master knows of a node with `--https`. `GET /domains` has the result. */
-  orders_certificate?: boolean | undefined;
+  /** Present if nodes with `--https` serve the domain. `GET /domains` has the state of its certificate. */
+  https?: boolean | undefined;
 };
 
 export type CustomDomainList = {
   domains: Array<CustomDomain>;
   grants: Array<DomainGrant>;
-  /** The certificates for nodes with `--https`. Absent unless the master responds. */
+  /** The certificates for nodes with `--https`. Absent if there are none, or unless the master responds. */
   certificates?: Array<Certificate> | undefined;
 };
 

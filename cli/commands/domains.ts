@@ -83,8 +83,7 @@ async function list(flags: ApiFlags): Promise<void> {
 
 async function add(name: string, target: string, flags: ApiFlags): Promise<void> {
   const added = await makeClient(flags).put('/domains/{name}', { path: { name }, body: { target } });
-  const certificate =
-    added.orders_certificate && !flags.json ? await awaitCertificate(added.name, flags) : undefined;
+  const certificate = added.https && !flags.json ? await awaitCertificate(added.name, flags) : undefined;
   show(flags, added, ({ target_url: url }) => [
     ...wrap(`${added.name} serves ${added.target}${url === null ? '' : `, with the access rules of ${url}`}`),
     ...describeHttps(added.name, certificate).flatMap((text) => wrap(text)),

@@ -337,8 +337,8 @@ export interface FunctionsBackend {
   /** Applies a change to route sets. On success, resolves once all reachable nodes have applied the change. */
   changeRoutes<T>(change: (service: RouteService) => Promise<Answer<T>>): Promise<Answer<T>>;
   domains(): { readonly domains: readonly DomainView[]; readonly grants: readonly DomainGrant[] };
-  /** Null on other nodes than the master. */
-  certificates(): readonly CertificateView[] | null;
+  /** Empty except on the master. */
+  certificates(): readonly CertificateView[];
   /** Looks up a custom domain by its normalised name, in this node's own copy of the state. */
   domain(name: string): DomainView | undefined;
   /** Empty except on the master. */

@@ -5,7 +5,7 @@ import { plural } from '../../base/lib/format.ts';
 import { refersTo } from '../../base/lib/function-reference.ts';
 import { DOMAIN_STATUS } from './shared/domain-text.ts';
 
-type Domain = Pick<CustomDomain, 'name' | 'tenant' | 'target' | 'status' | 'target_url'>;
+type Domain = Pick<CustomDomain, 'name' | 'tenant' | 'target' | 'status' | 'target_url' | 'https'>;
 
 export interface AddressSources {
   /** The newest version, which the function's URL serves. */
@@ -30,8 +30,9 @@ const ACCESS: Readonly<Record<string, string>> = {
 };
 const MAX_NAMED_ROUTES = 2;
 
-/** A domain has the scheme and port of its target, because the same listener serves both. */
-export function domainUrl({ name, status, target_url: target }: Domain): string | null {
+/** Without `--https`, a domain has the scheme and port of its target, because the same listener serves both. */
+export function domainUrl({ name, status, target_url: target, https }: Domain): string | null {
+  if (status === 'active' && https) return `https://${name}`;
   if (status !== 'active' || target === null) return null;
   return target.replace(/\/\/[^:/]+/, `//${name}`);
 }

@@ -129,6 +129,9 @@ export async function checkPorts(config: NodeConfig): Promise<Finding[]> {
   return Promise.all([
     ...mesh.map((place) => checkPort('mesh port', '--listen', place, own)),
     checkPort('REST port', '--rest', config.rest, own),
+    ...(config.https ? [443, 80] : []).map((port) =>
+      checkPort('HTTPS port', '--https-listen', { host: config.httpsListen ?? '0.0.0.0', port }, own),
+    ),
   ]);
 }
 
@@ -148,12 +151,13 @@ async function checkPort(what: string, flag: string, place: HostPort, own: numbe
       `cannot listen on ${shown} (${code}): choose another address with ${flag}`,
     );
   const holder = await holderOf(place.port);
+  const other = `choose another ${flag === '--https-listen' ? 'address' : 'port'} with ${flag}`;
   if (holder !== null && holder.pid === own) return finding(what, 'ok', `${shown} is used by this node`);
   if (holder?.isNode) {
-    const message = `${shown} is in use by another fsched node (process ${holder.pid}): examine that node with its --config or --data-dir, or choose another port with ${flag}`;
+    const message = `${shown} is in use by another fsched node (process ${holder.pid}): examine that node with its --config or --data-dir, or ${other}`;
     return finding(what, 'failed', message);
   }
   const by = holder === null ? '' : ` by ${holder.program}: kill ${holder.pid}`;
   const advice = holder === null ? ': stop the process that uses it' : '';
-  return finding(what, 'failed', `${shown} is in use${by}${advice}, or choose another port with ${flag}`);
+  return finding(what, 'failed', `${shown} is in use${by}${advice}, or ${other}`);
 }

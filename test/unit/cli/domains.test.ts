@@ -38,3 +38,24 @@ test('each change of a domain or a grant is one request, and forces nothing unle
     assert.match(stdout, printed);
   }
 });
+
+test('with HTTPS, add and list say whether a domain has a certificate, and why not', async (t) => {
+  const certificate = { name: 'a.test', state: 'valid', expires_at: '2030-01-02T03:04:05Z', error: null };
+  const failure = { state: 'failed', expires_at: null, error: 'no DNS', retry_at: '2029-01-02T03:04:05Z' };
+  for (const [line, changes, printed] of [
+    ['add a.test shop', {}, /https:..a.test has a certificate, valid until 2030-01-02/],
+    ['add a.test shop', failure, /does not work yet.*\na.test: no DNS .next attempt: 2029-01-02 03:04 UTC/],
+    [
+      'list',
+      { ...failure, ...certificate, error: 'no DNS' },
+      /a.test +valid until 2030-01-02, not renewed\n\na.test: no DNS/,
+    ],
+  ] as const) {
+    const certificates = [{ ...certificate, retry_at: null, ...changes }];
+    const { stdout } = await runCommand(t, registerDomains, `domains ${line}`, {
+      'PUT /domains/a.test': [200, { ...domain, https: true }],
+      'GET /domains': [200, { domains: [domain], grants: [grant], certificates }],
+    });
+    assert.match(stdout, printed);
+  }
+});

@@ -39,6 +39,9 @@ const patternOf = ({ params }: FastifyRequest): string =>
 export function domainRoutes(app: App, context: RouteContext): void {
   const route = routeGroup(app, 'domains');
   const { backend, options } = context;
+  // The master knows that other nodes serve HTTPS only from the certificates that they have asked for.
+  const hasHttps = (certificates: readonly unknown[]): boolean =>
+    options.https !== null || certificates.length > 0;
 
   route('GET', '/domains', {
     operationId: 'listDomains',
@@ -48,10 +51,11 @@ export function domainRoutes(app: App, context: RouteContext): void {
     handler: async (request) => {
       const { domains, grants } = backend.domains();
       const certificates = backend.certificates();
+      const own = visibleTo(request, certificates, (each) => each);
       return {
-        ...(certificates && { certificates: toJson(visibleTo(request, certificates, (each) => each)) }),
+        ...(own.length > 0 && { certificates: toJson(own) }),
         domains: visibleTo(request, domains, ({ domain }) => domain).map((view) =>
-          presentDomain(view, context),
+          presentDomain(view, context, hasHttps(certificates)),
         ),
         grants: visibleTo(request, grants, (grant) => grant).map(presentGrant),
       };
@@ -78,7 +82,7 @@ export function domainRoutes(app: App, context: RouteContext): void {
         tenant: tenantAccessOf(request).own,
         target: valid(parseTarget(request.body.target)),
       };
-      const certificates = backend.certificates() ?? [];
+      const certificates = backend.certificates();
       // The master need not be one of the nodes that serve the API under the name.
       const isApi = certificates.some((each) => each.name === name && each.kind === 'api');
       const flag = reservedBy(name, options) ?? (isApi ? '--api-domain' : null);
@@ -86,8 +90,7 @@ export function domainRoutes(app: App, context: RouteContext): void {
         throw new ApiError('CONFLICT', `${name} is reserved by ${flag}; choose another name`);
       const mayGrant = request.principal?.scope === 'admin' && request.principal.tenant === null;
       const added = await backend.changeDomains((service) => service.put(wanted, mayGrant));
-      const hasHttps = options.https !== null || certificates.length > 0;
-      return { ...presentDomain(unwrap(added), context), orders_certificate: hasHttps };
+      return presentDomain(unwrap(added), context, hasHttps(certificates));
     },
   });
 

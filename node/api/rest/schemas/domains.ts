@@ -51,9 +51,9 @@ const DomainObject = named('CustomDomain', {
   ),
   cookie_domains: textList('The values that the Domain attribute of a cookie may have.'),
   updated_at: Timestamp,
-  orders_certificate: Type.Optional(
+  https: Type.Optional(
     flag(
-      'In the response to PUT: whether the master knows of a node with `--https`. `GET /domains` has the result.',
+      'Present if nodes with `--https` serve the domain. `GET /domains` has the state of its certificate.',
     ),
   ),
 });
@@ -91,7 +91,8 @@ export const DomainList = documented('CustomDomainList', {
     grants: Type.Array(GrantObject),
     certificates: Type.Optional(
       Type.Array(CertificateObject, {
-        description: 'The certificates for nodes with `--https`. Absent unless the master responds.',
+        description:
+          'The certificates for nodes with `--https`. Absent if there are none, or unless the master responds.',
       }),
     ),
   },
@@ -106,6 +107,7 @@ export const WithdrawalAnswer = documented('DomainWithdrawal', {
 export function presentDomain(
   { domain, host, cookieDomains }: DomainView,
   { options, functionUrlOf }: Pick<RouteContext, 'options' | 'functionUrlOf'>,
+  hasHttps = false,
 ): Static<typeof DomainObject> {
   const ofTarget = domain.detached ? 'target_deleted' : host === null ? 'no_url' : 'active';
   return {
@@ -116,6 +118,7 @@ export function presentDomain(
     target_url: host && functionUrlOf(host),
     cookie_domains: cookieDomainsAt(cookieDomains, options),
     updated_at: timestamp(domain.updatedAtMs),
+    ...(hasHttps && { https: true }),
   };
 }
 

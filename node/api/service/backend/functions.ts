@@ -116,7 +116,7 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
       domains: deps.stateStore.domains.all().map((domain) => viewDomain(deps.stateStore, domain)),
       grants: deps.stateStore.domains.grants(),
     }),
-    certificates: () => deps.master()?.certificates.views() ?? null,
+    certificates: () => deps.master()?.certificates.views() ?? [],
     domain(name) {
       const domain = deps.stateStore.domains.named(name);
       return domain && viewDomain(deps.stateStore, domain);

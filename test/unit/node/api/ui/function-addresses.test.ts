@@ -33,6 +33,8 @@ test('an active domain has the scheme and port of its target, and any other has 
   assert.equal(domainUrl(domain('a.org', 'f')), 'http://a.org:8400');
   assert.equal(domainUrl(domain('a.org', 'f', { target_url: 'https://f.apps.org' })), 'https://a.org');
   assert.equal(domainUrl(domain('a.org', 'f', { target_url: null })), null);
+  assert.equal(domainUrl(domain('a.org', 'f', { https: true })), 'https://a.org');
+  assert.equal(domainUrl(domain('a.org', 'f', { https: true, status: 'no_url' })), null);
   assert.equal(domainUrl(domain('a.org', 'f', { status: 'reserved' })), null);
 });
 

@@ -108,6 +108,12 @@ describe('the doctor', () => {
     }
   });
 
+  test('doctor checks the ports of --https', async () => {
+    const port = (await examined({ https: true, httpsListen: '192.0.2.1' }))('HTTPS port');
+    assert.equal(port.state, 'failed');
+    assert.match(port.message, /192\.0\.2\.1:(443|80) .*--https-listen/);
+  });
+
   test('doctor warns if programs run as the same user as the node', async () => {
     const user = (await examined({ sandbox: 'off', runAs: OWN_USER }))('user');
     assert.equal(user.state, 'missing');
