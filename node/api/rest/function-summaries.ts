@@ -51,7 +51,7 @@ export async function examine(
   const active = new Set([...overview.functions, ...(overview.refused ?? [])].map(functionKey));
   const deploys = unwrap(await backend.failedDeploys());
   const { failed, outlets } = backend.asyncEvents();
-  const failedEvents = new Map(Array.from(failed, (each) => [functionKey(each), each.count]));
+  const failedEvents = Map.groupBy(failed, functionKey);
   const types = backend.processTypes();
   const isUnchecked = !types.ok && types.error.code === 'CONFLICT';
   const workers = Map.groupBy(isUnchecked ? [] : unwrap(types), ({ task }) => task.id);
@@ -82,7 +82,7 @@ export async function examine(
       stats,
       deploys: deploys.filter(isOwn),
       events: {
-        total: failedEvents.get(key) ?? 0,
+        total: (failedEvents.get(key) ?? []).reduce((sum, { count }) => sum + count, 0),
         destinations: outlets.filter(({ outlet }) => isOwn(outlet)),
       },
       runs: lastRun ? [lastRun] : [],

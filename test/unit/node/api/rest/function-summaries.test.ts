@@ -59,7 +59,8 @@ test('the list has the newest version, kind, health, URL and calls of each funct
     finished('mended', 'succeeded'),
     finished('mended', 'failed', 'exec'),
   ];
-  backend.asyncEvents = () => ({ failed: [{ tenant: 'default', name: 'events', count: 1 }], outlets: [] });
+  const failed = [1, 2].map((count) => ({ tenant: 'default', name: 'events', count }));
+  backend.asyncEvents = () => ({ failed, outlets: [] });
   const failure = { id: 'd', failedAtMs: 1, summary: '', output: '', superseded: false, runId: null };
   const counts = { wanted: 1, running: 0, outdated: 0, failing: 0 };
   backend.processTypes = () =>
@@ -91,6 +92,7 @@ test('the list has the newest version, kind, health, URL and calls of each funct
       'busy handler failing 2 shop.localhost 6 3',
     ],
   );
+  assert.deepEqual(functions[1]?.problems, ['3 failed events']);
   assert.deepEqual(asked, ['busy'], 'idle functions cost no requests to the nodes');
   assert.deepEqual((await list('?name=busy')).functions, functions.slice(-1));
   const { next, total } = await list('?limit=5');
