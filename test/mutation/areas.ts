@@ -658,7 +658,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   dashboard: {
     sources: [
-      'node/api/ui/{cpu-rates,function-status,plain-text}.ts',
+      'node/api/ui/{cache-text,cpu-rates,function-status,plain-text}.ts',
       'node/master/functions/failed-deploys.ts',
     ],
   },

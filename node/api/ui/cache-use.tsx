@@ -1,5 +1,7 @@
 /** Shows the cache ways that a function can fill on one LLC domain, both as a row of cells and in words. */
+import type { JSX } from 'preact';
 import type { CallCache } from '../../../protocols/schema/invocation.ts';
+import { haveSameCache } from './cache-text.ts';
 import { describeCache } from './shared/call-text.ts';
 import { hasWay } from './shared/way-owners.ts';
 import { cluster } from './state.ts';
@@ -29,3 +31,19 @@ export function CacheUse({ cache, node, domain }: CacheUseProps) {
     </>
   );
 }
+
+type Instances = readonly CacheUseProps[];
+
+/** The cache column of a table of instances. If all rows would be the same, `SameCache` replaces it. */
+export const cacheColumn = (
+  instances: Instances,
+): Record<string, (instance: CacheUseProps) => JSX.Element> =>
+  haveSameCache(instances) ? {} : { Cache: (instance) => <CacheUse {...instance} /> };
+
+export const SameCache = ({ instances }: { readonly instances: Instances }) =>
+  instances[0] !== undefined &&
+  haveSameCache(instances) && (
+    <p class="soft note">
+      Cache of every instance: <CacheUse {...instances[0]} />
+    </p>
+  );

@@ -11,6 +11,7 @@ import { ownTenant, versions } from './function-names.ts';
 import { withRefused } from './function-status.ts';
 import { addressOf } from './route.ts';
 import {
+  describeCache,
   describeGuarantee,
   describeRejections,
   type FunctionCalls,
@@ -78,7 +79,7 @@ export function CallsOverview() {
             Rejected: ({ rejected }) => <Count count={rejected} />,
             Errors: ({ errors }) => <Count count={errors} />,
             'Calls/s': ({ calls_per_second: rate }) => formatRate(rate),
-            'Cache now': (each) => <HeldWays of={each} />,
+            Instances: (each) => <Instances of={each} />,
           }}
         />
       </div>
@@ -107,10 +108,11 @@ function Name({ of: { tenant, name, task_id: id } }: { readonly of: FunctionCall
   );
 }
 
-function HeldWays({ of: { cache, guarantee } }: { readonly of: FunctionCalls }) {
+/** Most functions are in the shared class, so only another class is named. */
+function Instances({ of: { cache, guarantee } }: { readonly of: FunctionCalls }) {
   const verdict = describeGuarantee(guarantee);
   // Nodes that give the function the same cache ways are shown on one line.
-  const groups = Map.groupBy(cache, (held) => `${held.class} ${held.ways} ${held.mask} ${held.enforcement}`);
+  const groups = Map.groupBy(cache, (held) => (held.class === 'shared' ? '' : describeCache(held)));
   return (
     <>
       {cache.length === 0 && <p class="soft">No instances</p>}
@@ -119,11 +121,16 @@ function HeldWays({ of: { cache, guarantee } }: { readonly of: FunctionCalls }) 
         const instances = same.reduce((sum, held) => sum + held.instances, 0);
         return (
           <p key={key}>
-            <CacheUse cache={same[0] ?? null} node={nodes[0] ?? ''} domain={same[0]?.domain ?? 0} />{' '}
-            <span class="soft" title={nodes.join(', ')}>
-              · {plural(instances, 'instance')} on{' '}
+            <span title={nodes.join(', ')}>
+              {plural(instances, 'instance')} on{' '}
               {nodes.length > 2 ? `${nodes.length} nodes` : nodes.join(', ')}
             </span>
+            {key !== '' && (
+              <>
+                {' · '}
+                <CacheUse cache={same[0] ?? null} node={nodes[0] ?? ''} domain={same[0]?.domain ?? 0} />
+              </>
+            )}
           </p>
         );
       })}

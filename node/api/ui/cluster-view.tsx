@@ -3,6 +3,7 @@
 import type { Worker } from '../../../client/index.ts';
 import { formatBytes, plural } from '../../base/lib/format.ts';
 import { fsched } from './api.ts';
+import { describeEnforcement } from './cache-text.ts';
 import { CallsOverview } from './calls-overview.tsx';
 import { EventList } from './event-list.tsx';
 import { QueueNotice } from './queue-notice.tsx';
@@ -18,19 +19,25 @@ export function ClusterView() {
   const known = cluster.value;
   if (known === null) return <p class="soft">Loading…</p>;
   const { members } = known;
+  const domains = members.flatMap(({ alive, llc }) => (alive ? llc : []));
+  const ways = wayAllocation(domains);
   return (
     <>
       <h1 class="hidden">Cluster</h1>
-      <Figures />
       <QueueNotice />
       <CallsOverview />
+      <Figures />
       <div class="with-rail">
         <div>
           <section aria-labelledby="ways-title">
             <div class="title-row">
               <h2 id="ways-title">Cache ways</h2>
-              <WaysLegend domains={members.flatMap(({ alive, llc }) => (alive ? llc : []))} />
+              <WaysLegend domains={domains} />
             </div>
+            <p class="soft enforcement">
+              {ways.allocated} of {plural(ways.inAll, 'way')} allocated.{' '}
+              {describeEnforcement(members).join(' ')}
+            </p>
             {members.map((member) => (
               <Member key={member.id} member={member} />
             ))}
@@ -46,13 +53,11 @@ export function ClusterView() {
 function Figures() {
   const { members = [], queued = 0, running = 0 } = cluster.value ?? {};
   const up = members.filter(({ alive }) => alive);
-  const ways = wayAllocation(up.flatMap(({ llc }) => llc));
   const cpus = cpuUsage(members);
   const figures = [
     [up.length, `of ${plural(members.length, 'node')} up`],
     ...(cpus === null ? [] : [[cpus.reserved, `of ${plural(cpus.total, 'CPU')} reserved`] as const]),
-    [ways.allocated, `of ${plural(ways.inAll, 'cache way')} allocated`],
-    [running, 'running'],
+    [running, running === 1 ? 'run in progress' : 'runs in progress'],
     [queued, 'queued'],
   ] as const;
   return (
@@ -103,12 +108,11 @@ export function NodeActions({ member }: { readonly member: Worker }) {
 
 /** A member's health warnings are not repeated here, because the banner above shows them to operators. */
 function Member({ member }: { readonly member: Worker }) {
-  const { name, role, alive, cpus, load, enforcement, llc, lag } = member;
+  const { name, role, alive, cpus, load, llc, lag } = member;
   const facts = [
     role === 'master' ? null : role,
     cpus === null ? null : plural(cpus, 'CPU'),
     load === null ? null : `load ${load.toFixed(1)}`,
-    enforcement === 'enforced' ? null : enforcement && `ways ${enforcement}`,
     lag === null || lag < 100 ? null : `${lag} log entries behind`,
   ].filter((fact) => fact !== null);
   return (

@@ -3,7 +3,7 @@ import { useMemo, useRef } from 'preact/hooks';
 import type { FunctionStats, Task } from '../../../client/index.ts';
 import { formatAge, formatBytes, formatSeconds, plural } from '../../base/lib/format.ts';
 import { hasOnlyWorkers } from '../health/workers.ts';
-import { CacheUse } from './cache-use.tsx';
+import { cacheColumn, SameCache } from './cache-use.tsx';
 import { MissingNodes, RejectionAdvice } from './call-stats.tsx';
 import { type CpuReading, cpuRates } from './cpu-rates.ts';
 import { useStats } from './function-data.ts';
@@ -90,11 +90,12 @@ function InstanceTable({
           Memory: ({ memory_bytes: bytes }) => (bytes === undefined ? '–' : formatBytes(bytes)),
           CPU: ({ id }) => (rates.has(id) ? `${Math.round(100 * (rates.get(id) ?? 0))}%` : '–'),
           'CPU time': ({ cpu_seconds: seconds }) => (seconds === undefined ? '–' : formatSeconds(seconds)),
-          Cache: (instance) => <CacheUse {...instance} />,
+          ...cacheColumn(instances),
           'Cache need': ({ mode }) => describeCacheNeed(mode),
           Started: ({ created_at }) => formatAge(now.value - Date.parse(created_at)),
         }}
       />
+      <SameCache instances={instances} />
     </Section>
   );
 }

@@ -2,7 +2,8 @@
 import type { Worker } from '../../../client/index.ts';
 import { formatBytes, plural } from '../../base/lib/format.ts';
 import { fsched } from './api.ts';
-import { CacheUse } from './cache-use.tsx';
+import { ENFORCEMENT } from './cache-text.ts';
+import { cacheColumn, SameCache } from './cache-use.tsx';
 import { NodeActions, NodeTags } from './cluster-view.tsx';
 import { QueueNotice } from './queue-notice.tsx';
 import { addressOf } from './route.ts';
@@ -14,12 +15,6 @@ import { WaysBar, WaysLegend } from './ways-bar.tsx';
 import { ErrorText, Facts, Loading, Meter, Section, Table } from './widgets.tsx';
 
 const RECENT_RUNS = 20;
-
-const ENFORCEMENT = {
-  enforced: 'Enforced with resctrl',
-  emulated: 'Emulated: the hardware cache is not partitioned',
-  unenforced: 'Not enforced: ways are only counted',
-} as const;
 
 /** Hide the usage of a node that is down, because its last report would look current. */
 const usage = (
@@ -129,11 +124,12 @@ export function NodeView({ wanted }: { readonly wanted: string }) {
 function NodeInstances({ node }: { readonly node: Worker }) {
   const { value, error } = useInstances();
   if (value === null) return <Loading error={error} />;
+  const instances = value.instances.filter((each) => each.node === node.name);
   return (
     <Section title="Instances">
       <ErrorText error={error} />
       <Table
-        rows={value.instances.filter((each) => each.node === node.name)}
+        rows={instances}
         keyOf={({ id }) => id}
         empty={
           value.unreachable.includes(node.name) ? 'The node did not report its instances.' : 'No instances.'
@@ -145,11 +141,12 @@ function NodeInstances({ node }: { readonly node: Worker }) {
             ) : (
               <a href={addressOf('functions', id)}>{`${name}@${version}`}</a>
             ),
-          State: ({ state }) => state,
-          Cache: (instance) => <CacheUse {...instance} />,
+          'Instance state': ({ state }) => state,
+          ...cacheColumn(instances),
           Instance: ({ id }) => <code>{id.slice(0, 8)}</code>,
         }}
       />
+      <SameCache instances={instances} />
     </Section>
   );
 }

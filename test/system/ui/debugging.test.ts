@@ -136,7 +136,7 @@ test('the dashboard shows why a function is slow or failing', { skip: WITHOUT_BR
     await fact('Retries', /^1$/);
   });
 
-  await t.test("the overview shows rejected calls and each function's cache use", async () => {
+  await t.test("the overview shows rejected calls and each function's instances", async () => {
     await api.ok('PUT', '/tenants/default', { limits: { queued: 1, runs: 1 } });
     const replies = await Promise.all(
       Array.from({ length: 20 }, () =>
@@ -150,7 +150,7 @@ test('the dashboard shows why a function is slow or failing', { skip: WITHOUT_BR
     await region('Direct calls').getByText(`${rejected} of 22 calls rejected`).waitFor();
     await fact('Errors', /^1$/);
     await page
-      .getByRole('row', { name: new RegExp(`^resize ${rejected} 1 .*shared class, \\d+ ways`) })
+      .getByRole('row', { name: new RegExp(`^resize ${rejected} 1 .*\\d+ instances? on ${node.name}$`) })
       .waitFor();
     await checkLayout();
   });
