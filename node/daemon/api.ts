@@ -132,7 +132,7 @@ export function createApi(
   const search = async (): Promise<Findings> => {
     const own = master();
     if (own === null) throw new Error('this node is no longer the master');
-    return findProblems(own, { backend, clock: ports.clock, functionUrlOf: rest.functionUrlOf });
+    return findProblems(own, { backend, functionUrlOf: rest.functionUrlOf });
   };
   return { backend, authenticator, rest, certificates, gateways: rest.gateways, findProblems: search };
 }

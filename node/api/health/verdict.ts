@@ -1,11 +1,5 @@
 /** Decides whether a function is healthy. Pure. */
-import type {
-  FailedEventList,
-  FunctionLog,
-  FunctionStats,
-  FunctionSummary,
-  Run,
-} from '../../../client/index.ts';
+import type { FailedEventList, FunctionStats, FunctionSummary, Run } from '../../../client/index.ts';
 import { formatShare, plural } from '../../base/lib/format.ts';
 import { isBad } from './run-state.ts';
 import type { WorkerGroup } from './workers.ts';
@@ -16,13 +10,6 @@ export const MANY_MISSES = 0.1;
 const FAILING = 0.5;
 /** Fewer failed calls than this wake nobody up. */
 const REPEATED_FAILURES = 3;
-/** A worker's crash counts for as long as the call statistics reach back. */
-const RECENT_CRASH_MS = 15 * 60_000;
-
-/** The dashboard tab that has the details of a problem. */
-type Tab = 'logs' | 'instances' | 'versions' | 'runs';
-
-export type LoggedError = Pick<FunctionLog['entries'][number], 'at' | 'request_id' | 'text'>;
 
 type Stats = Pick<FunctionStats, 'refusals' | 'failed_responses' | 'unanswered'> & {
   readonly total: Pick<FunctionStats['total'], 'calls' | 'errors' | 'rejected'>;
@@ -39,18 +26,12 @@ export interface HealthSources {
   /** The finished runs, newest first. */
   readonly runs: readonly Pick<Run, 'state'>[];
   readonly workers: readonly WorkerGroup[];
-  /** The newest crash of a worker. Its request id is the process type. */
-  readonly crash: LoggedError | undefined;
   /** Why aliases of the function get no calls. */
   readonly aliases?: readonly string[];
   readonly volumes?: FunctionSummary['volume_warnings'];
-  readonly nowMs: number;
 }
 
-export interface Health {
-  readonly verdict: 'Healthy' | 'Idle' | 'Needs attention' | 'Failing';
-  readonly problems: readonly { readonly text: string; readonly tab: Tab }[];
-}
+type Health = Pick<FunctionSummary, 'health' | 'problems'>;
 
 /** Counts the requests that were not admitted, with at least the given HTTP status. */
 const countRefused = ({ refusals = [] }: Stats, minStatus = 0): number =>
@@ -89,40 +70,37 @@ export function alarmOf({ stats, events, runs: [lastRun], workers }: HealthSourc
 }
 
 export function healthOf(sources: HealthSources): Health {
-  const { stats, deploys, events, runs, workers, crash, aliases = [], volumes = [], nowMs } = sources;
+  const { stats, deploys, events, runs, workers, aliases = [], volumes = [] } = sources;
   const { calls, errors, unserved, bad, areMostlyFailing } = countCalls(stats);
   const missed = stats?.target?.missed ?? 0;
   const isUnanswered = stats?.unanswered !== undefined;
-  const hasCrashed = crash !== undefined && nowMs - Date.parse(crash.at) < RECENT_CRASH_MS;
-  const candidates: readonly (readonly [applies: boolean, text: string, tab: Tab])[] = [
-    ...volumes.map(({ message }) => [true, message, 'instances'] as const),
-    [isUnanswered, `no answer since its deploy: ${stats?.unanswered}`, 'logs'],
-    ...aliases.map((text) => [true, text, 'versions'] as const),
-    [errors > 0, `${errors} of ${plural(calls, 'call')} failed`, 'logs'],
-    [bad > 0, `${bad} of ${plural(calls, 'call')} returned a 5xx status`, 'logs'],
-    [unserved > 0, `${plural(unserved, 'call')} could not be served`, 'instances'],
-    [missed > MANY_MISSES, `${formatShare(missed)} of calls missed the slowdown target`, 'instances'],
-    [hasCrashed, `a worker of type ${crash?.request_id} crashed`, 'logs'],
+  const candidates: readonly (readonly [applies: boolean, text: string])[] = [
+    ...volumes.map(({ message }) => [true, message] as const),
+    [isUnanswered, `no answer since its deploy: ${stats?.unanswered}`],
+    ...aliases.map((text) => [true, text] as const),
+    [errors > 0, `${errors} of ${plural(calls, 'call')} failed`],
+    [bad > 0, `${bad} of ${plural(calls, 'call')} returned a 5xx status`],
+    [unserved > 0, `${plural(unserved, 'call')} could not be served`],
+    [missed > MANY_MISSES, `${formatShare(missed)} of calls missed the slowdown target`],
     ...workers.map(
       ({ type, running, wanted, failing }) =>
         [
           running < wanted,
           `${running} of ${plural(wanted, 'worker')} of type ${type} running${failing > 0 ? `, ${failing} in a crash loop` : ''}`,
-          'instances',
         ] as const,
     ),
-    [deploys.some(({ superseded }) => !superseded), 'the last deploy failed', 'versions'],
-    [runs[0] !== undefined && isBad(runs[0].state), 'the last run failed', 'runs'],
-    [events.total > 0, plural(events.total, 'failed event'), 'runs'],
-    [events.destinations.some(({ error }) => error !== null), 'deliveries to a destination fail', 'runs'],
+    [deploys.some(({ superseded }) => !superseded), 'the last deploy failed'],
+    [runs[0] !== undefined && isBad(runs[0].state), 'the last run failed'],
+    [events.total > 0, plural(events.total, 'failed event')],
+    [events.destinations.some(({ error }) => error !== null), 'deliveries to a destination fail'],
   ];
-  const problems = candidates.flatMap(([applies, text, tab]) => (applies ? { text, tab } : []));
+  const problems = candidates.flatMap(([applies, text]) => (applies ? text : []));
   const isIdle = calls === 0 && runs.length === 0 && workers.every(({ running }) => running === 0);
-  if (problems.length === 0) return { verdict: isIdle ? 'Idle' : 'Healthy', problems };
+  if (problems.length === 0) return { health: isIdle ? 'idle' : 'healthy', problems };
   const isFailing =
     isUnanswered ||
     volumes.some(({ unavailable }) => unavailable) ||
     areMostlyFailing ||
     workers.some(({ running, failing }) => running === 0 && failing > 0);
-  return { verdict: isFailing ? 'Failing' : 'Needs attention', problems };
+  return { health: isFailing ? 'failing' : 'degraded', problems };
 }

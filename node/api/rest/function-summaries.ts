@@ -12,7 +12,7 @@ import { shutOutAdvice } from '../../calls/routing/successor.ts';
 import { isRefused } from '../../master/functions/pinned-aliases.ts';
 import { deletedWarning, stopsFunction } from '../../master/volumes/condition.ts';
 import { isBad } from '../health/run-state.ts';
-import { type Alarm, alarmOf, countBadResponses, type Health, healthOf } from '../health/verdict.ts';
+import { type Alarm, alarmOf, countBadResponses, healthOf } from '../health/verdict.ts';
 import { hasOnlyWorkers } from '../health/workers.ts';
 import type { RestBackend } from './backend.ts';
 import { toJson } from './json.ts';
@@ -24,14 +24,7 @@ import { presentTaskDetail } from './schemas/tasks.ts';
 const STATS_AT_ONCE = 8;
 const UNCHECKED = `its workers cannot be checked below feature level ${FEATURES.workHealth.level}`;
 
-const HEALTH: Readonly<Record<Health['verdict'], FunctionSummaryJson['health']>> = {
-  Healthy: 'healthy',
-  Idle: 'idle',
-  'Needs attention': 'degraded',
-  Failing: 'failing',
-};
-
-export type SummaryContext = Pick<RouteContext, 'backend' | 'clock' | 'functionUrlOf'>;
+export type SummaryContext = Pick<RouteContext, 'backend' | 'functionUrlOf'>;
 
 interface Examined {
   readonly summary: FunctionSummaryJson;
@@ -45,7 +38,7 @@ interface Examined {
 export async function examine(
   newest: readonly Task[],
   within: string | null,
-  { backend, clock, functionUrlOf }: SummaryContext,
+  { backend, functionUrlOf }: SummaryContext,
 ): Promise<{ functions: Examined[]; unreachable: string[] }> {
   const overview = await backend.invoker.activity.overview(within);
   const active = new Set([...overview.functions, ...(overview.refused ?? [])].map(functionKey));
@@ -87,8 +80,6 @@ export async function examine(
       },
       runs: lastRun ? [lastRun] : [],
       workers: workers.get(stored.id) ?? [],
-      // Finding a crash would take a search of every node's log. A crash loop is noticed without it.
-      crash: undefined,
       aliases: backend
         .aliases({ tenant, name })
         .filter(({ alias }) =>
@@ -96,9 +87,8 @@ export async function examine(
         )
         .map(({ alias }) => shutOutAdvice(alias)),
       volumes,
-      nowMs: clock.nowMs(),
     };
-    const { verdict, problems } = healthOf(sources);
+    const { health, problems } = healthOf(sources);
     const hasWorkers = Object.values(task.settings?.scale ?? {}).some(Boolean);
     const routeSet = backend
       .routeSets()
@@ -109,8 +99,8 @@ export async function examine(
       version: task.version,
       task_id: task.task_id,
       kind: kindOf(task),
-      health: HEALTH[verdict],
-      problems: [...problems.map(({ text }) => text), ...(isUnchecked && hasWorkers ? [UNCHECKED] : [])],
+      health,
+      problems: [...problems, ...(isUnchecked && hasWorkers ? [UNCHECKED] : [])],
       ...(volumes && { volume_warnings: volumes }),
       url: task.function_url ?? task.configured_url?.address ?? (routeSet ? functionUrlOf(routeSet) : null),
       calls: stats?.total.calls ?? 0,

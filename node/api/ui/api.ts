@@ -67,7 +67,7 @@ async function sendOnce(request: Request): Promise<Response> {
   try {
     response = await fetch(request, { cache: 'no-store' });
   } catch (cause) {
-    if (request.signal.aborted) throw cause;
+    if (request.signal.aborted && request.signal.reason?.name !== 'TimeoutError') throw cause;
     throw new ApiFailure('UNREACHABLE', 'This node is not responding');
   }
   noteDate(response.headers.get('date'));

@@ -1,4 +1,4 @@
-/** The first page: direct calls, cache ways, recent runs and events. */
+/** The first page: the health of functions, direct calls, cache ways, recent runs and events. */
 
 import type { Worker } from '../../../client/index.ts';
 import { formatBytes, plural } from '../../base/lib/format.ts';
@@ -6,6 +6,7 @@ import { fsched } from './api.ts';
 import { describeEnforcement } from './cache-text.ts';
 import { CallsOverview } from './calls-overview.tsx';
 import { EventList } from './event-list.tsx';
+import { HealthOverview } from './function-health.tsx';
 import { QueueNotice } from './queue-notice.tsx';
 import { RequestButton } from './request-button.tsx';
 import { addressOf } from './route.ts';
@@ -24,6 +25,7 @@ export function ClusterView() {
   return (
     <>
       <h1 class="hidden">Cluster</h1>
+      <HealthOverview />
       <QueueNotice />
       <CallsOverview />
       <Figures />

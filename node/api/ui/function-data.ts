@@ -2,7 +2,6 @@
 import { useMemo } from 'preact/hooks';
 import type {
   Alias,
-  FunctionList,
   FunctionLog,
   FunctionStats,
   ProcessTypeList,
@@ -65,14 +64,6 @@ export function useProcessTypes(task: Task): Loaded<ProcessTypeList> {
   const ask = (signal: AbortSignal) =>
     fsched.GET('/process-types', { params, headers: headersFor(task), signal });
   return useApi(task.settings?.scale ? ask : null, [task.task_id], POLL_MS);
-}
-
-/** Loads the summary that has the warnings about volumes. The value stays null for a version without volumes. */
-export function useVolumeWarnings(task: Task): Loaded<FunctionList> {
-  const params = { query: { name: task.name } };
-  const ask = (signal: AbortSignal) =>
-    fsched.GET('/functions', { params, headers: headersFor(task), signal });
-  return useApi(task.settings?.volumes?.length ? ask : null, [task.task_id], 5 * POLL_MS);
 }
 
 /** Loads the newest runs of all versions. */

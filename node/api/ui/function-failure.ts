@@ -1,12 +1,14 @@
 /** What failed last in a function. Pure. */
-import type { FunctionStats, Run } from '../../../client/index.ts';
-import type { HealthSources, LoggedError } from '../health/verdict.ts';
+import type { FunctionLog, FunctionStats, Run } from '../../../client/index.ts';
 import type { Failure } from './function-status.ts';
+
+type LoggedError = Pick<FunctionLog['entries'][number], 'at' | 'request_id' | 'text'>;
 
 export interface FailureSources {
   /** The newest error of a call in the log. */
   readonly call: LoggedError | undefined;
-  readonly crash: HealthSources['crash'];
+  /** The newest crash of a worker. Its request id is the process type. */
+  readonly crash: LoggedError | undefined;
   readonly stats:
     | (Pick<FunctionStats, 'failed_responses'> & {
         readonly intervals: readonly Pick<FunctionStats['intervals'][number], 'at' | 'errors'>[];

@@ -3,23 +3,20 @@
 import type { TaskDetail } from '../../../client/index.ts';
 import { functionKey } from '../../base/lib/function-reference.ts';
 import { isBad } from '../health/run-state.ts';
-import { type Health, healthOf } from '../health/verdict.ts';
 import { describeWorkers, hasOnlyWorkers, type WorkerGroup, workerGroups } from '../health/workers.ts';
 import { AddressList } from './address-list.tsx';
-import { fsched } from './api.ts';
 import { CallCharts, CallFigures, MissingNodes, Rejections } from './call-stats.tsx';
-import { useLastCrash, useProcessTypes, useRuns, useStats, useVolumeWarnings } from './function-data.ts';
-import { headersFor, versions } from './function-names.ts';
+import { useLastCrash, useProcessTypes, useRuns, useStats } from './function-data.ts';
+import { type FunctionHealth, Verdict } from './function-health.tsx';
+import { versions } from './function-names.ts';
 import { finishedRuns, RunStats } from './function-runs.tsx';
 import type { Failure } from './function-status.ts';
 import { pathOfTab } from './function-tabs.ts';
 import { LastFailure } from './last-failure.tsx';
 import { LatencySplit } from './latency-split.tsx';
-import { type State, StateMark } from './marks.tsx';
 import { QueueNotice } from './queue-notice.tsx';
 import { addressOf } from './route.ts';
-import { maySubmit, now } from './state.ts';
-import { POLL_MS, useApi } from './use-api.ts';
+import { maySubmit } from './state.ts';
 import { ErrorText, Loading, Section, Table } from './widgets.tsx';
 
 interface OverviewProps {
@@ -27,16 +24,16 @@ interface OverviewProps {
   /** The function as the page's address names it. */
   readonly reference: string;
   readonly failures: readonly Failure[];
+  readonly health: FunctionHealth;
 }
 
-export function OverviewTab({ task, reference, failures }: OverviewProps) {
+export function OverviewTab({ task, reference, failures, health }: OverviewProps) {
   const isHandler = task.deployment?.handler != null;
   const { value: stats, error: statsError } = useStats(task);
   const runs = useRuns(task);
   // Workers run the newest version, whichever version the page shows.
   const newest = versions.value.get(functionKey(task))?.[0] ?? task;
   const types = useProcessTypes(newest);
-  const volumes = useVolumeWarnings(newest);
   const workers = isHandler
     ? workerGroups(newest, stats?.instances ?? [], types.error === null ? types.value?.process_types : [])
     : [];
@@ -45,33 +42,12 @@ export function OverviewTab({ task, reference, failures }: OverviewProps) {
     workers.map(({ type }) => type),
   );
   const crash = workers.length > 0 ? crashes.value?.crash : undefined;
-  const params = { query: { function_name: task.name, limit: 1 } };
-  const events = useApi(
-    (signal) => fsched.GET('/failed-events', { params, headers: headersFor(task), signal }),
-    [],
-    POLL_MS,
-  );
-  const error = statsError ?? runs.error ?? events.error ?? crashes.error;
-  // Without a master, runs and events do not load, but the statistics of calls do.
-  const awaited = [
-    runs,
-    events,
-    ...(workers.length > 0 ? [crashes] : []),
-    ...(newest.settings?.volumes?.length ? [volumes] : []),
-  ];
+  const error = statsError ?? runs.error ?? crashes.error;
+  // Without a master, runs do not load, but the statistics of calls do.
+  const awaited = [runs, ...(workers.length > 0 ? [crashes] : [])];
   const isLoading = awaited.some((each) => each.value === null && each.error === null);
   if (isLoading || (isHandler ? stats : runs.value) === null) return <Loading error={error} />;
   const finished = finishedRuns(runs.value?.runs ?? []);
-  const health = healthOf({
-    stats,
-    deploys: failures,
-    events: events.value ?? { total: 0, destinations: [] },
-    runs: finished,
-    workers,
-    crash,
-    volumes: volumes.value?.functions[0]?.volume_warnings,
-    nowMs: now.value,
-  });
   const failedRun = finished.find(({ state }) => isBad(state));
   const takesCalls = isHandler && !hasOnlyWorkers(newest);
   // An older version may still take calls.
@@ -79,7 +55,7 @@ export function OverviewTab({ task, reference, failures }: OverviewProps) {
   return (
     <div class="overview">
       <div class="title-row">
-        <Verdict health={health} reference={reference} />
+        <Verdict {...health} reference={reference} />
         {callStats && <span class="soft">Calls of all versions, last 15 minutes</span>}
       </div>
       <ErrorText error={error} />
@@ -117,33 +93,6 @@ export function OverviewTab({ task, reference, failures }: OverviewProps) {
     </div>
   );
 }
-
-const MARKS: Readonly<Record<Health['verdict'], State>> = {
-  Healthy: 'succeeded',
-  Idle: 'queued',
-  'Needs attention': 'failed',
-  Failing: 'failed',
-};
-
-const Verdict = ({
-  health: { verdict, problems },
-  reference,
-}: {
-  readonly health: Health;
-  readonly reference: string;
-}) => (
-  <section class="health" aria-label="Health">
-    <strong class={problems.length > 0 ? 'state-word bad' : 'state-word'}>
-      <StateMark state={MARKS[verdict]} />
-      {verdict}
-    </strong>
-    {problems.map(({ text, tab }) => (
-      <a key={text} href={addressOf(...pathOfTab(reference, tab))}>
-        {text}
-      </a>
-    ))}
-  </section>
-);
 
 interface WorkerListProps {
   readonly groups: readonly WorkerGroup[];

@@ -1,17 +1,30 @@
-/** The rows of the function list, with each function's status. Pure. */
+/** The status of each function, for the first page, the list and the function's own page. Pure. */
 
-import type { CallOverview, FailedDeploymentList, Task } from '../../../client/index.ts';
+import type {
+  CallOverview,
+  FailedDeploymentList,
+  FunctionList,
+  FunctionSummary,
+  Task,
+} from '../../../client/index.ts';
 import { plural } from '../../base/lib/format.ts';
 import { functionKey } from '../../base/lib/function-reference.ts';
+import type { Tab } from './function-tabs.ts';
 import type { FunctionCalls } from './shared/call-text.ts';
 
 export type Failure = FailedDeploymentList['failed_deployments'][number];
-type Version = Pick<Task, 'tenant' | 'name' | 'task_id' | 'deployment'>;
-type Calls = Pick<FunctionCalls, 'tenant' | 'name' | 'errors' | 'rejected'> & {
-  readonly cache: readonly { readonly instances: number }[];
-};
 type Named = Pick<Failure, 'tenant' | 'function_name'>;
-type Failed = Named & Pick<Failure, 'superseded'>;
+type Summary = Pick<FunctionSummary, 'tenant' | 'name' | 'task_id' | 'kind' | 'health' | 'problems'>;
+
+/** The health that the master reports. With an error, the value is an earlier response, which may no longer be true. */
+export interface HealthReport {
+  readonly value: (Pick<FunctionList, 'unreachable'> & { readonly functions: readonly Summary[] }) | null;
+  readonly error: string | null;
+}
+
+/** The worst comes first. A function with `deploy failed` has no version, so the master reports no health for it. */
+const STATUSES = ['failing', 'degraded', 'deploy failed', 'unknown', 'healthy', 'idle'] as const;
+export type Status = (typeof STATUSES)[number];
 
 const NO_CALLS: Omit<FunctionCalls, 'tenant' | 'name' | 'task_id'> = {
   calls: 0,
@@ -29,53 +42,82 @@ export interface FunctionRow {
   readonly name: string;
   /** The newest version. Null if the function has only failed deploys. */
   readonly taskId: string | null;
-  readonly status: string;
-  readonly hasProblem: boolean;
+  readonly status: Status;
+  readonly problems: readonly string[];
+  /** The tab that shows the function's output. A plain program has runs instead of a log. */
+  readonly outputTab?: Tab;
 }
 
 export const keyOfFailure = ({ tenant, function_name: name }: Named): string => functionKey({ tenant, name });
 
-/**
- * @param calls null while they are not known
- * @param refused requests that were not admitted. They count as rejected, but any client can cause them, so they are
- * no problem of the function.
- * @param events the newest failed events
- */
+/** Returns the functions by name. Those that the report does not cover have the status `unknown`. */
 export function functionRows(
-  newest: readonly Version[],
-  calls: readonly Calls[] | null,
-  failures: readonly Failed[],
-  refused: CallOverview['refused'] = [],
-  events: readonly Named[] = [],
+  newest: readonly Pick<Task, 'tenant' | 'name' | 'task_id'>[],
+  report: HealthReport,
+  failures: readonly (Named & Pick<Failure, 'superseded'>)[],
 ): readonly FunctionRow[] {
-  const callsByKey = new Map(calls?.map((each) => [functionKey(each), each]));
-  const refusedByKey = new Map(refused.map((each) => [functionKey(each), each.count]));
-  const withEvents = new Set(events.map(keyOfFailure));
   const rows = new Map<string, FunctionRow>();
-  for (const failure of failures.filter(({ superseded }) => !superseded)) {
-    const key = keyOfFailure(failure);
-    const { tenant, function_name: name } = failure;
-    rows.set(key, { key, tenant, name, taskId: null, status: 'deploy failed', hasProblem: true });
-  }
-  for (const { tenant, name, task_id: taskId, deployment } of newest) {
-    const key = functionKey({ tenant, name });
-    const { errors = 0, rejected = 0, cache = [] } = callsByKey.get(key) ?? {};
-    const instances = cache.reduce((sum, held) => sum + held.instances, 0);
-    const unstarted = rejected + (refusedByKey.get(key) ?? 0);
-    const notes = [
-      rows.get(key)?.status,
-      errors > 0 && plural(errors, 'error'),
-      unstarted > 0 && `${unstarted} rejected`,
-      withEvents.has(key) && 'failed events',
-    ];
-    const resting = deployment?.handler == null ? 'program' : calls === null ? '' : 'idle';
-    const state = instances > 0 ? `${instances} running` : resting;
-    const status = [state, ...notes].filter(Boolean).join(', ');
-    const hasProblem = rows.has(key) || withEvents.has(key) || errors + rejected > 0;
-    rows.set(key, { key, tenant, name, taskId, status, hasProblem });
-  }
+  const put = (row: Omit<FunctionRow, 'key'>) =>
+    rows.set(functionKey(row), { ...row, key: functionKey(row) });
+  // Each row replaces an earlier one of the same function.
+  for (const { tenant, function_name: name, superseded } of failures)
+    if (!superseded)
+      put({ tenant, name, taskId: null, status: 'deploy failed', problems: ['it has no version yet'] });
+  for (const { tenant, name, task_id: taskId } of newest)
+    put({ tenant, name, taskId, status: 'unknown', problems: [] });
+  const summaries = report.error === null ? (report.value?.functions ?? []) : [];
+  for (const { tenant, name, task_id: taskId, kind, health: status, problems } of summaries)
+    put({ tenant, name, taskId, status, problems, outputTab: kind === 'program' ? 'runs' : 'logs' });
   return [...rows.values()].sort((a, b) => a.name.localeCompare(b.name) || a.tenant.localeCompare(b.tenant));
 }
+
+/** Returns the functions that have problems, the worst first. */
+export const unwellOf = (rows: readonly FunctionRow[]): readonly FunctionRow[] =>
+  rows
+    .filter(({ problems }) => problems.length > 0)
+    .sort((a, b) => STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status));
+
+export interface Headline {
+  readonly state: 'loading' | 'unknown' | 'empty' | 'unwell' | 'well';
+  readonly title: string;
+  readonly detail: string;
+}
+
+/** Sums up all functions. All is well only if every function was checked, with the calls of every node. */
+export function headlineOf(rows: readonly FunctionRow[], { value, error }: HealthReport): Headline {
+  if (error !== null) return { state: 'unknown', title: 'Function health cannot be read', detail: error };
+  if (value === null) return { state: 'loading', title: 'Checking the functions…', detail: '' };
+  if (rows.length === 0) return { state: 'empty', title: 'No functions are deployed', detail: '' };
+  const detail = STATUSES.flatMap((status) => {
+    const count = rows.filter((row) => row.status === status).length;
+    return count === 0 ? [] : `${count} ${status}`;
+  }).join(', ');
+  const unwell = unwellOf(rows).length;
+  if (unwell > 0) {
+    const title = `${unwell} of ${plural(rows.length, 'function')} ${unwell === 1 ? 'has' : 'have'} problems`;
+    return { state: 'unwell', title, detail };
+  }
+  if (value.unreachable.length > 0 || rows.some(({ status }) => status === 'unknown'))
+    return { state: 'unknown', title: 'Function health is only partly known', detail };
+  // An idle function has not shown that it works.
+  const isProven = rows.every(({ status }) => status === 'healthy');
+  return {
+    state: 'well',
+    title: isProven ? 'All functions are healthy' : 'No function reports a problem',
+    detail,
+  };
+}
+
+/** The API reports a problem as text only. The tests check these patterns against the texts of `healthOf`. */
+const PROBLEM_TABS: readonly (readonly [RegExp, Tab])[] = [
+  [/^no answer since|^\d+ of \d+ calls? /, 'logs'],
+  [/^the last deploy| points to an earlier version/, 'versions'],
+  [/^the last run|^\d+ failed event|^deliveries/, 'runs'],
+];
+
+/** Returns the tab that has the details of a problem. Capacity, workers and volumes are under the instances. */
+export const tabOfProblem = (problem: string): Tab =>
+  PROBLEM_TABS.find(([pattern]) => pattern.test(problem))?.[1] ?? 'instances';
 
 /** Adds the requests that were not admitted to `rejected`, and lists the functions that had only such requests. */
 export function withRefused(

@@ -8,6 +8,7 @@ import { hasOnlyWorkers } from '../health/workers.ts';
 import { fsched } from './api.ts';
 import { CacheTab } from './curve-part.tsx';
 import { DeleteFunction } from './function-delete.tsx';
+import type { FunctionHealth } from './function-health.tsx';
 import { InstancesTab } from './function-instances.tsx';
 import { FunctionLogs } from './function-logs.tsx';
 import { headersFor, taskLabel, versionedName, versions } from './function-names.ts';
@@ -29,9 +30,10 @@ interface FunctionViewProps {
   /** The function as the addresses of its tabs name it. A bare name continues to follow the newest version. */
   readonly reference: string;
   readonly failures: readonly Failure[];
+  readonly health: FunctionHealth;
 }
 
-export function FunctionView({ id, reference, failures }: FunctionViewProps) {
+export function FunctionView({ id, reference, failures, health }: FunctionViewProps) {
   const {
     value: task,
     error,
@@ -48,7 +50,7 @@ export function FunctionView({ id, reference, failures }: FunctionViewProps) {
   const open = chooseTab(tabs, wanted);
   // Only the open tab is mounted, so the others do not poll.
   const contents: Readonly<Record<Tab, ComponentChildren>> = {
-    overview: <OverviewTab task={task} reference={reference} failures={failures} />,
+    overview: <OverviewTab task={task} reference={reference} failures={failures} health={health} />,
     logs: <FunctionLogs key={requestId} task={task} reference={reference} requestId={requestId} />,
     invoke: <InvokeForm task={task} reference={reference} />,
     instances: <InstancesTab task={task} />,

@@ -2,16 +2,15 @@
 
 import { useState } from 'preact/hooks';
 import { functionKey } from '../../base/lib/function-reference.ts';
-import { fsched } from './api.ts';
 import { DeployForm } from './deploy-form.tsx';
 import { FailedDeploys } from './failed-deploys.tsx';
 import { UploadForm } from './forms.tsx';
-import { findTask, newestVersions, ownTenant, versions } from './function-names.ts';
-import { type FunctionRow, filterRows, functionRows, keyOfFailure } from './function-status.ts';
+import { addressOfRow, StatusWord, useFunctionRows } from './function-health.tsx';
+import { findTask, newestVersions, versions } from './function-names.ts';
+import { type FunctionRow, filterRows, keyOfFailure } from './function-status.ts';
 import { FunctionView } from './function-view.tsx';
-import { addressOf, go } from './route.ts';
-import { maySubmit, tasks } from './state.ts';
-import { POLL_MS, useApi } from './use-api.ts';
+import { go } from './route.ts';
+import { maySubmit } from './state.ts';
 
 interface FunctionsViewProps {
   /** With `failed`, `id` is the key of a function that may have no version. */
@@ -20,17 +19,7 @@ interface FunctionsViewProps {
 }
 
 export function FunctionsView({ view, id }: FunctionsViewProps) {
-  const calls = useApi((signal) => fsched.GET('/calls', { signal }), [], POLL_MS);
-  const failed = useApi((signal) => fsched.GET('/deployments/failed', { signal }), [tasks.value], POLL_MS);
-  const events = useApi((signal) => fsched.GET('/failed-events', { signal }), [], 5 * POLL_MS);
-  const failures = failed.value?.failed_deployments ?? [];
-  const rows = functionRows(
-    newestVersions.value,
-    calls.value?.functions ?? null,
-    failures,
-    calls.value?.refused,
-    events.value?.failed_events,
-  );
+  const { rows, report, failures } = useFunctionRows();
   const named =
     id === null ? newestVersions.value[0] : view === 'failed' ? versions.value.get(id)?.[0] : findTask(id);
   const selected = view === 'deploy' ? undefined : named;
@@ -55,6 +44,7 @@ export function FunctionsView({ view, id }: FunctionsViewProps) {
           id={shownId}
           reference={(view === 'functions' && id) || shownId}
           failures={own}
+          health={{ row: rows.find((row) => row.key === key), error: report.error }}
         />
       )}
       {shownId === null && key !== null && (
@@ -67,11 +57,6 @@ export function FunctionsView({ view, id }: FunctionsViewProps) {
     </div>
   );
 }
-
-const linkTo = ({ key, tenant, name, taskId }: FunctionRow): string =>
-  taskId === null
-    ? addressOf('failed', key)
-    : addressOf('functions', tenant === ownTenant.value ? name : taskId);
 
 function FunctionList({
   rows,
@@ -102,11 +87,13 @@ function FunctionList({
       <ul data-list aria-label="Functions">
         {shown.map((row) => (
           <li key={row.key}>
-            <a data-row href={linkTo(row)} aria-current={row.key === selected ? 'true' : undefined}>
+            <a data-row href={addressOfRow(row)} aria-current={row.key === selected ? 'true' : undefined}>
               {row.name}
               <span class="soft">{row.tenant === 'default' ? '' : row.tenant}</span>
             </a>
-            <p class={row.hasProblem ? 'status bad' : 'status soft'}>{row.status}</p>
+            <p class="status soft">
+              <StatusWord of={row.status} />
+            </p>
           </li>
         ))}
       </ul>

@@ -81,7 +81,7 @@ test("a function's page", { skip: WITHOUT_BROWSER }, async (t) => {
     const paths: string[] = [];
     page.on('request', (request) => paths.push(new URL(request.url()).pathname));
     // The list of functions polls at the same interval as the tabs.
-    for (let round = 0; round < 3; round++) await page.waitForRequest('**/calls');
+    for (let round = 0; round < 3; round++) await page.waitForRequest('**/deployments/failed');
     assert.deepEqual(
       paths.filter((path) => /stats|logs|aliases/.test(path)),
       [],
@@ -99,8 +99,7 @@ test("a function's page", { skip: WITHOUT_BROWSER }, async (t) => {
     }
   });
 
-  await t.test('the list and the cluster page count refused requests, for their tenant only', async () => {
-    await page.getByRole('list', { name: 'Functions' }).getByText('60 rejected').waitFor();
+  await t.test('the cluster page counts refused requests, for their tenant only', async () => {
     await page.goto(`${node.rest}/ui#/`);
     await rejected.waitFor();
     await page.getByRole('row', { name: /^shop 60 1 / }).waitFor();

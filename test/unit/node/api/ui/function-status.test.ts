@@ -1,20 +1,27 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { filterRows, functionRows, withRefused } from '../../../../../node/api/ui/function-status.ts';
+import type { FunctionSummary } from '../../../../../client/index.ts';
+import { type HealthSources, healthOf } from '../../../../../node/api/health/verdict.ts';
+import {
+  filterRows,
+  functionRows,
+  type HealthReport,
+  headlineOf,
+  tabOfProblem,
+  unwellOf,
+  withRefused,
+} from '../../../../../node/api/ui/function-status.ts';
 
-const handler = { runtime: 'python', file: 'app.py', name: 'handler' } as const;
-const version = (name: string, tenant = 'default') => ({
-  name,
-  tenant,
-  task_id: `id-${name}`,
-  deployment: { handler: name === 'script' ? null : handler, environments: [] },
+const version = (name: string, tenant = 'default') => ({ name, tenant, task_id: `id-${name}` });
+const summary = (name: string, health: FunctionSummary['health'], ...problems: string[]) => ({
+  ...version(name),
+  kind: name === 'script' ? ('program' as const) : ('handler' as const),
+  health,
+  problems,
 });
-const calls = (name: string, errors: number, rejected: number) => ({
-  name,
-  tenant: 'default',
-  errors,
-  rejected,
-  cache: [{ instances: 1 }, { instances: 2 }],
+const reportOf = (functions: ReturnType<typeof summary>[], unreachable: string[] = []): HealthReport => ({
+  value: { functions, unreachable },
+  error: null,
 });
 const failure = (name: string, superseded: boolean) => ({
   tenant: 'default',
@@ -22,59 +29,113 @@ const failure = (name: string, superseded: boolean) => ({
   superseded,
 });
 
-const rows = functionRows(
-  [version('shop', 'Team'), ...['shop', 'api', 'mended', 'script'].map((name) => version(name))],
-  [calls('shop', 1, 2), calls('api', 0, 0), calls('deleted', 1, 0)],
-  [failure('shop', false), failure('new', false), failure('mended', true), failure('gone', true)],
-);
+const report = reportOf([
+  summary('shop', 'failing', '3 of 3 calls failed'),
+  summary('api', 'degraded', 'the last deploy failed'),
+  summary('script', 'idle'),
+]);
+const rows = functionRows([version('shop', 'Team'), version('shop'), version('api')], report, [
+  failure('api', false),
+  failure('new', false),
+  failure('gone', true),
+]);
 
-test('the list has a status for each function, also for one whose first deploy failed', () => {
+test("a function's status is the master's health, or that its first deploy failed, or unknown", () => {
   assert.deepEqual(
-    rows.map(({ key, taskId, status, hasProblem }) => [key, taskId, status, hasProblem]),
+    rows.map(({ key, status }) => `${key}: ${status}`),
     [
-      ['default/api', 'id-api', '3 running', false],
-      ['default/mended', 'id-mended', 'idle', false],
-      ['default/new', null, 'deploy failed', true],
-      ['default/script', 'id-script', 'program', false],
-      ['default/shop', 'id-shop', '3 running, deploy failed, 1 error, 2 rejected', true],
-      ['Team/shop', 'id-shop', 'idle', false],
+      'default/api: degraded',
+      'default/new: deploy failed',
+      'default/script: idle',
+      'default/shop: failing',
+      'Team/shop: unknown',
     ],
   );
-  assert.equal(functionRows([version('api')], null, [])[0]?.status, '');
+});
+
+test('the output of a program is under its runs, and that of a handler in its log', () => {
+  assert.equal(rows.find(({ name }) => name === 'script')?.outputTab, 'runs');
+  assert.equal(rows.find(({ name }) => name === 'api')?.outputTab, 'logs');
+});
+
+test('the functions with problems are listed with their causes, the worst first', () => {
+  assert.deepEqual(
+    unwellOf(rows).map(({ name, problems }) => `${name}: ${problems}`),
+    ['shop: 3 of 3 calls failed', 'api: the last deploy failed', 'new: it has no version yet'],
+  );
+  assert.deepEqual(headlineOf(rows, report), {
+    state: 'unwell',
+    title: '3 of 5 functions have problems',
+    detail: '1 failing, 1 degraded, 1 deploy failed, 1 unknown, 1 idle',
+  });
+});
+
+test('an earlier report does not count after an error', () => {
+  const stale = { ...reportOf([summary('api', 'healthy')]), error: 'no master' };
+  assert.equal(functionRows([version('api')], stale, [])[0]?.status, 'unknown');
+});
+
+test('all is well only if every function was checked on every node', () => {
+  const stateOf = (given: HealthReport, ...names: string[]) =>
+    headlineOf(
+      functionRows(
+        names.map((name) => version(name)),
+        given,
+        [],
+      ),
+      given,
+    ).state;
+  const well = [summary('api', 'healthy'), summary('script', 'idle')];
+  assert.equal(stateOf(reportOf(well), 'api'), 'well');
+  assert.equal(stateOf(reportOf([])), 'empty');
+  assert.equal(stateOf({ value: null, error: null }), 'loading');
+  assert.equal(stateOf({ value: null, error: 'no master' }), 'unknown');
+  assert.equal(stateOf({ ...reportOf(well), error: 'no master' }), 'unknown');
+  assert.equal(stateOf(reportOf(well, ['node-2'])), 'unknown');
+  assert.equal(stateOf(reportOf(well), 'unreported'), 'unknown');
+  assert.equal(stateOf(reportOf([summary('jobs', 'idle', 'its workers cannot be checked')])), 'unwell');
+});
+
+test('an idle function is not called healthy', () => {
+  const titleOf = (given: HealthReport) => headlineOf(functionRows([], given, []), given).title;
+  assert.match(titleOf(reportOf([summary('api', 'healthy')])), /healthy/);
+  assert.doesNotMatch(titleOf(reportOf([summary('api', 'healthy'), summary('shop', 'idle')])), /healthy/);
+});
+
+test('each problem that the master reports leads to the tab with its details', () => {
+  const quiet = { stats: null, deploys: [], events: { total: 0, destinations: [] }, runs: [], workers: [] };
+  const tabOf = (sources: Partial<HealthSources>) =>
+    healthOf({ ...quiet, ...sources })
+      .problems.map(tabOfProblem)
+      .join();
+  const total = { calls: 1, errors: 0, rejected: 0 };
+  const responses = [{ status: 500, cause: '', count: 1, last_at: '' }];
+  const workers = [{ type: 'calls', running: 0, wanted: 1, failing: 1, outdated: 0 }];
+  assert.equal(tabOf({ stats: { total: { ...total, errors: 1 } } }), 'logs');
+  assert.equal(tabOf({ stats: { total, failed_responses: responses } }), 'logs');
+  assert.equal(tabOf({ stats: { total, unanswered: 'status 500' } }), 'logs');
+  assert.equal(tabOf({ stats: { total: { ...total, rejected: 2 } } }), 'instances');
+  assert.equal(tabOf({ stats: { total, target: { missed: 1 } } }), 'instances');
+  assert.equal(tabOf({ workers }), 'instances');
+  assert.equal(tabOf({ deploys: [{ superseded: false }] }), 'versions');
+  assert.equal(tabOf({ aliases: ['shop@prod points to an earlier version, but'] }), 'versions');
+  assert.equal(tabOf({ runs: [{ state: 'failed' }] }), 'runs');
+  assert.equal(tabOf({ events: { total: 2, destinations: [{ error: 'gone' }] } }), 'runs,runs');
 });
 
 test('the filter needs every word in the name, the tenant or the status', () => {
   const keys = (filter: string) => filterRows(rows, filter).map(({ key }) => key);
-  assert.deepEqual(keys(' SHOP  failed '), ['default/shop']);
+  assert.deepEqual(keys(' SHOP  failing '), ['default/shop']);
   assert.deepEqual(keys('team'), ['Team/shop']);
   assert.deepEqual(keys('fault'), []);
   assert.equal(keys('').length, rows.length);
 });
 
-test('refused requests count as rejected, but are no problem of the function', () => {
+test('refused requests count as rejected', () => {
   const refused = [{ tenant: 'default', name: 'api', count: 60 }];
-  const [row] = functionRows([version('api')], [], [], refused);
-  assert.deepEqual([row?.status, row?.hasProblem], ['idle, 60 rejected', false]);
   const once = withRefused([], refused, (key) => `id of ${key}`);
   assert.deepEqual(
     withRefused(once, refused, () => null).map(({ task_id, calls, rejected }) => [task_id, calls, rejected]),
     [['id of default/api', 0, 120]],
-  );
-});
-
-test('a failed event is a problem of its function, in its tenant only', () => {
-  const listed = functionRows(
-    [version('mail'), version('mail', 'Team')],
-    [],
-    [],
-    [],
-    [failure('mail', true)],
-  );
-  assert.deepEqual(
-    listed.map(({ status, hasProblem }) => [status, hasProblem]),
-    [
-      ['idle, failed events', true],
-      ['idle', false],
-    ],
   );
 });
