@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { ServedCertificates, WAIT_MS } from '../../../../../node/api/service/served-certificates.ts';
 import { emptyStatus } from '../../../../../node/cluster/consensus/status-view.ts';
 import { ASK_MS } from '../../../../../node/master/certificates/certificate-service.ts';
+import { MAX_WANTED_NAMES } from '../../../../../protocols/schema/certificate.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import {
   aCertificate,
@@ -149,4 +150,47 @@ test('a worker-only member and a cluster below the feature level say that they c
     assert.equal(await visit('api.test'), 'none');
     assert.deepEqual(own.lists, []);
   }
+});
+
+test("another authority's certificate does not count", async () => {
+  const { own, apply, clock, record } = setUp({ apiDomain: 'api.test' });
+  await clock.pass(300);
+  const certificate = record('api.test') ?? assert.fail();
+  const { directory, name, revision } = certificate;
+  own.lists.length = 0;
+  apply({ type: 'certificate-delete', directory, name, revision });
+  const staging = { ...certificate, directory: 'https://staging.test/directory', revision: 1 };
+  assert.equal(apply({ type: 'certificate-put', certificate: staging }).ok, true);
+  await clock.pass(150);
+  assert.deepEqual(own.lists[0], ['api api.test default']);
+});
+
+test('the old certificate is served with its own key during a renewal', async () => {
+  const { visit, world, clock, record } = setUp({ apiDomain: 'api.test' });
+  const pair = await visit('api.test');
+  world.onComplete = () => new Promise(() => {});
+  await clock.block(61 * DAY_MS);
+  assert.equal(record('api.test')?.secrets.length, 2);
+  assert.deepEqual(await visit('api.test'), pair);
+});
+
+test('a name that becomes served without a change of the state is asked for within a minute', async () => {
+  const { own, addDomain, clock } = setUp();
+  addDomain('shop.test');
+  await clock.pass(200);
+  own.served.add('shop.test');
+  await clock.block(60_000);
+  assert.deepEqual(own.lists[0], ['domain shop.test default']);
+});
+
+test('a list has no more names than the master accepts', async () => {
+  const { own, apply, clock, service } = setUp();
+  service.stop();
+  for (let index = 0; index <= MAX_WANTED_NAMES; index++) {
+    const name = `f${index}.apps.test`;
+    own.served.add(name);
+    apply({ type: 'certificate-put', certificate: aCertificate({ name }) });
+  }
+  await clock.pass(10);
+  assert.equal(own.lists[0]?.length, MAX_WANTED_NAMES);
 });

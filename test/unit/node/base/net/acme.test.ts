@@ -1,9 +1,11 @@
 /** What Pebble does not do: rate limits, faults and slow orders. test/external/https.test.ts has the rest. */
 import assert from 'node:assert/strict';
+import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { json } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import { acmeAuthority } from '../../../../../node/base/net/acme.ts';
 import { Authority, noCertificates } from '../../../../support/certificates.ts';
@@ -139,4 +141,23 @@ test('only a certificate for the name and the key is accepted', { skip: noCertif
   const { chain, validFromMs, validToMs } = await complete(right.key);
   assert.equal(chain, right.chain);
   assert.equal(validToMs - validFromMs, 2 * 86_400_000);
+});
+
+test("a ready order is finalized with a request for the order's own key", async (t) => {
+  const { complete, server } = await setUp(t, (base) => ({
+    '/order': [
+      [200, { status: 'ready', finalize: `${base}/finalize` }],
+      [404, {}],
+    ],
+    '/finalize': [[200, {}]],
+  }));
+  const sent = Promise.withResolvers<unknown>();
+  server.on('request', (request) => request.url === '/finalize' && sent.resolve(json(request)));
+  const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  const key = String(privateKey.export({ type: 'pkcs8', format: 'pem' }));
+  await assert.rejects(complete(key), { code: 'ORDER_LOST' });
+  const { payload } = (await sent.promise) as { payload: string };
+  const request = Buffer.from(JSON.parse(Buffer.from(payload, 'base64url').toString()).csr, 'base64url');
+  assert.ok(request.includes(publicKey.export({ type: 'spki', format: 'der' })));
+  assert.ok(request.includes('a.test'));
 });

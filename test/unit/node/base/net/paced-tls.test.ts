@@ -10,13 +10,14 @@ import { type ConnectionOptions, connect, createSecureContext } from 'node:tls';
 import { secured } from '../../../../../node/base/net/paced-tls.ts';
 import { Authority, noCertificates } from '../../../../support/certificates.ts';
 
-async function listen(t: TestContext) {
+async function listen(t: TestContext, { isPerName = false } = {}) {
   using authority = new Authority();
   const { ca } = authority;
   const { certFile, keyFile } = authority.issue();
   const context = createSecureContext({ cert: readFileSync(certFile), key: readFileSync(keyFile) });
   const server = createServer((raw) => {
-    const socket = secured(raw, context, async (name) => ({
+    const socket = secured(raw, isPerName ? createSecureContext() : context, async (name) => ({
+      context: isPerName ? context : undefined,
       pace: { mayRun: () => false, later: (proceed) => server.emit('hello', { name, proceed, socket, raw }) },
     }));
     socket.on('data', (bytes) => socket.end(bytes)).on('error', () => undefined);
@@ -114,4 +115,16 @@ test('nothing is read from a client whose handshake waits', { skip: noCertificat
       socket.destroy();
     });
   assert.equal(waiting.raw.bytesRead, bytesRead);
+});
+
+test('a server name gets its own certificate, also on a connection that has none', {
+  skip: noCertificates,
+}, async (t) => {
+  const greet = await listen(t, { isPerName: true });
+  for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
+    const { client, proceed } = await greet({ servername: 'localhost', maxVersion });
+    proceed();
+    await once(client, 'secureConnect');
+    client.destroy();
+  }
 });

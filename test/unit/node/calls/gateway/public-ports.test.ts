@@ -33,6 +33,7 @@ test('port 80 answers challenges, and redirects all else that has a public name'
   };
   assert.equal(await plain('a.test', CHALLENGE + TOKEN), `200 ${TOKEN}.print`);
   assert.match(await plain('a.test', CHALLENGE + TOKEN, notFound('')), /^404/);
+  assert.match(await plain('a.test', CHALLENGE + TOKEN, Promise.reject(new Error('no daemon'))), /^404/);
   assert.equal(await plain('A.test:80', '//b/c?d'), '308 https://a.test//b/c?d');
   assert.match(await plain('a.test', `${CHALLENGE}${TOKEN}<script>`), /^308/);
   for (const host of ['192.0.2.1', 'f.localhost', '']) assert.match(await plain(host, '/'), /^404/, host);
@@ -48,7 +49,7 @@ test('port 443 serves only the name of the handshake', () => {
   }
 });
 
-test('a certificate is parsed once, and a name without a usable one has none', {
+test('a certificate is parsed once, a renewed one replaces it, and a name without a usable one has none', {
   skip: noCertificates,
 }, async () => {
   using authority = new Authority();
@@ -61,5 +62,11 @@ test('a certificate is parsed once, and a name without a usable one has none', {
   const ports = portsWith((name) => pairs.get(String(name)) ?? notFound(''));
   const context = (await ports.contextFor('A.test')) ?? assert.fail();
   assert.equal(await ports.contextFor('a.test'), context);
+  const next = authority.issue();
+  pairs.set(
+    'a.test',
+    succeed({ cert: readFileSync(next.certFile, 'utf8'), key: readFileSync(next.keyFile, 'utf8') }),
+  );
+  assert.notEqual((await ports.contextFor('a.test')) ?? assert.fail(), context);
   for (const name of ['bad.test', 'other.test']) assert.equal(await ports.contextFor(name), undefined);
 });

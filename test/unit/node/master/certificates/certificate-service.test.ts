@@ -8,6 +8,7 @@ import {
 } from '../../../../../node/master/certificates/certificate-service.ts';
 import { MAX_RETRY_AFTER_MS } from '../../../../../node/master/certificates/issuer.ts';
 import { KEPT_MS, RETRY, TOLERATED_FAILURES } from '../../../../../node/master/certificates/schedule.ts';
+import { MAX_FAILURE_LENGTH } from '../../../../../protocols/schema/certificate.ts';
 import {
   aCertificate,
   certificateRig,
@@ -147,10 +148,10 @@ test("a tenant's orders are limited, with its sub-tenants', but not its renewals
   assert.equal(ordersIn(await want([...names, ...more], 61 * DAY_MS)).length, names.length + more.length);
 });
 
-test('a tenant cannot fill the state with certificates', async () => {
+test('a tenant and its sub-tenants cannot fill the state with certificates', async () => {
   const { want, apply } = certificateRig();
   for (const each of many(MAX_CERTIFICATES_PER_TENANT, 'acme'))
-    apply({ type: 'certificate-put', certificate: aCertificate(each) });
+    apply({ type: 'certificate-put', certificate: aCertificate({ ...each, tenant: 'acme.web' }) });
   const names = [served('new.test', 'acme'), served('0.acme.test', 'acme'), served('other.test', 'other')];
   assert.deepEqual(ordersIn(await want(names)), ['order 0.acme.test', 'order other.test']);
 });
@@ -242,4 +243,63 @@ test('the state takes only the next revision, and new secrets only under a curre
   assert.equal(put({ revision: old.revision + 1, secrets }), false);
   assert.equal(put({ revision: old.revision + 1 }), true);
   assert.equal(certificateRig(7).apply({ type: 'certificate-put', certificate: aCertificate() }).ok, false);
+});
+
+test('concurrent first orders share one account, which the state replaces only by its next revision', async () => {
+  const { want, stateStore, apply } = certificateRig();
+  const asked = await want(many(2, 'acme'));
+  assert.equal(asked.filter((each) => each === 'register').length, 1);
+  const account = stateStore.acmeAccounts.get({ directory: DIRECTORY }) ?? assert.fail();
+  assert.equal(apply({ type: 'acme-account-put', account: { ...account, url: 'late' } }).ok, false);
+});
+
+test('a stopped master starts no further attempt', async () => {
+  const { want, service } = certificateRig();
+  service.stop();
+  assert.deepEqual(await want(A), []);
+});
+
+test("an authority's reason is stored as one bounded line, until an attempt succeeds", async () => {
+  const { want, world, record } = certificateRig();
+  const message = `a\n\u001b[2J${'b'.repeat(MAX_FAILURE_LENGTH)}`;
+  world.onOrder = () => Promise.reject(Object.assign(refusal('FAILED'), { message }));
+  await want(A);
+  const stored = record('a.test')?.failure?.message ?? assert.fail();
+  assert.equal(stored.length, MAX_FAILURE_LENGTH);
+  assert.doesNotMatch(stored, /\p{Cc}/u);
+  world.onOrder = async () => {};
+  await want(A, DAY_MS);
+  assert.equal(record('a.test')?.failure, null);
+});
+
+test("a renewal that has failed counts against its tenant's orders", async () => {
+  const { want, world } = certificateRig();
+  await want(A);
+  world.onOrder = () => Promise.reject(refusal('FAILED'));
+  assert.deepEqual(await want(A, 60 * DAY_MS), ['order a.test']);
+  await want(many(TENANT_ORDERS.burst, 'default'));
+  assert.deepEqual(await want(A, RETRY.firstMs), []);
+});
+
+test('a name that keeps failing is ordered after a new one', async () => {
+  const { want, apply } = certificateRig();
+  const failure = { message: 'no', count: 3, atMs: 0, notBeforeMs: 0 };
+  apply({ type: 'certificate-put', certificate: aCertificate({ failure }) });
+  assert.deepEqual(ordersIn(await want([...A, served('b.test')])), ['order b.test', 'order a.test']);
+});
+
+test("a domain's certificate belongs to the tenant that has the domain now", async () => {
+  const { want, service, addDomain } = certificateRig();
+  await want([served('a.test', 'former', 'domain')]);
+  addDomain('a.test');
+  assert.partialDeepStrictEqual(service.views(), [{ name: 'a.test', tenant: 'default' }]);
+});
+
+test('an old record is kept while a node wants its name', async () => {
+  const { want, apply, record, clock } = certificateRig();
+  const failure = { message: 'no', count: 1, atMs: 0, notBeforeMs: clock.nowMs() + 2 * DAY_MS };
+  apply({ type: 'certificate-put', certificate: aCertificate({ failure }) });
+  await want(A, 3_600_000 - 1);
+  await clock.block(1);
+  assert.deepEqual(record('a.test')?.failure, failure);
 });
