@@ -19,3 +19,16 @@ test('a one-off command is audited, and has an idempotency key even if the clien
   assert.equal(await keyOf({ 'idempotency-key': 'k' }), await keyOf({ 'idempotency-key': 'k' }));
   assert.match(JSON.stringify(rest.backend.auditEvents[0]), /f: ls/);
 });
+
+test('scheduling a command needs the scope operate, as running it does', async () => {
+  await using rest = await startRest();
+  const body = { name: 'nightly', function_name: 'sort', cron: '@daily', command: ['ls'] };
+  for (const [scope, status] of [
+    ['submit', 403],
+    ['deploy', 403],
+    ['operate', 201],
+  ] as const) {
+    const token = rest.backend.addToken(scope.repeat(8), scope);
+    assert.equal((await rest.call('POST', '/schedules', body, token)).status, status, scope);
+  }
+});

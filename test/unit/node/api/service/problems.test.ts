@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { causeOf, ofNodes, ofSchedule, ofTenants } from '../../../../../node/api/service/problems.ts';
 import type { ScheduleView } from '../../../../../node/master/triggers/schedule-service.ts';
+import { MAX_CAUSE_LENGTH } from '../../../../../protocols/schema/problem.ts';
 import { scheduleOf } from '../../../../support/builders/entities.ts';
 
 test("a warning's cause stays the same while its figures change", () => {
@@ -58,4 +59,30 @@ test('a schedule has a problem if its command has failed, or a time was lost', (
   assert.equal(verdictOf({ lastSkipped: { dueAtMs: 6, reason: 'there is no function' } }), 'problem');
   assert.equal(verdictOf({ lastSkipped: { dueAtMs: 4, reason: 'there is no function' } }), 'fine');
   assert.equal(verdictOf({ lastSkipped: { dueAtMs: 6, reason: 'run r had not finished yet' } }), 'fine');
+});
+
+test("a tenant's problem has its own warning, and not that of the whole cluster", () => {
+  const problems = ofTenants('trigger', ['acme', 'beta'], (within = 'acme and beta') => `${within} stalled`);
+  assert.deepEqual(
+    problems.map(({ message }) => message),
+    ['acme stalled', 'beta stalled'],
+  );
+});
+
+test("a schedule's problem belongs to its tenant, and to the function of its alias", () => {
+  const { problems } = ofSchedule({
+    schedule: scheduleOf('nightly', { tenant: 'acme', functionName: 'shop@live', argv: ['tidy'] }),
+    paused: false,
+    settledAtMs: 5,
+    lastRun: { runId: 'r', dueAtMs: 5 },
+    lastRunState: 'failed',
+    lastSkipped: null,
+    nextAtMs: 9,
+    trouble: null,
+  });
+  assert.partialDeepStrictEqual(problems, [{ subject: { tenant: 'acme' }, functionName: 'shop' }]);
+});
+
+test('the cause of a long warning fits into the log', () => {
+  assert.equal(causeOf('long '.repeat(100)).length, MAX_CAUSE_LENGTH);
 });

@@ -6,9 +6,14 @@ import {
   PERIOD_MS,
   ProblemNotifier,
 } from '../../../../../node/master/triggers/problems/notifier.ts';
-import { HOLD_MS, QUIET } from '../../../../../node/master/triggers/problems/tracker.ts';
-import { succeed } from '../../../../../protocols/schema/outcome.ts';
-import { MAX_CAUSES, type Problem, type Subject } from '../../../../../protocols/schema/problem.ts';
+import { HOLD_MS, ProblemTracker, QUIET } from '../../../../../node/master/triggers/problems/tracker.ts';
+import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import {
+  MAX_CAUSES,
+  MAX_REPORTED_PROBLEMS,
+  type Problem,
+  type Subject,
+} from '../../../../../protocols/schema/problem.ts';
 import type { Webhook } from '../../../../../protocols/schema/webhook.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
@@ -39,9 +44,13 @@ function setUp(...hooks: Partial<Webhook>[]) {
     searches: 0,
     isDown: false,
     hangs: false,
+    fails: false,
+    canCommit: true,
+    onSend: async (): Promise<void> => {},
   };
   const sent: { hook: string; id: string; line: string }[] = [];
-  const propose: Propose = async (command) => succeed(apply(command));
+  const propose: Propose = async (command) =>
+    world.canCommit ? succeed(apply(command)) : fail({ code: 'INVALID', reason: 'no quorum' });
   const elect = () => {
     const notifier = new ProblemNotifier({
       stateStore,
@@ -51,12 +60,14 @@ function setUp(...hooks: Partial<Webhook>[]) {
       async findProblems() {
         world.searches += 1;
         if (world.hangs) await new Promise(() => {});
+        if (world.fails) throw new Error('no longer the master');
         return world;
       },
       sender: {
         async notify({ name: hook }, id, { body }) {
           const { type, data } = JSON.parse(body);
           sent.push({ hook, id, line: [type, data.name].filter(Boolean).join(' ') });
+          await world.onSend();
           return !world.isDown;
         },
       },
@@ -201,4 +212,58 @@ test('a webhook for problems gets no runs', () => {
   apply({ type: 'run-create', spec: spec('r'), assignment: assignment() });
   apply(finish('r'));
   assert.deepEqual(stateStore.webhooks.all()[0]?.pending, []);
+});
+
+test('each heartbeat has its own id, so that no receiver drops it as a duplicate', async () => {
+  const { pass, sent } = setUp({ events: 'heartbeat' });
+  await pass(3 * HEARTBEAT_MS);
+  assert.equal(new Set(sent.map(({ id }) => id)).size, 3);
+});
+
+test('a problem that the state has no room for is not sent', async () => {
+  const { world, pass, apply } = setUp({});
+  world.undecided = Array.from({ length: MAX_REPORTED_PROBLEMS }, (_, at) => problem(`f${at}`).subject);
+  for (const subject of world.undecided)
+    apply({ type: 'webhook-notified', id: 'w0', atMs: 1, problem: { subject, causes: ['failing'] } });
+  // A message that is accepted but not stored would be repeated without end.
+  Object.assign(world, { problems: [SHOP], isDown: true });
+  assert.deepEqual(await pass(CONFIRMED_MS), []);
+});
+
+test('a slow receiver has one request in flight, and gets no more from a stopped master', async () => {
+  const { world, pass, notifier } = setUp({});
+  await pass(PERIOD_MS);
+  const response = Promise.withResolvers<void>();
+  Object.assign(world, { problems: [SHOP, problem('mail')], onSend: () => response.promise });
+  assert.deepEqual(await pass(2 * CONFIRMED_MS), ['problem.started shop']);
+  notifier.stop();
+  response.resolve();
+  assert.deepEqual(await pass(PERIOD_MS), []);
+});
+
+test('a message whose delivery cannot be committed is not repeated at once', async () => {
+  const { world, pass, sent } = setUp({});
+  world.canCommit = false;
+  world.onSend = settled;
+  await pass(PERIOD_MS);
+  for (let turn = 0; turn < 3; turn++) await settled();
+  world.canCommit = true;
+  assert.equal(sent.length, 1);
+});
+
+test('a failed search does not stop the next ones', async () => {
+  const { world, pass } = setUp({});
+  Object.assign(world, { problems: [SHOP], fails: true });
+  await pass(PERIOD_MS);
+  world.fails = false;
+  assert.deepEqual(await pass(CONFIRMED_MS), ['problem.started shop']);
+});
+
+test('the quiet time of a problem that keeps returning has a limit', () => {
+  const tracker = new ProblemTracker();
+  for (let round = 0; round < 10; round++) {
+    tracker.observe({ problems: [SHOP], undecided: [] }, round * QUIET.longestMs);
+    tracker.observe({ problems: [], undecided: [] }, (round + 1) * QUIET.longestMs);
+    assert.ok(tracker.hasEnded(SHOP.subject), `round ${round}`);
+  }
 });
