@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { existsSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
 import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { Command } from 'commander';
@@ -9,6 +9,7 @@ import { type ApiFlags, makeClient } from '../../../cli/api-command.ts';
 import { registerLogin, registerLogout } from '../../../cli/commands/login.ts';
 import { EXIT } from '../../../cli/exit-codes.ts';
 import { directoryWith } from '../../support/builders/directories.ts';
+import { Authority, noCertificates } from '../../support/certificates.ts';
 import { type FakeAnswer, FakeNode } from '../../support/fake-node.ts';
 import { isolate } from './run-command.ts';
 
@@ -111,4 +112,17 @@ test('a damaged login stops only the commands that would use it', async (t) => {
     await user.run('logout');
     assert.equal(user.address(), DEFAULT_API);
   }
+});
+
+test("a login's CA file is stored with its absolute path, and is used for no other address", {
+  skip: noCertificates,
+}, async (t) => {
+  await using node = await FakeNode.start(ACCEPTS);
+  using authority = new Authority();
+  const user = userWith(t);
+  await user.run(`login ${node.url} --ca-file ${relative('.', authority.caFile)}`, 'secret');
+  assert.equal(JSON.parse(readFileSync(user.file, 'utf8')).caFile, authority.caFile);
+  rmSync(authority.caFile);
+  assert.throws(() => user.address(), { exitCode: EXIT.USAGE, message: /--ca-file/ });
+  assert.equal(user.address({ api: DEFAULT_API }), DEFAULT_API);
 });
