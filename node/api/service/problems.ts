@@ -6,6 +6,8 @@ import {
   type Problem,
   type Subject,
 } from '../../../protocols/schema/problem.ts';
+import type { Run } from '../../../protocols/schema/run.ts';
+import { parseOccurrenceKey } from '../../../protocols/schema/schedule.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { functionKey } from '../../base/lib/function-reference.ts';
@@ -46,8 +48,22 @@ async function ofFunctions(context: SummaryContext): Promise<Findings> {
   };
 }
 
-/** A failed run of a function is that function's problem. */
-export function ofSchedule({ schedule, paused, lastRun, lastRunState, lastSkipped }: ScheduleView): Findings {
+/** Returns the run of each schedule that was the last to succeed or fail, by the schedule's id. */
+export function lastEndedRuns(finished: Iterable<Run>): ReadonlyMap<string, Run> {
+  const last = new Map<string, Run>();
+  for (const run of finished) {
+    const scheduleId = parseOccurrenceKey(run.spec.idempotencyKey ?? '')?.scheduleId;
+    if (scheduleId !== undefined && (run.state === 'succeeded' || isBad(run.state)))
+      last.set(scheduleId, run);
+  }
+  return last;
+}
+
+/**
+ * A failed run of a function is that function's problem.
+ * @param ended see `lastEndedRuns`. The run that started last says nothing of a command that outlasts its period.
+ */
+export function ofSchedule({ schedule, paused, lastRun, lastSkipped }: ScheduleView, ended?: Run): Findings {
   const subject = { kind: 'schedule', tenant: tenantOf(schedule), name: schedule.name } as const;
   const functionName = schedule.functionName.replace(/@[\w-]+$/, '');
   const failing = (message: string): Findings => ({
@@ -61,9 +77,9 @@ export function ofSchedule({ schedule, paused, lastRun, lastRunState, lastSkippe
     !lastSkipped.reason.endsWith(UNFINISHED)
   )
     return failing(`its last time was skipped: ${lastSkipped.reason}`);
-  if (schedule.argv === undefined || lastRunState === 'succeeded') return { problems: [], undecided: [] };
-  if (lastRunState === null || !isBad(lastRunState)) return { problems: [], undecided: [subject] };
-  return failing(`its command ended as ${lastRunState}; "fsched runs ${lastRun?.runId}" shows why`);
+  if (schedule.argv === undefined || ended?.state === 'succeeded') return { problems: [], undecided: [] };
+  if (ended === undefined) return { problems: [], undecided: [subject] };
+  return failing(`its command ended as ${ended.state}; "fsched runs ${ended.spec.id}" shows why`);
 }
 
 /** A warning about a tenant includes its sub-tenants, so it belongs to the innermost tenants that have it. */
@@ -100,9 +116,10 @@ export function ofNodes(
 
 export async function findProblems(master: Master, context: SummaryContext): Promise<Findings> {
   const { backend } = context;
+  const ended = lastEndedRuns(backend.finishedRuns());
   const parts = [
     await ofFunctions(context),
-    ...backend.schedules().map(ofSchedule),
+    ...backend.schedules().map((view) => ofSchedule(view, ended.get(view.schedule.id))),
     master.certificates.findings(),
   ];
   const tenants = backend.tenants().map(({ tenant }) => tenant.name);

@@ -12,7 +12,7 @@ import { supports } from '../../../protocols/schema/features.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { Findings } from '../../../protocols/schema/problem.ts';
 import { topTenantOf } from '../../../protocols/schema/tenant.ts';
-import type { Cancel } from '../../base/lib/ports.ts';
+import { type Cancel, certainMs } from '../../base/lib/ports.ts';
 import type { KeyRing } from '../../base/secrets/key-ring.ts';
 import { TokenBucket } from '../../cluster/mesh/token-bucket.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -27,6 +27,7 @@ import {
   type Standing,
   troubleOf,
   viewOf,
+  withoutFutureTimes,
 } from './schedule.ts';
 
 /** A node repeats its list this often. A list that is six times as old is void. */
@@ -132,14 +133,16 @@ export class CertificateService {
   }
 
   #standingOf(wanted: Wanted): Standing {
-    const { stateStore, keys } = this.#deps;
-    const record = stateStore.certificates.get(wanted);
+    const { stateStore, keys, clock } = this.#deps;
+    const stored = stateStore.certificates.get(wanted);
+    const record = stored && withoutFutureTimes(stored, clock.nowMs());
+    const addedAtMs = stateStore.domains.named(wanted.name)?.updatedAtMs ?? 0;
     const keyId = record?.secrets.find(({ name }) => name === KEY)?.sealed?.keyId;
     return {
       served: wanted,
       record,
       isKeyLost: keyId !== undefined && keys.key(keyId) === null && !this.#isNew,
-      addedAtMs: stateStore.domains.named(wanted.name)?.updatedAtMs ?? 0,
+      addedAtMs: addedAtMs > clock.nowMs() ? 0 : addedAtMs,
     };
   }
 
@@ -173,12 +176,12 @@ export class CertificateService {
   #charge(tenant: string, standing: Standing): string | null {
     if (!isCharged(standing)) return null;
     const { burst, perHour } = TENANT_ORDERS;
-    if (!this.#shares.take(tenant))
-      return `tenant ${tenant} has used its ${burst} orders, and gets ${perHour} more each hour`;
     const records = standing.record ? [] : this.#deps.stateStore.certificates.all();
-    return records.filter((each) => topTenantOf(each.tenant) === tenant).length < MAX_CERTIFICATES_PER_TENANT
+    if (records.filter((each) => topTenantOf(each.tenant) === tenant).length >= MAX_CERTIFICATES_PER_TENANT)
+      return `tenant ${tenant} has ${MAX_CERTIFICATES_PER_TENANT} certificates, the limit; unused ones go when they expire`;
+    return this.#shares.take(tenant)
       ? null
-      : `tenant ${tenant} has ${MAX_CERTIFICATES_PER_TENANT} certificates, the limit; unused ones go when they expire`;
+      : `tenant ${tenant} has used its ${burst} orders, and gets ${perHour} more each hour`;
   }
 
   #delay(key: string, reason: string): void {
@@ -200,7 +203,7 @@ export class CertificateService {
     const wanted = new Set(this.#wanted().map(keyOfCertificate));
     for (const record of stateStore.certificates.all()) {
       const { directory, name, revision } = record;
-      if (isObsolete(record, clock.nowMs()) && !wanted.has(keyOfCertificate(record)))
+      if (isObsolete(record, certainMs(clock)) && !wanted.has(keyOfCertificate(record)))
         await propose({ type: 'certificate-delete', directory, name, revision });
     }
   }

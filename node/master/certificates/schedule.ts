@@ -9,6 +9,7 @@ export const RETRY: BackOffRange = { firstMs: 60_000, longestMs: 6 * 3_600_000 }
 export const TOLERATED_FAILURES = 2;
 /** A record without a valid certificate is kept for this long after its last change, for its back-off. */
 export const KEPT_MS = 7 * 86_400_000;
+const MAX_SKEW_MS = 600_000;
 
 export interface Standing {
   readonly served: ServedName;
@@ -29,6 +30,10 @@ export interface CertificateView extends ServedName {
 
 const issuedOf = ({ record, isKeyLost }: Standing): Certificate['issued'] =>
   isKeyLost ? null : (record?.issued ?? null);
+
+/** A master whose clock was far ahead has left times that would hold a renewal back until then. */
+export const withoutFutureTimes = (record: Certificate, nowMs: number): Certificate =>
+  record.updatedAtMs > nowMs + MAX_SKEW_MS ? { ...record, failure: null, updatedAtMs: 0 } : record;
 
 /** Returns the earliest time for the next attempt. */
 export function dueAtMs(standing: Standing): number {

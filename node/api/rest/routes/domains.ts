@@ -83,8 +83,9 @@ export function domainRoutes(app: App, context: RouteContext): void {
         target: valid(parseTarget(request.body.target)),
       };
       const certificates = backend.certificates();
-      // The master need not be one of the nodes that serve the API under the name.
-      const isApi = certificates.some((each) => each.name === name && each.kind === 'api');
+      // A master without --https knows the API's name only from its certificate.
+      const isApi =
+        options.https === null && certificates.some((each) => each.name === name && each.kind === 'api');
       const flag = reservedBy(name, options) ?? (isApi ? '--api-domain' : null);
       if (flag !== null)
         throw new ApiError('CONFLICT', `${name} is reserved by ${flag}; choose another name`);

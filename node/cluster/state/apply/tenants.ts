@@ -20,8 +20,7 @@ type ClusterWide =
   | 'audit'
   | 'blobStorage'
   | 'backupPlan'
-  | 'acmeAccounts'
-  | 'certificates';
+  | 'acmeAccounts';
 /** The tables whose rows end with their task. A name with tasks is in use. */
 type OfTasks = 'tasks' | 'profiles' | 'observations' | 'runTimes' | 'aliases' | 'lambdaResources' | 'blocks';
 /** A name with volumes is in use too, and nobody can read a deleted one. */
@@ -36,6 +35,7 @@ const EMPTIED: Record<
 > = {
   files: 'always',
   arrays: 'always',
+  certificates: 'always',
   deliveries: 'always',
   domains: 'always',
   eventSources: 'always',

@@ -1,9 +1,18 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { causeOf, ofNodes, ofSchedule, ofTenants } from '../../../../../node/api/service/problems.ts';
+import {
+  causeOf,
+  lastEndedRuns,
+  ofNodes,
+  ofSchedule,
+  ofTenants,
+} from '../../../../../node/api/service/problems.ts';
 import type { ScheduleView } from '../../../../../node/master/triggers/schedule-service.ts';
 import { MAX_CAUSE_LENGTH } from '../../../../../protocols/schema/problem.ts';
+import type { RunState } from '../../../../../protocols/schema/run.ts';
+import { occurrenceKey } from '../../../../../protocols/schema/schedule.ts';
 import { scheduleOf } from '../../../../support/builders/entities.ts';
+import { runOf } from '../../../../support/builders/scheduling.ts';
 
 test("a warning's cause stays the same while its figures change", () => {
   assert.equal(causeOf('1.2 GiB free, expires in 9 days'), causeOf('980 MiB free, expires in 1 day'));
@@ -36,26 +45,28 @@ test('a warning belongs to the innermost tenant that has it', () => {
 });
 
 test('a schedule has a problem if its command has failed, or a time was lost', () => {
-  const verdictOf = (changes: Partial<ScheduleView>) => {
-    const { problems, undecided } = ofSchedule({
-      schedule: scheduleOf('nightly', { argv: ['tidy'] }),
-      paused: false,
-      settledAtMs: 5,
-      lastRun: { runId: 'r', dueAtMs: 5 },
-      lastRunState: 'succeeded',
-      lastSkipped: null,
-      nextAtMs: 9,
-      trouble: null,
-      ...changes,
-    });
+  const verdictOf = (changes: Partial<ScheduleView>, state: RunState | null = 'succeeded') => {
+    const { problems, undecided } = ofSchedule(
+      {
+        schedule: scheduleOf('nightly', { argv: ['tidy'] }),
+        paused: false,
+        settledAtMs: 5,
+        lastRun: { runId: 'r', dueAtMs: 5 },
+        lastRunState: 'running',
+        lastSkipped: null,
+        nextAtMs: 9,
+        trouble: null,
+        ...changes,
+      },
+      state === null ? undefined : runOf({ state }),
+    );
     return problems.length > 0 ? 'problem' : undecided.length > 0 ? 'unknown' : 'fine';
   };
   assert.equal(verdictOf({}), 'fine');
-  assert.equal(verdictOf({ lastRunState: 'timed_out' }), 'problem');
-  assert.equal(verdictOf({ lastRunState: 'running' }), 'unknown');
-  assert.equal(verdictOf({ lastRunState: null }), 'unknown');
-  assert.equal(verdictOf({ lastRunState: 'failed', paused: true }), 'fine');
-  assert.equal(verdictOf({ lastRunState: 'failed', schedule: scheduleOf('call') }), 'fine');
+  assert.equal(verdictOf({}, 'timed_out'), 'problem');
+  assert.equal(verdictOf({}, null), 'unknown');
+  assert.equal(verdictOf({ paused: true }, 'failed'), 'fine');
+  assert.equal(verdictOf({ schedule: scheduleOf('call') }, 'failed'), 'fine');
   assert.equal(verdictOf({ lastSkipped: { dueAtMs: 6, reason: 'there is no function' } }), 'problem');
   assert.equal(verdictOf({ lastSkipped: { dueAtMs: 4, reason: 'there is no function' } }), 'fine');
   assert.equal(verdictOf({ lastSkipped: { dueAtMs: 6, reason: 'run r had not finished yet' } }), 'fine');
@@ -70,19 +81,37 @@ test("a tenant's problem has its own warning, and not that of the whole cluster"
 });
 
 test("a schedule's problem belongs to its tenant, and to the function of its alias", () => {
-  const { problems } = ofSchedule({
-    schedule: scheduleOf('nightly', { tenant: 'acme', functionName: 'shop@live', argv: ['tidy'] }),
-    paused: false,
-    settledAtMs: 5,
-    lastRun: { runId: 'r', dueAtMs: 5 },
-    lastRunState: 'failed',
-    lastSkipped: null,
-    nextAtMs: 9,
-    trouble: null,
-  });
+  const { problems } = ofSchedule(
+    {
+      schedule: scheduleOf('nightly', { tenant: 'acme', functionName: 'shop@live', argv: ['tidy'] }),
+      paused: false,
+      settledAtMs: 5,
+      lastRun: { runId: 'r', dueAtMs: 5 },
+      lastRunState: 'failed',
+      lastSkipped: null,
+      nextAtMs: 9,
+      trouble: null,
+    },
+    runOf({ state: 'failed' }),
+  );
   assert.partialDeepStrictEqual(problems, [{ subject: { tenant: 'acme' }, functionName: 'shop' }]);
 });
 
 test('the cause of a long warning fits into the log', () => {
   assert.equal(causeOf('long '.repeat(100)).length, MAX_CAUSE_LENGTH);
+});
+
+test("a schedule's verdict comes from its last run that succeeded or failed", () => {
+  const run = (idempotencyKey: string, state: RunState) =>
+    runOf({ state, spec: { ...runOf().spec, idempotencyKey } });
+  const last = lastEndedRuns([
+    run(occurrenceKey('a', 2), 'succeeded'),
+    run(occurrenceKey('a', 1), 'timed_out'),
+    run(occurrenceKey('a', 3), 'cancelled'),
+    run('x b 1', 'failed'),
+  ]);
+  assert.deepEqual(
+    [...last].map(([id, { state }]) => `${id} ${state}`),
+    ['a timed_out'],
+  );
 });

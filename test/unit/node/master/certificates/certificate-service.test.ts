@@ -18,6 +18,7 @@ import {
   served,
   WORKER,
 } from '../../../../support/builders/certificates.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 
 const A = [served('a.test')];
@@ -302,4 +303,36 @@ test('an old record is kept while a node wants its name', async () => {
   await want(A, 3_600_000 - 1);
   await clock.block(1);
   assert.deepEqual(record('a.test')?.failure, failure);
+});
+
+test('times that a fast clock has left neither hold a renewal back nor shorten a pause', async () => {
+  const { want, apply, record, clock, world, addDomain, stateStore } = certificateRig();
+  addDomain('a.test');
+  await want(DOMAIN);
+  const old = record('a.test') ?? assert.fail();
+  const atMs = clock.nowMs() + 365 * DAY_MS;
+  const failure = { message: 'no', count: 1, atMs, notBeforeMs: atMs };
+  apply({
+    type: 'certificate-put',
+    certificate: { ...old, failure, updatedAtMs: atMs, revision: old.revision + 1 },
+  });
+  apply({
+    type: 'domain-put',
+    domain: { ...(stateStore.domains.named('a.test') ?? assert.fail()), updatedAtMs: atMs },
+  });
+  world.onOrder = () => Promise.reject(refusal('FAILED'));
+  assert.deepEqual(await want(DOMAIN, 60 * DAY_MS), ['order a.test']);
+  assert.deepEqual(await want(DOMAIN, 1), []);
+});
+
+test("a deleted tenant's certificates go with it", async () => {
+  const { want, apply, service } = certificateRig();
+  apply(putTenant('acme'));
+  await want([served('a.acme.test', 'acme'), ...A]);
+  await want([]);
+  apply({ type: 'tenant-delete', name: 'acme' });
+  assert.deepEqual(
+    service.views().map(({ name }) => name),
+    ['a.test'],
+  );
 });
