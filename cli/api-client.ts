@@ -353,6 +353,8 @@ function toFailure(status: number, body: string, url: string): CliError {
   } = (parsed ?? {}) as Record<string, unknown>;
   const ofProxy = typeof code === 'string' ? null : explainProxyError(status, url);
   if (ofProxy !== null) return new CliError(status === 413 ? EXIT.REFUSED : EXIT.UNREACHABLE, ofProxy);
+  if (status === 308 && url.startsWith('http:'))
+    return new CliError(EXIT.UNREACHABLE, `${url} redirects: use ${url.replace('http:', 'https:')}`);
   if (typeof message !== 'string') return noNode(url, `HTTP ${status}`);
   const hint = code === 'UNAUTHORIZED' ? TOKEN_HINT : '';
   const failure = new ApiFailure(

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import type { Certificate, CustomDomain, DomainGrant } from '../../client/index.ts';
 import { certificateFailure, certificateState, DOMAIN_STATUS } from '../../node/api/ui/shared/domain-text.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
+import { CliError, EXIT } from '../exit-codes.ts';
 import { show } from '../output.ts';
 import { type Column, formatTable, wrap } from '../table.ts';
 
@@ -15,8 +16,9 @@ project. Its URL or routes decide who may call the domain. The tenant needs a
 grant from "fsched domains allow". On a cluster without tenants, an admin's
 command adds that grant.
 
-With --https on the nodes, the command waits up to 30 s for the certificate.
-Repeat it to try a failed order again at once.
+With --https on the nodes, the command waits up to 30 s for the certificate, and
+fails without one. Repeat it to try a failed order again at once. With --json,
+it does not wait.
 
 Example:
   fsched domains add shop.example.com routes:shop`;
@@ -88,6 +90,7 @@ async function add(name: string, target: string, flags: ApiFlags): Promise<void>
     ...wrap(`${added.name} serves ${added.target}${url === null ? '' : `, with the access rules of ${url}`}`),
     ...describeHttps(added.name, certificate).flatMap((text) => wrap(text)),
   ]);
+  if (certificate !== undefined && certificate.state !== 'valid') throw withoutCertificate(certificate);
 }
 
 /** Returns undefined if no node has asked for the certificate. */
@@ -104,16 +107,20 @@ async function awaitCertificate(name: string, flags: ApiFlags): Promise<Certific
 function describeHttps(name: string, certificate: Certificate | undefined): string[] {
   if (certificate === undefined)
     return ['point its DNS record at nodes started with --https or --function-urls, or at their proxy'];
-  if (certificate.state === 'valid')
-    return [`https://${name} has a certificate, ${certificateState(certificate)}`];
+  return certificate.state === 'valid'
+    ? [`https://${name} has a certificate, ${certificateState(certificate)}`]
+    : [];
+}
+
+function withoutCertificate(certificate: Certificate): CliError {
   const failure = certificateFailure(certificate);
+  const start = 'the domain was added, but HTTPS does not work yet';
   return failure === null
-    ? [`https://${name} does not work yet: its certificate is being ordered; see "fsched domains list"`]
-    : [
-        `https://${name} does not work yet, because it has no valid certificate`,
-        failure,
-        'fix the cause, and repeat this command',
-      ];
+    ? new CliError(
+        EXIT.TIMED_OUT,
+        `${start}: its certificate is still being ordered; see "fsched domains list"`,
+      )
+    : new CliError(EXIT.FAILED, `${start}: ${failure}; fix the cause, and repeat this command`);
 }
 
 async function remove(name: string, flags: ApiFlags): Promise<void> {

@@ -87,6 +87,11 @@ interface AddFlags extends ApiFlags, SchedulingFlags {
 }
 
 async function add(name: string, functionName: string, command: string[], flags: AddFlags): Promise<void> {
+  if (command.length === 0 && process.argv.at(-1) === '--')
+    throw new CliError(
+      EXIT.USAGE,
+      'the command after "--" is missing; to call the function instead, leave "--" out',
+    );
   const { cron, timezone, inputSize, parameters, maxSlowdown, missed, overlap } = flags;
   if (inputSize !== undefined && parameters !== undefined)
     throw new CliError(

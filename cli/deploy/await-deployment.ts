@@ -111,6 +111,11 @@ export function summarize({
     ...(settings?.url
       ? [`${settings.url} URL: ${url ?? 'served only by nodes started with --function-urls'}`]
       : []),
+    ...(url?.startsWith('https:') && url.includes('_')
+      ? [
+          'warning: no authority issues a certificate for a name with "_": rename the function, or add a domain',
+        ]
+      : []),
     ...(isCutOff && version === 1
       ? ['no network access by default: if it connects to a database or any other host, add --network']
       : []),

@@ -92,6 +92,7 @@ export function createMasterRole(
   health.add(() => masterLifecycle.master?.asyncEvents.deliveries.healthWarning());
   health.add(() => masterLifecycle.master?.aliases.healthWarning());
   health.add(() => masterLifecycle.master?.certificates.healthWarning);
+  health.add(() => masterLifecycle.master?.problems.healthWarning);
   health.add(() => masterLifecycle.master?.blobs.healthWarning);
   health.add(() => masterLifecycle.master?.restores.healthWarning);
   health.add(() => masterLifecycle.master?.backups.healthWarning);

@@ -79,7 +79,7 @@ import { Dispatcher, type DispatcherDependencies } from './runs/dispatcher.ts';
 import { EventStore } from './runs/event-store.ts';
 import { Reconciler } from './runs/reconciler.ts';
 import { ReportHandler } from './runs/report-handler.ts';
-import { RunService } from './runs/run-service.ts';
+import { qualifierOf, RunService } from './runs/run-service.ts';
 import { RunTraces } from './runs/run-traces.ts';
 import { SchedulingLoop, type SchedulingLoopDependencies } from './runs/scheduling-loop.ts';
 import { Speculation } from './runs/speculation.ts';
@@ -349,14 +349,25 @@ export class Master {
       exec: async ({ functionName: name, timeLimitMs = null, ...owner }, argv, idempotencyKey) => {
         const found = resolveFunction(dependencies.stateStore, { tenant: tenantOf(owner), name });
         return found.ok
-          ? this.functions.execScheduled({ task: found.value, argv, timeLimitMs, idempotencyKey })
+          ? this.functions.execScheduled({
+              task: found.value,
+              argv,
+              timeLimitMs,
+              idempotencyKey,
+              ...qualifierOf(found.value, name, dependencies.stateStore.featureLevel),
+            })
           : found;
       },
       propose,
     });
     this.schedules = new ScheduleService({ ...dependencies, cronRunner: this.cronRunner, propose });
     this.webhookSender = new WebhookSender({ ...dependencies, secretService, propose });
-    this.problems = new ProblemNotifier({ ...dependencies, sender: this.webhookSender, propose });
+    this.problems = new ProblemNotifier({
+      ...dependencies,
+      sender: this.webhookSender,
+      propose,
+      isRestored: () => this.backups.isPaused,
+    });
     this.webhooks = new WebhookService({
       ...dependencies,
       webhookSender: this.webhookSender,

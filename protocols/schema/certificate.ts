@@ -84,5 +84,7 @@ export const CERTIFICATE_COMMANDS = [
 export const WantedCertificates = variant('certificates-wanted', {
   directory: Url,
   names: listOf(ServedName, MAX_WANTED_NAMES),
+  /** The sender's uptime. A restart ends the pause after a failure, as adding a domain again does. */
+  upMs: whole(),
 });
 export type WantedCertificates = Value<typeof WantedCertificates>;

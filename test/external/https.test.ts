@@ -138,16 +138,18 @@ testOnLoopback(
       const plain = await send({ host: THIRD, path: '/functions', headers: { host: API } }, requestPlain);
       assert.partialDeepStrictEqual(plain, { status: 308, location: `https://${API}/functions` });
       assert.equal((await send({ host: THIRD, path: '/readyz/calls' }, requestPlain)).status, 200);
-      assert.match(await user.fails(1, 'domains', 'add', API, 'page'), /reserved|API/);
+      assert.match(await user.fails(5, 'domains', 'add', API, 'page'), /reserved by --api-domain/);
     });
 
     await t.test('a name that points elsewhere says so, and works once that is corrected', async () => {
       const name = 'late.example.com';
       await pebble.point(name, '127.0.0.9');
-      const said = (await user.ok('domains', 'add', name, 'page')).replace(/\s+/g, ' ');
+      const said = await user.fails(1, 'domains', 'add', name, 'page');
       assert.match(said, /does not work yet.*127\.0\.0\.9:80.*DNS records/);
       assert.match(await user.ok('domains', 'list'), /late\.example\.com +failed/);
-      assert.match(JSON.stringify((await second.get('/cluster')).json.health), /HTTPS certificate/);
+      await eventually('the health warning', async () =>
+        (await second.get('/cluster')).json.health.reasons.join().includes('HTTPS certificate'),
+      );
       await pebble.point(name, SECOND);
       assert.match(await user.ok('domains', 'add', name, 'page'), /has a certificate/);
       assert.equal((await visit(THIRD, name)).status, 200);
@@ -166,12 +168,27 @@ testOnLoopback(
       await firstPebble.disposeAsync();
       pebble = await startPebble(stack, { authority, validitySeconds: 45 });
       await pebble.point(name, THIRD);
-      assert.match(await user.ok('domains', 'add', name, 'page'), /does not work yet/);
+      assert.match(await user.fails(1, 'domains', 'add', name, 'page'), /does not work yet/);
       assert.match(await user.ok('domains', 'add', name, 'page'), /has a certificate/);
       await first.kill('SIGKILL');
       const lenient = { rejectUnauthorized: false };
       const { serial } = await eventually('a visit', () => visit(SECOND, name, lenient));
       await eventually('a new certificate', async () => (await visit(SECOND, name)).serial !== serial);
+    });
+
+    // The master prints the URL, and now serves HTTPS itself.
+    await t.test('a deploy says that a name with an underscore gets no certificate', async () => {
+      const { stderr } = await user.run(
+        'deploy',
+        'page',
+        '--name',
+        'my_page',
+        '--serve',
+        'node server.js',
+        '--url',
+        'public',
+      );
+      assert.match(stderr, /no authority issues a certificate/);
     });
 
     await t.test('a node that restarts without a master serves the stored certificates', async () => {

@@ -79,7 +79,7 @@ export function ofSchedule({ schedule, paused, lastRun, lastSkipped }: ScheduleV
     return failing(`its last time was skipped: ${lastSkipped.reason}`);
   if (schedule.argv === undefined || ended?.state === 'succeeded') return { problems: [], undecided: [] };
   if (ended === undefined) return { problems: [], undecided: [subject] };
-  return failing(`its command ended as ${ended.state}; "fsched runs ${ended.spec.id}" shows why`);
+  return failing(`its command ended as ${ended.state}; "fsched logs ${ended.spec.id}" shows its output`);
 }
 
 /** A warning about a tenant includes its sub-tenants, so it belongs to the innermost tenants that have it. */

@@ -59,10 +59,12 @@ export class ServedCertificates {
   #stopWatching: Cancel | null = null;
   #next: { readonly atMs: number; readonly cancel: Cancel } | null = null;
   #hasAsked = false;
+  readonly #startedAtMs: number;
 
   constructor(options: ServedCertificatesOptions, dependencies: ServedCertificatesDependencies) {
     this.#options = options;
     this.#deps = dependencies;
+    this.#startedAtMs = dependencies.clock.monotonicMs();
   }
 
   start(): void {
@@ -101,7 +103,8 @@ export class ServedCertificates {
 
   /** See `AcmeAccount.thumbprint`. The authority's request can arrive before this node has applied a new account. */
   async thumbprint(): Promise<Answer<string>> {
-    const account = () => this.#deps.stateStore.acmeAccounts.get(this.#options);
+    const { acmeAccounts } = this.#deps.stateStore;
+    const account = () => acmeAccounts.get(this.#options) ?? acmeAccounts.all()[0];
     if (this.#hasAsked) await this.#until(() => account() !== undefined);
     const thumbprint = account()?.thumbprint;
     return thumbprint === undefined ? notFound('no certificate has been ordered') : succeed(thumbprint);
@@ -156,7 +159,8 @@ export class ServedCertificates {
     const { leader } = consensus.status();
     if (leader === null || this.healthWarning !== null || !(names.length > 0 || this.#hasAsked)) return;
     this.#hasAsked = names.length > 0;
-    await mesh.call(leader, { type: 'certificates-wanted', directory: this.#options.directory, names });
+    const upMs = Math.ceil(clock.monotonicMs() - this.#startedAtMs);
+    await mesh.call(leader, { type: 'certificates-wanted', directory: this.#options.directory, names, upMs });
   }
 
   /** Finds the names that may need a certificate now, those that fail least first. */

@@ -1,6 +1,7 @@
 /** An ACME authority (RFC 8555), with the challenge `http-01`. Importing this module configures the library's client. */
-import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
+import { createHash, X509Certificate } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
+import { createSecureContext } from 'node:tls';
 import acme from 'acme-client';
 import { type Issued, MAX_CHAIN_LENGTH } from '../../../protocols/schema/certificate.ts';
 import { orNull } from '../lib/or-null.ts';
@@ -11,6 +12,7 @@ import { retryAfterMsOf } from './http-client.ts';
 
 const REQUEST_TIMEOUT_MS = 30_000;
 const MAX_RESPONSE_BYTES = 1024 ** 2;
+const MAX_SKEW_MS = 60_000;
 const POLL_MS = 1_000;
 /** An order that takes longer is left for the next attempt. */
 const PATIENCE_MS = 120_000;
@@ -88,7 +90,7 @@ async function complete(
   for (;;) {
     signal.throwIfAborted();
     const state = await client.getOrder({ url: order.url } as acme.Order);
-    if (state.status === 'valid') return checkChain(await client.getCertificate(state), order);
+    if (state.status === 'valid') return checkChain(await client.getCertificate(state), order, clock.nowMs());
     const replies = await advance(client, state, order);
     const retryAfterMs = Math.max(
       ...[state, ...replies].map((each) => Reflect.get(each, 'retryAfterMs') ?? 0),
@@ -131,9 +133,19 @@ const adviceFor = ({ type = '' }: Problem): string =>
     ? '; all its DNS records (A and AAAA) must point to nodes with --https, whose port 80 must be open'
     : '';
 
-function checkChain(chain: string, { name, key }: Order): Issued {
-  const leaf = chain.length <= MAX_CHAIN_LENGTH ? orNull(() => new X509Certificate(chain)) : null;
-  if (!leaf?.checkHost(name) || !leaf.checkPrivateKey(createPrivateKey(key)))
-    throw new AuthorityError('ORDER_LOST', 'the authority sent no certificate for this name and key');
-  return { chain, validFromMs: Date.parse(leaf.validFrom), validToMs: Date.parse(leaf.validTo) };
+/** A certificate that visitors could not use must not replace one that they can. */
+function checkChain(chain: string, { name, key }: Order, nowMs: number): Issued {
+  const parse = (): X509Certificate[] => {
+    createSecureContext({ cert: chain, key });
+    return chain.split(/(?=-----BEGIN)/).flatMap((part) => (part.trim() ? new X509Certificate(part) : []));
+  };
+  const [leaf] = (chain.length <= MAX_CHAIN_LENGTH && orNull(parse)) || [];
+  if (!leaf?.checkHost(name))
+    throw new AuthorityError('ORDER_LOST', 'the authority sent no intact certificate for this name and key');
+  const issued = { chain, validFromMs: Date.parse(leaf.validFrom), validToMs: Date.parse(leaf.validTo) };
+  if (nowMs >= issued.validFromMs - MAX_SKEW_MS && nowMs < issued.validToMs) return issued;
+  throw new AuthorityError(
+    nowMs < issued.validFromMs ? 'FAILED' : 'ORDER_LOST',
+    `the authority sent a certificate for ${leaf.validFrom} to ${leaf.validTo}, which is not valid now: check the master's clock`,
+  );
 }

@@ -68,6 +68,12 @@ export class BackupService extends PeriodicService {
     this.#stopped.abort(new Error('the master has stopped'));
   }
 
+  /** Whether this cluster was restored or recovered, and has not set its own backups up. */
+  get isPaused(): boolean {
+    const { plans, clusterId } = this.#deps;
+    return plans.plan !== null && plans.plan.cron !== null && isPaused(plans.plan, clusterId());
+  }
+
   get healthWarning(): string | null {
     const { plans, clusterId, clock } = this.#deps;
     return backupWarning(plans.plan, clusterId(), clock.nowMs());

@@ -50,7 +50,10 @@ export class CertificateService {
   readonly #deps: CertificateServiceDependencies;
   readonly #issuer: Issuer;
   readonly #shares: TokenBucket;
-  readonly #lists = new Map<NodeId, WantedCertificates & { readonly atMs: number }>();
+  readonly #lists = new Map<
+    NodeId,
+    WantedCertificates & { readonly atMs: number; readonly startedAtMs: number }
+  >();
   /** The top-level tenant of each attempt in progress, by certificate. */
   readonly #attempts = new Map<string, string>();
   /** Why a certificate that is due is not ordered, and until when it is not considered. */
@@ -80,7 +83,7 @@ export class CertificateService {
   want(from: NodeId, list: WantedCertificates): void {
     const { stateStore, clock } = this.#deps;
     if (!stateStore.member(from)?.mayVote || !supports(stateStore.featureLevel, 'certificates')) return;
-    this.#lists.set(from, { ...list, atMs: clock.monotonicMs() });
+    this.#lists.set(from, { ...list, atMs: clock.monotonicMs(), startedAtMs: clock.nowMs() - list.upMs });
     this.#review();
   }
 
@@ -132,23 +135,25 @@ export class CertificateService {
     return [...wanted.values()];
   }
 
-  #standingOf(wanted: Wanted): Standing {
+  /** @param mayGetKey whether a missing key may still arrive */
+  #standingOf(wanted: Wanted, mayGetKey = this.#isNew): Standing {
     const { stateStore, keys, clock } = this.#deps;
     const stored = stateStore.certificates.get(wanted);
     const record = stored && withoutFutureTimes(stored, clock.nowMs());
+    const starts = [...this.#lists.values()].map(({ startedAtMs }) => startedAtMs);
     const addedAtMs = stateStore.domains.named(wanted.name)?.updatedAtMs ?? 0;
     const keyId = record?.secrets.find(({ name }) => name === KEY)?.sealed?.keyId;
     return {
       served: wanted,
       record,
-      isKeyLost: keyId !== undefined && keys.key(keyId) === null && !this.#isNew,
-      addedAtMs: addedAtMs > clock.nowMs() ? 0 : addedAtMs,
+      isKeyLost: keyId !== undefined && keys.key(keyId) === null && !mayGetKey,
+      addedAtMs: Math.max(...[addedAtMs, ...starts].filter((atMs) => atMs <= clock.nowMs()), 0),
     };
   }
 
   #viewOf(wanted: Wanted): CertificateView {
     const delay = this.#delays.get(keyOfCertificate(wanted))?.reason ?? null;
-    return viewOf(this.#standingOf(wanted), delay, this.#deps.clock.nowMs());
+    return viewOf(this.#standingOf(wanted, false), delay, this.#deps.clock.nowMs());
   }
 
   /** Runs whenever a list arrives or an attempt ends, so it needs no timer. */

@@ -78,7 +78,11 @@ export class Issuer {
     const stored = acmeAccounts.get({ directory });
     const storedKey = stored && !this.#lostAccounts.has(stored.url) && this.#open(owner, stored.secrets, KEY);
     if (storedKey) return { directory, url: stored.url, key: storedKey };
-    const key = await authority.newKey();
+    // With one key at all authorities, a node answers the challenges of each, as it must while nodes change theirs.
+    const other = stored ? undefined : acmeAccounts.all()[0];
+    const key =
+      (other && this.#open(ownerOfAccount(other.directory), other.secrets, KEY)) ??
+      (await authority.newKey());
     const secrets = [await this.#seal(owner, KEY, key)];
     const { url, thumbprint } = await authority.register(directory, key);
     const revision = (acmeAccounts.get({ directory })?.revision ?? 0) + 1;

@@ -16,7 +16,7 @@ export interface Standing {
   readonly record: Certificate | undefined;
   /** Whether the certificate's key is lost, as after a restore without the cluster key. */
   readonly isKeyLost: boolean;
-  /** When its domain was last added. Adding it again says that the cause of a failure is gone. */
+  /** When its domain was last added, or a node was started. Either says that the cause of a failure may be gone. */
   readonly addedAtMs: number;
 }
 

@@ -37,7 +37,7 @@ export interface ExecRequest {
   readonly idempotencyKey: string;
 }
 
-interface CommandOrder extends Pick<RunSpec, 'timeLimitMs' | 'mayUseReplaced' | 'priority'> {
+interface CommandOrder extends Pick<RunSpec, 'timeLimitMs' | 'mayUseReplaced' | 'priority' | 'qualifier'> {
   readonly purpose: 'release' | 'exec';
   readonly argv: readonly string[];
   /** The text that listings show. */
@@ -90,7 +90,13 @@ export class CommandService {
   }
 
   /** Submits the command of a schedule. Nobody waits for it, so it has no priority. */
-  async execScheduled({ task, argv, timeLimitMs, idempotencyKey }: ExecRequest): Promise<Answer<Run>> {
+  async execScheduled({
+    task,
+    argv,
+    timeLimitMs,
+    idempotencyKey,
+    ...qualified
+  }: ExecRequest & Pick<RunSpec, 'qualifier'>): Promise<Answer<Run>> {
     const known = checkCommand(task, argv) ?? (await this.find(idempotencyKey));
     if (!known.ok) return known;
     if (known.value) return succeed(known.value);
@@ -101,6 +107,7 @@ export class CommandService {
       timeLimitMs: timeLimitMs ?? DEFAULT_EXEC_TIME_LIMIT_MS,
       idempotencyKey,
       priority: 0,
+      ...qualified,
     });
   }
 

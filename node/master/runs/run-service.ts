@@ -331,7 +331,7 @@ function servingTask(task: Task, request: SubmitRequest, stateStore: StateStore)
   return fail({ code, message: redirection.reason });
 }
 
-function qualifierOf(task: Task, reference: string, featureLevel: number): Pick<RunSpec, 'qualifier'> {
+export function qualifierOf(task: Task, reference: string, featureLevel: number): Pick<RunSpec, 'qualifier'> {
   const isQualified = reference.startsWith(`${task.name}@`) && supports(featureLevel, 'aliases');
   return isQualified ? { qualifier: reference.slice(task.name.length + 1) } : {};
 }

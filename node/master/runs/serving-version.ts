@@ -7,6 +7,7 @@ import { supports } from '../../../protocols/schema/features.ts';
 import type { Needs } from '../../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunSpec, VersionFields } from '../../../protocols/schema/run.ts';
+import { parseOccurrenceKey } from '../../../protocols/schema/schedule.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { isShutOut, reaches, shutOutAdvice } from '../../calls/routing/successor.ts';
@@ -20,7 +21,8 @@ export type Redirection =
   /** A run waits while its alias points to a version that cannot use the volume. */
   | { readonly type: 'wait' | 'fail'; readonly reason: string };
 
-type Addressed = Pick<RunSpec, 'taskId' | 'purpose' | 'qualifier' | 'isExact' | 'mayUseReplaced'>;
+type Addressed = Pick<RunSpec, 'taskId' | 'purpose' | 'qualifier' | 'isExact' | 'mayUseReplaced'> &
+  Partial<Pick<RunSpec, 'idempotencyKey'>>;
 type State = Pick<StateStore, 'task' | 'taskNamed' | 'aliases' | 'featureLevel'>;
 
 /** Returns null if the run may execute on its version. */
@@ -36,7 +38,9 @@ export function redirectionOf(run: Addressed, stateStore: State): Redirection | 
     isShutOut(from, newest)
       ? { type: 'fail', reason: `only the newest version of ${from.name} can use a volume: ${remedy}` }
       : null;
-  if (purpose !== 'run' || run.isExact || (qualifier !== undefined && !isAliasName(qualifier)))
+  // Nobody is there to send a scheduled command again.
+  const mayMove = purpose === 'run' || parseOccurrenceKey(run.idempotencyKey ?? '') !== null;
+  if (!mayMove || run.isExact || (qualifier !== undefined && !isAliasName(qualifier)))
     return refusal(`this run is for an earlier one, so send it to ${from.name} again, without a version`);
   if (qualifier === undefined) return moveTo(from, newest);
   const alias = stateStore.aliases.get({ tenant, functionName: from.name, name: qualifier });
@@ -64,6 +68,16 @@ export function fieldsAfterMove(
   defaultTimeLimitMs: number,
   stateStore: Pick<StateStore, 'versionsOf'>,
 ): Outcome<VersionFields, string> {
+  if (spec.purpose === 'exec') {
+    const memoryBytes = to.needs?.memoryBytes;
+    const { command, timeLimitMs } = spec;
+    return succeed({
+      taskId: to.id,
+      command,
+      timeLimitMs,
+      ...(memoryBytes !== undefined && { needs: { memoryBytes } }),
+    });
+  }
   const call = adaptCall(spec, from, to);
   if (!call.ok) return fail(`a new version of ${to.name} has its volume, and cannot take it: ${call.error}`);
   const limitOf = ({ settings }: Task): number => settings?.timeLimitMs ?? defaultTimeLimitMs;

@@ -53,6 +53,7 @@ export function certificateRig(level = SUPPORTED_LEVEL) {
     onComplete: async (_name: string): Promise<void> => {},
     /** How far the authority's clock is behind. */
     skewMs: 0,
+    startedAtMs: 0,
     hasKey: true,
     canCommit: true,
   };
@@ -94,7 +95,12 @@ export function certificateRig(level = SUPPORTED_LEVEL) {
     /** Sends a node's list after a while, and returns what the authority was asked for it. */
     const want = async (names: readonly ServedName[], afterMs = 0, from = VOTER) => {
       clock.advance(afterMs);
-      service.want(from, { type: 'certificates-wanted', directory: DIRECTORY, names });
+      service.want(from, {
+        type: 'certificates-wanted',
+        directory: DIRECTORY,
+        names,
+        upMs: clock.nowMs() - world.startedAtMs,
+      });
       await settled();
       return world.asked.splice(0);
     };

@@ -72,6 +72,7 @@ test('problems are reported once, also across a failover, and so is their end', 
     );
   await schedule('writes', 'echo "$OWNER $(cat "$FSCHED_SECRETS_DIR/KEY")" > data/log');
   await schedule('breaks', 'exit 3');
+  assert.match(await user.fails(2, 'schedule', 'add', 'x', 'shop', '--cron', '@daily', '--'), /is missing/);
   const { token } = await user.json('token', 'create', '--of', 'acme', '--scope', 'submit');
   const wanted = { name: 'x', function_name: 'shop', cron: '@daily', command: ['true'] };
   assert.equal((await new TenantCaller(node, { token }).request('POST', '/schedules', wanted)).status, 403);

@@ -44,7 +44,6 @@ test('with HTTPS, add and list say whether a domain has a certificate, and why n
   const failure = { state: 'failed', expires_at: null, error: 'no DNS', retry_at: '2029-01-02T03:04:05Z' };
   for (const [line, changes, printed] of [
     ['add a.test shop', {}, /https:..a.test has a certificate, valid until 2030-01-02/],
-    ['add a.test shop', failure, /does not work yet.*\na.test: no DNS .next attempt: 2029-01-02 03:04 UTC/],
     [
       'list',
       { ...failure, ...certificate, error: 'no DNS' },
@@ -58,4 +57,18 @@ test('with HTTPS, add and list say whether a domain has a certificate, and why n
     });
     assert.match(stdout, printed);
   }
+  const adding = runCommand(t, registerDomains, 'domains add a.test shop', {
+    'PUT /domains/a.test': [200, { ...domain, https: true }],
+    'GET /domains': [200, { certificates: [{ ...certificate, ...failure }] }],
+  });
+  await assert.rejects(adding, {
+    exitCode: 1,
+    message: /was added, but HTTPS does not work yet: a.test: no DNS .next attempt: 2029-01-02 03:04 UTC/,
+  });
+});
+
+test('a client that meets the redirect of port 80 is told to use HTTPS', async (t) => {
+  await assert.rejects(runCommand(t, registerDomains, 'domains list', { 'GET /domains': [308, {}] }), {
+    message: /redirects: use https:..127/,
+  });
 });

@@ -20,6 +20,7 @@ export function formatOf(url: string): WebhookFormat {
   const { hostname, pathname } = new URL(url);
   if (/^\/services\/T\w+\/B\w+\/\w+$/.test(pathname)) return 'slack';
   if (/^\/api(?:\/v\d+)?\/webhooks\/\d+\/[\w-]+\/?$/.test(pathname)) return 'discord';
+  if (/^\/api(?:\/v\d+)?\/webhooks\/\d+\/[\w-]+\/slack$/.test(pathname)) return 'slack';
   return hostname.startsWith('ntfy.') ? 'ntfy' : 'json';
 }
 

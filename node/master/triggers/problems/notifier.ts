@@ -27,11 +27,14 @@ export const HEARTBEAT_MS = 60_000;
 /** The search asks every node, so without a webhook it runs only for this long after metrics were read. */
 const WANTED_MS = 600_000;
 const RETRY: BackOffRange = { firstMs: PERIOD_MS / 2, longestMs: 300_000 };
+export const WARNED_FAILURES = 3;
 
 export interface ProblemNotifierDependencies {
   readonly stateStore: Pick<StateStore, 'webhooks'>;
   readonly findProblems: () => Promise<Findings>;
   readonly sender: Pick<WebhookSender, 'notify'>;
+  /** A rehearsal of a restore must not tell the original's monitor that the original is up. */
+  readonly isRestored?: () => boolean;
   readonly propose: Propose;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -89,6 +92,13 @@ export class ProblemNotifier {
     this.#cancel = null;
   }
 
+  /** It names no webhook, because all tenants see it. */
+  get healthWarning(): string | null {
+    return [...this.#turns.values()].some(({ failures }) => failures >= WARNED_FAILURES)
+      ? 'a webhook for problems or heartbeats takes no messages: "fsched webhook list" shows why'
+      : null;
+  }
+
   /** The lasting problems that the latest search has found. This keeps the searches going. */
   watch(): readonly Problem[] {
     const nowMs = this.#deps.clock.monotonicMs();
@@ -103,7 +113,8 @@ export class ProblemNotifier {
     const isWanted =
       webhooks.some(({ events }) => events === 'problems') || clock.monotonicMs() < this.#wantedUntilMs;
     for (const id of this.#turns.keys()) if (!stateStore.webhooks.get(id)) this.#turns.delete(id);
-    for (const { id, events } of webhooks) if (events === 'heartbeat') void this.#serve(id);
+    for (const { id, events } of webhooks)
+      if (events === 'heartbeat' && !this.#deps.isRestored?.()) void this.#serve(id);
     if (!isWanted || this.#isSearching) return;
     this.#isSearching = true;
     try {

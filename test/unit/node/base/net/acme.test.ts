@@ -31,7 +31,7 @@ async function setUp(t: TestContext, script: (base: string) => Record<string, Re
   t.after(() => server.close());
   const base = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const replies = script(base);
-  const clock = new FakeClock();
+  const clock = FakeClock.at(Date.now());
   const pauses: number[] = [];
   t.mock.method(clock, 'after', (delayMs: number, task: () => void) => {
     pauses.push(delayMs);
@@ -45,6 +45,7 @@ async function setUp(t: TestContext, script: (base: string) => Record<string, Re
     asked,
     pauses,
     server,
+    clock,
     order: () => authority.order(account, 'a.test'),
     complete: (key = account.key, signal = t.signal) =>
       authority.complete(account, { name: 'a.test', url: `${base}/order`, key }, signal),
@@ -132,15 +133,23 @@ test('only a certificate for the name and the key is accepted', { skip: noCertif
   };
   const right = issue('a.test');
   const other = issue('b.test');
-  const { complete } = await setUp(t, (base) => ({
+  const truncated = right.chain + issuer.ca.slice(0, -100);
+  const { complete, clock } = await setUp(t, (base) => ({
     '/order': [[200, { status: 'valid', certificate: `${base}/chain` }]],
-    '/chain': ['<html>', other.chain, right.chain].map((chain): Reply => [200, chain]),
+    '/chain': ['<html>', truncated, other.chain, right.chain].map((chain): Reply => [200, chain]),
   }));
-  for (const key of [right.key, other.key, other.key])
+  for (const key of [right.key, right.key, other.key, other.key])
     await assert.rejects(complete(key), { code: 'ORDER_LOST' });
   const { chain, validFromMs, validToMs } = await complete(right.key);
   assert.equal(chain, right.chain);
   assert.equal(validToMs - validFromMs, 2 * 86_400_000);
+  for (const [nowMs, code] of [
+    [validFromMs - 3_600_000, 'FAILED'],
+    [validToMs, 'ORDER_LOST'],
+  ] as const) {
+    t.mock.method(clock, 'nowMs', () => nowMs);
+    await assert.rejects(complete(right.key), { code, message: /not valid now/ });
+  }
 });
 
 test("a ready order is finalized with a request for the order's own key", async (t) => {

@@ -16,6 +16,7 @@ import {
   DIRECTORY,
   refusal,
   served,
+  VOTER,
   WORKER,
 } from '../../../../support/builders/certificates.ts';
 import { putTenant } from '../../../../support/builders/tenants.ts';
@@ -334,5 +335,32 @@ test("a deleted tenant's certificates go with it", async () => {
   assert.deepEqual(
     service.views().map(({ name }) => name),
     ['a.test'],
+  );
+});
+
+test("a node's restart ends the pause of a name that is no domain, once", async () => {
+  const { want, world, clock } = certificateRig();
+  world.onOrder = () => Promise.reject(refusal('FAILED'));
+  await want(A);
+  world.startedAtMs = clock.nowMs() + 1;
+  assert.deepEqual(await want(A, 2), ['order a.test']);
+  assert.deepEqual(await want(A, 2), []);
+});
+
+test('a certificate is not called valid while the master lacks its key', async () => {
+  const { want, world, service } = certificateRig();
+  await want(A);
+  world.hasKey = false;
+  assert.equal(service.views()[0]?.state, 'pending');
+});
+
+test('the accounts at two authorities have one key', async () => {
+  const { want, service, stateStore } = certificateRig();
+  await want(A);
+  service.want(VOTER, { type: 'certificates-wanted', directory: 'https://other.test/', names: A, upMs: 0 });
+  await settled();
+  assert.deepEqual(
+    stateStore.acmeAccounts.all().map(({ url }) => url),
+    ['account of key 1', 'account of key 1'],
   );
 });

@@ -6,6 +6,7 @@ import type { Alias } from '../../../../../protocols/schema/alias.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import { DEFAULT_SCALING } from '../../../../../protocols/schema/function.ts';
 import type { RunSpec } from '../../../../../protocols/schema/run.ts';
+import { occurrenceKey } from '../../../../../protocols/schema/schedule.ts';
 import { secretVariable } from '../../../../../protocols/schema/secret.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { aliasOf } from '../../../../support/builders/entities.ts';
@@ -51,6 +52,20 @@ test('work for an exact version fails if that has lost its volume', () => {
   assert.equal(fate([V1, V2], { purpose: 'build' }), 'stay');
   assert.equal(fate([V1, V2], { purpose: 'exec', mayUseReplaced: true }), 'stay');
   assert.equal(fate([V2, { ...V1, staged: true }], { purpose: 'release' }), 'stay');
+});
+
+test('a scheduled command moves like a run, and keeps its command and time limit', () => {
+  const scheduled = { purpose: 'exec', idempotencyKey: occurrenceKey('s', 1) } as const;
+  assert.equal(fate([V1, V2], scheduled), 'v2');
+  assert.equal(fate([V1, V2], { ...scheduled, qualifier: '1' }), 'fail');
+  assert.equal(fate([V1, V2], { ...scheduled, qualifier: 'live' }, aliasOf('f', 'v1')), 'wait');
+  const to = { needs: { cpus: 2, memoryBytes: 2 ** 30 }, settings: { timeLimitMs: 5000 } };
+  assert.deepEqual(moved({ ...scheduled, command: 'tidy up' }, {}, to), {
+    taskId: 'v2',
+    command: 'tidy up',
+    timeLimitMs: 1000,
+    needs: { memoryBytes: 2 ** 30 },
+  });
 });
 
 test('a run for an alias follows it, and waits while it points to a version that has lost its volume', () => {

@@ -16,6 +16,7 @@ test('the format follows from the address', () => {
     'https://ntfy.sh/topic': 'ntfy',
     'https://ntfy.example.org/topic?auth=abc': 'ntfy',
     'https://example.org/services/alerts': 'json',
+    'https://discord.com/api/webhooks/1/KEY/slack': 'slack',
   }))
     assert.equal(formatOf(url), format, url);
 });

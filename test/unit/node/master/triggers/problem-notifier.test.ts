@@ -5,6 +5,7 @@ import {
   HEARTBEAT_MS,
   PERIOD_MS,
   ProblemNotifier,
+  WARNED_FAILURES,
 } from '../../../../../node/master/triggers/problems/notifier.ts';
 import { HOLD_MS, ProblemTracker, QUIET } from '../../../../../node/master/triggers/problems/tracker.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
@@ -46,6 +47,7 @@ function setUp(...hooks: Partial<Webhook>[]) {
     hangs: false,
     fails: false,
     canCommit: true,
+    isRestored: false,
     onSend: async (): Promise<void> => {},
   };
   const sent: { hook: string; id: string; line: string }[] = [];
@@ -57,6 +59,7 @@ function setUp(...hooks: Partial<Webhook>[]) {
       propose,
       clock,
       logger,
+      isRestored: () => world.isRestored,
       async findProblems() {
         world.searches += 1;
         if (world.hangs) await new Promise(() => {});
@@ -266,4 +269,24 @@ test('the quiet time of a problem that keeps returning has a limit', () => {
     tracker.observe({ problems: [], undecided: [] }, (round + 1) * QUIET.longestMs);
     assert.ok(tracker.hasEnded(SHOP.subject), `round ${round}`);
   }
+});
+
+test('a restored cluster sends no heartbeat', async () => {
+  const { world, pass } = setUp({ events: 'heartbeat' });
+  world.isRestored = true;
+  assert.deepEqual(await pass(2 * HEARTBEAT_MS), []);
+  world.isRestored = false;
+  assert.deepEqual(await pass(PERIOD_MS), ['heartbeat']);
+});
+
+test('a webhook that keeps refusing messages is a health warning until it takes one', async () => {
+  const { world, pass, notifier } = setUp({});
+  world.isDown = true;
+  await pass((WARNED_FAILURES - 1) * PERIOD_MS);
+  assert.equal(notifier.healthWarning, null);
+  await pass(PERIOD_MS);
+  assert.match(notifier.healthWarning ?? '', /fsched webhook list/);
+  world.isDown = false;
+  await pass(HEARTBEAT_MS);
+  assert.equal(notifier.healthWarning, null);
 });
