@@ -50,7 +50,7 @@ const VARIABLE =
 const OWN_PREFIX = /^(?:HTTP|WEB|APP|SERVER|LISTEN|BIND|FLASK)_PORT$/;
 const OPTION =
   /(?:\b(\w{1,64})\.add_(?:argument|option)|\boption)\(\s{0,32}(?:["']-\w["'],\s{0,32})?["']--port["']|\bdefine\(\s{0,32}["']port["']/g;
-const DEBUG = /\b(?:debug|use_debugger)\b["'\]]{0,2}\s{0,4}[=:]\s{0,4}(?:True|1)\b/i;
+export const DEBUG = /\b(?:debug|use_debugger)\b["'\]]{0,2}\s{0,4}[=:]\s{0,4}(?:True|1)\b/i;
 const SERVING_COMMAND = /^(?:run|start|serve|server|runserver|web|http|ui)$/;
 
 const libraryOf = (modules: readonly Module[]): string | undefined => {

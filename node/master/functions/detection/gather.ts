@@ -10,6 +10,7 @@ import { ONLY_DEVELOPMENT, START_SCRIPT } from '../../../code/plans/node.ts';
 import { otherStarts } from '../../../code/plans/other-starts.ts';
 import { findServers, planBuild, type ServerPlan, type Servers } from '../../../code/plans/plan.ts';
 import type { Offer, Project } from '../../../code/plans/project.ts';
+import { guardedScripts } from '../../../code/plans/python-programs.ts';
 import { servesHttp } from '../../../code/plans/serves-http.ts';
 import { findSite } from '../../../code/plans/site.ts';
 import { siteConflictOf } from '../../../code/runtimes/static/detect.ts';
@@ -150,7 +151,15 @@ async function offersBeside(
     });
   const seen = new Set(known.filter((each) => each.kind !== 'site' || isLive(each)).map(flagsOf));
   const ofImage = (await imageOffers(project, usual)).map(candidateOf('imageSteps'));
-  const others = (await otherStarts(project, hasOtherServer)).map(candidateOf('otherStart'));
+  const hasEvident = known.some(
+    (each) =>
+      each.kind === 'server' &&
+      isLive(each) &&
+      ['procfile', 'startScript', 'convention'].includes(each.evidence),
+  );
+  const commands = servers.map(({ serve }) => serve.command);
+  const scripts = hasEvident ? [] : await guardedScripts(project, commands);
+  const others = [...(await otherStarts(project, hasOtherServer)), ...scripts].map(candidateOf('otherStart'));
   // A Dockerfile shows whether the pages need a server.
   return [...ofImage, ...others.filter(({ kind }) => kind !== 'site' || ofImage.length === 0)]
     .filter(({ kind }) => kind !== 'site' || (config.scale === undefined && !project.hasVolumes))

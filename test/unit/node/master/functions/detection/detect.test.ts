@@ -377,3 +377,12 @@ test("a front end's development server is not taken for an image's start, and it
   assert.equal(candidates.find(({ evidence }) => evidence === 'imageSteps')?.settings.serve, 'bin/server');
   assert.match(warnings.join(), /"vite" is a development server/);
 });
+
+test('an offered Python script changes no choice', async () => {
+  const script = { 'tool.py': 'if __name__ == "__main__":\n  go(port=1)' };
+  for (const files of [NODE, FLASK, GO, DECLARED, { 'app.py': 'def handler(event, context): pass' }])
+    assert.equal(
+      await choiceOf({ LICENSE: '', ...files, ...script }),
+      await choiceOf({ LICENSE: '', ...files, 'tool.py': '' }),
+    );
+});

@@ -168,3 +168,25 @@ test('a function with a volume is offered no site, which could not have it', asy
   assert.ok((await candidatesOf(files, {}, 4)).some(isOffer));
   assert.ok(!(await candidatesOf(files, { volumes: ['a:/data'] }, 4)).some(isOffer));
 });
+
+const GUARDED = 'import core\nif __name__ == "__main__":\n  core.go()\n';
+
+test('a top-level Python script is offered if no server is evident, those that name a port first', async () => {
+  assert.deepEqual(await offersIn({ 'a.py': GUARDED, 'b.py': `${GUARDED}  go(port=1)`, 'c.py': '' }), [
+    "--serve 'python b.py'",
+    "--serve 'python a.py'",
+  ]);
+  const guessed = `def main():\n  site = Flask(1)\n  site.run(port=1)\n${GUARDED}`;
+  assert.deepEqual(await offersIn({ 'shop.py': guessed }), ["--serve 'python shop.py'"]);
+});
+
+test('no such script is offered beside an evident server, with a debugger, or a second time', async () => {
+  const cases: Record<string, string>[] = [
+    { ...GO, 'a.py': GUARDED },
+    { 'setup.py': GUARDED, 'test_a.py': GUARDED, 'tools/a.py': GUARDED },
+    { 'a.py': `${GUARDED}  site.run(debug=True)` },
+    { 'a.py': GUARDED, 'core.py': 'import flask\ndef go():\n  app.run(debug=True)' },
+    { 'a.py': `import flask\n${GUARDED}  app.run(port=81)` },
+  ];
+  for (const files of cases) assert.deepEqual(await offersIn(files), [], json(files));
+});
