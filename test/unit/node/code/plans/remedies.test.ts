@@ -326,3 +326,20 @@ test('a sample in a package of settings, and a list of packages without an exten
     build: 'pip install -r pip_requirements && B',
   });
 });
+
+test('a Go program that reads its pages from a missing directory gets them copied there', async () => {
+  const of = async (line: string, more = {}) =>
+    (await remedy('GET / returned 404', { ...WEB, 'a.go': line, ...more }, { build: 'go build .' }))?.build ??
+    '';
+  const reads = 'http.FileServer(http.Dir("./static/"))';
+  assert.match(await of(reads), /^\(cd web .* cp -rT web\/\$each static; done && go build \.$/);
+  assert.match(await of('r.Static("/", "ui/public")'), /mkdir -p ui && .* ui\/public; done/);
+  assert.doesNotMatch(await of(reads, { 'static/a.css': '' }), /cp /);
+  for (const line of [
+    'http.Dir("uploads")',
+    'http.Dir("/static")',
+    'kind = "public"',
+    'http.Dir("web/dist")',
+  ])
+    assert.doesNotMatch(await of(line), /cp /, line);
+});
