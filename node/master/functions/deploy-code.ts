@@ -66,7 +66,7 @@ export interface PendingBuild {
   readonly isOptional: boolean;
 }
 
-const DERIVED_BUILD =
+export const DERIVED_BUILD =
   'the build command follows from the project, so replace it with --build, or skip it with --build true';
 
 export interface InspectedCode extends Inspection {

@@ -5,10 +5,11 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import { chooseInterpreter, requirementOf } from '../../base/lib/interpreter-choice.ts';
 import { shellQuoted } from '../../base/lib/shell-quote.ts';
 import { openBundleFiles } from '../../code/bundle/files.ts';
+import { hasOwnInstall, staysInSubdirectories } from '../../code/environments/command/own-install.ts';
 import { Project } from '../../code/plans/project.ts';
 import { remediesFor } from '../../code/plans/remedies.ts';
 import type { Attempt, Remedy } from '../../code/plans/remedy.ts';
-import { type CodeDependencies, readCode } from './deploy-code.ts';
+import { type CodeDependencies, DERIVED_BUILD, readCode } from './deploy-code.ts';
 import type { Prepared } from './deploy-types.ts';
 import type { Draft, DraftDependencies } from './draft-types.ts';
 import { wantedRuntime } from './wanted-runtime.ts';
@@ -17,6 +18,9 @@ type Dependencies = CodeDependencies & Pick<DraftDependencies, 'nodes'>;
 type Failed = Pick<Draft, 'task' | 'derived' | 'guess' | 'pendingBuild'>;
 
 const MAX_OUTPUT_CHARACTERS = 32 * 1024;
+/** The last line of a build whose top-level package.json could not be installed. */
+const FAILED_INSTALL = /cannot build the code: (p?npm) exited/;
+const INSTALL_COMES_FIRST = 'package.json is installed before any build command, so correct its installation';
 
 /**
  * `--serve` ends the derivation of the other commands, so it comes with them.
@@ -93,6 +97,25 @@ function withRelease(offer: OfferedCandidate, { task, derived = [] }: Failed): O
 const withOwnBuild = (offer: OfferedCandidate): OfferedCandidate =>
   offer.flags.startsWith('--serve ') ? { ...offer, flags: `--build true ${offer.flags}` } : offer;
 
+/** Returns the other candidates, without those whose build would fail in the same way. */
+function afterFailedBuild(message: string, { task, derived = [], guess }: Failed): OfferedCandidate[] {
+  const [, installer] = FAILED_INSTALL.exec(message) ?? [];
+  // Any build command starts that installation, even `true`, but a flag cannot remove the user's own.
+  const mayLackBuild = installer !== undefined && derived.some(({ setting }) => setting === 'build');
+  const differs = ({ flags }: OfferedCandidate): boolean => {
+    if (flags.startsWith('--dockerfile')) return true;
+    if (!message.startsWith('the build command')) return false;
+    if (installer === undefined)
+      return !flags.startsWith(`--build ${shellQuoted(task.settings?.build ?? '')} `);
+    const [, build] = /^--build ('(?:'\\''|[^'])*'|\S+)/.exec(flags) ?? [];
+    if (build === undefined) return mayLackBuild;
+    const command = build.replace(/^'|'$/g, '');
+    return staysInSubdirectories(command) || (installer === 'npm' && hasOwnInstall(command));
+  };
+  const others = (guess?.others ?? []).filter(differs);
+  return mayLackBuild ? others : others.map(withOwnBuild);
+}
+
 export async function withRemedies<Result extends Pick<Prepared, 'probe' | 'warnings'>>(
   result: Answer<Result>,
   draft: Failed,
@@ -112,13 +135,14 @@ export async function withRemedies<Result extends Pick<Prepared, 'probe' | 'warn
     const { message, candidates, reason } = result.error;
     if (candidates !== undefined) return fail({ ...result.error, ...(await complete(message, candidates)) });
     if (reason !== 'BUILD_FAILED') return result;
-    // A candidate with the same build would fail in the same way.
-    const same = `--build ${shellQuoted(draft.task.settings?.build ?? '')} `;
-    const others = (draft.guess?.others ?? []).filter(({ flags }) =>
-      message.startsWith('the build command') ? !flags.startsWith(same) : flags.startsWith('--dockerfile'),
-    );
-    const completed = await complete(message, [], others.map(withOwnBuild));
-    return completed.candidates.length === 0 ? result : fail({ ...result.error, ...completed });
+    const report = FAILED_INSTALL.test(message)
+      ? message.replace(DERIVED_BUILD, INSTALL_COMES_FIRST)
+      : message;
+    const completed = await complete(report, [], afterFailedBuild(message, draft));
+    return fail({
+      ...result.error,
+      ...(completed.candidates.length === 0 ? { message: report } : completed),
+    });
   }
   const { probe, warnings } = result.value;
   if (!probe?.warning) return result;

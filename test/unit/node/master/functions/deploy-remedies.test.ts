@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { realpathSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
+import { DERIVED_BUILD } from '../../../../../node/master/functions/deploy-code.ts';
 import { withRemedies } from '../../../../../node/master/functions/deploy-remedies.ts';
 import { describeCandidates } from '../../../../../protocols/schema/candidates.ts';
 import { type ApiFailure, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
@@ -110,4 +111,27 @@ test('the warning of a version that went live gets the correction too', async (t
   assert.equal(result.value.probe.candidates.length, 1);
   assert.match(result.value.probe.warning, /cp a\.ini\.sample/);
   assert.deepEqual(result.value.warnings, ['other', result.value.probe.warning]);
+});
+
+test('a failed installation offers only the candidates that get past it', async (t) => {
+  const message = 'the build command failed\ncannot build the code: npm exited with status 1';
+  const error = { message, reason: 'BUILD_FAILED' } as const;
+  const passing = ["--build '(cd api && echo '\\''a'\\'')' --serve S", "--build 'npm install -f' --serve S"];
+  const guess = {
+    others: [...others, ...['--serve T', ...passing].map((flags) => ({ flags, source: 'a' }))],
+  };
+  assert.deepEqual(await offered(t, error, { guess }), ['--dockerfile D', ...passing]);
+  const derived = [{ setting: 'build', value: 'B', source: 'package.json' }];
+  assert.deepEqual(await offered(t, error, { guess, derived }), ['--dockerfile D', '--serve T', ...passing]);
+});
+
+test('a failed installation does not advise another build command', async (t) => {
+  const advises = async (program: string) => {
+    const message = `the build command failed; ${DERIVED_BUILD}\ncannot build the code: ${program} exited`;
+    const failure = fail<ApiFailure>({ code: 'UNPROCESSABLE', message, reason: 'BUILD_FAILED' });
+    const result = await withRemedies(failure, { task: TASK }, dependencies(t));
+    return !result.ok && result.error.message.includes('--build true');
+  };
+  assert.equal(await advises('pnpm'), false);
+  assert.equal(await advises('the command'), true);
 });
