@@ -3,7 +3,8 @@
 import { execFile, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { join, resolve } from 'node:path';
+import { existsSync } from 'node:fs';
+import { delimiter, join, resolve } from 'node:path';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { showProgress } from '../output.ts';
 
@@ -40,6 +41,12 @@ const problemOf = (builder: Builder): Promise<string | null> =>
       done(stderr.trim().split('\n', 1)[0] || `"${builder} info" failed (${error.code ?? error.signal})`);
     });
   });
+
+/** Unlike `findBuilder`, this starts no program, so the builder's engine may not be running. */
+export const hasBuilder = (searchPath = ''): boolean =>
+  searchPath
+    .split(delimiter)
+    .some((directory) => Object.keys(BUILDERS).some((builder) => existsSync(join(directory, builder))));
 
 export async function findBuilder(): Promise<Builder> {
   const problems: string[] = [];

@@ -9,6 +9,7 @@ import {
 } from '../../protocols/schema/candidates.ts';
 import { CliError } from '../exit-codes.ts';
 import { noteCommands, noteLines, type OfferedCommand } from '../output.ts';
+import { hasBuilder } from './image-builder.ts';
 
 const CREDENTIAL = /secret|pass|token|key|credential|:\/\/[^/@]*:[^/@]*@/i;
 /** The flags that select what to start. Each takes a value. */
@@ -49,7 +50,9 @@ function withoutReplaced(options: readonly string[], flags: string): string[] {
   return kept;
 }
 
-/** Returns the user's command for each candidate. */
+export const isOfSource = ({ flags }: OfferedCandidate): boolean => !flags.startsWith('--dockerfile ');
+
+/** Returns the user's command for each candidate that this machine can deploy. */
 export function commandsFor(
   candidates: readonly OfferedCandidate[],
   words: readonly string[] = process.argv.slice(2),
@@ -57,7 +60,8 @@ export function commandsFor(
 ): OfferedCommand[] {
   const end = words.includes('--') ? words.indexOf('--') : words.length;
   const line = (some: readonly string[]): string[] => some.map((word) => typed(word, environment));
-  return candidates.map((each) => {
+  const usable = candidates.filter((each) => isOfSource(each) || hasBuilder(environment.PATH));
+  return usable.map((each) => {
     const options = withoutReplaced(words.slice(0, end), each.flags);
     // The master leaves out the variables that the user has set, but it does not know the secret ones.
     const flags = each.flags.replace(/ --env '(\w+)=[^']*'/g, (flag, name: string) =>

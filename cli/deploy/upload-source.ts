@@ -5,7 +5,6 @@ import { basename, join, relative, resolve } from 'node:path';
 import type { Deployment, DeployRequest } from '../../client/index.ts';
 import { orNull } from '../../node/base/lib/or-null.ts';
 import { DOCKERFILES, whyNotDockerfile } from '../../node/code/plans/dockerfile.ts';
-import type { OfferedCandidate } from '../../protocols/schema/candidates.ts';
 import { CONFIG_FILE, type FunctionConfig } from '../../protocols/schema/function-config.ts';
 import { type FailureReason, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { type ApiClient, ApiFailure } from '../api-client.ts';
@@ -14,8 +13,8 @@ import { throughElections, uploadFile } from '../upload.ts';
 import type { Report } from './await-deployment.ts';
 import { uploadCode } from './bundle.ts';
 import { type DeployFields, type DeployOptions, deployCode, tryPlan } from './deploy-code.ts';
-import { buildImage, findBuilder } from './image-builder.ts';
-import { withoutFlags } from './probe-report.ts';
+import { buildImage, findBuilder, hasBuilder } from './image-builder.ts';
+import { isOfSource, withoutFlags } from './probe-report.ts';
 import { scratchDirectory } from './scratch.ts';
 import { outsideSite } from './site-upload.ts';
 import { archiveNameOf, isGuess, type Previous, sourceSettingOf, whyDockerfile } from './source-choice.ts';
@@ -37,8 +36,6 @@ export interface Uploaded {
   /** Returns what to deploy instead after this failure, or throws the failure. */
   readonly recover?: (error: unknown) => Promise<Uploaded>;
 }
-
-const isOfSource = ({ flags }: OfferedCandidate): boolean => !flags.startsWith('--dockerfile ');
 
 const isFile = (path: string): boolean => orNull(() => statSync(path).isFile()) ?? false;
 
@@ -95,7 +92,8 @@ export async function uploadSource(
   const previous = await findPrevious(client, nameOf(path, settings));
   const why = whyDockerfile(name, settings, previous);
   if (why !== null) return asImage(why);
-  const remedy = `to build it instead, add --dockerfile ${name}`;
+  const installation = hasBuilder(process.env.PATH) ? '' : 'install docker, podman or buildah, and ';
+  const remedy = `to build it instead, ${installation}add --dockerfile ${name}`;
   let code: Uploaded | undefined;
   try {
     code = await asCode();

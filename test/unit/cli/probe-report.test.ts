@@ -40,8 +40,11 @@ test("a shell reads a command as the user's own words, followed by the candidate
 });
 
 test("a candidate's flags replace the user's choice of a start, and nothing else", () => {
+  using root = scratch({ docker: '' });
   const command = (flags: string, options: string) =>
-    commandsFor([{ flags, source: '' }], ['deploy', ...options.split(' ')])[0]?.command.slice(14);
+    commandsFor([{ flags, source: '' }], ['deploy', ...options.split(' ')], {
+      PATH: root.at('.'),
+    })[0]?.command.slice(14);
   assert.equal(
     command('--serve b', '--serve a --static=. --build m --port 1'),
     '--build m --port 1 --serve b',
@@ -142,4 +145,13 @@ test("a candidate's variables join the user's, and a site drops the options of a
     "fsched --env C=3 --secret-env=B=file --serve s --env 'A=1'",
   );
   assert.equal(after('--static dist', '--port', '80'), 'fsched --static dist');
+});
+
+test('a Dockerfile is offered only if a builder is installed', () => {
+  using root = scratch({ 'with/podman': '', 'without/make': '' });
+  const offered = [{ flags: '--dockerfile Dockerfile', source: 'Dockerfile' }, ...candidates];
+  const sourcesWith = (PATH: string) =>
+    commandsFor(offered, ['deploy'], { PATH }).map(({ source }) => source);
+  assert.deepEqual(sourcesWith(root.at('without')), ['b.js']);
+  assert.deepEqual(sourcesWith(`${root.at('without')}:${root.at('with')}`), ['Dockerfile', 'b.js']);
 });

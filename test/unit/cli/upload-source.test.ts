@@ -191,3 +191,9 @@ test('a given name selects the previous version, which the token may be unable t
   });
   assert.deepEqual([body.name, requests.includes('GET /functions/shop')], ['shop', true]);
 });
+
+test('without a builder, advice for the Dockerfile begins with its installation', async (t) => {
+  const advice = /install docker, podman or buildah/;
+  assert.match((await deploy(t, {}, '')).stdout, advice);
+  assert.doesNotMatch((await deploy(t, { podman: WORKS }, '')).stdout, advice);
+});
