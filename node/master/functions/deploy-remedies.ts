@@ -5,7 +5,7 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import { chooseInterpreter, requirementOf } from '../../base/lib/interpreter-choice.ts';
 import { shellQuoted } from '../../base/lib/shell-quote.ts';
 import { openBundleFiles } from '../../code/bundle/files.ts';
-import { hasOwnInstall, staysInSubdirectories } from '../../code/environments/command/own-install.ts';
+import { hasOwnInstall } from '../../code/environments/command/own-install.ts';
 import { Project } from '../../code/plans/project.ts';
 import { remediesFor } from '../../code/plans/remedies.ts';
 import type { Attempt, Remedy } from '../../code/plans/remedy.ts';
@@ -110,7 +110,7 @@ function afterFailedBuild(message: string, { task, derived = [], guess }: Failed
     const [, build] = /^--build ('(?:'\\''|[^'])*'|\S+)/.exec(flags) ?? [];
     if (build === undefined) return mayLackBuild;
     const command = build.replace(/^'|'$/g, '');
-    return staysInSubdirectories(command) || (installer === 'npm' && hasOwnInstall(command));
+    return installer === 'npm' && hasOwnInstall(command);
   };
   const others = (guess?.others ?? []).filter(differs);
   return mayLackBuild ? others : others.map(withOwnBuild);

@@ -1,6 +1,6 @@
 /** Installs a project's Node packages for its build command, and removes the development packages afterwards. */
 
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { openBundleFiles } from '../../bundle/files.ts';
 import { BuildInputs } from '../../manifests/inputs.ts';
@@ -9,8 +9,8 @@ import { chooseManager, PNPM_LOCK } from '../npm/manager.ts';
 import { QUIET } from '../npm/npm.ts';
 import { fetchPnpm, PNPM_SETTINGS } from '../npm/pnpm.ts';
 import { findProject } from '../npm/project.ts';
-import { CommandFailure, type Words, type Workspace, warn } from '../workspace.ts';
-import { hasOwnInstall, staysInSubdirectories } from './own-install.ts';
+import { CommandFailure, type Workspace, warn } from '../workspace.ts';
+import { hasOwnInstall } from './own-install.ts';
 import type { Shell } from './shell.ts';
 
 /** Installs the packages of the package.json at the top of the tree. Returns the function that prunes them. */
@@ -31,38 +31,40 @@ export async function installNodePackages(
     return () => {};
   }
   console.error(`Installing package.json with ${manager.name}`);
-  let install: Words;
-  let prune: Words;
+  let prune: () => void;
   if (manager.name === 'pnpm') {
     shell.link('pnpm', fetchPnpm(manager.version, workspace));
-    const pnpm = ['pnpm', 'install', ...PNPM_SETTINGS, '--config.confirm-modules-purge=false'] as const;
-    install = [...pnpm, '--prod=false', has(PNPM_LOCK) ? '--frozen-lockfile' : '--no-frozen-lockfile'];
+    const install = ['pnpm', 'install', ...PNPM_SETTINGS, '--config.confirm-modules-purge=false'] as const;
+    shell.run('pnpm', [
+      ...install,
+      '--prod=false',
+      has(PNPM_LOCK) ? '--frozen-lockfile' : '--no-frozen-lockfile',
+    ]);
     // By default, pnpm keeps unused packages in node_modules for a week.
     const unused = launcher === undefined ? [] : ['--config.modules-cache-max-age=0'];
-    prune = [...pnpm, '--prod', '--ignore-scripts', ...unused];
+    prune = () => shell.run('pnpm', [...install, '--prod', '--ignore-scripts', ...unused]);
   } else {
     const npm = workspace.job.installer.words;
     const isLocked = has('package-lock.json') || has('npm-shrinkwrap.json');
-    install = [...npm, isLocked ? 'ci' : 'install', '--include=dev', '--foreground-scripts', ...QUIET];
-    prune = [...npm, 'prune', '--omit=dev', '--ignore-scripts', ...QUIET];
-  }
-  try {
-    shell.run(manager.name, install);
-  } catch (error) {
-    if (!(error instanceof CommandFailure)) throw error;
-    if (manager.name === 'npm' && hasOwnInstall(text))
+    try {
+      shell.run('npm', [
+        ...npm,
+        isLocked ? 'ci' : 'install',
+        '--include=dev',
+        '--foreground-scripts',
+        ...QUIET,
+      ]);
+    } catch (error) {
+      if (!(error instanceof CommandFailure && hasOwnInstall(text))) throw error;
       warn(
         'npm could not install the packages, so the build command does, and the development packages stay',
       );
-    else if (staysInSubdirectories(text)) {
-      // A partial installation would pass for vendored packages.
-      rmSync(join(tree, 'node_modules'), { recursive: true, force: true });
-      warn(`${error.message}, so the build command runs without the packages of the top-level package.json`);
-    } else throw error;
-    return () => {};
-  } finally {
-    if (manager.name === 'npm' && launcher !== undefined) shell.link('yarn', launcher);
+      return () => {};
+    } finally {
+      if (launcher !== undefined) shell.link('yarn', launcher);
+    }
+    prune = () => shell.run('npm', [...npm, 'prune', '--omit=dev', '--ignore-scripts', ...QUIET]);
   }
   // A command that removed node_modules has made a result that needs no packages, or that brings its own.
-  return () => (has('node_modules') && has('package.json') ? shell.run(manager.name, prune) : undefined);
+  return () => (has('node_modules') && has('package.json') ? prune() : undefined);
 }

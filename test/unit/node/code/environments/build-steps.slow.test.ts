@@ -239,27 +239,3 @@ test('a site that the command has made elsewhere is named', async (t) => {
     /it made out\/pages\/index\.html/,
   );
 });
-
-test('a command that stays in subdirectories runs without the top-level packages if they fail', async (t) => {
-  const variables = { THEN: 'mkdir -p node_modules; touch node_modules/half; [ ! -e package.json ]' };
-  const run = (text: string, files = {}) =>
-    build(t, { ...PACKAGE, 'api/a': '', 'web/a': '', ...files }, '', { variables, more: { text } });
-  for (const text of ['cd api && touch b', '(cd web && true) && (cd ./api && touch b)']) {
-    const { packed, said } = await run(text);
-    assert.deepEqual(packed.sort(), ['api/a', 'api/b', 'package.json', 'web/a']);
-    assert.match(said, /warning: npm exited with status 1/);
-  }
-  for (const text of ['(cd api && true) && true', 'cd api && cd .. && true', 'cd . && true'])
-    await assert.rejects(run(text), /npm exited with status 1/, text);
-  const ofPnpm = {
-    variables: { THEN: '[ "$(basename "$0")" != pnpm ]' },
-    more: { text: 'cd api && true' },
-  };
-  const { said } = await build(
-    t,
-    { 'package.json': '{"packageManager": "pnpm@9"}', 'api/a': '' },
-    '',
-    ofPnpm,
-  );
-  assert.match(said, /warning: pnpm exited with status 1/);
-});

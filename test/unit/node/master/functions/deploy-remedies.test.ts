@@ -116,7 +116,7 @@ test('the warning of a version that went live gets the correction too', async (t
 test('a failed installation offers only the candidates that get past it', async (t) => {
   const message = 'the build command failed\ncannot build the code: npm exited with status 1';
   const error = { message, reason: 'BUILD_FAILED' } as const;
-  const passing = ["--build '(cd api && echo '\\''a'\\'')' --serve S", "--build 'npm install -f' --serve S"];
+  const passing = ["--build 'echo '\\''a'\\'' && npm install -f' --serve S"];
   const guess = {
     others: [...others, ...['--serve T', ...passing].map((flags) => ({ flags, source: 'a' }))],
   };
