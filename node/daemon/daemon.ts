@@ -158,6 +158,8 @@ async function startParts(context: Context, parts: Awaited<ReturnType<typeof bui
   const { stack, startServices } = context;
   stack.defer(() => parts.gateways.stop());
   await parts.gateways.start();
+  // Loading the ACME client blocks the event loop for about 200 ms, which a master should not do.
+  if (context.config.https) await import('../base/net/acme.ts');
   await startExecution(context, parts);
   await startMesh(parts);
   stack.defer(() => parts.watch.stop());

@@ -125,10 +125,13 @@ class FirstServer(unittest.TestCase):
             "AWS_EC2_METADATA_DISABLED=true restic --repo s3:https://s3.example.org/backups/fsched snapshots"
         )
         self.assertIn("default_shop-data.tar", snapshots)
-        self.assertEqual(request("/cluster")["health"]["reasons"], [])
+        # An emulated CPU is slow enough to count as overloaded.
+        reasons = request("/cluster")["health"]["reasons"]
+        self.assertEqual([reason for reason in reasons if "it is overloaded" not in reason], [])
 
         messages = OUTSIDE / "messages"
-        self.assertEqual(messages.read_text(), "/TOPIC fsched will report problems here\n")
+        self.assertRegex(messages.read_text(), "^/TOPIC fsched will report problems here\n")
+        self.assertNotIn("shop", messages.read_text())
         shell("fsched exec shop -- touch data/broken")
 
         def is_reported() -> bool:
