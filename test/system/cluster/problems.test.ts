@@ -16,6 +16,7 @@ const HANDLER = `def handler(event, context):
     return open("data/log").read()
 `;
 const SLACK = '/services/T0/B0/key';
+const DISCORD = '/api/webhooks/1/key';
 
 test('problems are reported once, also across a failover, and so is their end', {
   skip: NO_SERVER_SANDBOX,
@@ -54,6 +55,8 @@ test('problems are reported once, also across a failover, and so is their end', 
   await user.ok('webhook', 'add', 'alive', `${base}/alive`, '--events', 'heartbeat');
   await user.ok('webhook', 'add', 'own', `${base}/beta`, '--events', 'problems', '--tenant', 'beta');
   await user.ok('webhook', 'add', 'own', base + SLACK, '--events', 'problems', '--tenant', 'acme');
+  await user.ok('webhook', 'add', 'discord', base + DISCORD, '--events', 'problems');
+  await user.ok('webhook', 'add', 'ntfy', `${base}/topic`, '--events', 'problems', '--format', 'ntfy');
 
   const schedule = (name: string, script: string) =>
     user.ok(
@@ -70,7 +73,10 @@ test('problems are reported once, also across a failover, and so is their end', 
       '-c',
       script,
     );
-  await schedule('writes', 'echo "$OWNER $(cat "$FSCHED_SECRETS_DIR/KEY")" > data/log');
+  await schedule(
+    'writes',
+    'echo "$OWNER $(cat "$FSCHED_SECRETS_DIR/KEY")" > data/new && mv data/new data/log',
+  );
   await schedule('breaks', 'exit 3');
   assert.match(await user.fails(2, 'schedule', 'add', 'x', 'shop', '--cron', '@daily', '--'), /is missing/);
   const { token } = await user.json('token', 'create', '--of', 'acme', '--scope', 'submit');
@@ -81,6 +87,11 @@ test('problems are reported once, also across a failover, and so is their end', 
   for (const _ of [1, 2, 3]) await call({ fail: true });
   await until('/all', 'problem.started function shop');
   await until('/all', 'problem.started schedule breaks');
+  await eventually('the problem in Discord and ntfy', () => {
+    const isShop = (text: string) => text.startsWith('fsched: problem with function shop of acme: ');
+    const inDiscord = bodiesOf(DISCORD).some(({ content }) => isShop(content));
+    return inDiscord && received.some(({ path, body }) => path === '/topic' && isShop(body));
+  });
   assert.equal((await call({})).json, 'ada hidden\n');
   await eventually('the metric', async () =>
     (await (await (await cluster.master()).fetch('/metrics')).text()).includes(
