@@ -11,6 +11,7 @@ export const ORDER: Readonly<Record<string, readonly string[]>> = {
     'projects',
     'lambda',
     'functions',
+    'certificates',
     'backups',
     'volumes',
     'triggers',

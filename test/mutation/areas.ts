@@ -226,13 +226,12 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'node/master/certificates/*.ts',
       'node/api/service/served-certificates.ts',
-      'node/base/net/acme.ts',
       'node/calls/gateway/child/public-ports.ts',
       'node/cluster/state/apply/certificates.ts',
     ],
     moreTests: [
       'node/master/certificates/*',
-      'node/base/net/acme*',
+
       'node/calls/gateway/public-ports*',
       'node/api/service/served-*',
     ],

@@ -31,8 +31,8 @@ test("a master without --https knows from the certificates of other nodes' HTTPS
   rest.grant('*.test');
   rest.deploy('web', { url: 'public' });
   const put = (name: string) => rest.call('PUT', `/domains/${name}`, { target: 'web' });
-  assert.equal((await put('a.test')).json.orders_certificate, false);
+  assert.equal((await put('a.test')).json.https, undefined);
   rest.backend.certificates = () => [viewOf('api.test', 'default', 'api'), viewOf('a.test', 'default')];
-  assert.equal((await put('a.test')).json.orders_certificate, true);
+  assert.equal((await put('a.test')).json.https, true);
   assert.equal((await put('api.test')).status, 409);
 });
