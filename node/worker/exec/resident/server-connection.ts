@@ -45,7 +45,7 @@ export class HttpConnection implements ServerConnection, ByteConsumer {
   readonly #onIdle: (connection: HttpConnection) => void;
   #listener: ResponseListener | null = null;
   #writer: RequestWriter | null = null;
-  /** Whether the server was told to close the connection after its response. */
+  /** Whether the connection must take no further request. */
   #isLast = false;
   /** The bytes of the requests before the current one. */
   #earlierBytes = 0;
@@ -112,8 +112,10 @@ export class HttpConnection implements ServerConnection, ByteConsumer {
   ): void {
     const { method, target, input } = head;
     // Many servers do not read the body of a GET or HEAD, and would take it for the next request.
-    this.#isLast = input === 'body' && (method === 'GET' || method === 'HEAD');
-    const headers = headersOf(head, traceparent, this.#isLast);
+    const mustClose = input === 'body' && (method === 'GET' || method === 'HEAD');
+    const headers = headersOf(head, traceparent, mustClose);
+    // Some servers send a body after the response to HEAD, which the next client would get as its response.
+    this.#isLast = mustClose || method === 'HEAD';
     this.#earlierBytes = this.isReused ? this.#socket.bytesWritten : 0;
     listener.pace?.gather?.(this.#socket);
     this.#writer = new RequestWriter(this.#socket, {

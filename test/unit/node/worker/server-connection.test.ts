@@ -339,3 +339,15 @@ test('an upload writes nothing more to a socket that has been ended', async (t) 
   await settled();
   assert.deepEqual([write.mock.callCount(), connection.isRequestSent], [0, true]);
 });
+
+test('a connection takes no request after a HEAD, because its server may still send a body', () => {
+  for (const [method, isLast] of [
+    ['HEAD', true],
+    ['GET', false],
+  ] as const) {
+    const { connection, socket, receive } = open({ method });
+    receive(EMPTY);
+    connection.release();
+    assert.equal(socket.destroyed, isLast, method);
+  }
+});
