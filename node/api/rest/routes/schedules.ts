@@ -1,7 +1,9 @@
 /** Routes for cron schedules. */
+import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
 import { checkScope } from '../../../calls/http/auth.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
+import type { Principal } from '../../../calls/http/principal.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
@@ -25,6 +27,12 @@ function checkShowable(parameters: unknown): void {
 
 export function scheduleRoutes(app: App, { backend }: RouteContext): void {
   const route = routeGroup(app, 'schedules');
+
+  /** Whoever may not run a command may not resume or stop one either. */
+  function checkCommandScope(principal: Principal | null, name: QualifiedName): void {
+    const found = backend.scheduleNamed(name);
+    if (principal && found.ok && found.value.schedule.argv !== undefined) checkScope(principal, 'operate');
+  }
 
   route('GET', '/schedules', {
     operationId: 'listSchedules',
@@ -73,6 +81,7 @@ export function scheduleRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: ScheduleAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const name = qualify(request, request.params.name);
+      checkCommandScope(request.principal, name);
       return presentSchedule(unwrap(await backend.pauseSchedule(name, request.body.paused)));
     },
   });
@@ -86,6 +95,7 @@ export function scheduleRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: ScheduleAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const name = qualify(request, request.params.name);
+      checkCommandScope(request.principal, name);
       return presentSchedule(unwrap(await backend.deleteSchedule(name)));
     },
   });

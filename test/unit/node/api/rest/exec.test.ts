@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
-import { aTask } from './fixtures.ts';
+import { aScheduleView, aTask } from './fixtures.ts';
 import { startRest } from './harness.ts';
 
 test('a one-off command is audited, and has an idempotency key even if the client sends none', async (t) => {
@@ -30,5 +30,24 @@ test('scheduling a command needs the scope operate, as running it does', async (
   ] as const) {
     const token = rest.backend.addToken(scope.repeat(8), scope);
     assert.equal((await rest.call('POST', '/schedules', body, token)).status, status, scope);
+  }
+});
+
+test('pausing, resuming or deleting a schedule needs the scope operate only if it has a command', async (t) => {
+  await using rest = await startRest();
+  const { schedule } = aScheduleView;
+  const path = `/schedules/${schedule.name}`;
+  const { mock } = t.mock.method(rest.backend, 'scheduleNamed');
+  for (const [scope, argv, status] of [
+    ['submit', undefined, 200],
+    ['deploy', ['ls'], 403],
+    ['operate', ['ls'], 200],
+  ] as const) {
+    const view = { ...aScheduleView, schedule: { ...schedule, ...(argv && { argv }) } };
+    mock.mockImplementation(() => succeed(view));
+    const token = rest.backend.addToken(scope.repeat(8), scope);
+    for (const paused of [true, false])
+      assert.equal((await rest.call('POST', `${path}/pause`, { paused }, token)).status, status, scope);
+    assert.equal((await rest.call('DELETE', path, undefined, token)).status, status, scope);
   }
 });
