@@ -51,7 +51,7 @@ async function printJoinCommand(flags: JoinCommandFlags): Promise<void> {
       role: flags.role,
     },
   });
-  const command = commandOf(made.token, through);
+  const command = commandOf(made, through);
   const { id, uses, expires_at: expiresAt } = made;
   show(flags, { command, join: through, token_id: id, uses, expires_at: expiresAt }, () => [command]);
   if (flags.json) return;
@@ -90,11 +90,15 @@ function addressesOf(members: readonly Worker[]): readonly string[] {
 }
 
 /** Builds the join command. It uses the shell builtin `printf`, so the token does not appear in the process list. */
-function commandOf(token: string, through: readonly string[]): string {
+function commandOf(
+  { id, token }: Readonly<Record<'id' | 'token', string>>,
+  through: readonly string[],
+): string {
   const [first = ''] = through;
   const wildcard = first.startsWith('[') ? '[::]' : '0.0.0.0';
+  // Each further node on this machine needs a directory of its own.
   const place = isHere(first)
-    ? ['--data-dir', './node', '--listen', '127.0.0.1:0', '--rest', '127.0.0.1:0']
+    ? ['--data-dir', `./node-${id.slice(0, 8)}`, '--listen', '127.0.0.1:0', '--rest', '127.0.0.1:0']
     : ['--listen', `${wildcard}:${DEFAULT_MESH_PORT}`];
   const start = [...place, ...through.flatMap((target) => ['--join', target]), '--token-file', 'join-token'];
   return `(umask 077 && printf '%s\\n' ${shellLine([token])} > join-token) && fsched start ${shellLine(start)}`;

@@ -75,7 +75,8 @@ describe('fsched join-command', () => {
 
   test('join-command warns if the members listen only on loopback', async () => {
     const { stdout, stderr } = await runJoinCommand([['/ip4/127.0.0.1/tcp/8300']]);
-    assert.match(stdout, /--data-dir \.\/node .*--join 127\.0\.0\.1:8300/);
+    assert.ok(stdout.includes(`--data-dir ./node-${madeToken.id.slice(0, 8)} `), stdout);
+    assert.match(stdout, /--join 127\.0\.0\.1:8300/);
     assert.match(stderr, /loopback.*--listen 0\.0\.0\.0:8300/);
   });
 
