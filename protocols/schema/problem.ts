@@ -43,6 +43,8 @@ export interface Problem {
   readonly message: string;
   /** The function that the subject is, or belongs to. */
   readonly functionName?: string;
+  /** For how long the problem is still found after its cause has gone. */
+  readonly lingersMs?: number;
 }
 
 export interface Findings {

@@ -16,6 +16,7 @@ import { UNFINISHED } from '../../master/triggers/cron-runner.ts';
 import type { ScheduleView } from '../../master/triggers/schedule-service.ts';
 import { isBad } from '../health/run-state.ts';
 import { examine, type SummaryContext } from '../rest/function-summaries.ts';
+import { OVERLOADED, WARNING_MS } from './status/event-loop-monitor.ts';
 
 /** The start of a warning, without the figures that change while it lasts. */
 export const causeOf = (warning: string): string =>
@@ -28,6 +29,7 @@ const problemOf = (subject: Subject, message: string): Problem => ({
   subject,
   cause: causeOf(message),
   message,
+  ...(message.startsWith(OVERLOADED) && { lingersMs: WARNING_MS }),
 });
 
 async function ofFunctions(context: SummaryContext): Promise<Findings> {

@@ -13,7 +13,8 @@ const PERIOD_MS = 1_000;
 const PERIODS = 10;
 const LATE_PERIODS = 3;
 /** How long the health warning lasts after the event loop has lagged. */
-const WARNING_MS = 60_000;
+export const WARNING_MS = 60_000;
+export const OVERLOADED = 'it is overloaded';
 /** Minimum time between transfers. If every machine is overloaded, repeated transfers only add load. */
 const MIN_TRANSFER_INTERVAL_MS = 300_000;
 
@@ -56,7 +57,7 @@ export class EventLoopMonitor extends PeriodicService {
   get healthWarning(): string | null {
     const last = this.#late.at(-1);
     if (last === undefined || this.#deps.clock.monotonicMs() - last > WARNING_MS) return null;
-    return `it is overloaded: its event loop was blocked for ${Math.round(this.#worstMs)} ms, and late heartbeats can cause an election`;
+    return `${OVERLOADED}: its event loop was blocked for ${Math.round(this.#worstMs)} ms, and late heartbeats can cause an election`;
   }
 
   protected tick(): void {

@@ -31,9 +31,10 @@ export class ProblemTracker {
 
   /** The problems that have lasted for `HOLD_MS`. */
   get confirmed(): Problem[] {
-    return [...this.#lasting.values()].flatMap(({ problem, sinceMs }) =>
-      this.#nowMs - sinceMs >= HOLD_MS && !this.#undecided.has(keyOfSubject(problem.subject)) ? problem : [],
-    );
+    return [...this.#lasting.values()].flatMap(({ problem, sinceMs }) => {
+      const lastedMs = this.#nowMs - sinceMs - (problem.lingersMs ?? 0);
+      return lastedMs >= HOLD_MS && !this.#undecided.has(keyOfSubject(problem.subject)) ? problem : [];
+    });
   }
 
   /** A new master knows nothing of the past, so it waits for a whole quiet time too. */

@@ -7,12 +7,16 @@ import {
   ofSchedule,
   ofTenants,
 } from '../../../../../node/api/service/problems.ts';
+import { EventLoopMonitor } from '../../../../../node/api/service/status/event-loop-monitor.ts';
+import { ProblemTracker } from '../../../../../node/master/triggers/problems/tracker.ts';
 import type { ScheduleView } from '../../../../../node/master/triggers/schedule-service.ts';
 import { MAX_CAUSE_LENGTH } from '../../../../../protocols/schema/problem.ts';
 import type { RunState } from '../../../../../protocols/schema/run.ts';
 import { occurrenceKey } from '../../../../../protocols/schema/schedule.ts';
 import { scheduleOf } from '../../../../support/builders/entities.ts';
 import { runOf } from '../../../../support/builders/scheduling.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
+import { silentLogger } from '../../../../support/silent-logger.ts';
 
 test("a warning's cause stays the same while its figures change", () => {
   assert.equal(causeOf('1.2 GiB free, expires in 9 days'), causeOf('980 MiB free, expires in 1 day'));
@@ -114,4 +118,29 @@ test("a schedule's verdict comes from its last run that succeeded or failed", ()
     [...last].map(([id, { state }]) => `${id} ${state}`),
     ['a timed_out'],
   );
+});
+
+test('one stall of an event loop is no problem, but stalls that go on are', async () => {
+  for (const [stalls, isReported] of [
+    [1, false],
+    [4, true],
+  ] as const) {
+    const clock = new FakeClock();
+    let second = 0;
+    const readLag = () => (++second % 10 === 0 && second <= 10 * stalls ? 400 : 0);
+    const monitor = new EventLoopMonitor(
+      { electionTimeoutMs: 600 },
+      { readLag, transferLeadership: () => false, clock, logger: silentLogger },
+    );
+    const tracker = new ProblemTracker();
+    const confirmed = [];
+    monitor.start();
+    for (let search = 0; search < 15; search++) {
+      await clock.pass(10_000);
+      const reasons = monitor.healthWarning === null ? [] : [`a (::1): ${monitor.healthWarning}`];
+      tracker.observe({ problems: ofNodes(['a'], reasons, []), undecided: [] }, clock.monotonicMs());
+      confirmed.push(...tracker.confirmed);
+    }
+    assert.equal(confirmed.length > 0, isReported, `${stalls} stalls`);
+  }
 });
