@@ -44,10 +44,12 @@ export const light =
     const names = Array.from({ length: scaled(deployed, settings) }, (_, index) => `work-${index}`);
     const busy = names.slice(0, BUSY_FUNCTIONS);
     const warmUpMs = scaled(15_000, settings);
+    // The footprints of 20 busy functions are known after about 80 s.
+    const settledMs = scaled(100_000, settings);
     const measuredMs = scaled(20_000, settings);
     const idleMs = scaled(15_000, settings);
     const makeArrivals = (): Arrival[] =>
-      poisson(random, PER_SECOND, warmUpMs + measuredMs).map((atMs) => ({
+      poisson(random, PER_SECOND, settledMs + measuredMs).map((atMs) => ({
         atMs,
         name: random.pick(busy),
         event: EVENT,
@@ -69,25 +71,35 @@ export const light =
     const first = await pMap(names, load, { concurrency: DEPLOYS_AT_A_TIME });
 
     const readDaemons = (): number[] => nodes.map(({ pid }) => readDaemonMs(pid));
-    const [outcomes, proxied, [proxyMs = 0, ...daemonsMs]] = await Promise.all([
+    const costsFrom = async (fromMs: number) => {
+      await sleep(fromMs);
+      const read = (): number[] => [processMs(proxy.pid), ...readDaemons()];
+      const [proxyMs = 0, ...daemonsMs] = await growthOf(read, measuredMs);
+      const countOf = (arrivals: Arrival[]): number =>
+        arrivals.filter(({ atMs }) => atMs >= fromMs && atMs < fromMs + measuredMs).length;
+      return {
+        daemonsMs: daemonsMs.reduce((sum, ms) => sum + ms) / countOf(ours),
+        proxyMs: proxyMs / countOf(theirs),
+      };
+    };
+    const [outcomes, proxied, learning, settled] = await Promise.all([
       replay(nodes, ours),
       replay([{ rest: `http://127.0.0.1:${proxy.port}`, apiToken: cluster.first.apiToken }], theirs),
-      sleep(warmUpMs).then(() => growthOf(() => [processMs(proxy.pid), ...readDaemons()], measuredMs)),
+      costsFrom(warmUpMs),
+      costsFrom(settledMs),
     ]);
     const idle = (await growthOf(readDaemons, idleMs)).map((ms) => (100 * ms) / idleMs);
     const master = nodes.indexOf(await cluster.master());
 
-    const measured = (arrivals: Arrival[]): number => arrivals.filter(({ atMs }) => atMs >= warmUpMs).length;
-    const perCallMs = daemonsMs.reduce((sum, ms) => sum + ms) / measured(ours);
-    const proxyPerCallMs = proxyMs / measured(theirs);
     const idleGoal = { relation: '<=', value: 1 } as const;
     return {
-      setup: `${PER_SECOND} calls a second over ${busy.length} of ${names.length} loaded functions, through three nodes in turn; ${measuredMs / 1000} s after a warm-up of ${warmUpMs / 1000} s, and then ${idleMs / 1000} s without calls`,
+      setup: `${PER_SECOND} calls a second over ${busy.length} of ${names.length} loaded functions, through three nodes in turn; ${measuredMs / 1000} s after ${warmUpMs / 1000} s and after ${settledMs / 1000} s, and then ${idleMs / 1000} s without calls`,
       figures: [
         ...tally([...first, ...outcomes, ...proxied]),
-        figure('CPU of the three daemons per call', perCallMs, 'ms'),
-        figure('CPU of a plain proxy per call', proxyPerCallMs, 'ms'),
-        figure('daemons over proxy', perCallMs / proxyPerCallMs, 'x', { relation: '<=', value: 4 }),
+        figure('CPU of the three daemons per call', settled.daemonsMs, 'ms'),
+        figure('CPU of a plain proxy per call', settled.proxyMs, 'ms'),
+        figure('daemons over proxy', settled.daemonsMs / settled.proxyMs, 'x', { relation: '<=', value: 4 }),
+        figure('the same while footprints are sampled', learning.daemonsMs / learning.proxyMs, 'x'),
         figure('idle master', idle[master] ?? null, '% CPU', idleGoal),
         figure('idle follower, the busier one', Math.max(...idle.toSpliced(master, 1)), '% CPU', idleGoal),
       ],
