@@ -654,6 +654,8 @@ export type DeployPlan = {
 export type DeployProgress = {
   stage: "inspect" | "pull" | "resolve" | "install" | "build" | "release" | "verify";
   run_id: string | null;
+  /** The runs that had the function's volume when this stage began. The stage waits for their end. */
+  awaited_runs?: Array<string> | undefined;
   /** The runs of the build command and the release command. Absent if neither has run. */
   command_runs?: Array<{
     stage: "build" | "release";
@@ -1687,7 +1689,7 @@ export type FunctionStats = {
     count: number;
     last_at: string;
   }> | undefined;
-  /** How the newest version failed the `GET /` of its deploy. Absent once one of its calls has succeeded, and for a time range. */
+  /** How the newest version failed to load, or failed the `GET /` of its deploy. Absent once one of its calls or runs has succeeded, and for a time range. */
   unanswered?: string | undefined;
   /** Handler processes, as their nodes report them. */
   instances: Array<{

@@ -59,6 +59,9 @@ export async function awaitDeployment<Result extends Deployment | ProjectDeploym
         await output.finish();
         return answer;
       }
+      for (const id of answer.awaited_runs ?? [])
+        if (!shown.awaited_runs?.includes(id))
+          report(`waiting for run ${id}, which uses the volume; "fsched cancel ${id}" ends it`);
       shown = answer;
       if (answer.run_id !== null && answer.stage !== 'build' && answer.stage !== 'release')
         report(`${STAGES[answer.stage]}; "fsched watch ${answer.run_id}" shows the output`);

@@ -120,7 +120,10 @@ async function buildParts(context: Context) {
     findProblems: () => api.findProblems(),
     checkSource: (access) => sources.check(access),
     sendToQueue: (sending) => sources.sendToQueue(sending),
-    isUnanswered: (taskId) => invocations.invocations.unanswered.has(taskId),
+    unanswered: {
+      has: (taskId) => invocations.invocations.unanswered.has(taskId),
+      record: (taskId, problem) => invocations.invocations.unanswered.record(taskId, problem),
+    },
     probe: (task, signal) =>
       probeServer(task, signal, { ...context.ports, ...invocations, urlOf: api.rest.functionUrlOf }),
   };

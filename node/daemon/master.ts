@@ -21,7 +21,7 @@ const WEBHOOK_TIMEOUT_MS = 15_000;
 /** What the master needs from the parts that are built after it. */
 export type LaterParts = Pick<
   MasterDependencies,
-  'checkSource' | 'sendToQueue' | 'probe' | 'isUnanswered' | 'clusterId' | 'findProblems'
+  'checkSource' | 'sendToQueue' | 'probe' | 'unanswered' | 'clusterId' | 'findProblems'
 >;
 export type MasterParts = ReturnType<typeof createMasterRole>;
 

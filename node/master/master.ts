@@ -119,7 +119,7 @@ export interface MasterDependencies
     Pick<CourierDependencies, 'sendToQueue'>,
     Pick<SourceServiceDependencies, 'checkSource'>,
     Pick<BackupServiceDependencies, 'openState' | 'connectRepository' | 'directoryProblem' | 'clusterId'>,
-    Pick<ProbeStepDependencies, 'probe' | 'isUnanswered'> {
+    Pick<ProbeStepDependencies, 'probe' | 'unanswered'> {
   readonly consensus: Consensus<ApplyResult>;
   readonly stateStore: StateStore;
   readonly history: RunHistory;

@@ -299,7 +299,7 @@ export const FunctionStats = Type.Object({
   unanswered: Type.Optional(
     Type.String({
       description:
-        'How the newest version failed the `GET /` of its deploy. Absent once one of its calls has succeeded, and for a time range.',
+        'How the newest version failed to load, or failed the `GET /` of its deploy. Absent once one of its calls or runs has succeeded, and for a time range.',
     }),
   ),
   instances: Type.Array(FunctionInstance, { description: 'Handler processes, as their nodes report them.' }),

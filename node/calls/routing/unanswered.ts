@@ -1,6 +1,7 @@
 /**
- * The versions that did not answer this node's probe, and have served no call since. Unlike call statistics, an entry
- * does not expire, so a broken function that nobody calls keeps its health. A restart of this node forgets it.
+ * The versions that failed the check of their deploy on this node, and have served no call or run since. Unlike call
+ * statistics, an entry does not expire, so a broken function that nobody calls keeps its health. A restart of this node
+ * forgets it.
  */
 import type { CallSummary, NodeStats } from '../../../protocols/schema/function-activity.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -14,7 +15,7 @@ export const hasSucceeded = ({ calls, errors }: Pick<CallSummary, 'calls' | 'err
   calls > errors;
 
 export interface UnansweredDependencies {
-  readonly stateStore: Pick<StateStore, 'task' | 'taskNamed'>;
+  readonly stateStore: Pick<StateStore, 'task' | 'taskNamed' | 'finishedRuns'>;
   /** The recent calls of each version of the task's function, on all nodes. */
   readonly callsOf: (
     task: Task,
@@ -43,6 +44,7 @@ export class UnansweredVersions {
   /** Returns the entry of the newest version of the task's function. */
   of(task: Task): NodeStats['unanswered'] {
     const taskId = this.#deps.stateStore.taskNamed(task.name, tenantOf(task))?.id ?? '';
+    if (this.has(taskId) && this.#hasServedRun(taskId)) this.#problems.delete(taskId);
     const problem = this.#problems.get(taskId);
     return problem === undefined ? undefined : { taskId, problem };
   }
@@ -63,5 +65,11 @@ export class UnansweredVersions {
     for (const task of this.versions(null))
       if ((await callsOf(task)).some((each) => each.taskId === task.id && hasSucceeded(each)))
         this.#problems.delete(task.id);
+  }
+
+  #hasServedRun(taskId: string): boolean {
+    return Iterator.from(this.#deps.stateStore.finishedRuns()).some(
+      ({ spec, state }) => spec.taskId === taskId && spec.purpose === 'run' && state === 'succeeded',
+    );
   }
 }

@@ -10,6 +10,7 @@ import { isBuiltArchive } from '../../../protocols/schema/oci-image.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { Probe } from '../../calls/entries/urls/probe.ts';
+import type { UnansweredVersions } from '../../calls/routing/unanswered.ts';
 import { DEPLOY_INTERRUPTED } from './deploy-interrupted.ts';
 import type { Guess, Pending, ProbeFindings } from './deploy-types.ts';
 import type { VerificationDependencies } from './deploy-verification.ts';
@@ -20,8 +21,8 @@ import { explainProbe } from './probe-report.ts';
 export interface ProbeStepDependencies extends VerificationDependencies {
   /** Absent in simulations, which have no web servers. */
   readonly probe?: (task: Task, signal: AbortSignal) => Promise<Probe>;
-  /** Whether a version has answered neither its request nor any call. */
-  readonly isUnanswered?: (taskId: string) => boolean;
+  /** The versions that have passed neither the check of their deploy nor any call. */
+  readonly unanswered?: Pick<UnansweredVersions, 'has' | 'record'>;
 }
 type Prober = VerificationDependencies & Required<Pick<ProbeStepDependencies, 'probe'>>;
 

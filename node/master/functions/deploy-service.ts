@@ -5,7 +5,7 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { lacksWebProcess } from '../../../protocols/schema/function.ts';
+import { isServer, lacksWebProcess } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -47,6 +47,7 @@ import type {
   WriteVersions,
 } from './deploy-types.ts';
 import { type Verdict, verifyVersion } from './deploy-verification.ts';
+import { awaitedRunsOf } from './deploy-volumes.ts';
 import type { Draft } from './draft-types.ts';
 import { type EphemeralWarning, textOf } from './ephemeral-advice.ts';
 import { hookWarnings, profileWarnings, readHerokuFiles } from './heroku-files.ts';
@@ -57,6 +58,7 @@ import { withAdvice } from './unused-builds.ts';
 
 /** The maximum number of times that a request is prepared while other deployments keep changing the function. */
 const MAX_ROUNDS = 5;
+const NOT_LOADED = 'its handler failed to load';
 
 type Dependencies = CodeBuildDependencies &
   ProbeStepDependencies &
@@ -209,12 +211,16 @@ export class DeployService {
       ...('changes' in request ? [] : hookWarnings(files, task)),
     ];
     const base = baseOf(request, task.name, stateStore);
-    const repeats = base && this.#deps.isUnanswered?.(base.id);
+    const repeats = base && this.#deps.unanswered?.has(base.id);
     const guess = guessedServer(task, { guess: result.value.guess, ...(newImage && { newImage }) }, repeats);
     const finishProbe = guess && (await this.#beginProbe(task, guess, pending));
-    const released = await this.#release(task, pending, report);
+    const reportWaits: OnProgress = (progress) => {
+      const awaitedRuns = awaitedRunsOf(task, stateStore);
+      report({ ...progress, ...(awaitedRuns.length > 0 && { awaitedRuns }) });
+    };
+    const released = await this.#release(task, pending, reportWaits);
     if (!released.ok) return withHeadline(released.error, hints);
-    const verdict = await this.#verify(task, pending, report, finishProbe);
+    const verdict = await this.#verify(task, pending, reportWaits, finishProbe);
     // This also explains a server that fails because its release command's database is gone.
     hints.push(...(await this.ephemeralFiles(task)).map(textOf));
     if (!verdict.ok) {
@@ -346,6 +352,8 @@ export class DeployService {
     onProgress({ stage: 'verify', runId: null });
     const staged = task.id === previous?.id ? null : await this.#stage(task, pending);
     const verdict = staged?.ok === false ? staged : await verifyVersion(task, previous, this.#deps);
+    if (verdict.ok && !isServer(task) && verdict.value.verification !== 'skipped')
+      this.#deps.unanswered?.record(task.id, verdict.value.verification === 'failed' ? NOT_LOADED : null);
     if (!verdict.ok || verdict.value.verification !== 'loaded' || finishProbe === undefined) return verdict;
     const probed = await finishProbe();
     return probed.ok ? succeed({ ...verdict.value, probe: probed.value }) : probed;

@@ -71,6 +71,8 @@ export interface DeployProgress {
   readonly stage: 'inspect' | 'pull' | BuildStep['stage'] | 'release' | 'verify';
   /** The run of this stage. */
   readonly runId: string | null;
+  /** The runs of other versions that have the function's volume, and that must end first. */
+  readonly awaitedRuns?: readonly string[];
   /** The runs of build commands and release commands so far. A polling client may not have seen their stages. */
   readonly commandRuns?: readonly CommandRun[];
 }

@@ -1,7 +1,9 @@
 /** Decides which volumes a new version has. Unlike other settings, they stay until a request detaches them. Pure. */
 import { configOf, toSettings } from '../../../protocols/schema/function-config.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Run } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { formatMount, VOLUME_BYTES, type VolumeMount } from '../../../protocols/schema/volume.ts';
 import { formatBytes } from '../../base/lib/format.ts';
 import { pathProblem } from '../../worker/isolation/volume-paths.ts';
@@ -40,4 +42,25 @@ export function withVolumes(
       `this version keeps the volume ${volumes.join(', ')}; "fsched update ${task.name} --unset volume" detaches it`,
     ],
   });
+}
+
+interface RunTable {
+  activeRuns(): readonly Run[];
+  task(id: string): Task | undefined;
+}
+
+/** Returns the ids of the executing runs that keep a version from its volumes. */
+export function awaitedRunsOf(task: Task, table: RunTable): string[] {
+  const names = new Set(task.settings?.volumes?.map(({ name }) => name));
+  if (names.size === 0) return [];
+  const isRival = (other: Task | undefined): boolean =>
+    other?.settings?.volumes?.some(({ name }) => names.has(name)) === true &&
+    other.id !== task.id &&
+    tenantOf(other) === tenantOf(task);
+  return table
+    .activeRuns()
+    .filter(
+      ({ spec, state }) => state !== 'queued' && spec.purpose !== 'build' && isRival(table.task(spec.taskId)),
+    )
+    .map(({ spec }) => spec.id);
 }

@@ -36,9 +36,15 @@ const CommandRuns = Type.Optional(
 const presentCommandRuns = (runs: Deployed['commandRuns'] = []) =>
   runs.length > 0 && { command_runs: runs.map(({ stage, runId }) => ({ stage, run_id: runId })) };
 
-export const presentProgress = ({ stage, runId, commandRuns }: Progress): Static<typeof DeployProgress> => ({
+export const presentProgress = ({
+  stage,
+  runId,
+  commandRuns,
+  awaitedRuns,
+}: Progress): Static<typeof DeployProgress> => ({
   stage,
   run_id: runId,
+  ...(awaitedRuns && { awaited_runs: [...awaitedRuns] }),
   ...presentCommandRuns(commandRuns),
 });
 
@@ -170,6 +176,12 @@ export const DeployProgress = documented('DeployProgress', {
   properties: {
     stage: Type.Enum(['inspect', 'pull', 'resolve', 'install', 'build', 'release', 'verify']),
     run_id: nullable(text('The run of this stage. A build writes all its output to standard error.')),
+    awaited_runs: Type.Optional(
+      Type.Array(Type.String(), {
+        description:
+          "The runs that had the function's volume when this stage began. The stage waits for their end.",
+      }),
+    ),
     command_runs: CommandRuns,
   },
   examples: [{ stage: 'install', run_id: 'run123' }],

@@ -24,7 +24,7 @@ import type { Task } from '../../../../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { decode, encode } from '../../../../../protocols/wire/codec.ts';
 import { memberOf, peerId } from '../../../../support/builders/entities.ts';
-import { assignment, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 
 const SHARED: CallCache = { class: 'shared', ways: 10, mask: 0xffc0, enforcement: 'shared' };
 const OWN: CallCache = { class: 'guaranteed', ways: 4, mask: 0x3c, enforcement: 'enforced' };
@@ -334,6 +334,21 @@ test('an unanswered probe outlasts the statistics, and ends with a successful ca
   await a.unanswered.review();
   time.ms += 3_600_000;
   assert.equal(await unanswered(), undefined, 'after that success has expired');
+});
+
+test('an unanswered version counts as working after one of its runs has succeeded', async () => {
+  const { a, apply, activity } = setUp();
+  a.unanswered.record(f2.id, 'its handler failed to load');
+  for (const [id, taskId, purpose, state, isUnanswered] of [
+    ['earlier', f1.id, 'run', 'succeeded', true],
+    ['command', f2.id, 'exec', 'succeeded', true],
+    ['failed', f2.id, 'run', 'failed', true],
+    ['served', f2.id, 'run', 'succeeded', false],
+  ] as const) {
+    apply({ type: 'run-create', spec: spec(id, { taskId, purpose }), assignment: assignment() });
+    assert.ok(apply({ ...finish(id), state }).ok);
+    assert.equal((await activity.stats(f2)).unanswered !== undefined, isUnanswered, id);
+  }
 });
 
 test("the overview lists a function whose newest version is unanswered, within the caller's tenant", async () => {

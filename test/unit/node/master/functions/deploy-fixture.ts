@@ -97,12 +97,12 @@ export function setUp(t: TestContext) {
   };
   /** The versions that got `GET /`, with the number of runs before that. */
   const probed: { readonly version: number | undefined; readonly runs: number }[] = [];
-  const unanswered = new Set<string>();
+  const unanswered = new Map<string, string>();
   /** A server responds with the status in its variable STATUS. With 0, the request cannot be sent. */
   const probe = async (task: Task): Promise<Probe> => {
     const status = Number(configOf(task).environment?.STATUS ?? 200);
     const problem = status === 0 || status >= 500 ? `GET / returned ${status}` : null;
-    if (problem !== null) unanswered.add(task.id);
+    if (problem !== null) unanswered.set(task.id, problem);
     probed.push({ version: task.version, runs: [...stateStore.finishedRuns()].length });
     return {
       status: status || null,
@@ -134,7 +134,11 @@ export function setUp(t: TestContext) {
           );
         },
         probe,
-        isUnanswered: (id) => unanswered.has(id),
+        unanswered: {
+          has: (id) => unanswered.has(id),
+          record: (id, problem) =>
+            void (problem === null ? unanswered.delete(id) : unanswered.set(id, problem)),
+        },
         domains: () => Object.keys(platforms).map((node) => offerOf(node)),
         images: NO_IMAGES,
         imageKeeper: { pullOf: () => assert.fail(), store: () => assert.fail() },
@@ -234,6 +238,8 @@ export function setUp(t: TestContext) {
     faults,
     createMaster,
     probed,
+    unanswered,
+    loads,
     store,
   };
 }

@@ -12,7 +12,7 @@ import { verifyVersion } from '../../../../../node/master/functions/deploy-verif
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { imageVariant } from '../../../../support/builders/images.ts';
-import { TASK } from '../../cluster/state/fixtures.ts';
+import { assignment, spec, TASK } from '../../cluster/state/fixtures.ts';
 import { setUpStages } from './stages-fixture.ts';
 
 const DETECTED = { 'a.js': '', 'package.json': '{"scripts": {"start": "node a.js"}}' };
@@ -231,4 +231,29 @@ test('a master that stops during the request deploys nothing', async () => {
   const deps = { probe, load: async () => assert.fail(), stopped: AbortSignal.abort() };
   const finish = await beginProbe(SERVER, GUESS, { previous: undefined, secrets: [] }, deps);
   assert.equal((await finish()).ok, false);
+});
+
+test('a handler that goes live although it fails to load is unanswered, until a deploy loads it', async (t) => {
+  const { deploy, update, live, unanswered, loads } = setUp(t);
+  assert.deepEqual(await deploy(HANDLER, { environment: { LOAD: 'failed' } }), [1]);
+  assert.equal(unanswered.get(live().id), 'its handler failed to load');
+  await update({}, { verify: false });
+  assert.equal(unanswered.has(live().id), true, 'without a check');
+  delete loads.failed;
+  assert.deepEqual(await update({}), [1]);
+  assert.equal(unanswered.has(live().id), false);
+});
+
+test('the stages that need the volume name the runs that have it', async (t) => {
+  const { deploy, live, apply, script, functions, requestFor } = setUp(t);
+  const config = { volumes: ['data:data'], release: 'migrate' };
+  await deploy(HANDLER, config);
+  script.isManual = true;
+  apply({ type: 'run-create', spec: spec('dump', { taskId: live().id }), assignment: assignment() });
+  script.isManual = false;
+  const awaited = new Map<string, unknown>();
+  await functions.service.deploy(requestFor(HANDLER, config), ({ stage, awaitedRuns }) =>
+    awaited.set(stage, awaitedRuns),
+  );
+  assert.deepEqual(Object.fromEntries(awaited), { release: ['dump'], verify: ['dump'] });
 });

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { withVolumes } from '../../../../../node/master/functions/deploy-volumes.ts';
+import { awaitedRunsOf, withVolumes } from '../../../../../node/master/functions/deploy-volumes.ts';
+import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { mounting } from '../../../../support/builders/volumes.ts';
-import { TASK } from '../../cluster/state/fixtures.ts';
+import { assignment, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 
 const BARE = { ...handlerTask('f'), settings: {} };
 
@@ -32,4 +33,30 @@ test('a version that cannot have its volumes is refused', () => {
   ];
   for (const task of tasks)
     assert.equal(withVolumes(task, mounting(), false).ok, false, JSON.stringify(task.settings));
+});
+
+test("a version waits only for the executing runs of its tenant's other versions with the same volume", () => {
+  const { stateStore, apply } = stateWithTask();
+  apply({ type: 'tenant-put', tenant: { name: 'acme', weight: 1, limits: NO_LIMITS, createdAtMs: 1 } });
+  const next = mounting({ id: 'next' });
+  const others = [
+    mounting({ id: 'old' }),
+    mounting({ id: 'theirs', tenant: 'acme' }),
+    mounting({ id: 'apart' }, ['other:/data']),
+  ];
+  for (const task of [next, ...others]) {
+    assert.ok(apply({ type: 'task-create', task }).ok);
+    assert.ok(
+      apply({ type: 'run-create', spec: spec(task.id, { taskId: task.id }), assignment: assignment() }).ok,
+    );
+  }
+  apply({ type: 'run-create', spec: spec('queued', { taskId: 'old' }), assignment: null });
+  apply({
+    type: 'run-create',
+    spec: spec('build', { taskId: 'old', purpose: 'build' }),
+    assignment: assignment(),
+  });
+  assert.equal(stateStore.activeRuns().length, 6);
+  assert.deepEqual(awaitedRunsOf(next, stateStore), ['old']);
+  assert.deepEqual(awaitedRunsOf(BARE, stateStore), []);
 });
