@@ -132,13 +132,16 @@ export function sizeBytes(flag: string, value: string): number {
  * Parses a duration, or throws a usage error that names the flag. A unit is required, because REST uses seconds and
  * node options use milliseconds, so a bare 30 would be ambiguous.
  */
-export function durationMs(flag: string, value: string): number {
+export function durationMs(flag: string, value: string, maxMs = 7 * 86_400_000): number {
   if (readNumber(value).ok) throw usage(flag, `missing unit: use ${value}s or ${value}ms`);
-  const parsed = parseDuration(1, 7 * 86_400_000)(value);
+  const parsed = parseDuration(1, maxMs)(value);
   if (!parsed.ok) throw usage(flag, parsed.error);
   warnIfAmbiguous(flag, 'TIME', value, parsed.value);
   return parsed.value;
 }
+
+/** Like `durationMs`, for an age or a retention time, which may be years. */
+export const ageMs = (flag: string, value: string): number => durationMs(flag, value, 3650 * 86_400_000);
 
 /** Like `durationMs`, in the seconds that REST uses. */
 export const durationSeconds = (flag: string, value: string): number => durationMs(flag, value) / 1000;

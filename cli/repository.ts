@@ -7,7 +7,7 @@ import {
   type RepositoryCredentials,
 } from '../protocols/schema/backup-plan.ts';
 import { isValid } from '../protocols/schema/check.ts';
-import { durationMs } from './api-command.ts';
+import { ageMs } from './api-command.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { readPassword } from './secrets.ts';
 
@@ -20,7 +20,7 @@ export const AT_OPTION = [
 ] as const;
 
 export function timeOf(text: string): number {
-  if (!/^\d{4}-/.test(text)) return Date.now() - durationMs('--at', text);
+  if (!/^\d{4}-/.test(text)) return Date.now() - ageMs('--at', text);
   // Without a zone, the user and the node may mean different times.
   const [, day] = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)$/.exec(text) ?? [];
   const atMs = Date.parse(text);

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { AuditTrail } from '../../client/index.ts';
-import { type ApiFlags, durationMs, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
+import { type ApiFlags, ageMs, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
 import { formatMoment } from '../format.ts';
 import { firstOf, nodeNames, truncationNote } from '../lookup.ts';
 import { show } from '../output.ts';
@@ -49,4 +49,4 @@ async function showAudit(flags: AuditFlags): Promise<void> {
 
 /** Converts an age to a timestamp. A timestamp is passed on for the node to validate. */
 const timestampOf = (since: string): string =>
-  /^\d{4}-/.test(since) ? since : new Date(Date.now() - durationMs('--since', since)).toISOString();
+  /^\d{4}-/.test(since) ? since : new Date(Date.now() - ageMs('--since', since)).toISOString();

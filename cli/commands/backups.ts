@@ -4,7 +4,7 @@ import type { Environment } from '../../node/daemon/config/config.ts';
 import { DEFAULT_BACKUP_CRON, isInBucket } from '../../protocols/schema/backup-plan.ts';
 import { labelOf } from '../../protocols/schema/volume-advice.ts';
 import type { ApiClient } from '../api-client.ts';
-import { type ApiFlags, durationSeconds, makeClient, withApiOptions } from '../api-command.ts';
+import { type ApiFlags, ageMs, makeClient, withApiOptions } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatMoment } from '../format.ts';
 import { note, show, showProgress } from '../output.ts';
@@ -79,7 +79,7 @@ async function setUp(repository: string, flags: SetupFlags, environment: Environ
     ...credentials,
     ...(cron !== undefined && { cron }),
     ...(timezone !== undefined && { timezone }),
-    ...(keep !== undefined && { keep_seconds: Math.ceil(durationSeconds('--keep', keep)) }),
+    ...(keep !== undefined && { keep_seconds: Math.ceil(ageMs('--keep', keep) / 1000) }),
   };
   await throughElections(() => makeClient(flags).put('/backups/plan', { body }));
   note('keep the password outside this cluster: nothing can be restored without it');

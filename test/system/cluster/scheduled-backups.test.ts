@@ -86,7 +86,8 @@ for (const command of [[], AS_USER]) {
 
     await t.test('hold one moment of a function that keeps running', async () => {
       const before = await instances();
-      assert.equal((await user.json('backups', 'setup', repository, ...password)).state, 'waiting');
+      const plan = await user.json('backups', 'setup', repository, ...password, '--keep', '90d');
+      assert.partialDeepStrictEqual(plan, { state: 'waiting', keep_seconds: 90 * 86_400 });
       assert.deepEqual(await instances(), before);
       first = await restoredNumber();
       await user.ok('backups', 'now');

@@ -33,8 +33,8 @@ test('a repository is a directory or a bucket with its host, and no other addres
 });
 
 test('a time has a zone, or is an age', (t) => {
-  t.mock.method(Date, 'now', () => 3 * 86_400_000);
-  assert.equal(timeOf('2d'), 86_400_000);
+  t.mock.method(Date, 'now', () => 91 * 86_400_000);
+  assert.equal(timeOf('90d'), 86_400_000);
   assert.equal(timeOf('1970-01-01T02:00+01:00'), 3_600_000);
   assert.equal(timeOf('1970-01-01 00:00:01Z'), 1000);
   for (const text of ['2026-01-01', '2026-01-01T03:00:00', '2026-02-31T03:00Z', '2026-13-01T03:00Z'])

@@ -236,14 +236,14 @@ describe('fsched token', () => {
 
 test('fsched audit lists callers and actions since the given time', async () => {
   const answers: Answers = { 'GET /audit': [200, audit] };
-  const { stdout, seen } = await fsched(['audit', '--since', '24h', '--limit', '5'], answers);
+  const { stdout, seen } = await fsched(['audit', '--since', '30d', '--limit', '5'], answers);
   assert.match(stdout, /TIME +CALLER +NODE +ACTION +TARGET/);
   assert.match(stdout, /2025-01-31 \d\d:\d\d +somebody/);
   for (const line of stdout.split('\n')) assert.ok(displayWidth(line) <= 80, line);
   const query = new URL(seen[0]?.request.split(' ')[1] ?? '', 'http://x').searchParams;
   assert.equal(query.get('limit'), '5');
   const ago = Date.now() - Date.parse(query.get('since') ?? '');
-  assert.ok(ago >= 86_400_000 && ago < 86_400_000 + 600_000);
+  assert.ok(ago >= 30 * 86_400_000 && ago < 30 * 86_400_000 + 600_000);
   const exact = await fsched(['audit', '--since', '2025-01-31T12:00:00Z', '--json'], answers);
   assert.match(exact.seen[0]?.request ?? '', /since=2025-01-31T12%3A00%3A00Z/);
   assert.deepEqual(JSON.parse(exact.stdout), audit);
