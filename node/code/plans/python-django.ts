@@ -34,20 +34,27 @@ async function collectstaticOf(project: Project, root: string): Promise<Choice |
 export const djangoBuild = async (project: Project): Promise<Choice | undefined> =>
   project.has('manage.py') ? collectstaticOf(project, '.') : undefined;
 
+async function settingsWith(project: Project, pattern: RegExp): Promise<string | undefined> {
+  const paths = project.paths.filter((each) => SETTINGS.test(each) && !/test/.test(each));
+  for (const path of paths.slice(0, MAX_FILES)) if (pattern.test(await project.text(path))) return path;
+  return undefined;
+}
+
 /**
  * Returns the build step that makes Django serve its static files. Its development server does that, but gunicorn does
  * not, so projects rely on a proxy or on WhiteNoise.
  */
 export async function staticFilesBuild(project: Project): Promise<string | undefined> {
   const code =
-    'MIDDLEWARE = [\\"whitenoise.middleware.WhiteNoiseMiddleware\\", *MIDDLEWARE]; WHITENOISE_USE_FINDERS = True';
-  for (const path of project.paths
-    .filter((each) => SETTINGS.test(each) && !/test/.test(each))
-    .slice(0, MAX_FILES))
-    if (/^MIDDLEWARE\b/m.test(await project.text(path)))
-      return `pip install whitenoise && printf "\\n${code}\\n" >> ${path}`;
-  return undefined;
+    'MIDDLEWARE = [\\"whitenoise.middleware.WhiteNoiseMiddleware\\", *globals().get(\\"MIDDLEWARE\\", [])]; WHITENOISE_USE_FINDERS = True';
+  const path =
+    (await settingsWith(project, /^MIDDLEWARE\b/m)) ?? (await settingsWith(project, /^STATIC_URL\b/m));
+  return path && `pip install whitenoise && printf "\\n${code}\\n" >> ${path}`;
 }
+
+/** Without a database, `manage.py migrate` fails. */
+export const hasDatabase = async (project: Project): Promise<boolean> =>
+  (await settingsWith(project, /^[ \t]*DATABASES\b/m)) !== undefined;
 
 /** The request before the switch sees only the front page, which may need no static files. */
 async function adminNotes(project: Project, { installed }: Packages): Promise<string[]> {

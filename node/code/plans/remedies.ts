@@ -10,7 +10,7 @@ import { GO_RULES } from './go-remedies.ts';
 import { buildScriptOf } from './node.ts';
 import { managerOf } from './node-install.ts';
 import { migrationScriptOf } from './node-notes.ts';
-import { isOfFlask, staticFilesBuild } from './python-django.ts';
+import { hasDatabase, isOfFlask, staticFilesBuild } from './python-django.ts';
 import { type Attempt, chain, LACKS_PAGES, type Remedy, type Rule } from './remedy.ts';
 import { within } from './shell-commands.ts';
 import { USAGE_RULES } from './usage-remedies.ts';
@@ -194,7 +194,9 @@ export async function remediesFor(attempt: Attempt): Promise<Remedy[]> {
   for (const rule of RULES) remedies.push(...[(await rule(attempt)) ?? []].flat());
   // A page that needs no table hides that Django's are missing.
   const tables =
-    attempt.output.includes('front page') && (await migrations({ ...attempt, output: 'no such table' }));
+    attempt.output.includes('front page') &&
+    (await hasDatabase(attempt.project)) &&
+    (await migrations({ ...attempt, output: 'no such table' }));
   const flags = tables ? tables.flags : undefined;
   return flags?.join().includes('manage.py') ? remedies.map((each) => ({ flags, ...each })) : remedies;
 }

@@ -224,8 +224,14 @@ test("missing pages lead to the front end's build, or to WhiteNoise", async () =
     String((await remedy(output, django))?.build),
     /^B && pip install whitenoise && .* >> a\/settings\/base\.py$/,
   );
-  assert.equal((await remedy(output, { ...django, 'manage.py': '' }))?.flags?.[0], '--release');
+  const managed = { ...django, 'manage.py': '' };
+  assert.equal((await remedy(output, managed))?.flags, undefined, 'it has no database to migrate');
+  const stored = { ...managed, 'a/settings/db.py': 'DATABASES = {}' };
+  assert.equal((await remedy(output, stored))?.flags?.[0], '--release');
   assert.equal(await remedy('GET / returned 404', django), undefined);
+  const bare = { 'a/settings/a.py': 'STATIC_URL = "/s/"' };
+  assert.match(String((await remedy(output, bare))?.build), /a\.py$/);
+  assert.match(String((await remedy(output, { ...bare, ...django }))?.build), /base\.py$/);
 });
 
 test('a module that needs a newer Go gets it', async () => {
