@@ -7,9 +7,11 @@ import { FunctionUser } from '../support/function-user.ts';
 import { Postgres, WITHOUT_POSTGRES } from '../support/postgres.ts';
 import { startRedis, WITHOUT_REDIS } from '../support/redis.ts';
 
-const JOBS = 200;
+/** The jobs that are queued before the second deploy, and in all. That deploy waits while the workers are replaced. */
+const EARLY_JOBS = 200;
+const JOBS = 260;
 
-/** Each project has a route that queues the jobs, and a worker that records each start and end in PostgreSQL. */
+/** Each project has a route that queues the posted jobs, and a worker that records each start and end in PostgreSQL. */
 const PROJECTS = {
   celery: {
     'requirements.txt': 'Django\ncelery[redis]\ngunicorn\npsycopg[binary]\ndj-database-url',
@@ -24,10 +26,11 @@ SECRET_KEY, ALLOWED_HOSTS, ROOT_URLCONF = "k", ["*"], "shop.urls"
 INSTALLED_APPS = ["django.contrib.contenttypes"]
 DATABASES = {"default": dj_database_url.config()}`,
     'shop/wsgi.py': 'from django.core.wsgi import get_wsgi_application\napplication = get_wsgi_application()',
-    'shop/urls.py': `from django.http import JsonResponse
+    'shop/urls.py': `import json
+from django.http import JsonResponse
 from django.urls import path
 from .tasks import job
-urlpatterns = [path("", lambda request: JsonResponse({"queued": len([job.delay(n) for n in range(${JOBS})])})),
+urlpatterns = [path("", lambda request: JsonResponse({"queued": len([job.delay(n) for n in json.loads(request.body or "[]")])})),
                path("up", lambda request: JsonResponse({}))]`,
     'shop/tasks.py': `import os, time
 from celery import Celery
@@ -47,10 +50,11 @@ def job(n):
     'package.json': '{"type": "module", "dependencies": {"bullmq": "5", "pg": "8"}}',
     Procfile: 'web: node web.js\nworker: node worker.js',
     'web.js': `import { createServer } from 'node:http';
+import { text } from 'node:stream/consumers';
 import { Queue } from 'bullmq';
 const queue = new Queue('jobs', { connection: { url: process.env.REDIS_URL } });
 createServer(async (request, response) => {
-  const jobs = Array.from({ length: request.url === '/' ? ${JOBS} : 0 }, (_, n) => ({ name: 'job', data: { n } }));
+  const jobs = JSON.parse((await text(request)) || '[]').map((n) => ({ name: 'job', data: { n } }));
   response.end(JSON.stringify({ queued: (await queue.addBulk(jobs)).length }));
 }).listen(process.env.PORT, '127.0.0.1');`,
     'worker.js': `import { setTimeout } from 'node:timers/promises';
@@ -88,12 +92,18 @@ for (const [name, files] of Object.entries(PROJECTS))
       `REDIS_URL=${redis.url}`,
     ];
     const deploy = () => user.ok('deploy', 'shop', '--scale', 'worker=3', '--health-path', '/up', ...flags);
+    const numbers = Array.from({ length: JOBS }, (_, n) => n);
+    const queue = async (jobs: number[]) =>
+      assert.deepEqual(JSON.parse(await user.ok('invoke', 'shop', JSON.stringify(jobs))), {
+        queued: jobs.length,
+      });
     await deploy();
-    assert.deepEqual(JSON.parse(await user.ok('invoke', 'shop', '{}')), { queued: JOBS });
+    await queue(numbers.slice(0, EARLY_JOBS));
     await eventually('the first jobs', async () => (await ended(1)) >= 10);
 
     user.write({ 'shop/changed': '' });
     await deploy();
+    await queue(numbers.slice(EARLY_JOBS));
     await eventually('jobs on the new version', async () => (await ended(2)) >= 10);
     await (await cluster.master()).kill('SIGKILL');
     assert.ok((await count('distinct n', "step = 'end'")) < JOBS, 'the jobs ended before the node did');
