@@ -18,6 +18,7 @@ test('a repository is a directory or a bucket with its host, and no other addres
     secret_access_key: 'key',
     region: 'eu',
   });
+  assert.ok(!('region' in (await read(BUCKET, { ...KEYS, AWS_REGION: '' })).credentials));
   for (const other of [
     '',
     's3://backups/a',

@@ -61,7 +61,8 @@ test('a restore replaces a volume only by force, and takes the backup of the giv
   const at = formatIso(clock.nowMs());
   await backUp('v2');
   assert.equal((await restore({})).status, 409);
-  assert.equal((await restore({ at: 'yesterday', force: true })).status, 400);
+  for (const bad of ['yesterday', '2016-12-31T23:59:60Z'])
+    assert.equal((await restore({ at: bad, force: true })).status, 400, bad);
   assert.equal((await restore({ at, force: true })).json.backup_finished_at, at);
   assert.deepEqual(world.imported, ['default/data: data v1']);
 });

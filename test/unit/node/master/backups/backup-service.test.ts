@@ -4,7 +4,7 @@ import { MAX_UNCHECKED, TICK_MS } from '../../../../../node/master/backups/backu
 import { SUSPECT } from '../../../../../node/master/backups/plan.ts';
 import { PlanStore } from '../../../../../node/master/backups/plan-store.ts';
 import { copyLimitMs, joinProblems } from '../../../../../node/master/backups/take-backup.ts';
-import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { conflict, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aPlan } from '../../../../support/builders/backups.ts';
 import { unexpected } from '../../../../support/builders/calls.ts';
 import { aVolume, mounting, putVolume } from '../../../../support/builders/volumes.ts';
@@ -379,4 +379,47 @@ test("a volume's own health says that the last backup lacks it", async () => {
   await backUp();
   await backups.turnOff();
   assert.equal(await warning(), null);
+});
+
+test("a deploy that mounts another volume, or another tenant's namesake, does not fail a backup", async () => {
+  const { setUp, addVolume, repository, apply, plan } = backupCluster();
+  addVolume({ name: 'other' });
+  addVolume({ id: 'v2', tenant: 'acme' });
+  repository.before.saveStream = () => {
+    delete repository.before.saveStream;
+    assert.ok(apply({ type: 'task-create', task: mounting({ id: 'new' }) }).ok);
+  };
+  await setUp();
+  assert.equal(plan().problem, null);
+});
+
+test('only a schedule that another cluster has set up is paused', async () => {
+  const { setUp, backups, plans, world } = backupCluster();
+  assert.equal(backups.isPaused, false);
+  await setUp();
+  assert.equal(backups.isPaused, false);
+  world.clusterId = 'restored';
+  assert.equal(backups.isPaused, true);
+  await plans.change((plan) => ({ ...plan, cron: null }));
+  assert.equal(backups.isPaused, false);
+});
+
+test('a password that cannot be decrypted opens no repository, and the error has the remedy', async (t) => {
+  const { setUp, plans, secretService, connections } = backupCluster();
+  await setUp();
+  connections.length = 0;
+  t.mock.method(secretService, 'open', () => conflict('no such key'));
+  assert.match(JSON.stringify(plans.connect({ isBackground: false })), /\(no such key\): set them up again/);
+  assert.deepEqual(connections, []);
+});
+
+test("a node's own reason for not copying a volume is reported", async (t) => {
+  const { setUp, addVolume, service, plan } = backupCluster();
+  addVolume();
+  t.mock.method(service, 'open', () => ({
+    ask: async () => conflict('the disk is full'),
+    [Symbol.dispose]() {},
+  }));
+  await setUp();
+  assert.match(plan().problem ?? '', /the volume data was not saved \(the disk is full\)/);
 });

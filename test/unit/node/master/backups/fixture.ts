@@ -98,6 +98,7 @@ export function backupCluster(level?: number) {
     repository,
     world,
     connections,
+    secretService: common.secretService,
     plans,
     restores,
     backups,

@@ -224,3 +224,13 @@ test('a second attempt does not replace a volume that was imported during the fi
   assert.match(problemOf(await restore()), /replaced meanwhile/);
   assert.equal(world.imported.length, 1);
 });
+
+test('a missing backup is reported with the time that was asked for', async () => {
+  const { setUp, restores } = backupCluster();
+  await setUp();
+  const request = { tenant: 'default', name: 'data', target: 'data', force: false };
+  const errorAt = async (atMs: number | undefined) =>
+    JSON.stringify(await restores.restore({ ...request, atMs }));
+  assert.match(await errorAt(undefined), /no backup of the volume data; see/);
+  assert.match(await errorAt(0), /no backup of the volume data that was finished by 1970-01-01T/);
+});

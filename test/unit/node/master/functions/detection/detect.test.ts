@@ -1,8 +1,14 @@
 /** What a new function starts, if its project offers several candidates. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { flagsOf } from '../../../../../../node/master/functions/detection/candidate.ts';
-import { guessOf, listCandidates } from '../../../../../../node/master/functions/detection/explain.ts';
+import { type Candidate, flagsOf } from '../../../../../../node/master/functions/detection/candidate.ts';
+import { detect } from '../../../../../../node/master/functions/detection/detect.ts';
+import {
+  choiceNotes,
+  guessOf,
+  listCandidates,
+} from '../../../../../../node/master/functions/detection/explain.ts';
+import { MAX_PROCFILE_BYTES } from '../../../../../../node/master/functions/procfile.ts';
 import type { FunctionConfig } from '../../../../../../protocols/schema/function-config.ts';
 import { detectIn } from '../../../../../support/detection.ts';
 import { memoryFiles } from '../../../../../support/memory-files.ts';
@@ -385,4 +391,56 @@ test('an offered Python script changes no choice', async () => {
       await choiceOf({ LICENSE: '', ...files, ...script }),
       await choiceOf({ LICENSE: '', ...files, 'tool.py': '' }),
     );
+});
+
+test('a Procfile that is too large is refused, and not read in part', async () => {
+  const Procfile = `${DECLARED.Procfile}\n#`.padEnd(MAX_PROCFILE_BYTES, '#');
+  assert.equal(await choiceOf({ ...DECLARED, Procfile }), await choiceOf(DECLARED));
+  assert.match(
+    await choiceOf({ ...DECLARED, Procfile: `${Procfile}#` }),
+    /^refused: Procfile exceeds 64 KiB/,
+  );
+});
+
+test('a Procfile that only the build has written is not read', async () => {
+  const files = memoryFiles({ ...NODE, Procfile: 'release: ./migrate\nweb: node other.js' });
+  const found = await detect(files, {}, { revision: 4, overrides: {}, stage: 'built' });
+  assert.ok(found.ok);
+  assert.deepEqual([found.value.config.serve, found.value.config.release], ['npm start', undefined]);
+});
+
+test('a doubtful handler is not tried beside a server that could be meant', async () => {
+  const script = { 'js/form.js': 'export function submitHandler(event) { event.preventDefault(); }' };
+  assert.equal(await choiceOf(script), '--handler js/form.js:submitHandler');
+  assert.equal(await choiceOf({ ...script, ...FLASK }), await choiceOf(FLASK));
+});
+
+test("a refusal offers the Dockerfile first, then its steps, and then the source's candidates", async () => {
+  const Dockerfile = 'FROM python:3\nCOPY . .\nCMD ["python", "run.py"]';
+  const refusal = await choiceOf({ ...NODE, ...FLASK, ...GO, 'run.py': '', Dockerfile });
+  assert.match(refusal, /^refused: .*--dockerfile Dockerfile.*python run\.py.*npm start/s);
+});
+
+test('a kept start names the usual one only if that is beyond doubt', () => {
+  const server = (serve: string, more = {}): Candidate => ({
+    kind: 'server',
+    evidence: 'convention',
+    source: serve,
+    settings: { serve },
+    ...more,
+  });
+  const kept = server('a', { evidence: 'previous' });
+  assert.deepEqual(choiceNotes(kept, [], server('b')), [
+    'the function keeps --serve a; to change that, add --serve b (b)',
+  ]);
+  for (const usual of [undefined, server('a'), server('b', { doubt: 'why' }), server('b', { kind: 'image' })])
+    assert.deepEqual(choiceNotes(kept, [], usual), []);
+});
+
+test("a given build replaces that of a server that may be chosen, but not a doubtful one's", async () => {
+  const files = { Procfile: 'worker: sleep 1', ...GO };
+  const buildsOf = async (config: FunctionConfig) =>
+    (await detected(files, config)).candidates.find(({ doubt }) => doubt !== undefined)?.builds;
+  assert.deepEqual((await detected(GO, { build: 'make' })).candidates[0]?.builds, []);
+  assert.match(JSON.stringify(await buildsOf({ scale: { worker: 1 }, build: 'make' })), /go build/);
 });

@@ -13,6 +13,7 @@ const START = { 'package.json': '{"scripts": {"start": "node server.js"}}' };
 const NODE = { ...START, 'server.js': 'app.listen(3000)' };
 const MAIN = { 'server.js': 'app.listen(3000)', 'package.json': '{}' };
 const FLASK = { 'shop/app.py': 'app = Flask(__name__)\n', 'requirements.txt': 'gunicorn' };
+const GO = { 'go.mod': 'module shop', 'main.go': 'package main\nfunc main() {}' };
 const HANDLER = { 'index.js': 'exports.handler = async (event) => 1;' };
 const FORM = { 'form.js': 'export async function submitHandler(event) {}' };
 const PROCFILE = { Procfile: 'web: node web.js', 'web.js': 'app.listen(1)' };
@@ -167,4 +168,11 @@ test("a command that was copied from the Dockerfile's does not change with that 
   const running = (argument: string) => ({ ...MAIN, Dockerfile: `FROM a\nCMD node server.js ${argument}` });
   const { start } = await after(t, [[running('a'), { serve: 'node server.js a' }], [running('b')]]);
   assert.equal(start, 'node server.js a');
+});
+
+test('a server whose application is gone does not move to one of several others', async (t) => {
+  const app = FLASK['shop/app.py'];
+  const moved = { 'requirements.txt': 'gunicorn', 'blog/app.py': app };
+  assert.match(String((await after(t, [[FLASK], [moved]])).start), / blog\.app:app$/);
+  assert.equal((await after(t, [[FLASK], [{ ...moved, ...GO }]])).start, 'BAD_REQUEST');
 });
