@@ -187,6 +187,8 @@ class Resctrl(unittest.TestCase):
             group, root_masks = group_of(find_process("in-partition")), masks_of(ROOT)
             shell(f"kill -KILL {main_pid()} && systemctl stop fsched")
         self.addCleanup(start_node)
+        # The node would load its recent functions again, and they would need ways during the next tests.
+        Path("/var/lib/fsched/node/recent-functions.json").unlink(missing_ok=True)
         self.assertNotEqual(group, ROOT)
         self.assertNotEqual(root_masks, UNPARTITIONED)
         self.assertEqual([groups(), masks_of(ROOT)], [[ROOT], UNPARTITIONED])
