@@ -10,7 +10,7 @@
 
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { mkdtempDisposable, readdir, writeFile } from 'node:fs/promises';
+import { mkdtempDisposable, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs, promisify } from 'node:util';
@@ -20,6 +20,7 @@ import { MockS3 } from '../../support/mock-s3.ts';
 import { startAny } from './any-daemon.ts';
 import { deployBackground } from './background.ts';
 import { build, checkOut } from './checkout.ts';
+import { pack } from './fixture.ts';
 import { listInterface } from './interface.ts';
 import { deployServices, serviceFlags, untilInBucket } from './services.ts';
 import { deployVolumes } from './volumes.ts';
@@ -107,10 +108,5 @@ if (values.backup)
 // A graceful stop would remove the record of the handler's instance.
 await node.kill(values.handler ? 'SIGKILL' : 'SIGTERM');
 
-const stored =
-  /^(log|log\.mark|.*-key|join-token|backup|function-logs|volumes|(recent-functions|recorded)\.json)$/;
 // Without the local copies, the files can only come from the S3 store.
-const names = (await readdir(node.dataDir)).filter(
-  (name) => stored.test(name) || (name === 'blobs' && !bucket),
-);
-await run('tar', ['-czf', `${target}.tar.gz`, '--exclude=LOG*', '-C', node.dataDir, ...names]);
+pack(commit, node.dataDir, bucket ? [] : ['blobs']);

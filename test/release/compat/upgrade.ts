@@ -15,6 +15,7 @@ import { expand } from '../../suites.ts';
 import { buildRelease, ROOT } from './checkout.ts';
 
 const COMMITS = {
+  FSCHED_0_6: '92d7a418',
   FSCHED_0_5_1: '580e13bd',
   FSCHED_0_5: '98d3eb2c',
   FSCHED_0_4: '4082e716',

@@ -14,13 +14,14 @@ import { TestCluster } from '../../support/daemon-process.ts';
 import { useDummyKeys } from '../../support/dummy-aws-keys.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { MockS3 } from '../../support/mock-s3.ts';
+import { NO_SERVER_SANDBOX } from '../../support/server-sandbox.ts';
 
 test('every route, field, flag, config key, metric and client export of earlier releases still exists', async (t) => {
   useDummyKeys(t);
   using bucket = await MockS3.start();
   await using cluster = await TestCluster.of(1, serviceFlags(bucket));
   const node = cluster.first;
-  // Some metrics have labels only with an S3 store, and after a benchmark, a run, a direct call and a failed event.
+  // Some metrics have labels only with an S3 store, a volume, a benchmark, a run, a direct call and a failed event.
   await untilInBucket(node);
   const task_id = await node.upload('sample.sh', 'true', { command: 'sh' });
   await node.post('/controller/task/benchmark', {
@@ -32,7 +33,7 @@ test('every route, field, flag, config key, metric and client export of earlier 
   await node.post('/submit?wait=120', { function_name: 'sample', parameters: { input_size: 1 } });
   using user = new FunctionUser(node);
   user.write({ 'echo.py': 'def handler(event):\n    return event\n' });
-  await user.ok('deploy', 'echo.py');
+  await user.ok('deploy', 'echo.py', ...(NO_SERVER_SANDBOX ? [] : ['--volume', 'data:/data:16M']));
   await node.post('/functions/echo/invoke', {});
   await deployBackground(node);
   const current = new Set(await listInterface(ROOT, node));
@@ -45,12 +46,14 @@ test('every route, field, flag, config key, metric and client export of earlier 
     '4082e716',
     '98d3eb2c',
     '580e13bd',
+    '92d7a418',
   ];
   const missing = releases.flatMap((release) =>
     readFileSync(join(ROOT, `test/release/compat/fixtures/${release}.txt`), 'utf8')
       .trimEnd()
       .split('\n')
       .filter((item) => !current.has(item))
+      .filter((item) => !(NO_SERVER_SANDBOX && /^metric fsched_volume_\w+\{/.test(item)))
       .map((item) => `${release}: ${item}`),
   );
   assert.ok(missing.length === 0, `missing:\n${missing.join('\n')}`);
