@@ -409,7 +409,10 @@ test('a password that cannot be decrypted opens no repository, and the error has
   await setUp();
   connections.length = 0;
   t.mock.method(secretService, 'open', () => conflict('no such key'));
-  assert.match(JSON.stringify(plans.connect({ isBackground: false })), /\(no such key\): set them up again/);
+  assert.match(
+    JSON.stringify(plans.connect({ isBackground: false, signal: t.signal })),
+    /\(no such key\): set them up again/,
+  );
   assert.deepEqual(connections, []);
 });
 

@@ -225,10 +225,10 @@ test('a second attempt does not replace a volume that was imported during the fi
   assert.equal(world.imported.length, 1);
 });
 
-test('a missing backup is reported with the time that was asked for', async () => {
+test('a missing backup is reported with the time that was asked for', async (t) => {
   const { setUp, restores } = backupCluster();
   await setUp();
-  const request = { tenant: 'default', name: 'data', target: 'data', force: false };
+  const request = { tenant: 'default', name: 'data', target: 'data', force: false, signal: t.signal };
   const errorAt = async (atMs: number | undefined) =>
     JSON.stringify(await restores.restore({ ...request, atMs }));
   assert.match(await errorAt(undefined), /no backup of the volume data; see/);
