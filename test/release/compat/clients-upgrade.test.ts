@@ -71,13 +71,13 @@ test('the CLIs of earlier releases work with an upgraded cluster', async (t) => 
       await ok(`schedule add ${name} ${name} --cron @daily`);
       assert.ok((await ok('schedule list')).includes(name));
       for (const line of ['members', 'tenants', 'token list', 'audit']) await ok(line);
+      const before = await user.json('backup', `${name}.before`);
       const saved = JSON.parse(await ok(`backup ${name}.backup --json`));
       const restored = await user.json('restore', `${name}.backup`, '--data-dir', `${name}-restored`);
       const current = await user.json('backup', `${name}.current`);
-      assert.deepEqual(
-        [restored.tasks, restored.files, restored.term],
-        [current.tasks, current.files, current.term],
-      );
+      // The master may store a model, which is a file, between two backups.
+      const { files } = restored.files === before.files ? before : current;
+      assert.deepEqual([restored.tasks, restored.files, restored.term], [current.tasks, files, current.term]);
       // From 0.2.0, a release verifies a backup of a later level without decoding it, and refuses to restore it.
       const level = FEATURE_LEVELS.get(program);
       if (level !== undefined) {
@@ -85,7 +85,7 @@ test('the CLIs of earlier releases work with an upgraded cluster', async (t) => 
         const restoring = ok(`restore ${name}.backup --data-dir ${name}-own --json`);
         if (level < SUPPORTED_LEVEL) return assert.rejects(restoring, /needs feature level/);
         const own = JSON.parse(await restoring);
-        return assert.deepEqual([own.tasks, own.files], [current.tasks, current.files]);
+        return assert.deepEqual([own.tasks, own.files], [current.tasks, files]);
       }
       assert.deepEqual([saved.tasks, saved.runs, saved.withoutFile], [restored.tasks, restored.runs, []]);
       // An earlier release can read only part of the backup, so it must refuse to start a cluster from the restored
