@@ -10,7 +10,7 @@ import { whole } from './fields.ts';
  */
 export const BASE_LEVEL = 1;
 /** The highest level that this build supports. */
-export const SUPPORTED_LEVEL = 8;
+export const SUPPORTED_LEVEL = 9;
 
 export const FeatureLevel = whole({ minimum: BASE_LEVEL, maximum: 0xffff });
 
@@ -89,6 +89,11 @@ export const FEATURES = {
   scheduledCommands: { level: 8, title: 'scheduled commands' },
   notifications: { level: 8, title: 'webhooks for problems and heartbeats' },
   certificates: { level: 8, title: 'automatic certificates' },
+  restoredClusters: { level: 9, title: 'rehearsals, and node options in backups' },
+  volumeGroups: { level: 9, title: "backups of a function's volumes as of one moment" },
+  tenantReferences: { level: 9, title: 'permissions that end with the tenant that they name' },
+  memberAddresses: { level: 9, title: 'lists of all addresses of a member' },
+  answeredStarts: { level: 9, title: 'records of the detected start that last answered' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 
