@@ -19,9 +19,6 @@ import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { StorageParts } from './storage.ts';
 
-/** What gossip can carry. */
-const MAX_WARNING_LENGTH = 1024;
-
 export function openVolumes(context: Context, parts: StorageParts & ClusterParts, topology: Topology) {
   const { config, stack, clock, ports, log, health } = context;
   const { stateStore, executor, reserve, mesh } = parts;
@@ -94,7 +91,7 @@ export function openVolumes(context: Context, parts: StorageParts & ClusterParts
     if (leftover === undefined) return null;
     const namesake = stateStore.volumes.named(leftover);
     const place = namesake && (stateStore.member(namesake.node) ? 'present' : 'stranded');
-    return leftoverWarning(leftover, place ?? 'none').slice(0, MAX_WARNING_LENGTH);
+    return leftoverWarning(leftover, place ?? 'none');
   });
   const start = async (): Promise<void> => {
     await store.start();

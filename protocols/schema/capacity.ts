@@ -110,6 +110,9 @@ export const NodeEnforcement = oneOf(['enforced', 'emulated', 'unenforced'], {
 });
 export type NodeEnforcement = Value<typeof NodeEnforcement>;
 
+export const MAX_TROUBLES = 16;
+export const MAX_TROUBLE_LENGTH = 1024;
+
 /** The fields that describe a node's hardware, load and capabilities. */
 export const machine = {
   version: name(64, { description: 'fsched version.' }),
@@ -128,7 +131,7 @@ export const machine = {
   takesRuns: Type.Boolean({
     description: 'Whether the node accepts runs. If not, its health warnings give the reason.',
   }),
-  troubles: listOf(sentence({ maxLength: 1024 }), 16, {
+  troubles: listOf(sentence({ maxLength: MAX_TROUBLE_LENGTH }), MAX_TROUBLES, {
     description: "Health warnings that need an operator's attention.",
   }),
 };

@@ -39,7 +39,7 @@ export type ServedName = Value<typeof ServedName>;
 
 const Issued = Type.Object({
   /** In PEM, with the intermediate certificates. */
-  chain: sentence({ maxLength: MAX_CHAIN_LENGTH }),
+  chain: Type.String({ maxLength: MAX_CHAIN_LENGTH }),
   validFromMs: moment(),
   validToMs: moment(),
 });

@@ -4,8 +4,9 @@
  */
 import type { TSchema } from 'typebox';
 import { Compile, type Validator } from 'typebox/schema';
-import type { Value } from './fields.ts';
+import { IS_SENTENCE, type Value } from './fields.ts';
 import { fail, type Outcome, succeed } from './outcome.ts';
+import { shortened } from './text.ts';
 
 /** The JSON Schema keywords that this module reads. */
 interface Shape {
@@ -25,6 +26,7 @@ interface Shape {
   readonly uniqueItems?: boolean;
   readonly pattern?: string;
   readonly 'x-expected'?: string;
+  readonly [IS_SENTENCE]?: true;
 }
 
 type Checker = Pick<Validator, 'Check'>;
@@ -59,6 +61,34 @@ export function isValid<S extends TSchema>(schema: S, value: unknown): value is 
 export function check<S extends TSchema>(schema: S, value: unknown): Outcome<Value<S>, string> {
   if (!validatorOf(schema).Check(value)) return fail(explain(schema, value));
   return succeed((trimOf(schema as Shape)?.(value) ?? value) as Value<S>);
+}
+
+/**
+ * Returns a value that fits its schema, once the sentences that are too long are shortened. A sentence can quote a
+ * tenant's paths or errors, and its length must not cost the whole message.
+ */
+export function fit<S extends TSchema>(schema: S, value: Value<S>): Outcome<Value<S>, string> {
+  if (validatorOf(schema).Check(value)) return succeed(value);
+  const short = shortenSentences(schema as Shape, value);
+  return isValid(schema, short) ? succeed(short) : fail(explain(schema, short));
+}
+
+function shortenSentences(shape: Shape, value: unknown): unknown {
+  const { anyOf, items, properties, maxLength } = shape;
+  if (validatorOf(shape as TSchema).Check(value)) return value;
+  if (anyOf) {
+    const variant = variantOf(anyOf, value);
+    return variant ? shortenSentences(variant, value) : value;
+  }
+  if (items && Array.isArray(value)) return value.map((item) => shortenSentences(items, item));
+  if (properties && isObject(value))
+    return Object.fromEntries(
+      Object.entries(value).map(([key, part]) => [
+        key,
+        properties[key] ? shortenSentences(properties[key], part) : part,
+      ]),
+    );
+  return shape[IS_SENTENCE] && maxLength && typeof value === 'string' ? shortened(value, maxLength) : value;
 }
 
 /** Describes why a value fails its schema, as a clause without a full stop. */

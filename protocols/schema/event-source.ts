@@ -105,7 +105,7 @@ export const SourceSettings = Type.Object({
     description: 'Whether the return value lists the failed messages in `batchItemFailures`.',
   }),
   /** Event patterns as JSON text. */
-  filters: listOf(sentence({ maxLength: 4096 }), MAX_FILTERS),
+  filters: listOf(Type.String({ maxLength: 4096 }), MAX_FILTERS),
   maxConcurrency: nullable(
     whole({ minimum: 1, maximum: 1000, description: 'The most simultaneous calls in the cluster.' }),
   ),

@@ -66,9 +66,14 @@ export const listOf = <T extends TSchema>(item: T, maxItems: number, options: An
 /** A non-empty string without control characters. */
 export const name = (maxLength: number, options: Annotations = {}) =>
   Type.String({ minLength: 1, maxLength, pattern: PLAIN_TEXT, ...options });
-/** Human-readable text. It may contain any character, so sanitize it before printing. */
-export const sentence = (options: Annotations & { readonly maxLength?: number } = {}) =>
-  Type.String({ maxLength: 65_536, ...options });
+/** Marks the schemas that `sentence` makes. It is not enumerable, so the API reference omits it. */
+export const IS_SENTENCE = '~sentence';
+/**
+ * Human-readable text. It may contain any character, so sanitize it before printing. A sender shortens a sentence that
+ * is too long, so data that must stay whole needs another type.
+ */
+export const sentence = (options: Annotations & { readonly maxLength?: number } = {}): Type.TString =>
+  Object.defineProperty(Type.String({ maxLength: 65_536, ...options }), IS_SENTENCE, { value: true });
 /** The CPU model name, as the machine reports it. */
 export const CpuModel = Type.String({ maxLength: 1024 });
 /** A byte string. JSON has no such type, so REST schemas cannot use this. */

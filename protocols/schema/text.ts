@@ -30,6 +30,14 @@ export const printableJson = (json: string): string =>
     ).join(''),
   );
 
+/** Cuts from the middle, because a message begins with its subject and ends with its remedy. */
+export function shortened(text: string, maxLength: number): string {
+  if (text.length <= maxLength) return text;
+  const endLength = Math.floor((maxLength - 1) / 3);
+  const start = text.slice(0, maxLength - 1 - endLength);
+  return `${start}…${text.slice(text.length - endLength)}`.toWellFormed();
+}
+
 export const hasControlCharacters = (text: string): boolean => control.test(text);
 
 /**

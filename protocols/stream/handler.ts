@@ -10,7 +10,7 @@ import type { InvokeHandlerDependencies } from '../invoke/handler.ts';
 import { MAX_FRAME_BYTES } from '../invoke/index.ts';
 import type { CallStream, RequestHead, ResponseHead, StreamProducer } from '../schema/call-stream.ts';
 import { decode } from '../wire/codec.ts';
-import { WireError } from '../wire/error.ts';
+import { asWireError, WireError } from '../wire/error.ts';
 import { StreamReader } from '../wire/reader.ts';
 import { finishWriting, writable } from '../wire/writer.ts';
 import { ReceiveWindow, SendWindow, WINDOW_BYTES } from './flow.ts';
@@ -33,7 +33,15 @@ export async function serveStreams(
   { soon, budget, onCall }: InvokeHandlerDependencies,
 ): Promise<void> {
   const reader = new StreamReader(stream, budget);
-  const send: Send = batchWriter(stream, HostMessage, soon);
+  const write = batchWriter(stream, HostMessage, soon);
+  // A process's output calls this from event handlers, where an exception would end the node.
+  const send: Send = (message) => {
+    try {
+      write(message);
+    } catch (error) {
+      stream.abort(asWireError(error));
+    }
+  };
   const clients = new Map<number, RemoteClient>();
   try {
     for (;;) {

@@ -2,7 +2,7 @@
 import type { Stream } from '@libp2p/interface';
 import { decode as decodeCbor, encode as encodeCbor, Tokenizer } from 'cborg';
 import type { TSchema } from 'typebox';
-import { check, explain, isValid } from '../schema/check.ts';
+import { check, fit } from '../schema/check.ts';
 import type { Value } from '../schema/fields.ts';
 import { WireError } from './error.ts';
 import type { StreamReader } from './reader.ts';
@@ -35,13 +35,14 @@ class CountingTokenizer extends Tokenizer {
 }
 
 /**
- * Encodes a message as CBOR.
+ * Encodes a message as CBOR. Sentences that are too long are shortened.
  * @throws WireError MALFORMED if the value fails its schema, so that a bug shows up at the sender and not at the
  *   receiver
  */
 export function encode<S extends TSchema>(schema: S, value: Value<S>): Uint8Array {
-  if (!isValid(schema, value)) throw new WireError('MALFORMED', explain(schema, value));
-  return encodeCbor(value, { ignoreUndefinedProperties: true });
+  const fitted = fit(schema, value);
+  if (!fitted.ok) throw new WireError('MALFORMED', fitted.error);
+  return encodeCbor(fitted.value, { ignoreUndefinedProperties: true });
 }
 
 /**

@@ -23,7 +23,7 @@ export interface HeartbeatsDependencies {
   readonly guard: Pick<GossipGuard, 'mayAccept' | 'mayPublish' | 'mayLog'>;
   readonly handlers: Pick<MeshHandlers, 'onCapacity' | 'onDigest'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly logger: Pick<Logger, 'warn'>;
+  readonly logger: Pick<Logger, 'warn' | 'error'>;
 }
 
 export class Heartbeats {
@@ -47,10 +47,20 @@ export class Heartbeats {
     const status = members.every(({ id }) => this.#latest.get(id)?.receivesAll) ? readStatus?.() : undefined;
     if (members.length === 0) return status !== undefined;
     const receivesAll = members.every(({ id }) => this.#latest.has(id));
-    const bytes = encode(Heartbeat, { receivesAll, ...status });
+    const withStatus = status && this.#encodeStatus(receivesAll, status);
+    const bytes = withStatus ?? encode(Heartbeat, { receivesAll });
     if (!guard.mayPublish(bytes.length)) return false;
     for (const { id } of members) links.send(id, FrameKind.HEARTBEAT, bytes);
-    return status !== undefined;
+    return withStatus !== undefined;
+  }
+
+  #encodeStatus(receivesAll: boolean, status: NodeStatus): Uint8Array | undefined {
+    try {
+      return encode(Heartbeat, { receivesAll, ...status });
+    } catch (error) {
+      this.#deps.logger.error({ error }, 'the status cannot be encoded, so the heartbeat lacks it');
+      return undefined;
+    }
   }
 
   /** @throws WireError if the heartbeat is malformed */

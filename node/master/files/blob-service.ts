@@ -20,8 +20,6 @@ import { StoreSelector, type StoreSelectorDependencies } from './store-selector.
 
 const PERIOD_MS = 1000;
 const RETRY_MS = 5000;
-/** The maximum length of a health warning in gossip. */
-const MAX_WARNING_LENGTH = 1024;
 const FIRST_COLLECTION_MS = 60_000;
 /**
  * The interval between garbage collections. It is long because providers charge for the many requests that listing a
@@ -83,8 +81,7 @@ export class BlobService {
 
   get healthWarning(): string | null {
     const problem = this.#currentMigration()?.problem;
-    const warning = problem ? `the migration of stored files is stalled: ${problem}` : this.obstacle;
-    return warning?.slice(0, MAX_WARNING_LENGTH) ?? null;
+    return problem ? `the migration of stored files is stalled: ${problem}` : this.obstacle;
   }
 
   /**

@@ -197,3 +197,25 @@ test('calls share a connection, and its end fails them for the caller and cancel
   assert.deepEqual([await lost, cancelled], [NODE_LOST, [1]]);
   assert.equal((await call(clientOf(null).stream)).type, 'not-started');
 });
+
+test('a head that cannot be encoded ends the stream, and throws nothing at its producer', async () => {
+  const [near, far] = duplexPair();
+  const hosted = streamOf(far);
+  const began = Promise.withResolvers<void>();
+  void serveStreams(hosted, {
+    soon: queueMicrotask,
+    budget: new ByteBudget(2 ** 24),
+    onCall(_taskId, { stream }) {
+      void Promise.try(() => stream?.begin({ status: 1000, headers: [] })).then(began.resolve, began.reject);
+      return new Promise(() => {});
+    },
+  }).catch(() => {});
+  void new StreamClient(streamOf(near), queueMicrotask).call('t', {
+    requestId: 'r',
+    event: Buffer.of(1),
+    stream: clientOf(null).stream,
+  });
+  await began.promise;
+  assert.notEqual(hosted.status, 'open');
+  near.destroy();
+});

@@ -13,12 +13,13 @@ test('a command with an oversized field fails as INVALID without throwing or rea
     },
   };
   const propose = proposeTo(consensus, { logger: silentLogger });
-  const requeue = (reason: string) =>
-    propose({ type: 'run-requeue', runId: 'r', attempt: 1, reason, atMs: 0 });
+  const requeue = (runId: string, reason = 'its node refused it') =>
+    propose({ type: 'run-requeue', runId, attempt: 1, reason, atMs: 0 });
   const refused = await requeue('x'.repeat(65_537));
   assert.ok(!refused.ok && refused.error.code === 'INVALID');
-  assert.match(refused.error.reason, /^"reason"/);
+  assert.match(refused.error.reason, /^"runId"/);
   assert.equal(unavailable(refused.error).error.code, 'UNPROCESSABLE');
   assert.equal(proposed, 0);
-  assert.ok((await requeue('its node refused it')).ok);
+  assert.ok((await requeue('r')).ok);
+  assert.ok((await requeue('r', 'x'.repeat(65_537))).ok, 'a sentence is shortened instead');
 });

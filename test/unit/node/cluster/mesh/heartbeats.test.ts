@@ -25,7 +25,8 @@ const digestOf = (master: string) => ({
 
 function setUp(ids = IDS) {
   const clock = new FakeClock();
-  const common = { clock, logger: silentLogger };
+  const errors: unknown[] = [];
+  const common = { clock, logger: { ...silentLogger, error: (fields: object) => void errors.push(fields) } };
   const cut = new Set<string>();
   const received: string[] = [];
   const nodes = new Map<string, Heartbeats>();
@@ -54,7 +55,7 @@ function setUp(ids = IDS) {
     clock.advance(HEARTBEAT_MS);
     return ids.filter((id) => !nodes.get(id)?.send(() => statusOf(id)));
   };
-  return { cut, received, tick, a: nodes.get(NODE_A) ?? assert.fail(), statusOf };
+  return { cut, received, errors, tick, a: nodes.get(NODE_A) ?? assert.fail(), statusOf };
 }
 
 function settled() {
@@ -115,4 +116,13 @@ test('heartbeats have the rate limit of gossip, which the sender keeps to', () =
   assert.equal(received.splice(0).length, 129);
   const sent = Array.from({ length: 1000 }, () => a.send(() => statusOf(NODE_A))).filter(Boolean);
   assert.equal(sent.length, 64);
+});
+
+test('a status that cannot be encoded is logged, and the others still get heartbeats', () => {
+  const { a, statusOf, received, errors, tick } = settled();
+  const broken = () => ({ notice: { ...statusOf(NODE_A).notice, load1: Number.NaN } });
+  assert.equal(a.send(broken), false);
+  assert.equal(errors.length, 1);
+  assert.deepEqual(received, []);
+  assert.deepEqual(tick(), []);
 });
