@@ -1,7 +1,4 @@
-/**
- * Chooses the node that a diagnostic command examines: the node that the flags name, the user's running node, or the
- * node of the installed system package.
- */
+/** Chooses the node that a command examines or repairs: one that is named, the user's own, or that of the package. */
 import { existsSync } from 'node:fs';
 import { access, constants } from 'node:fs/promises';
 import { defaultDataDir, type Environment, type NodeConfig, readHost } from '../node/daemon/config/config.ts';
@@ -10,10 +7,53 @@ import { configOf, type NodeFlags } from './commands/start.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { note } from './output.ts';
 
+export interface Service {
+  readonly configFile: string;
+  /** It exists while the service starts with the machine. */
+  readonly link: string;
+}
+
+const PACKAGED: Service = {
+  configFile: '/etc/fsched/config.json',
+  link: '/etc/systemd/system/multi-user.target.wants/fsched.service',
+};
+
+export interface StoppedNode {
+  readonly dataDir: string;
+  /** The configuration file, if it is the packaged service's node. */
+  readonly serviceFile: string | null;
+}
+
+/**
+ * Chooses the data directory of a restore or a recovery. That of an enabled service is the default for a user who can
+ * change its configuration, because the machine runs that node after a reboot.
+ */
+export async function stoppedNode(
+  given: string | undefined,
+  environment: Environment,
+  { configFile, link }: Service = PACKAGED,
+): Promise<StoppedNode> {
+  const { dataDir } = await configOf(given === undefined ? {} : { dataDir: given }, environment);
+  const mayChange = await access(configFile, constants.W_OK).then(
+    () => true,
+    () => false,
+  );
+  if (!mayChange || !existsSync(link)) return { dataDir, serviceFile: null };
+  const isNamed = given ?? (environment.FSCHED_DATA_DIR || environment.FSCHED_CONFIG);
+  const packaged = await configOf({ config: configFile }, {}).catch((error: unknown) => {
+    if (!isNamed) throw error;
+    return null;
+  });
+  return packaged === null || (isNamed && dataDir !== packaged.dataDir)
+    ? { dataDir, serviceFile: null }
+    : { dataDir: packaged.dataDir, serviceFile: configFile };
+}
+
+/** For diagnostic commands. The user's node goes before the packaged one only while it runs. */
 export async function localNodeConfig(
   flags: NodeFlags,
   environment: Environment,
-  packagedFile = '/etc/fsched/config.json',
+  packagedFile = PACKAGED.configFile,
 ): Promise<NodeConfig> {
   const isNamed = flags.config || flags.dataDir || environment.FSCHED_DATA_DIR || environment.FSCHED_CONFIG;
   if (

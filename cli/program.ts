@@ -82,6 +82,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Regi
     backup: async () => (await import('./commands/backup.ts')).registerBackup,
     restore: async () => (await import('./commands/restore.ts')).registerRestore,
     recover: async () => (await import('./commands/recover.ts')).registerRecover,
+    promote: async () => (await import('./commands/promote.ts')).registerPromote,
   },
   'Older forms of "node"': {
     members: async () => (await import('./commands/node.ts')).registerMembers,

@@ -261,6 +261,7 @@ export type BackupList = {
   backups: Array<{
     /** A restore with this time selects the backup. */
     finished_at: string;
+    complete: boolean | null;
     /** Its volumes that the caller may see. */
     volumes: Array<{
       /** The name of a volume. */
@@ -279,7 +280,7 @@ export type BackupPlan = {
   timezone: string;
   /** How long a backup is kept. */
   keep_seconds: number;
-  /** A restored or recovered cluster is paused until its backups are set up again. */
+  /** A restored or recovered cluster is paused until it is promoted. */
   state: "off" | "paused" | "running" | "waiting";
   next_at: string | null;
   complete_at: string | null;
@@ -298,12 +299,17 @@ export type BackupSettings = {
   secret_access_key?: string | undefined;
   /** The region of the bucket, if the server cannot be asked for it. */
   region?: string | undefined;
-  /** When to back up. Default: `0 3 * * *`. */
+  /** When to back up. Default: unchanged, and at first `0 3 * * *`. */
   cron?: string | undefined;
-  /** IANA time zone of the cron expression. */
+  /** The time zone of `cron`. Default: unchanged, and at first UTC. */
   timezone?: string | undefined;
-  /** How long a backup is kept. Default: 30 days. */
+  /** How long a backup is kept. Default: unchanged, and at first 30 days. */
   keep_seconds?: number | undefined;
+};
+
+export type BackupSettingsPreview = {
+  /** The backups that these settings would delete, and the present ones keep. Newest first. */
+  deleted: Array<string>;
 };
 
 export type Batch = {
@@ -2771,6 +2777,11 @@ export type ProjectRequest = {
   upgrade?: boolean | undefined;
   /** Load the handler before the version goes live. Default: true. */
   verify?: boolean | undefined;
+};
+
+export type Promotion = {
+  /** Whether backups were paused. If so, one has begun. */
+  backups_resumed: boolean;
 };
 
 export type Refusal = {
@@ -5611,6 +5622,25 @@ export type Paths = {
       responses: {
         200: JsonBody<BackupPlan>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/backups/plan/preview": {
+    /** List the backups that other settings would delete. It changes nothing. */
+    post: {
+      parameters: {};
+      requestBody: JsonBody<BackupSettings>;
+      responses: {
+        200: JsonBody<BackupSettingsPreview>;
+      } & Refusals<400 | 401 | 403 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
+    };
+  };
+  "/cluster/promote": {
+    /** Make a restored cluster the real one. Its backups, heartbeats and messages about problems resume. Any other cluster is unchanged. */
+    post: {
+      parameters: {};
+      responses: {
+        200: JsonBody<Promotion>;
+      } & Refusals<400 | 401 | 403 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
   };
   "/backups": {

@@ -3,10 +3,11 @@ import type { Command } from 'commander';
 import type { Environment } from '../../node/daemon/config/config.ts';
 import { DEFAULT_BACKUP_CRON, isInBucket } from '../../protocols/schema/backup-plan.ts';
 import { labelOf } from '../../protocols/schema/volume-advice.ts';
-import type { ApiClient } from '../api-client.ts';
+import { type ApiClient, ApiFailure, NO_ROUTE } from '../api-client.ts';
 import { type ApiFlags, ageMs, makeClient, withApiOptions } from '../api-command.ts';
+import { confirm } from '../confirm.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
-import { formatMoment } from '../format.ts';
+import { formatMoment, plural } from '../format.ts';
 import { note, show, showProgress } from '../output.ts';
 import { readRepository } from '../repository.ts';
 import { type Column, formatTable, wrap } from '../table.ts';
@@ -19,6 +20,7 @@ REPOSITORY is s3:https://HOST/BUCKET/PREFIX, with the credentials in
 AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or a directory that every voter has
 mounted. Voters need restic, and nodes with volumes need rsync. The command
 waits for the first backup. Without the password, nothing can be restored.
+Settings that are omitted stay as they are.
 
 Example:
   fsched backups setup /mnt/backups/fsched --password-file backup-password`;
@@ -28,6 +30,7 @@ interface SetupFlags extends ApiFlags {
   readonly cron?: string;
   readonly timezone?: string;
   readonly keep?: string;
+  readonly yes?: true;
 }
 
 const getPlan = (client: ApiClient) => client.get('/backups/plan');
@@ -38,18 +41,19 @@ export function registerBackups(program: Command, environment: Environment): voi
     .description('scheduled backups of the cluster and its volumes')
     .action(async (flags: ApiFlags) => show(flags, await getPlan(makeClient(flags)), describe));
   withApiOptions(backups.command('setup <repository>'), { patient: true })
-    .description('start backups, or replace their settings')
+    .description('start backups, or change their settings')
     .requiredOption('--password-file <file>', 'file with the password that encrypts them; -: standard input')
-    .option('--cron <cron>', `when to back up (default: '${DEFAULT_BACKUP_CRON}')`)
-    .option('--timezone <zone>', 'time zone of --cron, such as Europe/Berlin (default: UTC)')
-    .option('--keep <time>', 'how long to keep a backup (default: 30d)')
+    .option('--cron <cron>', `when to back up (at first: '${DEFAULT_BACKUP_CRON}')`)
+    .option('--timezone <zone>', 'time zone of --cron, such as Europe/Berlin (at first: UTC)')
+    .option('--keep <time>', 'how long to keep a backup (at first: 30d)')
+    .option('--yes', 'do not ask before a shorter --keep deletes backups')
     .addHelpText('after', SETUP)
     .action((repository: string, flags: SetupFlags) => setUp(repository, flags, environment));
   withApiOptions(backups.command('now'), { patient: true })
     .description('back up now, and wait for the result')
     .action(async (flags: ApiFlags) => {
       await throughElections(() => makeClient(flags).post('/backups'));
-      await awaitBackup(flags);
+      show(flags, await awaitBackup(flags), describe);
     });
   withApiOptions(backups.command('list'), { patient: true })
     .description('list the backups, with their volumes')
@@ -81,14 +85,36 @@ async function setUp(repository: string, flags: SetupFlags, environment: Environ
     ...(timezone !== undefined && { timezone }),
     ...(keep !== undefined && { keep_seconds: Math.ceil(ageMs('--keep', keep) / 1000) }),
   };
+  if (keep !== undefined) await confirmRetention(body, flags);
   await throughElections(() => makeClient(flags).put('/backups/plan', { body }));
   note('keep the password outside this cluster: nothing can be restored without it');
   if (!isInBucket(address))
     note(`the master writes to its own ${address}: mount another disk there, on every voter`);
-  await awaitBackup(flags);
+  show(flags, await awaitBackup(flags), describe);
 }
 
-async function awaitBackup(flags: ApiFlags): Promise<void> {
+async function confirmRetention(
+  body: { readonly repository: string; readonly password: string },
+  flags: SetupFlags,
+): Promise<void> {
+  const { deleted } = await throughElections(() =>
+    makeClient(flags).post('/backups/plan/preview', { body }),
+  ).catch((error: unknown) => {
+    if (error instanceof ApiFailure && NO_ROUTE.test(error.message)) return { deleted: [] };
+    throw error;
+  });
+  const [newest] = deleted;
+  if (newest === undefined) return;
+  note(
+    `--keep ${flags.keep} deletes ${plural(deleted.length, 'backup')}, from ${exactly(deleted.at(-1) ?? newest)} to ${exactly(newest)}`,
+  );
+  if (!flags.yes) await confirm('Delete them?', 'nothing was changed');
+}
+
+const exactly = (time: string): string => time.replace(/\.\d+/, '');
+
+/** Resolves with the plan once the backup that is due has succeeded. */
+export async function awaitBackup(flags: ApiFlags): Promise<Plan> {
   const client = makeClient(flags);
   const read = async (): Promise<Plan> => {
     for (;;) {
@@ -99,16 +125,21 @@ async function awaitBackup(flags: ApiFlags): Promise<void> {
   };
   const plan = await read().finally(showProgress(() => 'backing up'));
   if (plan.problem !== null) throw new CliError(EXIT.FAILED, `the backup failed: ${plan.problem}`);
-  show(flags, plan, describe);
+  return plan;
 }
 
 interface Listed {
   readonly finished_at: string;
+  readonly complete: boolean | null;
   readonly volumes: readonly Record<'name' | 'tenant', string>[];
 }
 
 const COLUMNS: readonly Column<Listed>[] = [
-  { title: 'FINISHED', value: (each) => each.finished_at.replace(/\.\d+/, '') },
+  { title: 'FINISHED', value: (each) => exactly(each.finished_at) },
+  {
+    title: 'COMPLETE',
+    value: ({ complete }) => (complete === true ? 'yes' : complete === false ? 'NO' : '?'),
+  },
   {
     title: 'VOLUMES',
     value: ({ volumes }) => volumes.map(labelOf).join(', ') || '-',

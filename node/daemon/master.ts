@@ -9,6 +9,7 @@ import type { ConnectBroker } from '../base/net/broker.ts';
 import { DialRules } from '../base/net/dial-rules.ts';
 import { postBy } from '../base/net/http-client.ts';
 import { watchLag } from '../base/os/adapters.ts';
+import { optionsWarning, silenceWarning } from '../master/backups/restoration.ts';
 import { Master, type MasterDependencies } from '../master/master.ts';
 import { backupParts } from './backups.ts';
 import type { ClusterParts } from './cluster.ts';
@@ -96,5 +97,8 @@ export function createMasterRole(
   health.add(() => masterLifecycle.master?.blobs.healthWarning);
   health.add(() => masterLifecycle.master?.restores.healthWarning);
   health.add(() => masterLifecycle.master?.backups.healthWarning);
+  health.add(() => master() && silenceWarning(stateStore, later.clusterId()));
+  const notices = () => stateStore.members().flatMap(({ id }) => parts.statusCache.get(id)?.notice ?? []);
+  health.add(() => master() && stateStore.restoration && optionsWarning(stateStore, notices()));
   return { masterLifecycle, master, loop };
 }

@@ -11,6 +11,7 @@ import { resultBlobs } from '../cluster/state/blobs.ts';
 import { PushIntake } from '../cluster/store/blobs/push-intake.ts';
 import type { ApiParts } from './api.ts';
 import type { ClusterParts } from './cluster.ts';
+import { recordedOptionsOf } from './config/recorded.ts';
 import type { Context } from './context.ts';
 import type { ExecutionParts } from './execution.ts';
 import type { InvocationParts } from './invocations.ts';
@@ -55,6 +56,7 @@ export function createPeerServices(
       clusterId,
       blobStoreSetting: () => config.blobStore,
       observes: () => config.observe,
+      nodeOptions: () => recordedOptionsOf(config),
       topology,
       attempts,
       profilers,

@@ -76,6 +76,7 @@ const CHANGES_CALLS: Readonly<Record<Command['type'], boolean>> = {
   'model-select': false,
   'observations-put': false,
   'profile-put': false,
+  'restoration-put': false,
   'run-assign': false,
   'run-cancel': false,
   'run-create': false,

@@ -42,6 +42,7 @@ import type { CourierDependencies } from './async-events/courier.ts';
 import { type AsyncEvents, createAsyncEvents } from './async-events/index.ts';
 import { BackupService, type BackupServiceDependencies } from './backups/backup-service.ts';
 import { PlanStore } from './backups/plan-store.ts';
+import { isRehearsal, isSilent } from './backups/restoration.ts';
 import { VolumeRestores } from './backups/volume-restores.ts';
 import { BudgetService } from './budgets/budget-service.ts';
 import type { LoadOptions } from './budgets/version-loader.ts';
@@ -99,6 +100,11 @@ import { VolumeService } from './volumes/volume-service.ts';
 
 type Blobs = Pick<BlobService, 'start' | 'stop' | 'persist' | 'progress' | 'obstacle' | 'healthWarning'>;
 
+interface Service {
+  start(): void;
+  stop?(): void;
+}
+
 export interface MasterOptions
   extends FoundingTokenOptions,
     AutopilotOptions,
@@ -147,7 +153,7 @@ export class Master {
   readonly #deps: MasterDependencies;
   readonly #propose: Propose;
   /** They start in this order, and stop in reverse. */
-  readonly #services: readonly { start(): void; stop?(): void }[];
+  readonly #services: readonly Service[];
   readonly #observations: ObservationService;
   readonly #reportHandler: ReportHandler;
   readonly budgets: BudgetService;
@@ -290,7 +296,7 @@ export class Master {
     const plans = new PlanStore({ ...dependencies, secretService, propose });
     this.restores = new VolumeRestores({ ...dependencies, plans, nodes, transfers: this.volumeTransfers });
     const forBackups = { plans, secretService, restores: this.restores, volumes: this.volumes };
-    this.backups = new BackupService({ ...dependencies, ...forBackups });
+    this.backups = new BackupService({ ...dependencies, ...forBackups, propose });
     this.functions = createFunctions(options, {
       ephemeral: new SandboxSurvey({ ...dependencies, nodes, call }),
       attachVolumes: volumeAttacher(forVolumes),
@@ -366,7 +372,7 @@ export class Master {
       ...dependencies,
       sender: this.webhookSender,
       propose,
-      isRestored: () => this.backups.isPaused,
+      isSilent: () => isSilent(dependencies.stateStore, dependencies.clusterId()),
     });
     this.webhooks = new WebhookService({
       ...dependencies,
@@ -384,6 +390,8 @@ export class Master {
       propose,
     });
     this.trainer = new Trainer({}, { ...dependencies, self: mesh.id, replicate, propose });
+    const unlessRehearsal = (...services: Service[]): Service[] =>
+      isRehearsal(dependencies.stateStore) ? [] : services;
     this.#services = [
       ...(tracing === undefined ? [] : [new RunTraces({ ...dependencies, tracing })]),
       new LevelRaiser({ ...dependencies, self: mesh.id, propose }),
@@ -402,11 +410,9 @@ export class Master {
       this.trainer,
       this.#observations,
       new BackgroundProfiler(options, forBenchmarks),
-      this.cronRunner,
-      this.webhookSender,
+      ...unlessRehearsal(this.cronRunner, this.webhookSender, this.asyncEvents.deliveries),
       this.problems,
       this.certificates,
-      this.asyncEvents.deliveries,
       this.blobs,
       pushes,
       this.files,
@@ -417,7 +423,7 @@ export class Master {
       this.functions,
       this.lambda,
       new ArrayController(forArrays),
-      this.triggers,
+      ...unlessRehearsal(this.triggers),
     ];
   }
 
@@ -466,10 +472,12 @@ export class Master {
         this.#observations.add(request);
         return { type: 'ok' };
       case 'certificates-wanted':
-        this.certificates.want(from, request);
+        if (!isRehearsal(this.#deps.stateStore)) this.certificates.want(from, request);
         return { type: 'ok' };
       case 'source-sync':
-        return this.sources.coordinator.sync(from, request);
+        return isRehearsal(this.#deps.stateStore)
+          ? { type: 'source-sync', orders: [] }
+          : this.sources.coordinator.sync(from, request);
       case 'given-back':
         return this.#reportHandler.givenBack(from, request);
       default:

@@ -49,6 +49,8 @@ export const BackupPlan = Type.Object({
   secrets: SealedSecrets,
   /** Null while backups are turned off. */
   cron: nullable(Schedule.properties.cron),
+  /** The schedule from before backups were turned off. Needs the feature `restoredClusters`. */
+  lastCron: Type.Optional(Schedule.properties.cron),
   timezone: Schedule.properties.timezone,
   keepSeconds: KeepSeconds,
   /** A restored or recovered cluster has another id, and makes no backups, because the original may still run. */

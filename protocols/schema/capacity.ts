@@ -31,6 +31,7 @@ import {
   whole,
 } from './fields.ts';
 import { Platforms } from './function.ts';
+import { NodeOptions } from './restoration.ts';
 import { MAX_OFFERED_INTERPRETERS, OfferedInterpreter } from './runtime-version.ts';
 
 export const Hold = oneOf(['partition', 'pool', 'counted'], {
@@ -213,6 +214,8 @@ export const CapacityNotice = Type.Refine(
       observes: Flag,
       /** Older versions omit this field. */
       logProgress: Type.Optional(LogProgress),
+      /** For backups. Older versions omit this field. */
+      nodeOptions: Type.Optional(NodeOptions),
       ...machine,
       domains: listOf(DomainCapacity, MAX_DOMAINS),
       runs: listOf(RunShare, 65_536),

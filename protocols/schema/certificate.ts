@@ -8,6 +8,7 @@ import { listOf, moment, name, nullable, oneOf, sentence, type Value, variant, w
 import { SealedSecrets } from './secret.ts';
 import { TenantName } from './tenant.ts';
 
+export const DEFAULT_ACME_DIRECTORY = 'https://acme-v02.api.letsencrypt.org/directory';
 export const MAX_URL_LENGTH = 1024;
 export const MAX_CHAIN_LENGTH = 16_384;
 export const MAX_FAILURE_LENGTH = 800;

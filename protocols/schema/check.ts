@@ -75,7 +75,8 @@ export function fit<S extends TSchema>(schema: S, value: Value<S>): Outcome<Valu
 
 function shortenSentences(shape: Shape, value: unknown): unknown {
   const { anyOf, items, properties, maxLength } = shape;
-  if (validatorOf(shape as TSchema).Check(value)) return value;
+  const fits = Boolean(validatorOf(shape as TSchema).Check(value));
+  if (fits) return value;
   if (anyOf) {
     const variant = variantOf(anyOf, value);
     return variant ? shortenSentences(variant, value) : value;

@@ -42,6 +42,7 @@ import { Architectures } from './oci-image.ts';
 import { ReportedProblem } from './problem.ts';
 import { PROJECT_COMMANDS } from './project.ts';
 import { LOGIN_COMMANDS } from './registry-login.ts';
+import { Restoration } from './restoration.ts';
 import { ROUTE_COMMANDS } from './route-set.ts';
 import { Assignment, KeptRun, ReportedState, RunResult, RunSpec, VersionFields } from './run.ts';
 import { Schedule, ScheduleId } from './schedule.ts';
@@ -286,6 +287,8 @@ export const Command = Type.Union([
   variant('volume-forget', { id: VolumeId }),
   /** Applies only if its revision is the next one. Needs the feature `scheduledBackups`. */
   variant('backup-plan-put', { plan: BackupPlan }),
+  /** Needs the feature `restoredClusters`. */
+  variant('restoration-put', { restoration: Restoration }),
   /** Raises the marks of volumes. Needs the feature `volumeHistory`. */
   variant('volume-marks', {
     marks: listOf(Type.Object({ id: VolumeId, mark: moment() }), MAX_CHECKED_VOLUMES),

@@ -56,9 +56,11 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   backups: {
     sources: [
-      'cli/repository.ts',
+      'cli/{repository,restore-report,restored-options}.ts',
       'node/api/rest/{routes,schemas}/backups.ts',
-      'node/cluster/recovery/repository/{catalog,restore-source}.ts',
+      'node/cluster/recovery/{node-options,restore-target}.ts',
+      'node/cluster/recovery/repository/{catalog,restic-error,restore-source}.ts',
+      'node/daemon/{config/recorded,health}.ts',
       'node/master/backups/*.ts',
     ],
     partly: { sources: ['node/daemon/backups.ts'], mentioning: /located|names/ },

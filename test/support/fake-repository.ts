@@ -1,7 +1,13 @@
 /** A restic repository in memory. `test/unit/node/cluster/recovery/repository/repository.slow.test.ts` has its contract. */
 import { text } from 'node:stream/consumers';
-import { catalogOf, type Part, tagsOf } from '../../node/cluster/recovery/repository/catalog.ts';
+import {
+  catalogOf,
+  type Part,
+  type SavedFile,
+  tagsOf,
+} from '../../node/cluster/recovery/repository/catalog.ts';
 import type { BackupRepository } from '../../node/cluster/recovery/repository/repository.ts';
+import { failureOf } from '../../node/cluster/recovery/repository/restic-error.ts';
 
 export class FakeRepository implements BackupRepository {
   snapshots: { id: string; time: string; tags: string[]; file: string; content: string }[] = [];
@@ -60,6 +66,20 @@ export class FakeRepository implements BackupRepository {
     const found = this.snapshots.find((each) => each.id === snapshot && each.file === file);
     if (found === undefined) throw new Error('no such file');
     yield Buffer.from(found.content);
+  }
+
+  /** The files that cannot be read. */
+  readonly damaged = new Set<string>();
+  readonly verified: string[] = [];
+  isSnapshotDamaged = false;
+  hasUnreadableSnapshot = async () => this.isSnapshotDamaged;
+
+  async verify({ snapshot, file }: SavedFile) {
+    await this.#enter('verify');
+    this.verified.push(file);
+    if (this.damaged.has(file)) throw failureOf('ciphertext verification failed', '/backups');
+    if (!this.snapshots.some((each) => each.id === snapshot && each.file === file))
+      throw new Error('no such file');
   }
 
   async remove(snapshots: readonly string[]) {

@@ -6,11 +6,14 @@ import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
 import type { Segment } from '../../../protocols/schema/archive.ts';
 import { QUORUM } from '../../../protocols/schema/blob-storage.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import type { NodeOptions } from '../../../protocols/schema/restoration.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { VERSION } from '../../base/lib/version.ts';
 import type { Consensus } from '../../cluster/consensus/types.ts';
+import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import { type BackupFile, writeBackup } from '../../cluster/recovery/backup-file.ts';
 import { missingImages } from '../../cluster/recovery/missing-images.ts';
+import { inferOptions, mergeOptions } from '../../cluster/recovery/node-options.ts';
 import { outlineOf } from '../../cluster/recovery/released-backup.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { BlobSync } from '../../cluster/store/blobs/blob-sync.ts';
@@ -18,6 +21,7 @@ import type { BlobSync } from '../../cluster/store/blobs/blob-sync.ts';
 export interface BackupDependencies {
   readonly consensus: Pick<Consensus<unknown>, 'status'>;
   readonly stateStore: StateStore;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly blobSync: Pick<BlobSync, 'named' | 'fetch' | 'blobsIn' | 'whyUnavailable' | 'outage'>;
   readonly blobStore: Pick<BlobTransferStore, 'open'>;
   readonly clusterId: () => string | null;
@@ -53,6 +57,7 @@ export async function openBackup(
     index,
     term,
     takenAtMs: clock.nowMs(),
+    nodeOptions: nodeOptionsOf(dependencies),
     ...(current !== QUORUM && { blobStore: current.url }),
   };
   // Capture the blob names and the snapshot together, so that they match even though they are read later.
@@ -71,6 +76,13 @@ export async function openBackup(
   // Log the cause, because the client sees only a truncated stream.
   backup.on('error', (err) => logger.error({ err }, 'backup failed'));
   return succeed(backup);
+}
+
+/** If a member has not reported its options, because it is down or older, the state stands in for it. */
+function nodeOptionsOf({ consensus, stateStore, statusCache }: BackupDependencies): NodeOptions {
+  const ids = new Set([consensus.status().id, ...stateStore.members().map(({ id }) => id)]);
+  const reported = [...ids].flatMap((id) => statusCache.get(id)?.notice.nodeOptions ?? []);
+  return mergeOptions(reported.length < ids.size ? [...reported, inferOptions(stateStore)] : reported);
 }
 
 /** Yields to the event loop between chunks, because each takes several milliseconds to produce. */

@@ -150,7 +150,14 @@ function noticeFor({ tenant }: TenantViewer, notice: CapacityNotice, stateStore:
 
 function viewCapacity(notice: CapacityNotice): CapacityView {
   const { node: _, name: __, sequence: ___, startedAtMs: ____, atMs: _____, ...offsets } = notice;
-  const { domains, runs, logProgress: _progress, spareDiskBytes: _spare, ...machine } = offsets;
+  const {
+    domains,
+    runs,
+    logProgress: _progress,
+    spareDiskBytes: _spare,
+    nodeOptions: _options,
+    ...machine
+  } = offsets;
   return {
     ...machine,
     domains: domains.map((domain) => ({ ...domain, runs: runs.filter((run) => run.domain === domain.id) })),

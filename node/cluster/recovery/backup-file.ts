@@ -30,6 +30,7 @@ import {
   variant,
   whole,
 } from '../../../protocols/schema/fields.ts';
+import { NodeOptions } from '../../../protocols/schema/restoration.ts';
 import { sumOf } from '../../../protocols/schema/statistics.ts';
 import { decode, encode } from '../../../protocols/wire/codec.ts';
 import { WireError } from '../../../protocols/wire/error.ts';
@@ -56,6 +57,8 @@ const Head = Type.Object({
   takenAtMs: moment(),
   /** The bucket that the blobs were read from. Absent for the embedded store. */
   blobStore: Type.Optional(name(512)),
+  /** Absent in backups of 0.6.0 and earlier. */
+  nodeOptions: Type.Optional(NodeOptions),
   /**
    * The real Raft term. Present only in a backup for an older CLI, whose `term` is a placeholder (see the file
    * header).

@@ -1,6 +1,5 @@
 /** Appends the entries that turn an existing log into the log of a new single-node cluster. */
 
-import type { BackupPlan } from '../../../protocols/schema/backup-plan.ts';
 import type { BlobStorage } from '../../../protocols/schema/blob-storage.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
@@ -27,8 +26,8 @@ export interface NewCluster {
    * bucket. Null if the setting need not change.
    */
   readonly storage: BlobStorage | null;
-  /** The plan for backups, if it changes. */
-  readonly plan?: BackupPlan | undefined;
+  /** Further changes of the state. */
+  readonly commands?: readonly Command[];
 }
 
 export async function foundNewCluster(store: LogStore, newCluster: NewCluster, atMs: number): Promise<void> {
@@ -52,7 +51,7 @@ export async function foundNewCluster(store: LogStore, newCluster: NewCluster, a
 
 /** Records the action in the audit trail, and removes the other members so that they cannot rejoin by themselves. */
 function commandsOf(
-  { node, clusterId, newClusterId, removed, action, storage, plan }: NewCluster,
+  { node, clusterId, newClusterId, removed, action, storage, commands = [] }: NewCluster,
   atMs: number,
 ): readonly Command[] {
   const entry = {
@@ -68,6 +67,6 @@ function commandsOf(
     ...removed.map(({ id }): Command => ({ type: 'member-remove', id, atMs })),
     { type: 'feature-level', level: SUPPORTED_LEVEL, members: [node] },
     ...(storage === null ? [] : [{ type: 'blob-storage-set', storage } as const]),
-    ...(plan === undefined ? [] : [{ type: 'backup-plan-put', plan } as const]),
+    ...commands,
   ];
 }

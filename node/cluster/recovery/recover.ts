@@ -117,7 +117,7 @@ async function recoverLog(dataDir: string, directory: string, ports: RecoveryPor
 }
 
 /** Applies every entry, committed or not, because it is no longer known which entries were acknowledged to clients. */
-async function replayLog(
+export async function replayLog(
   store: Pick<LogStore, 'readChunk'>,
   snapshot: Snapshot | null,
   entries: readonly Entry[],

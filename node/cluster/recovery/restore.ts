@@ -1,11 +1,14 @@
 /** Restores a backup into an empty data directory, as the only node of a new cluster. */
 
 import { createReadStream } from 'node:fs';
-import { readdir, rm, writeFile } from 'node:fs/promises';
+import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import type { BackupPlan } from '../../../protocols/schema/backup-plan.ts';
 import { afterRestore } from '../../../protocols/schema/blob-storage.ts';
+import type { Command } from '../../../protocols/schema/command.ts';
+import type { NodeOptions } from '../../../protocols/schema/restoration.ts';
+import { DEFAULT_TENANT, lineageOf, NO_LIMITS } from '../../../protocols/schema/tenant.ts';
 import type { Volume } from '../../../protocols/schema/volume.ts';
 import { renameDurably, syncDirectory } from '../../base/os/durable-file.ts';
 import { makeDirectory } from '../../base/os/make-directory.ts';
@@ -15,9 +18,24 @@ import type { StateStore } from '../state/state-store.ts';
 import { openLevelLogStore } from '../store/level-log-store.ts';
 import { type Backup, type BackupSummary, readBackup, summaryOf } from './backup-file.ts';
 import { foundNewCluster } from './new-cluster.ts';
-import { RecoveryError, type RecoveryPorts } from './recover.ts';
+import { inferOptions } from './node-options.ts';
+import type { RecoveryPorts } from './recover.ts';
+import { assertRestorable, STAGING_DIRECTORY, setAside } from './restore-target.ts';
 
-export interface Restored extends BackupSummary {
+/** What a repository says about the backup that was chosen. */
+export interface Choice {
+  /** False if the backup failed when it was made. */
+  readonly isComplete: boolean;
+  /** When each later backup was finished that was not chosen because it had failed. Newest first. */
+  readonly passedOverAtMs: readonly number[];
+  /** Whether a later backup may have been complete, but cannot be read. */
+  readonly hidesLater: boolean;
+}
+
+export interface Restored extends BackupSummary, Partial<Choice> {
+  readonly nodeOptions: NodeOptions;
+  /** The directory with the files of the unused node that was replaced. */
+  readonly setAside?: string;
   readonly node: NodeId;
   readonly newClusterId: string;
   readonly volumes: readonly PlannedVolume[];
@@ -33,6 +51,7 @@ export interface PlannedVolume extends Pick<Volume, 'tenant' | 'name' | 'sizeByt
 }
 
 export interface RestoreSource {
+  readonly choice?: Choice;
   /** Reads the backup from its start. */
   open(): AsyncIterable<Uint8Array>;
   /** Writes the keys of the secrets, and returns the plan by which the new master restores the volumes. */
@@ -42,10 +61,12 @@ export interface RestoreSource {
   ): Promise<{ readonly plan: BackupPlan; readonly volumes: readonly PlannedVolume[] }>;
 }
 
-/** The staging directory inside the data directory. */
-const STAGING_DIRECTORY = 'restore.new';
-/** A new file system already has this directory, so a data directory that contains it still counts as empty. */
-const LOST_AND_FOUND = 'lost+found';
+export interface RestoreOptions {
+  readonly file: string | RestoreSource;
+  readonly dataDir: string;
+  readonly isRehearsal?: boolean;
+}
+
 /**
  * The restored files, in the order in which they are moved into place. A node refuses to start while `log.mark` exists
  * without `log`, so the node cannot start from a partial restore.
@@ -54,10 +75,10 @@ const PARTS = ['log.mark', 'blobs', 'peer-key', 'cluster-key', 'log'] as const;
 
 /** @throws BackupError, RecoveryError, LogStoreError, or the system's error */
 export async function restore(
-  { file, dataDir }: { readonly file: string | RestoreSource; readonly dataDir: string },
+  { file, dataDir, isRehearsal = false }: RestoreOptions,
   ports: RecoveryPorts,
 ): Promise<Restored> {
-  await assertEmpty(dataDir);
+  await assertRestorable(dataDir);
   const source: RestoreSource = typeof file === 'string' ? { open: () => createReadStream(file) } : file;
   // Verify the whole file before writing anything. A repository is not downloaded twice.
   if (typeof file === 'string') await readBackup(source.open());
@@ -71,7 +92,16 @@ export async function restore(
     );
     await syncDirectory(blobs);
     const completed = await source.complete?.(backup.stateStore, join(staging, 'cluster-key'));
-    const founder = await writeLog(backup, completed?.plan, staging, ports);
+    const { takenAtMs, nodeOptions = inferOptions(backup.stateStore) } = backup.head;
+    const newClusterId = ports.random.id();
+    const role = isRehearsal ? 'rehearsal' : 'copy';
+    const commands: Command[] = [
+      { type: 'restoration-put', restoration: { role, clusterId: newClusterId, takenAtMs, nodeOptions } },
+      ...(completed ? [{ type: 'backup-plan-put', plan: completed.plan } as const] : []),
+      ...(isRehearsal ? closingNetworks(backup.stateStore, ports.clock.nowMs()) : []),
+    ];
+    const node = await writeLog(backup, { newClusterId, commands }, staging, ports);
+    const aside = await setAside(dataDir);
     for (const part of PARTS.filter((each) => each !== 'cluster-key' || completed))
       await renameDurably(join(staging, part), join(dataDir, part));
     const unsaved = ({ tenant, name, sizeBytes }: Volume): PlannedVolume => ({
@@ -82,34 +112,45 @@ export async function restore(
       isOlder: true,
     });
     const volumes = completed?.volumes ?? backup.stateStore.volumes.ready().map(unsaved);
-    return { ...summaryOf(backup), ...(completed && { withSecrets: [] }), ...founder, volumes };
+    return {
+      ...summaryOf(backup),
+      ...(completed && { withSecrets: [] }),
+      ...source.choice,
+      ...(aside !== null && { setAside: aside }),
+      node,
+      newClusterId,
+      nodeOptions,
+      volumes,
+    };
   } finally {
     await rm(staging, { recursive: true, force: true });
   }
 }
 
-async function assertEmpty(dataDir: string): Promise<void> {
-  const names = await readdir(dataDir).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return [];
-    throw error;
-  });
-  const found = names.find((name) => name !== STAGING_DIRECTORY && name !== LOST_AND_FOUND);
-  if (found === undefined) return;
-  throw new RecoveryError(
-    `${dataDir} is not empty (it contains ${found}): choose another directory with --data-dir, or move its contents away`,
-  );
+/**
+ * The workers and queued runs of a rehearsal would otherwise use the original's databases and queues. The rules of a
+ * top-level tenant also bind its sub-tenants.
+ */
+function closingNetworks({ tenants }: StateStore, createdAtMs: number): Command[] {
+  const tops = tenants.all().filter(({ name }) => lineageOf(name).length === 1);
+  const unrecorded = tenants.get(DEFAULT_TENANT)
+    ? []
+    : [{ name: DEFAULT_TENANT, weight: 1, limits: NO_LIMITS, createdAtMs }];
+  return [...tops, ...unrecorded].map((tenant) => ({
+    type: 'tenant-put',
+    tenant: { ...tenant, network: [] },
+  }));
 }
 
-/** Writes a log that begins with the backup's snapshot and continues as the log of a single-node cluster. */
+/** Writes a log that begins with the backup's snapshot and continues as that of a single node, whose id it returns. */
 async function writeLog(
   { head, chunks, stateStore }: Backup,
-  plan: BackupPlan | undefined,
+  { newClusterId, commands }: { readonly newClusterId: string; readonly commands: readonly Command[] },
   directory: string,
   ports: RecoveryPorts,
-): Promise<Pick<Restored, 'node' | 'newClusterId'>> {
+): Promise<NodeId> {
   const { clusterId, index, term } = head;
   const node = peerIdFromPrivateKey(await loadKey(join(directory, 'peer-key'))).toString();
-  const newClusterId = ports.random.id();
   const at: Checkpoint = {
     index,
     term,
@@ -124,8 +165,8 @@ async function writeLog(
   const storage = afterRestore(stateStore.blobStorage);
   await foundNewCluster(
     store,
-    { ...founding, storage, plan, term: term + 1, action: 'restore' },
+    { ...founding, storage, commands, term: term + 1, action: 'restore' },
     ports.clock.nowMs(),
   );
-  return { node, newClusterId };
+  return node;
 }

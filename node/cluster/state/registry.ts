@@ -15,6 +15,7 @@ import type { EventSource } from '../../../protocols/schema/event-source.ts';
 import type { BlobRef, StoredFile } from '../../../protocols/schema/files.ts';
 import type { Project } from '../../../protocols/schema/project.ts';
 import type { LoginKey, RegistryLogin } from '../../../protocols/schema/registry-login.ts';
+import type { Restoration } from '../../../protocols/schema/restoration.ts';
 import type { RouteSet } from '../../../protocols/schema/route-set.ts';
 import type { Trigger } from '../../../protocols/schema/trigger.ts';
 import { AliasTable } from './aliases.ts';
@@ -153,6 +154,22 @@ class BackupPlanTable implements Table {
   }
 }
 
+/** The one-row table of a cluster that was restored. */
+class RestorationTable implements Table {
+  readonly rowTypes = ['restoration'] as const;
+  value: Restoration | null = null;
+
+  rows(): RowOf<'restoration'>[] {
+    return this.value === null ? [] : [{ type: 'restoration', restoration: this.value }];
+  }
+  restore({ restoration }: RowOf<'restoration'>): void {
+    this.value = restoration;
+  }
+  clear(): void {
+    this.value = null;
+  }
+}
+
 /** The table of accounts at ACME authorities. */
 class AcmeAccountTable extends RecordsByKey<Pick<AcmeAccount, 'directory'>, AcmeAccount> implements Table {
   readonly rowTypes = ['acme-account'] as const;
@@ -239,6 +256,7 @@ export function createState(retention: RunRetention) {
     backupPlan: new BackupPlanTable(),
     acmeAccounts: new AcmeAccountTable(),
     certificates: new CertificateTable(),
+    restoration: new RestorationTable(),
   } satisfies Record<string, Table>;
 }
 

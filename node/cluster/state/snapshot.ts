@@ -38,6 +38,7 @@ import { DroppedModel, ModelVersion } from '../../../protocols/schema/model.ts';
 import { Observation } from '../../../protocols/schema/observation.ts';
 import { Project } from '../../../protocols/schema/project.ts';
 import { RegistryLogin } from '../../../protocols/schema/registry-login.ts';
+import { Restoration } from '../../../protocols/schema/restoration.ts';
 import { RouteSet } from '../../../protocols/schema/route-set.ts';
 import { KeptRun, RunTime } from '../../../protocols/schema/run.ts';
 import { ScheduleState } from '../../../protocols/schema/schedule.ts';
@@ -121,6 +122,7 @@ export const Row = Type.Union([
   variant('observation', { observation: Observation }),
   variant('volume', { volume: Volume }),
   variant('backup-plan', { plan: BackupPlan }),
+  variant('restoration', { restoration: Restoration }),
   variant('acme-account', { account: AcmeAccount }),
   variant('certificate', { certificate: Certificate }),
   variant('deliveries', { outlet: Outlet, pending: PendingDeliveries }),
@@ -173,6 +175,7 @@ function weightOf(each: Row): number {
     each.type === 'route-set' ||
     each.type === 'registry-login' ||
     each.type === 'backup-plan' ||
+    each.type === 'restoration' ||
     each.type === 'project'
   )
     return CHUNK_BYTES;

@@ -275,6 +275,10 @@ export class StateStore implements StateMachine<ApplyResult> {
   get blobStorage(): BlobStorage {
     return this.#state.blobStorage.value;
   }
+  /** Null unless this cluster was restored from a backup. */
+  get restoration(): State['restoration']['value'] {
+    return this.#state.restoration.value;
+  }
   get backupPlan(): State['backupPlan']['value'] {
     return this.#state.backupPlan.value;
   }

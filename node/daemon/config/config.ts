@@ -1,5 +1,6 @@
 import { hostname } from 'node:os';
 import { isAbsolute, join } from 'node:path';
+import { DEFAULT_ACME_DIRECTORY } from '../../../protocols/schema/certificate.ts';
 import type { LogLevel } from '../../../protocols/schema/fields.ts';
 import { DEFAULT_MESH_PORT } from '../../base/net/addresses.ts';
 import type { ReserveSize } from '../../base/os/disk-reserve.ts';
@@ -255,7 +256,7 @@ export const FIXED_DEFAULTS = {
   tlsKey: null,
   https: false,
   httpsListen: null,
-  acmeDirectory: 'https://acme-v02.api.letsencrypt.org/directory',
+  acmeDirectory: DEFAULT_ACME_DIRECTORY,
   apiDomain: null,
   allowedHost: [],
   trustedProxy: [],

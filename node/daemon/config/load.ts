@@ -164,7 +164,7 @@ interface ConfigFile {
   readonly entries: Readonly<Record<string, unknown>>;
 }
 
-async function readConfigFile(path: string): Promise<ConfigFile> {
+export async function readConfigFile(path: string): Promise<ConfigFile> {
   const text = await readSmallFile(path).catch((cause: Error) => {
     const message = `cannot read the configuration file: ${cause.message}`;
     throw new ConfigError('FILE_UNREADABLE', [], message, { cause });
@@ -193,7 +193,7 @@ function unknownKeys({ path, entries }: ConfigFile): readonly ConfigError[] {
 }
 
 /** `--https` also serves function URLs: to everyone if their domain is public, and else to this machine. */
-function withImplied(config: NodeConfig): NodeConfig {
+export function withImplied(config: NodeConfig): NodeConfig {
   if (!config.https) return config;
   const { functionUrls, functionPublicUrl, functionDomain } = config;
   return {

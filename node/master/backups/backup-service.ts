@@ -1,66 +1,43 @@
 /**
- * Sets up backups and makes them when they are due. Only the master talks to the repository, so the nodes that have
- * volumes need no credentials. A backup that this master leaves unfinished is still due under the next.
+ * Makes backups when they are due. Only the master talks to the repository, so the nodes that have volumes need no
+ * credentials. A backup that this master leaves unfinished is still due under the next.
  */
-import {
-  type BackupPlan,
-  isInBucket,
-  type RepositoryCredentials,
-} from '../../../protocols/schema/backup-plan.ts';
-import {
-  type Answer,
-  badRequest,
-  conflict,
-  messageOf,
-  succeed,
-  unprocessable,
-} from '../../../protocols/schema/outcome.ts';
+import { type BackupPlan, isInBucket } from '../../../protocols/schema/backup-plan.ts';
+import { type Answer, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Volume } from '../../../protocols/schema/volume.ts';
-import { formatIso } from '../../base/lib/format.ts';
 import { PeriodicService } from '../../base/lib/periodic.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import { BACKUP_OWNER } from '../../base/secrets/sealing.ts';
-import { type Catalog, expiredIn, isOwn, volumeKeyOf } from '../../cluster/recovery/repository/catalog.ts';
-import { type BackupRepository, secretsOf } from '../../cluster/recovery/repository/repository.ts';
-import type { SecretService } from '../access/secret-service.ts';
-import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
-import { checkSchedule } from '../triggers/schedule-service.ts';
-import { afterBackup, backupWarning, isDue, isPaused, SUSPECT } from './plan.ts';
-import { NO_PLAN, type PlanStore, type PlanStoreDependencies } from './plan-store.ts';
+import { isOwn, type SavedBackup } from '../../cluster/recovery/repository/catalog.ts';
+import { withRemedy } from '../../cluster/recovery/repository/restic-error.ts';
+import { BackupSetup, type BackupSetupDependencies, type SetUpRequest } from './backup-setup.ts';
+import { afterBackup, backupWarning, isDue, isPaused } from './plan.ts';
+import { NO_PLAN } from './plan-store.ts';
+import { endSilence, isRehearsal, REHEARSAL, type RestorationDependencies } from './restoration.ts';
 import { joinProblems, type TakeBackupDependencies, takeBackup } from './take-backup.ts';
+import { REPLACE, Upkeep } from './upkeep.ts';
 import type { VolumeRestores } from './volume-restores.ts';
 
 export const TICK_MS = 5000;
-export const MAX_UNCHECKED = 5;
 
-export interface BackupServiceDependencies
-  extends TakeBackupDependencies,
-    Omit<ClusterState, 'stateStore'>,
-    Pick<PlanStoreDependencies, 'connectRepository'> {
-  readonly stateStore: TakeBackupDependencies['stateStore'] & ClusterState['stateStore'];
-  readonly plans: PlanStore;
-  readonly restores: Pick<VolumeRestores, 'unlessRestoring' | 'forgetCatalog'>;
-  readonly secretService: Pick<SecretService, 'seal'>;
-  readonly clusterId: () => string | null;
-  /** Says why a directory of this node must not hold a repository, or returns null. */
-  readonly directoryProblem: (path: string) => Promise<string | null>;
-  readonly clock: Clock;
-}
-
-export interface SetUpRequest extends Pick<BackupPlan, 'address' | 'timezone' | 'keepSeconds'> {
-  readonly cron: string;
-  readonly credentials: RepositoryCredentials;
-}
+export type BackupServiceDependencies = TakeBackupDependencies &
+  BackupSetupDependencies &
+  RestorationDependencies & {
+    readonly restores: Pick<VolumeRestores, 'unlessRestoring' | 'forgetCatalog' | 'isImporting'>;
+    readonly clock: Clock;
+  };
 
 export class BackupService extends PeriodicService {
   readonly #deps: BackupServiceDependencies;
   readonly #stopped = new AbortController();
+  readonly #setup: BackupSetup;
+  readonly #upkeep: Upkeep;
   #isRunning = false;
-  #unchecked = 0;
 
   constructor(dependencies: BackupServiceDependencies) {
     super(dependencies.clock, TICK_MS);
     this.#deps = dependencies;
+    this.#setup = new BackupSetup(this.#stopped, dependencies);
+    this.#upkeep = new Upkeep(this.#stopped, dependencies);
   }
 
   override stop(): void {
@@ -68,15 +45,9 @@ export class BackupService extends PeriodicService {
     this.#stopped.abort(new Error('the master has stopped'));
   }
 
-  /** Whether this cluster was restored or recovered, and has not set its own backups up. */
-  get isPaused(): boolean {
-    const { plans, clusterId } = this.#deps;
-    return plans.plan !== null && plans.plan.cron !== null && isPaused(plans.plan, clusterId());
-  }
-
   get healthWarning(): string | null {
-    const { plans, clusterId, clock } = this.#deps;
-    return backupWarning(plans.plan, clusterId(), clock.nowMs());
+    const { stateStore, plans, clusterId, clock } = this.#deps;
+    return isRehearsal(stateStore) ? null : backupWarning(plans.plan, clusterId(), clock.nowMs());
   }
 
   get state(): 'off' | 'paused' | 'running' | 'waiting' {
@@ -92,69 +63,48 @@ export class BackupService extends PeriodicService {
     return plan === null ? NO_PLAN : succeed(plan);
   }
 
-  /** Creates the repository if there is none. The first backup is due at once. */
-  async setUp({ credentials, ...wanted }: SetUpRequest): Promise<Answer<BackupPlan>> {
-    const { plans, secretService, connectRepository, directoryProblem, clock } = this.#deps;
-    const { address } = wanted;
-    const supported = requireFeature('scheduledBackups', this.#deps);
-    const refusal = supported.ok ? checkSchedule({ ...wanted, parameters: null }, clock.nowMs()) : supported;
-    if (refusal !== null) return refusal;
-    const hasKeys = credentials.access_key_id !== undefined && credentials.secret_access_key !== undefined;
-    if (isInBucket(address) && !hasKeys)
-      return badRequest('a bucket needs access_key_id and secret_access_key');
-    const problem = isInBucket(address) ? null : await directoryProblem(address);
-    if (problem !== null) return unprocessable(problem);
-    const repository = connectRepository(address, credentials, {
-      signal: this.#stopped.signal,
-      isBackground: false,
-    });
-    const opened = await openOrCreate(repository);
-    if (!opened.ok) return opened;
-    const { repositoryId, catalog } = opened.value;
-    const clusterId = this.#deps.clusterId() ?? '';
-    const series = plans.plan?.series ?? clusterId;
-    if (catalog.backups.some((each) => each.series !== series))
-      return conflict(
-        `${address} holds the backups of another cluster: choose another place, or get that cluster back with "fsched restore"`,
-      );
-    const [newest] = catalog.backups;
-    if (newest !== undefined && newest.atMs > (plans.plan?.pausedAtMs ?? Number.POSITIVE_INFINITY))
-      return conflict(
-        `the cluster ${newest.clusterId} wrote to ${address} at ${formatIso(newest.atMs)}, after this one was made from it, so it may still run: choose another place`,
-      );
-    const sealed = await secretService.seal(BACKUP_OWNER, secretsOf(credentials));
-    if (!sealed.ok) return sealed;
-    const nowMs = clock.nowMs();
-    const put = await plans.put((old) => {
-      const kept =
-        old?.repositoryId === repositoryId ? old : { complete: null, restoring: null, isSuspect: false };
-      if (old?.restoring && kept !== old)
-        return conflict(`volumes are still being restored from ${old.address}; see "fsched status"`);
-      const { complete, restoring, isSuspect = false } = kept;
-      const history = {
-        complete,
-        restoring,
-        isSuspect,
-        failures: 0,
-        unsaved: [],
-        problem: null,
-        inherited: newest?.number ?? 0,
-        dueAtMs: nowMs,
-      };
-      return succeed({ ...wanted, ...history, repositoryId, clusterId, series, secrets: sealed.value });
-    });
-    this.#deps.restores.forgetCatalog();
-    void this.tick();
-    return put;
+  /** A restored cluster that takes over the original's repository thereby says that it replaces the original. */
+  async setUp(request: SetUpRequest): Promise<Answer<BackupPlan>> {
+    const old = this.#deps.plans.plan;
+    const put = await this.#setup.setUp(request);
+    if (!put.ok) return put;
+    this.#beginSoon();
+    const takesOver = old?.repositoryId === put.value.repositoryId && isPaused(old, put.value.clusterId);
+    const ended = takesOver ? await endSilence(this.#deps) : put;
+    return ended.ok ? put : ended;
+  }
+
+  preview(request: SetUpRequest): Promise<Answer<SavedBackup[]>> {
+    return this.#setup.preview(request);
+  }
+
+  turnOff(): Promise<Answer<BackupPlan>> {
+    return this.#setup.turnOff();
+  }
+
+  /** Makes a restored cluster the real one: its backups and its messages to monitors resume. */
+  async promote(): Promise<Answer<void>> {
+    const { stateStore, plans } = this.#deps;
+    if (isRehearsal(stateStore)) return conflict(REHEARSAL);
+    if (plans.plan !== null && this.state === 'paused') {
+      const resumed = await this.#setup.resume(plans.plan);
+      if (!resumed.ok) {
+        const message = `backups cannot resume (${resumed.error.message}): run "fsched backups setup" or "fsched backups off" first`;
+        return fail({ ...resumed.error, message });
+      }
+      this.#beginSoon();
+    }
+    return endSilence(this.#deps);
   }
 
   async requestBackup(): Promise<Answer<BackupPlan>> {
-    const { plans, clusterId, clock } = this.#deps;
+    const { stateStore, plans, clusterId, clock } = this.#deps;
+    if (isRehearsal(stateStore)) return conflict(REHEARSAL);
     const requested = await plans.put((plan) => {
       if (plan === null) return NO_PLAN;
       if (isPaused(plan, clusterId()))
         return conflict(
-          'the repository belongs to the cluster that this one was made from; see "fsched backups setup --help"',
+          `the repository belongs to the cluster that this one was made from; see "fsched ${plan.cron === null ? 'backups setup' : 'promote'} --help"`,
         );
       return succeed({ ...plan, dueAtMs: clock.nowMs() });
     });
@@ -162,13 +112,13 @@ export class BackupService extends PeriodicService {
     return requested;
   }
 
-  /** The plan stays, so that volumes can still be restored. */
-  turnOff(): Promise<Answer<BackupPlan>> {
-    return this.#deps.plans.change((plan) => ({ ...plan, cron: null, dueAtMs: null }));
+  #beginSoon(): void {
+    this.#deps.restores.forgetCatalog();
+    void this.tick();
   }
 
   protected async tick(): Promise<void> {
-    const { plans, clusterId, clock, logger } = this.#deps;
+    const { plans, restores, clusterId, clock, logger } = this.#deps;
     const began = plans.plan;
     const startedAtMs = clock.nowMs();
     if (began === null || clusterId() === null) return;
@@ -179,10 +129,12 @@ export class BackupService extends PeriodicService {
         );
       return;
     }
-    if (this.#isRunning || !isDue(began, startedAtMs)) return;
+    if (this.#isRunning || !isDue(began, startedAtMs) || restores.isImporting) return;
     this.#isRunning = true;
     const unsaved: string[] = [];
-    const problem = await this.#backUp(began, ({ id }) => unsaved.push(id)).then(joinProblems, messageOf);
+    const problem = await this.#backUp(began, ({ id }) => unsaved.push(id)).then(joinProblems, (error) =>
+      withRemedy(error, REPLACE),
+    );
     if (!this.#stopped.signal.aborted) {
       if (problem === null) logger.info({ repository: began.address }, 'backup finished');
       else logger.error({ repository: began.address, problem }, 'backup failed');
@@ -208,53 +160,11 @@ export class BackupService extends PeriodicService {
         `the cluster ${newest.clusterId} now writes to ${plan.address}: turn its backups off, and set these up again`,
       ];
     await repository.unlock();
-    const number = (newest?.number ?? 0) + 1;
-    const gaps = await takeBackup({ ...plan, number }, repository, this.#deps, onUnsaved);
+    const backup = { ...plan, number: (newest?.number ?? 0) + 1 };
+    const gaps = await takeBackup(backup, repository, this.#deps, onUnsaved);
     restores.forgetCatalog();
-    const upkeep = await restores.unlessRestoring(() => this.#keepUp(plan, number, repository));
+    const problems = await this.#upkeep.after({ ...backup, isComplete: gaps.length === 0 }, repository);
     restores.forgetCatalog();
-    this.#unchecked = upkeep === null ? this.#unchecked + 1 : 0;
-    const busy = `the repository was in use after the last ${this.#unchecked} backups, so it was neither checked nor pruned`;
-    const unchecked = plans.plan?.isSuspect ? [SUSPECT] : this.#unchecked >= MAX_UNCHECKED ? [busy] : [];
-    return [...(upkeep ?? unchecked), ...gaps];
-  }
-
-  /** Nothing is removed from a damaged repository. Resolves with null if another process has locked it. */
-  async #keepUp(
-    { keepSeconds, repositoryId }: BackupPlan,
-    number: number,
-    repository: BackupRepository,
-  ): Promise<string[] | null> {
-    const { stateStore, plans, clock } = this.#deps;
-    let isChecked = false;
-    try {
-      await repository.check(plans.plan?.isSuspect ? 'all' : number);
-      isChecked = true;
-      await plans.setSuspect(repositoryId, false);
-      const catalog = await repository.catalog();
-      const volumes = stateStore.volumes.ready().map((each) => volumeKeyOf(each, stateStore.tenants));
-      await repository.remove(
-        expiredIn(catalog, { keepMs: 1000 * keepSeconds, nowMs: clock.nowMs(), volumes }),
-      );
-      return [];
-    } catch (error) {
-      if (/already locked/.test(messageOf(error))) return null;
-      if (isChecked) return [`old backups cannot be removed (${messageOf(error)})`];
-      if (!this.#stopped.signal.aborted) await plans.setSuspect(repositoryId, true);
-      return [
-        `the repository fails "restic check", so its backups may be damaged: set up another one (${messageOf(error)})`,
-      ];
-    }
-  }
-}
-
-async function openOrCreate(
-  repository: BackupRepository,
-): Promise<Answer<{ readonly repositoryId: string; readonly catalog: Catalog }>> {
-  try {
-    const repositoryId = (await repository.id()) ?? (await repository.create().then(() => repository.id()));
-    return succeed({ repositoryId: String(repositoryId), catalog: await repository.catalog() });
-  } catch (error) {
-    return unprocessable(`the master cannot open the repository: ${messageOf(error)}`);
+    return [...problems, ...gaps];
   }
 }

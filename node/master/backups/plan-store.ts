@@ -65,12 +65,18 @@ export class PlanStore {
   }
 
   connect(use: RepositoryUse): Answer<BackupRepository> {
-    const { secretService, connectRepository } = this.#deps;
     const { plan } = this;
     if (plan === null) return NO_PLAN;
-    const opened = secretService.open(BACKUP_OWNER, plan.secrets);
+    const credentials = this.credentials();
+    return credentials.ok
+      ? succeed(this.#deps.connectRepository(plan.address, credentials.value, use))
+      : credentials;
+  }
+
+  credentials(): Answer<RepositoryCredentials> {
+    const opened = this.#deps.secretService.open(BACKUP_OWNER, this.plan?.secrets ?? []);
     return opened.ok
-      ? succeed(connectRepository(plan.address, credentialsIn(opened.value), use))
+      ? succeed(credentialsIn(opened.value))
       : conflict(
           `the password of the backups cannot be decrypted (${opened.error.message}): set them up again`,
         );

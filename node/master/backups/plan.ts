@@ -1,5 +1,12 @@
-/** When a backup is due, and what a plan's history says about its health. Pure. */
-import { type BackupPlan, MAX_PROBLEM_LENGTH, MAX_UNSAVED } from '../../../protocols/schema/backup-plan.ts';
+/** A plan's settings, when a backup is due, and what its history says about its health. Pure. */
+import {
+  type BackupPlan,
+  DEFAULT_BACKUP_CRON,
+  DEFAULT_KEEP_SECONDS,
+  MAX_PROBLEM_LENGTH,
+  MAX_UNSAVED,
+} from '../../../protocols/schema/backup-plan.ts';
+import { shortened } from '../../../protocols/schema/text.ts';
 import { backOff } from '../../base/lib/back-off.ts';
 import { parseCron } from '../../base/lib/cron.ts';
 import { formatIso } from '../../base/lib/format.ts';
@@ -8,6 +15,25 @@ export const RETRY = { firstMs: 60_000, longestMs: 6 * 3_600_000 };
 /** A backup counts as missed this long after it was due, or after twice the time that the last one took. */
 export const GRACE_MS = 3_600_000;
 export const SUSPECT = 'some data of the backups could not be read, so their repository may be damaged';
+
+export interface Settings extends Pick<BackupPlan, 'timezone' | 'keepSeconds'> {
+  readonly cron: string;
+}
+
+/**
+ * Fills in the settings that a request omits.
+ * @param foundKeepSeconds the retention under which another plan has filled the repository. A state that was restored
+ *   from an early backup may have a shorter one.
+ */
+export const settingsOf = (
+  given: Partial<Settings>,
+  old: BackupPlan | null,
+  foundKeepSeconds = 0,
+): Settings => ({
+  cron: given.cron ?? old?.cron ?? old?.lastCron ?? DEFAULT_BACKUP_CRON,
+  timezone: given.timezone ?? old?.timezone ?? 'UTC',
+  keepSeconds: given.keepSeconds ?? Math.max(old?.keepSeconds ?? DEFAULT_KEEP_SECONDS, foundKeepSeconds),
+});
 
 export function nextAfter(
   { cron, timezone }: Pick<BackupPlan, 'cron' | 'timezone'>,
@@ -48,7 +74,7 @@ export function afterBackup(
     complete: problem === null ? { startedAtMs, endedAtMs } : plan.complete,
     unsaved: unsaved.slice(0, MAX_UNSAVED),
     failures: problem === null ? 0 : plan.failures + 1,
-    problem: problem?.slice(0, MAX_PROBLEM_LENGTH).toWellFormed() ?? null,
+    problem: problem && shortened(problem, MAX_PROBLEM_LENGTH),
   };
 }
 
@@ -60,7 +86,7 @@ export function backupWarning(
 ): string | null {
   if (plan === null || plan.cron === null) return null;
   if (isPaused(plan, clusterId))
-    return `no backups are made, because this cluster was restored or recovered: if the original is gone, run "fsched backups setup ${plan.address}" with its password; otherwise run "fsched backups off"`;
+    return 'this cluster was restored or recovered, so it makes no backups and tells no monitor: if it replaces the original, run "fsched promote"';
   const { complete, problem, dueAtMs } = plan;
   const last = complete
     ? `the last complete one began at ${formatIso(complete.startedAtMs)}`

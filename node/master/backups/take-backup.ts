@@ -58,7 +58,12 @@ export function joinProblems(problems: readonly string[]): string | null {
  * @throws if nothing was saved
  */
 export async function takeBackup(
-  { number, clusterId, series }: Pick<SavedBackup, 'number' | 'clusterId' | 'series'>,
+  {
+    number,
+    clusterId,
+    series,
+    keepSeconds,
+  }: Required<Pick<SavedBackup, 'number' | 'clusterId' | 'series' | 'keepSeconds'>>,
   repository: BackupRepository,
   deps: TakeBackupDependencies,
   onUnsaved: (volume: Volume) => void,
@@ -88,7 +93,12 @@ export async function takeBackup(
     if (problem !== null && stateStore.volumes.named(volume) !== undefined)
       gaps.push(`the volume ${labelOf(volume)} ${problem}`);
   }
-  await repository.saveFile(id, { part: 'keys', number, clusterId, series }, state.keyFile);
+  const isComplete = gaps.length === 0;
+  await repository.saveFile(
+    id,
+    { part: 'keys', number, clusterId, series, isComplete, keepSeconds },
+    state.keyFile,
+  );
   return gaps;
 }
 

@@ -15,6 +15,7 @@ import {
   type SavedVolume,
   volumeKeyOf,
 } from '../../cluster/recovery/repository/catalog.ts';
+import { withRemedy } from '../../cluster/recovery/repository/restic-error.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { ImportRequest, VolumeTransfers } from '../volumes/transfers.ts';
 import type { VolumeView } from '../volumes/volume-service.ts';
@@ -72,6 +73,11 @@ export class VolumeRestores extends PeriodicService {
     const names = this.#pending().map(labelOf).join(', ');
     if (names === '') return null;
     return `these volumes are being restored from the backup: ${names}${this.#problem ? `; ${this.#problem}` : ''}`;
+  }
+
+  /** Whether the volumes of a restored cluster are being imported, and nothing has gone wrong with that. */
+  get isImporting(): boolean {
+    return this.#problem === null && this.#pending().length > 0;
   }
 
   forgetCatalog(): void {
@@ -197,7 +203,7 @@ export class VolumeRestores extends PeriodicService {
           : first;
       if (failure === undefined) return imported;
       if (!signal.aborted) await plans.setSuspect(repositoryId, true);
-      return unreadable(`${messageOf(failure)}; --at selects an earlier one`);
+      return unreadable(withRemedy(failure, '--at selects an earlier backup'));
     } finally {
       this.#readers--;
     }

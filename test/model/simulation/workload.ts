@@ -16,7 +16,7 @@ import { occurrenceKey } from '../../../protocols/schema/schedule.ts';
 import type { SealedSecret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
-import { aPlan } from '../../support/builders/backups.ts';
+import { aPlan, aRestoration } from '../../support/builders/backups.ts';
 import {
   aliasOf,
   apiTokenOf,
@@ -251,10 +251,12 @@ function drawVolume(random: Prng, atMs: number): Command {
 }
 
 /** The revision and the key may be stale. */
-const drawPlan = (random: Prng, atMs: number): Command => ({
-  type: 'backup-plan-put',
-  plan: aPlan({ revision: random.between(1, 3), secrets: sealedUnder(random), dueAtMs: atMs }),
-});
+function drawPlan(random: Prng, atMs: number): Command {
+  const plan = aPlan({ revision: random.between(1, 3), secrets: sealedUnder(random), dueAtMs: atMs });
+  return random.chance(0.8)
+    ? { type: 'backup-plan-put', plan }
+    : { type: 'restoration-put', restoration: aRestoration({ takenAtMs: atMs }) };
+}
 
 /** The revision and the key may be stale. */
 function drawCertificate(random: Prng): Command {

@@ -1,4 +1,5 @@
 import type { BackupPlan } from '../../../protocols/schema/backup-plan.ts';
+import type { Restoration } from '../../../protocols/schema/restoration.ts';
 
 export const aPlan = (changes: Partial<BackupPlan> = {}): BackupPlan => ({
   address: '/backups',
@@ -17,5 +18,13 @@ export const aPlan = (changes: Partial<BackupPlan> = {}): BackupPlan => ({
   unsaved: [],
   restoring: null,
   revision: 1,
+  ...changes,
+});
+
+export const aRestoration = (changes: Partial<Restoration> = {}): Restoration => ({
+  role: 'copy',
+  clusterId: 'restored',
+  takenAtMs: 1000,
+  nodeOptions: {},
   ...changes,
 });

@@ -206,7 +206,9 @@ test('a head that cannot be encoded ends the stream, and throws nothing at its p
     soon: queueMicrotask,
     budget: new ByteBudget(2 ** 24),
     onCall(_taskId, { stream }) {
-      void Promise.try(() => stream?.begin({ status: 1000, headers: [] })).then(began.resolve, began.reject);
+      void Promise.resolve()
+        .then(() => stream?.begin({ status: 1000, headers: [] }))
+        .then(began.resolve, began.reject);
       return new Promise(() => {});
     },
   }).catch(() => {});

@@ -1,22 +1,22 @@
 /** Routes for scheduled backups. A tenant sees and restores only its own volumes. */
 
 import type { FastifyRequest } from 'fastify';
-import {
-  type BackupPlan,
-  DEFAULT_BACKUP_CRON,
-  DEFAULT_KEEP_SECONDS,
-} from '../../../../protocols/schema/backup-plan.ts';
+import type { Static } from 'typebox';
+import type { BackupPlan } from '../../../../protocols/schema/backup-plan.ts';
 import { type Answer, badRequest, conflict, succeed } from '../../../../protocols/schema/outcome.ts';
 import { formatIso } from '../../../base/lib/format.ts';
 import { unwrap } from '../../../calls/http/errors.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import type { BackupService } from '../../../master/backups/backup-service.ts';
+import type { SetUpRequest } from '../../../master/backups/backup-setup.ts';
 import { UNREADABLE } from '../../../master/backups/volume-restores.ts';
 import { clientSignal } from '../request-state.ts';
 import {
   BackupList,
   PlanAnswer,
   PlanBody,
+  PlanPreview,
+  PromotionAnswer,
   presentPlan,
   RestoreAnswer,
   RestoreBody,
@@ -31,6 +31,22 @@ import { routeGroup } from './declare.ts';
 function shownTo<T>({ principal }: FastifyRequest, answer: Answer<T>): T {
   const isPrivate = !answer.ok && principal?.tenant && answer.error.message.startsWith(UNREADABLE);
   return unwrap(isPrivate ? conflict(`${UNREADABLE}: ask the cluster's operator`) : answer);
+}
+
+function requestOf({
+  repository,
+  cron,
+  timezone,
+  keep_seconds,
+  ...credentials
+}: Static<typeof PlanBody>): SetUpRequest {
+  return {
+    address: repository,
+    credentials,
+    ...(cron !== undefined && { cron }),
+    ...(timezone !== undefined && { timezone }),
+    ...(keep_seconds !== undefined && { keepSeconds: keep_seconds }),
+  };
 }
 
 export function backupRoutes(app: App, { backend }: RouteContext): void {
@@ -59,16 +75,37 @@ export function backupRoutes(app: App, { backend }: RouteContext): void {
     config: { ...config, subject: ({ body }) => body.repository, waitsFor: () => 'backup' },
     body: PlanBody,
     response: { 200: PlanAnswer, ...masterErrors(409, 422) },
-    handler: ({ body }) => {
-      const {
-        repository: address,
-        cron = DEFAULT_BACKUP_CRON,
-        timezone = 'UTC',
-        keep_seconds: keepSeconds = DEFAULT_KEEP_SECONDS,
-        ...credentials
-      } = body;
-      return withPlan((backups) => backups.setUp({ address, cron, timezone, keepSeconds, credentials }));
+    handler: ({ body }) => withPlan((backups) => backups.setUp(requestOf(body))),
+  });
+
+  route('POST', '/backups/plan/preview', {
+    operationId: 'previewBackupPlan',
+    summary: 'List the backups that other settings would delete',
+    description: 'It changes nothing.',
+    config: { ...config, subject: ({ body }) => body.repository, waitsFor: () => 'backup' },
+    body: PlanBody,
+    response: { 200: PlanPreview, ...masterErrors(409, 422) },
+    handler: async ({ body }) => {
+      const deleted = unwrap(await backend.withBackups(({ backups }) => backups.preview(requestOf(body))));
+      return { deleted: deleted.map(({ atMs }) => formatIso(atMs)) };
     },
+  });
+
+  route('POST', '/cluster/promote', {
+    operationId: 'promoteCluster',
+    summary: 'Make a restored cluster the real one',
+    description:
+      'Its backups, heartbeats and messages about problems resume. Any other cluster is unchanged.',
+    config: { ...config, subject: () => 'restored cluster', waitsFor: () => 'backup' },
+    response: { 200: PromotionAnswer, ...masterErrors(409, 422) },
+    handler: async () =>
+      unwrap(
+        await backend.withBackups(async ({ backups }) => {
+          const wasPaused = backups.state === 'paused';
+          const promoted = await backups.promote();
+          return promoted.ok ? succeed({ backups_resumed: wasPaused }) : promoted;
+        }),
+      ),
   });
 
   route('DELETE', '/backups/plan', {
@@ -97,8 +134,9 @@ export function backupRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: BackupList, ...masterErrors(404, 409) },
     handler: async (request) => ({
       backups: shownTo(request, await backend.withBackups(({ restores }) => restores.list())).map(
-        ({ atMs, volumes }) => ({
+        ({ atMs, isComplete, volumes }) => ({
           finished_at: formatIso(atMs),
+          complete: isComplete ?? null,
           volumes: visibleTo(request, volumes, (each) => each).map(({ name, tenant }) => ({ name, tenant })),
         }),
       ),

@@ -26,14 +26,36 @@ export const PlanBody = documented('BackupSettings', {
   properties: {
     repository: RepositoryAddress,
     ...RepositoryCredentials.properties,
-    cron: Type.Optional({ ...cron, description: `When to back up. Default: \`${DEFAULT_BACKUP_CRON}\`.` }),
-    timezone: Type.Optional(timezone),
+    cron: Type.Optional({
+      ...cron,
+      description: `When to back up. Default: unchanged, and at first \`${DEFAULT_BACKUP_CRON}\`.`,
+    }),
+    timezone: Type.Optional({
+      ...timezone,
+      description: 'The time zone of `cron`. Default: unchanged, and at first UTC.',
+    }),
     keep_seconds: Type.Optional({
       ...KeepSeconds,
-      description: 'How long a backup is kept. Default: 30 days.',
+      description: 'How long a backup is kept. Default: unchanged, and at first 30 days.',
     }),
   },
   examples: [{ repository: '/mnt/backups/fsched', password: 'a long random password' }],
+});
+
+export const PlanPreview = documented('BackupSettingsPreview', {
+  properties: {
+    deleted: Type.Array(time('When the backup was finished.'), {
+      description: 'The backups that these settings would delete, and the present ones keep. Newest first.',
+    }),
+  },
+  examples: [{ deleted: [AT] }],
+});
+
+export const PromotionAnswer = documented('Promotion', {
+  properties: {
+    backups_resumed: Type.Boolean({ description: 'Whether backups were paused. If so, one has begun.' }),
+  },
+  examples: [{ backups_resumed: true }],
 });
 
 export const PlanAnswer = documented('BackupPlan', {
@@ -44,7 +66,7 @@ export const PlanAnswer = documented('BackupPlan', {
     timezone,
     keep_seconds: KeepSeconds,
     state: oneOf(['off', 'paused', 'running', 'waiting'], {
-      description: 'A restored or recovered cluster is paused until its backups are set up again.',
+      description: 'A restored or recovered cluster is paused until it is promoted.',
     }),
     next_at: nullable(time('When the next backup is due.')),
     complete_at: nullable(time('When the last backup began that had everything.')),
@@ -87,6 +109,9 @@ export const BackupList = documented('BackupList', {
     backups: Type.Array(
       Type.Object({
         finished_at: time('A restore with this time selects the backup.'),
+        complete: nullable(
+          Type.Boolean({ description: 'Whether it had everything. Null if 0.6.0 made it.' }),
+        ),
         volumes: Type.Array(Type.Object({ name: VolumeName, tenant: TenantName }), {
           description: 'Its volumes that the caller may see.',
         }),
@@ -94,7 +119,9 @@ export const BackupList = documented('BackupList', {
       { description: 'Newest first.' },
     ),
   },
-  examples: [{ backups: [{ finished_at: AT, volumes: [{ name: 'shop-data', tenant: 'default' }] }] }],
+  examples: [
+    { backups: [{ finished_at: AT, complete: true, volumes: [{ name: 'shop-data', tenant: 'default' }] }] },
+  ],
 });
 
 export const RestoreBody = documented('VolumeRestore', {

@@ -12,6 +12,7 @@ import type {
 } from '../../../../protocols/schema/capacity.ts';
 import { LEGACY_FLAGS, SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
 import type { LimitStatus } from '../../../../protocols/schema/limits.ts';
+import type { NodeOptions } from '../../../../protocols/schema/restoration.ts';
 import type { Inspection } from '../../../../protocols/schema/views.ts';
 import type { InterpreterOffers } from '../../../base/lib/interpreter-choice.ts';
 import type { DiskStatus } from '../../../base/os/disk-space.ts';
@@ -41,6 +42,8 @@ export interface NodeStatusReporterDependencies extends ClusterViewDependencies 
   readonly blobStoreSetting?: () => string | null;
   /** This node's `--observe`, which a reload may change. */
   readonly observes?: () => boolean;
+  /** The options that a backup records, which a reload may change. */
+  readonly nodeOptions?: () => NodeOptions;
   readonly mesh: Pick<Mesh, 'id' | 'addresses' | 'peers' | 'duplicatePeers'>;
   readonly topology: Topology;
   readonly attempts: Pick<AttemptService, 'capacity' | 'held'>;
@@ -123,6 +126,7 @@ export class NodeStatusReporter {
       ...(lowDisk && { lowDisk }),
       ...(disk?.isLow === false && { spareDiskBytes: spareBytesOf(disk) }),
       logProgress: this.#deps.logProgress(),
+      nodeOptions: this.#deps.nodeOptions?.() ?? {},
       troubles: healthWarnings(),
     };
   }

@@ -8,6 +8,7 @@
  *     cluster-key        the keys of the secrets
  *
  * The keys come last, and nothing counts without them, because restic saves a truncated stream if the daemon dies.
+ * Their tags say whether the backup is complete.
  * The state comes first, so that no run counts as finished whose writes are missing from a volume.
  */
 import type { BackupPlan } from '../../../../protocols/schema/backup-plan.ts';
@@ -16,7 +17,7 @@ import type { Volume } from '../../../../protocols/schema/volume.ts';
 
 /** A change takes the next number, and must still read the earlier ones. */
 const FORMAT = 1;
-/** This many backups are kept whatever their age, because a clock may jump. */
+/** This many complete backups are kept whatever their age, because a clock may jump. */
 export const MIN_KEPT = 3;
 /** Parts without keys may belong to a backup that another master is still writing. */
 export const ABANDONED_MS = 86_400_000;
@@ -49,10 +50,18 @@ export interface SavedBackup {
   readonly atMs: number;
   readonly clusterId: string;
   readonly series: string;
+  /** Whether it had everything when it was made. Release 0.6.0 recorded neither this nor the retention. */
+  readonly isComplete?: boolean;
+  readonly keepSeconds?: number;
   /** The ids of the snapshots. */
   readonly state: string;
   readonly keys: string;
   readonly volumes: readonly SavedVolume[];
+}
+
+export interface SavedFile {
+  readonly snapshot: string;
+  readonly file: string;
 }
 
 export interface Catalog {
@@ -63,7 +72,10 @@ export interface Catalog {
 
 export type Part =
   | { readonly part: 'state' }
-  | ({ readonly part: 'keys' } & Pick<SavedBackup, 'number' | 'clusterId' | 'series'>)
+  | ({ readonly part: 'keys' } & Pick<
+      SavedBackup,
+      'number' | 'clusterId' | 'series' | 'isComplete' | 'keepSeconds'
+    >)
   | ({ readonly part: 'volume' } & Omit<SavedVolume, 'snapshot' | 'atMs'>);
 
 export const tagsOf = (backup: string, part: Part): string[] =>
@@ -118,13 +130,15 @@ export function catalogOf(snapshots: readonly Snapshot[]): Catalog | null {
         sizeBytes: Number(sizeBytes),
       }),
     );
-    const { clusterId = '', series = '' } = fields;
+    const { clusterId = '', series = '', isComplete, keepSeconds } = fields;
     backups.push({
       id,
       number: Number(fields.number),
       atMs,
       clusterId,
       series,
+      ...(isComplete !== undefined && { isComplete: isComplete === 'true' }),
+      ...(keepSeconds !== undefined && { keepSeconds: Number(keepSeconds) }),
       state: state.snapshot,
       keys: keys.snapshot,
       volumes,
@@ -137,9 +151,28 @@ export function catalogOf(snapshots: readonly Snapshot[]): Catalog | null {
 export const isOwn = (backup: SavedBackup, plan: Pick<BackupPlan, 'clusterId' | 'inherited'>): boolean =>
   backup.clusterId === plan.clusterId || backup.number <= plan.inherited;
 
+const secondOf = (atMs: number): number => Math.floor(atMs / 1000);
+
 /** Times are shown in whole seconds, and a shown time selects its backup. */
-export const finishedBy = (backups: readonly SavedBackup[], atMs = Number.POSITIVE_INFINITY): SavedBackup[] =>
-  backups.filter((each) => Math.floor(each.atMs / 1000) <= Math.floor(atMs / 1000));
+export const finishedBy = <T extends Pick<SavedBackup, 'atMs'>>(
+  backups: readonly T[],
+  atMs = Number.POSITIVE_INFINITY,
+): T[] => backups.filter((each) => secondOf(each.atMs) <= secondOf(atMs));
+
+/** Chooses the newest complete backup, unless `atMs` is the very time of an incomplete one, or none is complete. */
+export function chooseBackup(backups: readonly SavedBackup[], atMs?: number): SavedBackup | undefined {
+  const finished = finishedBy(backups, atMs);
+  const isNamed = (each: SavedBackup): boolean =>
+    atMs !== undefined && secondOf(each.atMs) === secondOf(atMs);
+  return finished.find((each) => each.isComplete !== false || isNamed(each)) ?? finished[0];
+}
+
+/** The snapshots of a backup, each with its file. The keys come first, so that a half-removed backup does not count. */
+export const partsOf = ({ keys, state, volumes }: SavedBackup): SavedFile[] => [
+  { snapshot: keys, file: KEY_FILE },
+  { snapshot: state, file: STATE_FILE },
+  ...volumes.map((copy) => ({ snapshot: copy.snapshot, file: archiveOf(copy) })),
+];
 
 export const isCopyOf = (saved: VolumeKey, { tenant, name, tenantSinceMs }: VolumeKey): boolean =>
   saved.name === name && saved.tenant === tenant && saved.tenantSinceMs === tenantSinceMs;
@@ -152,21 +185,34 @@ export function newestCopy(backups: readonly SavedBackup[], key: VolumeKey): Sav
     .find((each) => isCopyOf(each, key));
 }
 
-/** Returns the snapshots to remove. The backup with the newest copy of an existing volume stays, whatever its age. */
-export function expiredIn(
-  { backups, unfinished }: Catalog,
-  {
-    keepMs,
-    nowMs,
-    volumes,
-  }: { readonly keepMs: number; readonly nowMs: number; readonly volumes: readonly VolumeKey[] },
-): string[] {
-  const needed = new Set(volumes.map((key) => newestCopy(backups, key)));
-  const expired = backups
-    .slice(MIN_KEPT)
-    .filter((each) => nowMs - each.atMs > keepMs && !each.volumes.some((copy) => needed.has(copy)));
-  return [
-    ...expired.flatMap((each) => [each.keys, each.state, ...each.volumes.map(({ snapshot }) => snapshot)]),
-    ...unfinished.filter(({ atMs }) => nowMs - atMs > ABANDONED_MS).map(({ snapshot }) => snapshot),
-  ];
+export interface Retention {
+  readonly keepMs: number;
+  readonly nowMs: number;
+  /** The volumes that exist. */
+  readonly volumes: readonly VolumeKey[];
 }
+
+/**
+ * The backup with the newest copy of an existing volume stays, whatever its age. So do those that may or may not be
+ * complete, until enough are known to be.
+ */
+export function expiredBackups(
+  backups: readonly SavedBackup[],
+  { keepMs, nowMs, volumes }: Retention,
+): SavedBackup[] {
+  const needed = new Set(volumes.map((key) => newestCopy(backups, key)));
+  const last = backups.filter(({ isComplete }) => isComplete).slice(0, MIN_KEPT);
+  const isKept = (each: SavedBackup): boolean =>
+    nowMs - each.atMs <= keepMs ||
+    last.includes(each) ||
+    (each.isComplete === undefined && last.length < MIN_KEPT) ||
+    each.volumes.some((copy) => needed.has(copy));
+  return backups.filter((each) => !isKept(each));
+}
+
+/** Returns the snapshots to remove. */
+export const expiredIn = ({ backups, unfinished }: Catalog, retention: Retention): string[] =>
+  [
+    ...expiredBackups(backups, retention).flatMap(partsOf),
+    ...unfinished.filter(({ atMs }) => retention.nowMs - atMs > ABANDONED_MS),
+  ].map(({ snapshot }) => snapshot);

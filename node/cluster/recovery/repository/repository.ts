@@ -2,8 +2,9 @@
 import { basename, dirname } from 'node:path';
 import type { RepositoryCredentials } from '../../../../protocols/schema/backup-plan.ts';
 import type { Secret } from '../../../../protocols/schema/secret.ts';
-import { type Catalog, catalogOf, type Part, tagsOf } from './catalog.ts';
-import { type Restic, ResticError, SILENCE_MS, textOf } from './restic.ts';
+import { type Catalog, catalogOf, type Part, type SavedFile, type Snapshot, tagsOf } from './catalog.ts';
+import { type Restic, SILENCE_MS, textOf } from './restic.ts';
+import { ResticError } from './restic-error.ts';
 
 const MISSING = /unable to open config file.*(?:no such file|does not exist)|repository does not exist/i;
 const FORGOTTEN_AT_ONCE = 1000;
@@ -44,10 +45,19 @@ export class Repository {
     await textOf(this.#restic(['init'], { silenceMs: SILENCE_MS.opening }));
   }
 
+  async #snapshots(): Promise<Snapshot[]> {
+    return JSON.parse(await textOf(this.#restic(['snapshots', '--json', '--no-lock']))) ?? [];
+  }
+
+  /** Whether the catalog lacks a snapshot because its file is damaged. restic skips such a file, and succeeds. */
+  async hasUnreadableSnapshot(): Promise<boolean> {
+    const files = (await textOf(this.#restic(['list', 'snapshots', '--no-lock']))).match(/^\w{64}$/gm) ?? [];
+    const readable = new Set((await this.#snapshots()).map(({ id }) => id));
+    return files.some((id) => !readable.has(id));
+  }
+
   async catalog(): Promise<Catalog> {
-    const catalog = catalogOf(
-      JSON.parse(await textOf(this.#restic(['snapshots', '--json', '--no-lock']))) ?? [],
-    );
+    const catalog = catalogOf(await this.#snapshots());
     if (catalog === null)
       throw new ResticError('a later release has written to the repository: upgrade fsched');
     return catalog;
@@ -77,6 +87,11 @@ export class Repository {
     return this.#restic(['dump', '--no-lock', snapshot, `/${file}`]);
   }
 
+  /** Reads a file to its end, as a restore on a new machine would. @throws unless that works */
+  async verify({ snapshot, file }: SavedFile): Promise<void> {
+    for await (const _ of this.#restic(['dump', '--no-lock', snapshot, `/${file}`], { skipsCache: true }));
+  }
+
   async remove(snapshots: readonly string[]): Promise<void> {
     const call = { silenceMs: SILENCE_MS.upkeep };
     for (let at = 0; at < snapshots.length; at += FORGOTTEN_AT_ONCE)
@@ -85,13 +100,13 @@ export class Repository {
   }
 
   /**
-   * A backup reuses the data that the index lists, so it would succeed although that data is gone or damaged.
-   * @param turn selects the part of the data that is read
+   * Checks the structure of all backups, and a part of their data.
+   * @param turn selects the part
    */
   async check(turn: number | 'all'): Promise<void> {
     const subset =
       turn === 'all' ? '--read-data' : `--read-data-subset=${(turn % CHECKED_PARTS) + 1}/${CHECKED_PARTS}`;
-    await textOf(this.#restic(['check', '--with-cache', subset], { silenceMs: SILENCE_MS.upkeep }));
+    await textOf(this.#restic(['check', subset], { silenceMs: SILENCE_MS.upkeep, skipsCache: true }));
   }
 }
 

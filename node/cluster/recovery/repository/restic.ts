@@ -3,17 +3,16 @@ import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { buffer } from 'node:stream/consumers';
 import type { RepositoryCredentials } from '../../../../protocols/schema/backup-plan.ts';
-import { printable } from '../../../../protocols/schema/text.ts';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import { searchPathOf } from '../../../base/os/search-path.ts';
 import { startProcess } from '../../../base/os/start-process.ts';
+import { causeIn, failureOf, ResticError } from './restic-error.ts';
 
 /** restic waits forever on a connection that has gone silent. Each limit counts from the last input or output. */
 export const SILENCE_MS = { opening: 60_000, usual: 15 * 60_000, upkeep: 4 * 3_600_000 };
 const KILL_AFTER_MS = 5000;
 /** The exit status of nice(1) for a missing program. */
 const NOT_FOUND = 127;
-const MAX_COMPLAINT_LENGTH = 500;
 /** restic would also obey variables of the node that select another repository, password or account. */
 const INHERITED = /^(?:(?:https?|no)_proxy|SSL_CERT_(?:FILE|DIR)|TMPDIR)$/i;
 
@@ -31,14 +30,12 @@ export interface ResticCall {
   readonly input?: AsyncIterable<Uint8Array>;
   readonly cwd?: string;
   readonly silenceMs?: number;
+  /** Whether it reads only the repository, as a new machine would. The cache has intact copies of damaged files. */
+  readonly skipsCache?: boolean;
 }
 
 /** Yields the command's output, and throws unless the command has succeeded. */
 export type Restic = (words: readonly string[], call?: ResticCall) => AsyncIterable<Uint8Array>;
-
-export class ResticError extends Error {
-  override readonly name = 'ResticError';
-}
 
 export const textOf = async (output: AsyncIterable<Uint8Array>): Promise<string> =>
   (await buffer(output)).toString();
@@ -71,18 +68,12 @@ async function feed(
   stdin.end();
 }
 
-/** The cause is in the line that begins with "Fatal", or else in the first. Stack traces follow it. */
-function causeIn(complaint: string): string {
-  const lines = complaint.split('\n').filter((line) => line.trim() !== '');
-  const line = lines.find((each) => each.includes('Fatal: ')) ?? lines[0] ?? 'it ended without a message';
-  return printable(line.replace(/^.*?Fatal: /, '').slice(0, MAX_COMPLAINT_LENGTH));
-}
-
 export function resticFor(options: ResticOptions, clock: Pick<Clock, 'after'>): Restic {
   const { cacheDirectory, signal, lower } = options;
-  const cache = cacheDirectory === undefined ? ['--no-cache'] : ['--cache-dir', cacheDirectory];
-  return async function* (words, { input, cwd = '/', silenceMs = SILENCE_MS.usual } = {}) {
+  return async function* (words, { input, cwd = '/', silenceMs = SILENCE_MS.usual, skipsCache } = {}) {
     signal?.throwIfAborted();
+    const cache =
+      cacheDirectory === undefined || skipsCache ? ['--no-cache'] : ['--cache-dir', cacheDirectory];
     // Each thread has a nice value of its own, so restic must start with it.
     const command = ['-n', lower ? '19' : '0', 'restic', ...cache, '--quiet', ...words];
     const started = await startProcess(() =>
@@ -135,6 +126,6 @@ export function resticFor(options: ResticOptions, clock: Pick<Clock, 'after'>): 
     const [status] = await closed;
     if (failure !== undefined) throw failure;
     if (status === NOT_FOUND) throw new ResticError('restic is not installed: run "apt install restic"');
-    if (status !== 0) throw new ResticError(`restic: ${causeIn(complaint)}`);
+    if (status !== 0) throw failureOf(complaint, options.address);
   };
 }

@@ -11,6 +11,7 @@ import { RecoveryError } from '../recover.ts';
 import type { PlannedVolume, RestoreSource } from '../restore.ts';
 import {
   archiveOf,
+  chooseBackup,
   finishedBy,
   KEY_FILE,
   newestCopy,
@@ -20,16 +21,17 @@ import {
 } from './catalog.ts';
 import { type BackupRepository, secretsOf } from './repository.ts';
 
+/** One volume can fail every backup. Going back further than this for its sake is the operator's decision. */
+export const MAX_PASSED_OVER_MS = 2 * 86_400_000;
+
 export interface RepositoryChoice {
   readonly address: string;
   readonly credentials: RepositoryCredentials;
   readonly atMs: number | undefined;
 }
 
-/** The operator may give up other copies once a restore succeeds, so it must not leave the first read to the node. */
-async function readThrough(repository: BackupRepository, copy: SavedVolume): Promise<undefined> {
-  for await (const _ of repository.read(copy.snapshot, archiveOf(copy)));
-}
+const problemOf = (repository: BackupRepository, copy: SavedVolume): Promise<string | undefined> =>
+  repository.verify({ snapshot: copy.snapshot, file: archiveOf(copy) }).then(() => undefined, messageOf);
 
 export async function sourceIn(
   repository: BackupRepository,
@@ -37,9 +39,8 @@ export async function sourceIn(
 ): Promise<RestoreSource> {
   const repositoryId = await repository.id();
   if (repositoryId === null) throw new RecoveryError(`there is no repository at ${address}`);
-  const all = (await repository.catalog()).backups;
-  const backups = finishedBy(all, atMs);
-  const [backup] = backups;
+  const { backups: all, unfinished } = await repository.catalog();
+  const backup = chooseBackup(all, atMs);
   const oldest = all.at(-1);
   if (backup === undefined)
     throw new RecoveryError(
@@ -47,7 +48,21 @@ export async function sourceIn(
         ? `the oldest backup was finished at ${formatIso(oldest.atMs)}: give a later --at`
         : `${address} has no finished backup`,
     );
+  const backups = all.slice(all.indexOf(backup));
+  const later = finishedBy(all.slice(0, all.indexOf(backup)), atMs);
+  const [newest = backup] = later;
+  if (atMs === undefined && newest.atMs - backup.atMs > MAX_PASSED_OVER_MS)
+    throw new RecoveryError(
+      `all backups after the last complete one have failed, and are much newer: choose the complete one with --at ${formatIso(backup.atMs)}, or the newest with --at ${formatIso(newest.atMs)}`,
+    );
+  // A backup whose state or keys cannot be listed looks like one that a crash has interrupted.
+  const hasLaterParts = finishedBy(unfinished, atMs).some((part) => part.atMs > backup.atMs);
   return {
+    choice: {
+      isComplete: backup.isComplete !== false,
+      passedOverAtMs: later.map((each) => each.atMs),
+      hidesLater: hasLaterParts && (await repository.hasUnreadableSnapshot()),
+    },
     open: () => repository.read(backup.state, STATE_FILE),
     async complete(stateStore, keyFile) {
       await writeFile(keyFile, await buffer(repository.read(backup.keys, KEY_FILE)), {
@@ -71,13 +86,14 @@ export async function sourceIn(
       };
       const planned = async ({ tenant, name, sizeBytes }: Volume): Promise<PlannedVolume> => {
         const copy = newestCopy(backups, volumeKeyOf({ tenant, name }, stateStore.tenants));
-        const problem = copy && (await readThrough(repository, copy).catch(messageOf));
+        // The operator may give up other copies once a restore succeeds, so the first read is not left to the node.
+        const problem = copy && (await problemOf(repository, copy));
         return {
           tenant,
           name,
           sizeBytes,
           savedAtMs: copy?.atMs ?? null,
-          isOlder: copy?.atMs !== backup.atMs,
+          isOlder: copy === undefined || !backup.volumes.includes(copy),
           ...(problem !== undefined && { problem }),
         };
       };

@@ -120,6 +120,11 @@ const HANDLERS: Handlers = {
     backupPlan.value = plan;
     return changed(state, 'members');
   },
+  'restoration-put': (state, { restoration }) => {
+    if (!state.versions.supports('restoredClusters')) return STALE;
+    state.restoration.value = restoration;
+    return changed(state, 'members');
+  },
 
   // Commands for cron schedules.
   'schedule-put': (state, command) =>

@@ -20,6 +20,7 @@ type ClusterWide =
   | 'audit'
   | 'blobStorage'
   | 'backupPlan'
+  | 'restoration'
   | 'acmeAccounts';
 /** The tables whose rows end with their task. A name with tasks is in use. */
 type OfTasks = 'tasks' | 'profiles' | 'observations' | 'runTimes' | 'aliases' | 'lambdaResources' | 'blocks';

@@ -33,8 +33,8 @@ export interface ProblemNotifierDependencies {
   readonly stateStore: Pick<StateStore, 'webhooks'>;
   readonly findProblems: () => Promise<Findings>;
   readonly sender: Pick<WebhookSender, 'notify'>;
-  /** A rehearsal of a restore must not tell the original's monitor that the original is up. */
-  readonly isRestored?: () => boolean;
+  /** A restored copy must not tell the original's monitors that the original is up, or that it has problems. */
+  readonly isSilent?: () => boolean;
   readonly propose: Propose;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -113,8 +113,7 @@ export class ProblemNotifier {
     const isWanted =
       webhooks.some(({ events }) => events === 'problems') || clock.monotonicMs() < this.#wantedUntilMs;
     for (const id of this.#turns.keys()) if (!stateStore.webhooks.get(id)) this.#turns.delete(id);
-    for (const { id, events } of webhooks)
-      if (events === 'heartbeat' && !this.#deps.isRestored?.()) void this.#serve(id);
+    for (const { id, events } of webhooks) if (events === 'heartbeat') void this.#serve(id);
     if (!isWanted || this.#isSearching) return;
     this.#isSearching = true;
     try {
@@ -131,7 +130,7 @@ export class ProblemNotifier {
     const { stateStore, clock } = this.#deps;
     const startedAtMs = clock.monotonicMs();
     const { atMs = startedAtMs, failures = 0 } = this.#turns.get(id) ?? {};
-    if (startedAtMs < atMs) return;
+    if (startedAtMs < atMs || this.#deps.isSilent?.()) return;
     this.#turns.set(id, { atMs: Number.POSITIVE_INFINITY, failures });
     const isHeartbeat = stateStore.webhooks.get(id)?.webhook.events === 'heartbeat';
     const isDone = await (isHeartbeat

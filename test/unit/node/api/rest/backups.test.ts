@@ -80,3 +80,27 @@ test("restic's errors are hidden from a tenant's token", async () => {
   backend.bound = 'acme';
   assert.match(await error(), /operator/);
 });
+
+test('omitted settings stay, and a preview names the backups that a shorter retention deletes', async () => {
+  await using cluster = await setUp();
+  const { call, clock, backUp } = cluster;
+  const given = { cron: '0 4 * * *', timezone: 'Europe/Berlin', keep_seconds: 400 * 86_400 };
+  await call('PUT', '/backups/plan', { ...SETTINGS, ...given });
+  const first = formatIso(clock.nowMs());
+  await backUp();
+  await backUp();
+  clock.advance(7_200_000);
+  const preview = await call('POST', '/backups/plan/preview', { ...SETTINGS, keep_seconds: 3600 });
+  assert.deepEqual(preview.json, { deleted: [first] });
+  assert.partialDeepStrictEqual((await call('PUT', '/backups/plan', SETTINGS)).json, given);
+  assert.partialDeepStrictEqual((await call('GET', '/backups')).json.backups[0], { complete: true });
+});
+
+test('a promotion says whether it has resumed backups', async () => {
+  await using cluster = await setUp();
+  const { call, world } = cluster;
+  await call('PUT', '/backups/plan', SETTINGS);
+  world.clusterId = 'restored';
+  assert.deepEqual((await call('POST', '/cluster/promote')).json, { backups_resumed: true });
+  assert.deepEqual((await call('POST', '/cluster/promote')).json, { backups_resumed: false });
+});

@@ -5,9 +5,12 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { systemClock, systemRandom } from '../../../../../node/base/os/adapters.ts';
 import { loadIdentity } from '../../../../../node/cluster/membership/cluster-identity.ts';
+import { replayLog } from '../../../../../node/cluster/recovery/recover.ts';
 import { restore } from '../../../../../node/cluster/recovery/restore.ts';
 import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import { openLevelLogStore } from '../../../../../node/cluster/store/level-log-store.ts';
+import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
+import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { backupOf, bytesOf, stateWithFile } from './fixtures.ts';
 
 let folder: string;
@@ -19,11 +22,14 @@ before(async () => {
 });
 after(() => rm(folder, { recursive: true }));
 
-async function attempt(name: string, content: Uint8Array) {
+async function attempt(name: string, content: Uint8Array, isRehearsal = false) {
   const file = join(folder, `${name}.backup`);
   await writeFile(file, content);
   const dataDir = join(folder, name);
-  return { dataDir, restored: restore({ file, dataDir }, { clock: systemClock, random: systemRandom }) };
+  return {
+    dataDir,
+    restored: restore({ file, dataDir, isRehearsal }, { clock: systemClock, random: systemRandom }),
+  };
 }
 
 test('restore turns an empty directory into a single-node cluster with the state of the backup', async () => {
@@ -75,4 +81,55 @@ test('restore refuses a non-empty directory and leaves it unchanged', async () =
   const { dataDir, restored } = await attempt('full', bytes);
   await assert.rejects(restored, /full is not empty .*peer-key.*--data-dir/);
   assert.deepEqual(await readdir(dataDir), ['peer-key']);
+});
+
+async function stateIn(dataDir: string) {
+  await using store = await openLevelLogStore({ directory: join(dataDir, 'log') });
+  const { image, entries } = await store.load();
+  return await replayLog(store, image, entries);
+}
+
+test('restore replaces a stopped node that was never used, and keeps its files', async () => {
+  const unused = await attempt('packaged', await bytesOf(backupOf(new StateStore(), [])));
+  await unused.restored;
+  const key = await readFile(join(unused.dataDir, 'peer-key'));
+  {
+    await using _running = await openLevelLogStore({ directory: join(unused.dataDir, 'log') });
+    await assert.rejects((await attempt('packaged', bytes)).restored, { code: 'LOCKED' });
+  }
+  const { setAside = assert.fail() } = await (await attempt('packaged', bytes)).restored;
+  assert.deepEqual(await readFile(join(setAside, 'peer-key')), key);
+  assert.equal((await stateIn(unused.dataDir)).tasks().length, 1);
+  await assert.rejects((await attempt('packaged', bytes)).restored, /is not empty/);
+});
+
+test('restore refuses a node whose state has content, or which has the files of a volume', async () => {
+  const used = await attempt('used', await bytesOf(backupOf(stateWithFile().stateStore, [])));
+  await used.restored;
+  await assert.rejects((await attempt('used', bytes)).restored, /is not empty/);
+  const left = await attempt('left', await bytesOf(backupOf(new StateStore(), [])));
+  await left.restored;
+  await mkdir(join(left.dataDir, 'volumes/v1'), { recursive: true });
+  await assert.rejects((await attempt('left', bytes)).restored, /is not empty/);
+});
+
+test("a rehearsal closes every tenant's network, and another restore none", async () => {
+  const { stateStore, apply, files } = stateWithFile();
+  for (const name of ['acme', 'acme.web'])
+    apply({
+      type: 'tenant-put',
+      tenant: { name, weight: 7, limits: NO_LIMITS, network: ['public'], createdAtMs: 5 },
+    });
+  const content = await bytesOf(backupOf(stateStore, files, [], SUPPORTED_LEVEL));
+  const restoredAs = async (name: string, isRehearsal: boolean) => {
+    const { dataDir, restored } = await attempt(name, content, isRehearsal);
+    const { newClusterId } = await restored;
+    const { restoration, tenants } = await stateIn(dataDir);
+    assert.equal(restoration?.clusterId, newClusterId);
+    assert.partialDeepStrictEqual(tenants.get('acme'), { weight: 7, createdAtMs: 5 });
+    const outermost = (tenant: string) => tenants.networkRulesOf(tenant)[0]?.rules;
+    return { role: restoration?.role, usual: outermost('default'), web: outermost('acme.web') };
+  };
+  assert.deepEqual(await restoredAs('rehearsal', true), { role: 'rehearsal', usual: [], web: [] });
+  assert.deepEqual(await restoredAs('copy', false), { role: 'copy', usual: undefined, web: ['public'] });
 });

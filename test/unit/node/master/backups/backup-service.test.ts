@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MAX_UNCHECKED, TICK_MS } from '../../../../../node/master/backups/backup-service.ts';
+import { TICK_MS } from '../../../../../node/master/backups/backup-service.ts';
 import { SUSPECT } from '../../../../../node/master/backups/plan.ts';
 import { PlanStore } from '../../../../../node/master/backups/plan-store.ts';
 import { copyLimitMs, joinProblems } from '../../../../../node/master/backups/take-backup.ts';
+import { MAX_UNCHECKED } from '../../../../../node/master/backups/upkeep.ts';
 import { conflict, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aPlan } from '../../../../support/builders/backups.ts';
 import { unexpected } from '../../../../support/builders/calls.ts';
@@ -24,10 +25,8 @@ test('setting up creates the repository, and saves the state, then the volumes, 
     repository.snapshots.map(({ file, content }) => `${file}: ${content}`),
     ['cluster.backup: state', 'default_data.tar: data v1', 'cluster-key: '],
   );
-  assert.deepEqual(connections, [
-    { password: 'hunter2', isBackground: false },
-    { password: 'hunter2', isBackground: true },
-  ]);
+  assert.deepEqual(connections.at(0), { password: 'hunter2', isBackground: false });
+  assert.deepEqual(connections.at(-1), { password: 'hunter2', isBackground: true });
   assert.ok(repository.calls.indexOf('unlock') < repository.calls.indexOf('saveStream'));
   assert.ok(repository.calls.includes('unlock') && plan().complete !== null);
   assert.doesNotMatch(JSON.stringify(plan()), /hunter2/);
@@ -241,19 +240,57 @@ test('only the first problems are named', () => {
   assert.equal(joinProblems(['a', 'b', 'c', 'd', 'e']), 'a; b; c; and 2 more');
 });
 
-test('a backup stays for the time to keep, and longer if it has the last copy of a volume', async () => {
+test('a failed backup removes nothing, and does not count as one of the last three', async () => {
   const { setUp, addVolume, replies, repository, backUp, clock } = backupCluster();
-  const kept = async () => (await repository.catalog()).backups.map(({ id }) => id);
+  const kept = async () => (await repository.catalog()).backups.map(({ id }) => id).join(' ');
+  const { snapshot = assert.fail() } = replies;
   addVolume();
   await setUp();
+  for (let count = 0; count < 3; count++) await backUp();
   replies.snapshot = () => null;
   for (let count = 0; count < 3; count++) await backUp();
-  clock.advance(3_000_000);
+  clock.advance(3_600_000);
   await backUp();
-  assert.deepEqual(await kept(), ['b5', 'b4', 'b3', 'b2', 'b1']);
-  clock.advance(600_000);
+  assert.equal(await kept(), 'b8 b7 b6 b5 b4 b3 b2 b1');
+  replies.snapshot = snapshot;
   await backUp();
-  assert.deepEqual(await kept(), ['b6', 'b5', 'b4', 'b1']);
+  assert.equal(await kept(), 'b9 b8 b4 b3');
+});
+
+test('a backup is complete only if all of it can be read back, even while the repository cannot be checked', async () => {
+  const { setUp, addVolume, repository, backUp, plan, clock } = backupCluster();
+  addVolume();
+  await setUp();
+  assert.deepEqual(repository.verified, ['cluster-key', 'cluster.backup', 'default_data.tar']);
+  const { complete } = plan();
+  repository.before.check = failing('repository is already locked');
+  repository.damaged.add('default_data.tar');
+  repository.calls.length = 0;
+  clock.advance(3_600_000);
+  await backUp();
+  assert.match(plan().problem ?? '', /cannot be read back: the repository is damaged.*another one/);
+  assert.partialDeepStrictEqual(plan(), { complete, isSuspect: true });
+  assert.ok(!repository.calls.includes('remove'));
+});
+
+test('an outage during the reading fails the backup, but casts no doubt on the repository', async () => {
+  const { setUp, repository, plan } = backupCluster();
+  repository.before.verify = failing('connection refused');
+  await setUp();
+  assert.partialDeepStrictEqual(plan(), {
+    problem: 'it cannot be read back: connection refused',
+    isSuspect: false,
+  });
+});
+
+test('a retention that is raised during a backup applies to it', async () => {
+  const { setUp, repository, backUp, plans, clock } = backupCluster();
+  await setUp();
+  for (let count = 0; count < 3; count++) await backUp();
+  clock.advance(3_600_000);
+  repository.before.check = () => plans.change((plan) => ({ ...plan, keepSeconds: 86_400 }));
+  await backUp();
+  assert.equal((await repository.catalog()).backups.length, 5);
 });
 
 test("another repository does not inherit the first one's complete backup", async () => {
@@ -391,17 +428,6 @@ test("a deploy that mounts another volume, or another tenant's namesake, does no
   };
   await setUp();
   assert.equal(plan().problem, null);
-});
-
-test('only a schedule that another cluster has set up is paused', async () => {
-  const { setUp, backups, plans, world } = backupCluster();
-  assert.equal(backups.isPaused, false);
-  await setUp();
-  assert.equal(backups.isPaused, false);
-  world.clusterId = 'restored';
-  assert.equal(backups.isPaused, true);
-  await plans.change((plan) => ({ ...plan, cron: null }));
-  assert.equal(backups.isPaused, false);
 });
 
 test('a password that cannot be decrypted opens no repository, and the error has the remedy', async (t) => {

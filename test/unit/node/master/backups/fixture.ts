@@ -2,9 +2,11 @@
 import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { keyIdOf, type Owner, open, seal } from '../../../../../node/base/secrets/sealing.ts';
-import { BackupService, type SetUpRequest } from '../../../../../node/master/backups/backup-service.ts';
+import { BackupService } from '../../../../../node/master/backups/backup-service.ts';
+import type { SetUpRequest } from '../../../../../node/master/backups/backup-setup.ts';
 import { PlanStore } from '../../../../../node/master/backups/plan-store.ts';
 import { VolumeRestores } from '../../../../../node/master/backups/volume-restores.ts';
+import type { Command } from '../../../../../protocols/schema/command.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { SealedSecret, Secret } from '../../../../../protocols/schema/secret.ts';
 import type { Volume } from '../../../../../protocols/schema/volume.ts';
@@ -65,12 +67,14 @@ export function backupCluster(level?: number) {
       return repository;
     },
   };
-  const plans = new PlanStore({ ...common, propose: async (command) => succeed(apply(command)) });
+  const propose = async (command: Command) => succeed(apply(command));
+  const plans = new PlanStore({ ...common, propose });
   const restores = new VolumeRestores({ ...common, plans, transfers: cluster.transfers, nodes: () => hosts });
   const newMaster = () =>
     new BackupService({
       ...common,
       plans,
+      propose,
       restores,
       statusCache: new Map(),
       volumes: cluster.service,

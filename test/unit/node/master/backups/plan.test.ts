@@ -59,6 +59,6 @@ test('a failed, a missed and a paused backup are warnings', () => {
   const slow = { complete: { startedAtMs: HOUR_MS, endedAtMs: 3 * HOUR_MS } };
   assert.equal(warning(slow, 4 * HOUR_MS), '');
   assert.match(warning(slow, 4 * HOUR_MS + 1), /complete one began at 1970-01-01T01:00/);
-  assert.match(warning({ clusterId: 'original' }), /fsched backups setup \/backups/);
+  assert.match(warning({ clusterId: 'original' }), /fsched promote/);
   assert.equal(warning({ clusterId: 'original', cron: null, problem: 'p' }), '');
 });

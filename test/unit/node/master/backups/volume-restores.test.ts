@@ -85,7 +85,7 @@ test('after a failed restore, no backup succeeds until all data has been read', 
   assert.match(backups.healthWarning ?? '', /could not be read/);
   Object.assign(repository, { check: async (turn: unknown) => assert.notEqual(turn, 'all') });
   await setUpAgain();
-  assert.match(backups.healthWarning ?? '', /set up another one/);
+  assert.match(backups.healthWarning ?? '', /"restic check" fails/);
   repository.check = async () => {};
   await backUp('v3');
   assert.equal(backups.healthWarning, null);

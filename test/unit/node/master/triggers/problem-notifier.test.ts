@@ -47,7 +47,7 @@ function setUp(...hooks: Partial<Webhook>[]) {
     hangs: false,
     fails: false,
     canCommit: true,
-    isRestored: false,
+    isSilent: false,
     onSend: async (): Promise<void> => {},
   };
   const sent: { hook: string; id: string; line: string }[] = [];
@@ -59,7 +59,7 @@ function setUp(...hooks: Partial<Webhook>[]) {
       propose,
       clock,
       logger,
-      isRestored: () => world.isRestored,
+      isSilent: () => world.isSilent,
       async findProblems() {
         world.searches += 1;
         if (world.hangs) await new Promise(() => {});
@@ -273,10 +273,18 @@ test('the quiet time of a problem that keeps returning has a limit', () => {
 
 test('a restored cluster sends no heartbeat', async () => {
   const { world, pass } = setUp({ events: 'heartbeat' });
-  world.isRestored = true;
+  world.isSilent = true;
   assert.deepEqual(await pass(2 * HEARTBEAT_MS), []);
-  world.isRestored = false;
+  world.isSilent = false;
   assert.deepEqual(await pass(PERIOD_MS), ['heartbeat']);
+});
+
+test('a restored cluster reports its problems only once it is the real one', async () => {
+  const { world, pass } = setUp({});
+  Object.assign(world, { isSilent: true, problems: [SHOP] });
+  assert.deepEqual(await pass(2 * HEARTBEAT_MS), []);
+  world.isSilent = false;
+  assert.equal((await pass(PERIOD_MS)).at(-1), 'problem.started shop');
 });
 
 test('a webhook that keeps refusing messages is a health warning until it takes one', async () => {

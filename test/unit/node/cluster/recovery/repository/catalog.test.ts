@@ -3,6 +3,8 @@ import { test } from 'node:test';
 import {
   ABANDONED_MS,
   catalogOf,
+  chooseBackup,
+  expiredBackups,
   expiredIn,
   finishedBy,
   newestCopy,
@@ -14,7 +16,9 @@ import {
 const DAY_MS = 86_400_000;
 const KEY = { tenant: 'default', name: 'data', tenantSinceMs: 0 };
 const STATE = { part: 'state' } as const;
-const KEYS = { part: 'keys', number: 0, clusterId: 'c', series: 's' } as const;
+const KEYS = { part: 'keys', number: 0, clusterId: 'c', series: 's', isComplete: true } as const;
+const FAILED = { ...KEYS, isComplete: false };
+const { isComplete: _, ...UNMARKED } = KEYS;
 const VOLUME = { part: 'volume', ...KEY, sizeBytes: 1 } as const;
 
 const onDay = (day: number, ...parts: Part[]) =>
@@ -120,4 +124,28 @@ test('the parts of an unfinished backup expire after a day', () => {
 test('a backup of a clock that was ahead does not stay the newest', () => {
   const ahead = onDay(1, STATE, VOLUME, KEYS).map((each) => ({ ...each, time: '2099-01-01T00:00:00Z' }));
   assert.equal(newestCopy(read(ahead, onDay(2, STATE, VOLUME, KEYS)).backups, KEY)?.snapshot, 'volume2');
+});
+
+const daysOf = (...keys: Part[]) => read(...keys.map((each, day) => onDay(day, STATE, each))).backups;
+const expiredOf = (...keys: Part[]) =>
+  expiredBackups(daysOf(...keys), { keepMs: DAY_MS, nowMs: 99 * DAY_MS, volumes: [] }).map(({ id }) => id);
+
+test('only complete backups count as the last three', () => {
+  assert.deepEqual(expiredOf(KEYS, KEYS, KEYS, FAILED, FAILED, KEYS), ['b4', 'b3', 'b0']);
+});
+
+test('backups without a verdict stay until three are known to be complete', () => {
+  assert.deepEqual(expiredOf(UNMARKED, UNMARKED, KEYS, KEYS), []);
+  assert.deepEqual(expiredOf(UNMARKED, UNMARKED, KEYS, KEYS, KEYS), ['b1', 'b0']);
+});
+
+test('a failed backup is chosen only by its very time, or for lack of another', () => {
+  const backups = daysOf(FAILED, UNMARKED, KEYS, FAILED, FAILED);
+  const chosen = (atMs?: number) => chooseBackup(backups, atMs)?.id;
+  assert.equal(chosen(), 'b2');
+  assert.equal(chosen(3 * DAY_MS + 1000), 'b2');
+  assert.equal(chosen(3 * DAY_MS), 'b3');
+  assert.equal(chosen(2 * DAY_MS - 1), 'b1');
+  assert.equal(chosen(DAY_MS - 1), 'b0');
+  assert.equal(chosen(-1), undefined);
 });

@@ -57,6 +57,9 @@ for (const kind of ['restic', 'the fake'])
     assert.partialDeepStrictEqual(backup, { id: 'b1', clusterId: 'c', series: 's', volumes: [volume] });
     assert.equal(await textOf(repository.read(backup.volumes[0]?.snapshot ?? '', 'a.tar')), 'files');
     await assert.rejects(textOf(repository.read(backup.state, 'a.tar')));
+    await repository.verify({ snapshot: backup.state, file: 'state' });
+    await assert.rejects(repository.verify({ snapshot: backup.state, file: 'a.tar' }));
+    assert.equal(await repository.hasUnreadableSnapshot(), false);
     await repository.check(0);
     await repository.remove([backup.keys]);
     assert.deepEqual((await repository.catalog()).backups, []);
@@ -83,6 +86,26 @@ test('a wrong password and lost data are errors, and no missing repository', { s
   rmSync(`${options.address}/data`, { recursive: true });
   mkdirSync(`${options.address}/data`);
   await assert.rejects(repository.check(0), /contains errors/);
+});
+
+test('a cache hides no damage from a check, or from reading a backup back', { skip }, async (t) => {
+  const { root, open, options } = setUp(t);
+  const repository = open({ cacheDirectory: root.at('cache') });
+  await repository.create();
+  await repository.saveStream('b1', { part: 'state' }, 'state', bytesOf('the state'));
+  const [{ snapshot } = assert.fail()] = (await repository.catalog()).unfinished;
+  const damage = (folder: string) => {
+    const [file = assert.fail()] = globSync(`${options.address}/${folder}/*`);
+    const bytes = readFileSync(file);
+    rmSync(file);
+    writeFileSync(file, bytes.fill(0, 20, 24));
+  };
+  damage('index');
+  assert.equal(await textOf(repository.read(snapshot, 'state')), 'the state');
+  await assert.rejects(repository.verify({ snapshot, file: 'state' }), { damage: 'repairable' });
+  await assert.rejects(repository.check(0), { damage: 'repairable' });
+  damage('snapshots');
+  assert.equal(await open().hasUnreadableSnapshot(), true);
 });
 
 test('restic is stopped when it stalls or is aborted, and saves nothing', { skip }, async (t) => {

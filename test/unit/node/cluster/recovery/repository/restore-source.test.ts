@@ -7,7 +7,10 @@ import { KeyRing } from '../../../../../../node/base/secrets/key-ring.ts';
 import { BACKUP_OWNER, keyIdOf, open } from '../../../../../../node/base/secrets/sealing.ts';
 import { KEY_FILE, STATE_FILE } from '../../../../../../node/cluster/recovery/repository/catalog.ts';
 import { credentialsIn } from '../../../../../../node/cluster/recovery/repository/repository.ts';
-import { sourceIn } from '../../../../../../node/cluster/recovery/repository/restore-source.ts';
+import {
+  MAX_PASSED_OVER_MS,
+  sourceIn,
+} from '../../../../../../node/cluster/recovery/repository/restore-source.ts';
 import { restore } from '../../../../../../node/cluster/recovery/restore.ts';
 import { openLevelLogStore } from '../../../../../../node/cluster/store/level-log-store.ts';
 import { SUPPORTED_LEVEL } from '../../../../../../protocols/schema/features.ts';
@@ -41,8 +44,8 @@ async function setUp(t: TestContext) {
       if (file === STATE_FILE)
         yield Buffer.from(await bytesOf(backupOf(stateStore, [], [], SUPPORTED_LEVEL)));
       else yield file === KEY_FILE ? readFileSync(join(folder, file)) : Buffer.of(0);
-      if (file === damaged) throw new Error('ciphertext verification failed');
     };
+    repository.damaged.add(damaged);
     const file = await sourceIn(repository, { ...ACCESS, atMs });
     return restore({ file, dataDir }, { clock: systemClock, random: systemRandom });
   };
@@ -100,7 +103,54 @@ test('a volume whose backup ends in damage is named, and the rest is restored', 
   const { volumes } = await restoreAt(undefined, KEY, 'default_other.tar');
   assert.deepEqual(
     volumes.map(({ problem }) => problem),
-    [undefined, 'ciphertext verification failed', undefined],
+    [undefined, 'restic: ciphertext verification failed', undefined],
   );
   assert.ok(readdirSync(dataDir).includes('log'));
+});
+
+test('a restore passes over the failed backups, and says which', async (t) => {
+  const { restoreAt, replies, backUp, clock } = await setUp(t);
+  const completeMs = clock.nowMs();
+  replies.snapshot = () => null;
+  await backUp();
+  await backUp();
+  await backUp();
+  const { isComplete, passedOverAtMs, hidesLater, volumes } = await restoreAt(undefined);
+  assert.deepEqual({ isComplete, hidesLater }, { isComplete: true, hidesLater: false });
+  assert.deepEqual(
+    passedOverAtMs,
+    [3000, 2000, 1000].map((afterMs) => completeMs + afterMs),
+  );
+  assert.ok(volumes.every(({ savedAtMs, isOlder }) => savedAtMs === completeMs && !isOlder));
+});
+
+test('a failed backup that is named by its time is restored as incomplete', async (t) => {
+  const { restoreAt, firstMs } = await setUp(t);
+  assert.partialDeepStrictEqual(await restoreAt(firstMs + 1000), { isComplete: false, passedOverAtMs: [] });
+});
+
+test('a later backup with an unreadable snapshot is told from one that was interrupted', async (t) => {
+  for (const [lacksKeys, isSnapshotDamaged] of [
+    [true, true],
+    [true, false],
+    [false, true],
+  ] as const) {
+    const { restoreAt, repository, backUp } = await setUp(t);
+    await backUp();
+    if (lacksKeys) repository.snapshots.pop();
+    repository.isSnapshotDamaged = isSnapshotDamaged;
+    assert.equal((await restoreAt(undefined)).hidesLater, lacksKeys && isSnapshotDamaged);
+  }
+});
+
+test('a restore does not go back for days unless it is told to', async (t) => {
+  const { restoreAt, repository, replies, backUp, clock } = await setUp(t);
+  const completeMs = clock.nowMs();
+  replies.snapshot = () => null;
+  clock.advance(MAX_PASSED_OVER_MS - 1000);
+  await backUp();
+  assert.ok(await sourceIn(repository, { ...ACCESS, atMs: undefined }));
+  await backUp();
+  await assert.rejects(restoreAt(undefined), /the complete one with --at .*, or the newest with --at /);
+  assert.equal((await restoreAt(completeMs)).isComplete, true);
 });

@@ -1,0 +1,106 @@
+/** What follows each backup: reading it back, checking the repository, and removing old backups. */
+import type { BackupPlan } from '../../../protocols/schema/backup-plan.ts';
+import { messageOf } from '../../../protocols/schema/outcome.ts';
+import type { Clock } from '../../base/lib/ports.ts';
+import {
+  expiredIn,
+  partsOf,
+  type Retention,
+  volumeKeyOf,
+} from '../../cluster/recovery/repository/catalog.ts';
+import type { BackupRepository } from '../../cluster/recovery/repository/repository.ts';
+import { damageOf, withRemedy } from '../../cluster/recovery/repository/restic-error.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { SUSPECT } from './plan.ts';
+import type { PlanStore } from './plan-store.ts';
+import type { VolumeRestores } from './volume-restores.ts';
+
+export const MAX_UNCHECKED = 5;
+/** Later backups would share the damaged data. */
+export const REPLACE = 'keep it, and give "fsched backups setup" another one';
+
+export interface UpkeepDependencies {
+  readonly stateStore: Pick<StateStore, 'volumes' | 'tenants'>;
+  readonly plans: PlanStore;
+  readonly restores: Pick<VolumeRestores, 'unlessRestoring'>;
+  readonly clock: Pick<Clock, 'nowMs'>;
+}
+
+export interface NewBackup extends Pick<BackupPlan, 'repositoryId'> {
+  readonly number: number;
+  readonly isComplete: boolean;
+}
+
+export const retentionOf = (
+  { keepSeconds }: Pick<BackupPlan, 'keepSeconds'>,
+  { stateStore, clock }: Pick<UpkeepDependencies, 'stateStore' | 'clock'>,
+): Retention => ({
+  keepMs: 1000 * keepSeconds,
+  nowMs: clock.nowMs(),
+  volumes: stateStore.volumes.ready().map((each) => volumeKeyOf(each, stateStore.tenants)),
+});
+
+export class Upkeep {
+  readonly #signal: AbortSignal;
+  readonly #deps: UpkeepDependencies;
+  #unchecked = 0;
+
+  constructor({ signal }: { readonly signal: AbortSignal }, dependencies: UpkeepDependencies) {
+    this.#signal = signal;
+    this.#deps = dependencies;
+  }
+
+  /** Resolves with the problems that it has found. */
+  async after(backup: NewBackup, repository: BackupRepository): Promise<string[]> {
+    const { plans, restores } = this.#deps;
+    try {
+      await readBack(backup, repository);
+    } catch (error) {
+      if (damageOf(error) !== null) await plans.setSuspect(backup.repositoryId, true);
+      return [`it cannot be read back: ${withRemedy(error, REPLACE)}`];
+    }
+    const problems = await restores.unlessRestoring(() => this.#checkAndPrune(backup, repository));
+    this.#unchecked = problems === null ? this.#unchecked + 1 : 0;
+    if (problems !== null) return problems;
+    if (plans.plan?.isSuspect) return [SUSPECT];
+    return this.#unchecked < MAX_UNCHECKED
+      ? []
+      : [
+          `the repository was in use after the last ${this.#unchecked} backups, so it was neither checked nor pruned`,
+        ];
+  }
+
+  /**
+   * Nothing is removed from a damaged repository, or for the sake of an incomplete backup. Resolves with null if another
+   * process has locked the repository.
+   */
+  async #checkAndPrune(
+    { repositoryId, number, isComplete }: NewBackup,
+    repository: BackupRepository,
+  ): Promise<string[] | null> {
+    const { plans } = this.#deps;
+    let isChecked = false;
+    try {
+      await repository.check(plans.plan?.isSuspect ? 'all' : number);
+      isChecked = true;
+      await plans.setSuspect(repositoryId, false);
+      const catalog = isComplete ? await repository.catalog() : null;
+      // The retention may have been raised during the backup.
+      if (catalog !== null && plans.plan?.repositoryId === repositoryId)
+        await repository.remove(expiredIn(catalog, retentionOf(plans.plan, this.#deps)));
+      return [];
+    } catch (error) {
+      if (/already locked/.test(messageOf(error))) return null;
+      if (isChecked) return [`old backups cannot be removed (${messageOf(error)})`];
+      if (!this.#signal.aborted) await plans.setSuspect(repositoryId, true);
+      return [`"restic check" fails, so backups may be damaged: ${withRemedy(error, REPLACE)}`];
+    }
+  }
+}
+
+/** A backup reuses the data that the index lists, so it succeeds although that data may be gone or damaged. */
+async function readBack({ number }: NewBackup, repository: BackupRepository): Promise<void> {
+  const saved = (await repository.catalog()).backups.find((each) => each.number === number);
+  if (saved === undefined) throw new Error('the repository does not list it');
+  for (const part of partsOf(saved)) await repository.verify(part);
+}
