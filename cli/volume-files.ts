@@ -9,6 +9,7 @@ import { nodeIn } from '../node/daemon/doctor/listeners.ts';
 import { type DiskUsage, measureTree } from '../node/worker/quota/disk-usage.ts';
 import { DiskImage } from '../node/worker/volumes/disk-image.ts';
 import { isRoot } from '../node/worker/volumes/storage.ts';
+import { causeIn, MAX_OUTPUT_BYTES } from '../node/worker/volumes/tool-errors.ts';
 import { PACK_OPTIONS } from '../node/worker/volumes/tool-scripts.ts';
 import { BYTES_PER_FILE, VOLUME_BYTES } from '../protocols/schema/volume.ts';
 import { CliError, EXIT } from './exit-codes.ts';
@@ -18,7 +19,6 @@ import type { VolumeSource } from './volume-source.ts';
 
 const MIB = 2 ** 20;
 const COUNT_LIMIT_MS = 3_600_000;
-const MAX_MESSAGE_LENGTH = 600;
 
 type Extent = { readonly imageBytes: number } | DiskUsage;
 type ListVolumes = () => Promise<readonly ListedVolume[]>;
@@ -90,7 +90,7 @@ async function* pack(directory: string, signal: AbortSignal): AsyncGenerator<Buf
   const tar = spawn(program, words, { env, signal, stdio: ['ignore', 'pipe', 'pipe'] });
   let message = '';
   tar.stderr.on('data', (text) => {
-    message = `${message}${text}`.slice(0, MAX_MESSAGE_LENGTH);
+    message = `${message}${text}`.slice(0, MAX_OUTPUT_BYTES);
   });
   tar.on('error', (error) => {
     message = error.message;
@@ -98,10 +98,7 @@ async function* pack(directory: string, signal: AbortSignal): AsyncGenerator<Buf
   const status = new Promise((resolve) => tar.once('close', resolve));
   yield* tar.stdout;
   if ((await status) !== 0)
-    throw new CliError(
-      EXIT.FAILED,
-      `GNU tar could not pack the files: ${message.trim().replaceAll('\n', '; ')}`,
-    );
+    throw new CliError(EXIT.FAILED, `GNU tar could not pack the files: ${causeIn(message)}`);
 }
 
 /** @param list is called only if a node is running in the volume's data directory */

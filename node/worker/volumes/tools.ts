@@ -7,9 +7,8 @@ import type { Volume } from '../../../protocols/schema/volume.ts';
 import type { Random } from '../../base/lib/ports.ts';
 import type { Topology } from '../../llc/types.ts';
 import type { Executor } from '../process/executor.ts';
+import { causeIn, MAX_OUTPUT_BYTES } from './tool-errors.ts';
 import { SCRIPTS } from './tool-scripts.ts';
-
-const MAX_MESSAGE_BYTES = 600;
 
 /** An archive has up to 2 KiB of headers for each file. */
 export const maxArchiveBytes = ({ sizeBytes }: Pick<Volume, 'sizeBytes'>): number =>
@@ -32,7 +31,7 @@ export interface ToolOrder {
   readonly isBackground?: boolean;
 }
 
-/** @throws with the tool's own message */
+/** @throws with the tool's own message, shortened */
 export type RunTool = (tool: keyof typeof SCRIPTS, order: ToolOrder) => Promise<void>;
 
 export const sandboxedTools =
@@ -59,7 +58,7 @@ export const sandboxedTools =
         attempt: 1,
         user: user.value,
         filePath: null,
-        outputLimitBytes: MAX_MESSAGE_BYTES,
+        outputLimitBytes: MAX_OUTPUT_BYTES,
         access: {
           volumes,
           fileBytes: maxArchiveBytes(volume),
@@ -92,8 +91,6 @@ export const sandboxedTools =
     await user.value.release(end?.isGone);
     if (!launched.ok) throw new Error(launched.error.message);
     if (end?.exitStatus === 0) return;
-    const output = Buffer.from(end?.stderr.bytes ?? [])
-      .toString()
-      .trim();
-    throw new Error(end?.overDisk ?? (output.replaceAll('\n', '; ') || 'it was stopped'));
+    const output = Buffer.from(end?.stderr.bytes ?? []).toString();
+    throw new Error(end?.overDisk ?? (causeIn(output) || 'it was stopped'));
   };

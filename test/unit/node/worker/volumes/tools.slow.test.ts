@@ -136,9 +136,10 @@ describe('the tools of volumes', { skip: NO_SERVER_SANDBOX }, () => {
     await using volume = await bench.volume();
     execFileSync('mkdir', ['-p', `${'d'.repeat(250)}/`.repeat(18)], { cwd: volume.directory });
     if (!NEEDS_ROOT) execFileSync('chown', ['-R', '--reference=.', '.'], { cwd: volume.directory });
-    await assert.rejects(bench.run('copy', volume.source, await bench.temporary()), /cp: /);
-    await assert.rejects(bench.run('mirrorFrozen', volume.source, await bench.temporary()), /rsync|overflow/);
-    await assert.rejects(imported(bench, await packed(bench, volume.source)), /tar: /);
+    const short = /^Error: a path has over 4,000 bytes.{0,300}$/;
+    await assert.rejects(bench.run('copy', volume.source, await bench.temporary()), short);
+    await assert.rejects(bench.run('mirrorFrozen', volume.source, await bench.temporary()), short);
+    await assert.rejects(imported(bench, await packed(bench, volume.source)), short);
   });
 
   test("they cannot read another user's file", { skip: NEEDS_ROOT }, async () => {
