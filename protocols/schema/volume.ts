@@ -97,8 +97,8 @@ export function formatMount({ name, path, sizeBytes }: VolumeMount): string {
 }
 
 /**
- * What the master asks of a volume's node. Requests with the same `job` share one archive. A slow one is answered with
- * `volume-busy`, and must then be repeated, because a node abandons a job that nobody asks for.
+ * What the master asks of a volume's node. Requests with the same `job` and `volume` share one archive. A slow one is
+ * answered with `volume-busy`, and must then be repeated, because a node abandons a job that nobody asks for.
  */
 export const VolumeRequest = Type.Object({
   job: id('job'),
@@ -109,8 +109,11 @@ export const VolumeRequest = Type.Object({
     variant('remove', {}),
     variant('usage', {}),
     variant('pack', {}),
-    /** Like `pack`, but the function keeps running. Needs the feature `scheduledBackups`. */
-    variant('snapshot', {}),
+    /**
+     * Like `pack`, but the function keeps running. Needs the feature `scheduledBackups`. The `others` get archives of
+     * the same moment. A node of 0.6.0 ignores them, and its result lacks `otherArchiveBytes`.
+     */
+    variant('snapshot', { others: Type.Optional(listOf(Volume, MAX_VOLUMES_PER_TENANT)) }),
     variant('read', { offset: whole() }),
     variant('write', { offset: whole(), chunk: bytes(ARCHIVE_CHUNK_BYTES) }),
     variant('unpack', {}),
@@ -130,6 +133,8 @@ export type VolumeUsage = Value<typeof VolumeUsage>;
 export const VolumeResult = Type.Object({
   usage: Type.Optional(VolumeUsage),
   archiveBytes: Type.Optional(whole()),
+  /** In the order of the snapshot's `others`. */
+  otherArchiveBytes: Type.Optional(listOf(whole(), MAX_VOLUMES_PER_TENANT)),
   frozenMs: Type.Optional(whole()),
   chunk: Type.Optional(bytes(ARCHIVE_CHUNK_BYTES)),
 });

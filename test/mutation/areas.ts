@@ -49,7 +49,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/worker/handlers/{joined-runs,volume-user}.ts',
       'node/worker/isolation/volume-paths.ts',
       'node/worker/volumes/{access-queue,live-copy,node-volumes,polled-directory,volume-jobs}.ts',
-      'node/worker/volumes/{stored-volumes,tool-errors,volume-checks}.ts',
+      'node/worker/volumes/{snapshot,stored-volumes,tool-errors,volume-checks}.ts',
       'protocols/schema/volume{,-advice}.ts',
     ],
     moreTests: ['node/api/rest/metrics', 'node/cluster/state/volumes', 'node/master/runs/scheduling-volumes'],

@@ -2,7 +2,7 @@
 import type { Cancel, Clock } from './ports.ts';
 
 /** The longest delay that Node's timers support, about 24 days. */
-const LONGEST_TIMER_MS = 2 ** 31 - 1;
+export const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
 export class PausedTime {
   readonly #clock: Pick<Clock, 'monotonicMs'>;

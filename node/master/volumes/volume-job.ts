@@ -30,15 +30,15 @@ export class VolumeJob implements Disposable {
     this.#deps = dependencies;
   }
 
-  async ask(step: VolumeRequest['step']): Promise<Answer<VolumeResult>> {
-    const { volume } = this.#request;
+  /** @param volume the job's own, or one of the `others` of its snapshot */
+  async ask(step: VolumeRequest['step'], volume = this.#request.volume): Promise<Answer<VolumeResult>> {
     if (this.#deps.stateStore.member(volume.node) === undefined)
       return fail({ code: 'UNAVAILABLE', message: removedWarning(volume) });
     collectBuffers();
     while (!this.#signal.aborted) {
       const answer = await this.#deps.call(
         volume.node,
-        { type: 'volume', ...this.#request, step },
+        { type: 'volume', ...this.#request, volume, step },
         { signal: this.#signal },
       );
       if (!answer.ok && !this.#signal.aborted) return nodeAway(volume);

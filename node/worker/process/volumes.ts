@@ -31,6 +31,7 @@ export interface VolumeLease {
 
 export interface VolumeOrder {
   readonly name: string;
+  /** Identifies the process: its orders for all its volumes have the same object. */
   readonly workload: Workload;
   readonly user: VolumeUser | undefined;
   /** The directory of the node that the volume hides, whose files a new volume starts with. */

@@ -6,6 +6,7 @@ import type { Volume } from '../../../protocols/schema/volume.ts';
 import { KeyedMutex } from '../../base/lib/mutex.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { AcquireVolume } from '../process/volumes.ts';
+import type { Workload } from '../workload.ts';
 import { AccessQueue, type AccessQueueDependencies, REVIEW_MS } from './access-queue.ts';
 import type { WhileFrozen } from './freeze.ts';
 import type { RunTool } from './tools.ts';
@@ -26,11 +27,11 @@ export interface NodeVolumesDependencies extends AccessQueueDependencies {
   readonly whileFrozen: WhileFrozen;
 }
 
-/** A process that has a volume. */
+/** A process that has volumes, or is getting them one after another. */
 interface Writer {
-  readonly key: string;
-  /** Null until its program runs. */
-  pid: number | null;
+  readonly keys: Set<string>;
+  /** The pid of its program once that runs. While it waits for a volume, it cannot write to those that it has. */
+  state: 'waiting' | 'starting' | number;
 }
 
 const keyOf = ({ tenant, name }: Name): string => `${tenant} ${name}`;
@@ -40,27 +41,34 @@ export class NodeVolumes {
   /** By name, because an import replaces the storage while processes wait. */
   readonly #queues = new Map<string, AccessQueue>();
   readonly #seeding = new KeyedMutex<string>();
-  readonly #writers = new Set<Writer>();
-  /** A freeze holds this, so that no process becomes a writer meanwhile. */
-  readonly #freezing = new KeyedMutex<string>();
+  readonly #writers = new Map<Workload, Writer>();
+  /** By the key of each frozen volume. No writer of that volume stops waiting before the promise resolves. */
+  readonly #freezes = new Map<string, Promise<void>>();
 
   constructor(dependencies: NodeVolumesDependencies) {
     this.#deps = dependencies;
   }
 
-  readonly acquire: AcquireVolume = async ({ name, workload: { taskId, policy, job }, user, seed, kill }) => {
+  readonly acquire: AcquireVolume = async ({ name, workload, user, seed, kill }) => {
     const { self, store, named, runTool, clock } = this.#deps;
+    const { taskId, policy, job } = workload;
     const wanted = { tenant: policy.tenant?.name ?? DEFAULT_TENANT, name };
     const instances =
       job.kind === 'worker' || job.kind === 'command' ? undefined : policy.scaling.maxInstances;
     const mayUseReplaced = job.kind === 'command' && job.mayUseReplaced;
+    const writer = this.#writers.get(workload) ?? { keys: new Set(), state: 'waiting' };
+    writer.state = 'waiting';
     const leaveQueue = await this.#queueOf(wanted).take({ taskId, instances, user, mayUseReplaced }, kill);
     if (leaveQueue === null && !kill.aborted) return fail(VERSION_REPLACED);
     if (leaveQueue === null) return fail(`it was stopped while it waited for the volume ${name}`);
-    const writer: Writer = { key: keyOf(wanted), pid: null };
-    await this.#freezing.take(writer.key, async () => this.#writers.add(writer));
+    this.#writers.set(workload, writer);
+    writer.keys.add(keyOf(wanted));
+    await this.#whenUnfrozen([...writer.keys], () => {
+      writer.state = 'starting';
+    });
     const leave = (): void => {
-      this.#writers.delete(writer);
+      writer.keys.delete(keyOf(wanted));
+      if (writer.keys.size === 0) this.#writers.delete(workload);
       leaveQueue();
     };
     try {
@@ -80,7 +88,7 @@ export class NodeVolumes {
         leave();
       };
       const started = (pid: number): void => {
-        writer.pid = pid;
+        writer.state = pid;
       };
       return succeed({ ...watched, source, sizeBytes: volume.sizeBytes, started, release });
     } catch (error) {
@@ -96,22 +104,38 @@ export class NodeVolumes {
     return work().finally(leave);
   }
 
-  /** Freezes the volume's users, and makes new ones wait, until `work` has ended. See `WhileFrozen`. */
-  whileFrozen(volume: Name, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
+  /** Freezes the users of all these volumes, and makes new ones wait, until `work` has ended. See `WhileFrozen`. */
+  async whileFrozen(volumes: readonly Name[], signal: AbortSignal, work: () => Promise<void>): Promise<void> {
     const { whileFrozen, clock } = this.#deps;
-    const key = keyOf(volume);
-    const pids = (): (number | null)[] =>
-      [...this.#writers].filter((each) => each.key === key).map(({ pid }) => pid);
-    return this.#freezing.take(key, async () => {
-      for (let ms = 0; pids().includes(null); ms += REVIEW_MS) {
+    const keys = volumes.map(keyOf);
+    const states = (): Writer['state'][] =>
+      [...this.#writers.values()]
+        .filter((writer) => keys.some((key) => writer.keys.has(key)))
+        .map(({ state }) => state);
+    const ended = Promise.withResolvers<void>();
+    await this.#whenUnfrozen(keys, () => {
+      for (const key of keys) this.#freezes.set(key, ended.promise);
+    });
+    try {
+      for (let ms = 0; states().includes('starting'); ms += REVIEW_MS) {
         if (ms >= START_WAIT_MS) throw new Error('a process of its function was still starting');
         await pause(clock, REVIEW_MS, signal);
       }
-      return whileFrozen(
-        pids().filter((pid) => pid !== null),
+      await whileFrozen(
+        states().filter((state) => typeof state === 'number'),
         work,
       );
-    });
+    } finally {
+      for (const key of keys) this.#freezes.delete(key);
+      ended.resolve();
+    }
+  }
+
+  /** Calls `enter` at a moment when none of the volumes is frozen. It holds none while it waits for another. */
+  async #whenUnfrozen(keys: readonly string[], enter: () => void): Promise<void> {
+    while (keys.some((key) => this.#freezes.has(key)))
+      await Promise.all(keys.map((key) => this.#freezes.get(key)));
+    enter();
   }
 
   #queueOf(name: Name): AccessQueue {

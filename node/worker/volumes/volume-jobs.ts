@@ -16,10 +16,10 @@ import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { collectBuffers } from '../../base/os/collect-buffers.ts';
 import { removeTree } from '../../base/os/remove-tree.ts';
-import { copyLive } from './live-copy.ts';
 import type { NodeVolumes } from './node-volumes.ts';
+import { type SnapshotPart, snapshotBytes, takeSnapshot } from './snapshot.ts';
 import { fileOwner } from './storage.ts';
-import { ARCHIVE, FLUSHED_BYTES, MIRRORED } from './tool-scripts.ts';
+import { ARCHIVE, FLUSHED_BYTES } from './tool-scripts.ts';
 import { maxArchiveBytes, type RunTool } from './tools.ts';
 import type { VolumeStore } from './volume-store.ts';
 
@@ -45,10 +45,13 @@ export interface VolumeJobsDependencies {
 }
 
 interface Job {
-  readonly volume: Volume;
+  readonly id: string;
+  /** The ids of the volumes that it has worked on. */
+  readonly volumeIds: Set<string>;
   readonly stop: AbortController;
   step?: { readonly key: string; readonly answer: Promise<ControlResponse> };
-  directory?: string;
+  /** Where its archives are, by volume id. */
+  readonly directories: Map<string, string>;
   expiry?: Cancel;
 }
 
@@ -70,10 +73,15 @@ export class VolumeJobs {
     const { job: id, volume, step } = request;
     if (step.type === 'close') return this.#end(id).then(() => ({ type: 'volume' }));
     collectBuffers();
-    const job = this.#jobs.get(id) ?? { volume, stop: new AbortController() };
+    const job = this.#jobs.get(id) ?? {
+      id,
+      volumeIds: new Set(),
+      stop: new AbortController(),
+      directories: new Map(),
+    };
     this.#jobs.set(id, job);
     job.expiry?.();
-    const key = `${step.type} ${'offset' in step && step.offset}`;
+    const key = `${step.type} ${volume.id} ${'offset' in step && step.offset}`;
     if (job.step?.key !== key) {
       const answer = this.#carryOut(job, request).then(
         (result): ControlResponse => ({ type: 'volume', ...result }),
@@ -100,14 +108,18 @@ export class VolumeJobs {
     job?.expiry?.();
     job?.stop.abort();
     await job?.step?.answer;
-    if (job?.directory !== undefined) await removeTree(job.directory).catch(() => undefined);
+    for (const directory of job?.directories.values() ?? [])
+      await removeTree(directory).catch(() => undefined);
   }
 
-  async #carryOut(job: Job, { job: id, volume, step }: VolumeRequest): Promise<VolumeResult> {
+  async #carryOut(job: Job, { volume, step }: VolumeRequest): Promise<VolumeResult> {
     const { store, volumes, runTool } = this.#deps;
     const kill = job.stop.signal;
+    const group = [volume, ...((step.type === 'snapshot' && step.others) || [])];
+    for (const { id } of group) job.volumeIds.add(id);
     if (step.type === 'pack' || step.type === 'snapshot' || (step.type === 'write' && step.offset === 0))
-      job.directory = await store.makeTemporary(id);
+      for (const [at, { id }] of group.entries())
+        job.directories.set(id, await store.makeTemporary(at === 0 ? job.id : `${job.id}-${at}`));
     switch (step.type) {
       case 'create':
         await this.#allocating.take(async () => {
@@ -124,25 +136,34 @@ export class VolumeJobs {
         );
         return {};
       case 'remove':
-        return this.#remove(job);
+        return this.#remove(job, volume);
       case 'pack':
-        return this.#pack(job);
+        return this.#pack(job, volume);
       case 'snapshot':
-        return this.#copying.take(volume.id, () => this.#snapshot(job, id));
+        return this.#whileCopying(
+          group.map(({ id }) => id),
+          () => this.#snapshot(job, group),
+        );
       case 'read': {
-        await using file = await open(join(directoryOf(job), ARCHIVE), O_RDONLY | O_NOFOLLOW);
+        await using file = await open(archiveOf(job, volume), O_RDONLY | O_NOFOLLOW);
         const { buffer, bytesRead } = await file.read(Buffer.alloc(ARCHIVE_CHUNK_BYTES), {
           position: step.offset,
         });
         return { chunk: buffer.subarray(0, bytesRead) };
       }
       case 'write':
-        return this.#write(job, step.offset, step.chunk);
+        return this.#write(job, volume, step.offset, step.chunk);
       case 'unpack':
-        return this.#unpack(job);
+        return this.#unpack(job, volume);
       default:
         return { usage: await this.#usage(volume) };
     }
+  }
+
+  /** Takes the locks in the order of the ids, so that two jobs never wait for each other. */
+  #whileCopying<T>(ids: readonly string[], work: () => Promise<T>): Promise<T> {
+    const [first, ...rest] = ids.toSorted();
+    return first === undefined ? work() : this.#copying.take(first, () => this.#whileCopying(rest, work));
   }
 
   /** A directory takes its space only as it fills, so the rest of its size still looks free. */
@@ -174,14 +195,14 @@ export class VolumeJobs {
     };
   }
 
-  async #remove({ volume, stop }: Job): Promise<VolumeResult> {
+  async #remove({ stop }: Job, volume: Volume): Promise<VolumeResult> {
     const { store, volumes, isDeleted, clock } = this.#deps;
     while (!isDeleted(volume)) {
       stop.signal.throwIfAborted();
       await pause(clock, 50, stop.signal);
     }
     for (const [id, other] of this.#jobs)
-      if (other.volume.id === volume.id && other.stop !== stop) await this.#end(id);
+      if (other.volumeIds.has(volume.id) && other.stop !== stop) await this.#end(id);
     // A failed import had no users, so those of its namesake continue.
     if (store.wasUsed(volume)) await volumes.exclusively(volume, stop.signal, async () => undefined);
     await store.remove(volume);
@@ -189,58 +210,39 @@ export class VolumeJobs {
   }
 
   /** The archive is completed on disk first, so that a slow download does not keep the function stopped. */
-  async #pack(job: Job): Promise<VolumeResult> {
+  async #pack(job: Job, wanted: Volume): Promise<VolumeResult> {
     const { store, volumes, runTool } = this.#deps;
-    const { usedBytes } = await this.#usage(job.volume);
-    const volume = { ...job.volume, sizeBytes: Math.max(usedBytes, job.volume.sizeBytes) };
+    const { volume, directory: to, usedBytes } = await this.#measure(job, wanted);
     const kill = job.stop.signal;
     using _space = await this.#reserve(usedBytes);
     await volumes.exclusively(volume, kill, async () =>
-      runTool('pack', { volume, from: (await store.open(volume)).source, to: directoryOf(job), kill }),
+      runTool('pack', { volume, from: (await store.open(volume)).source, to, kill }),
     );
-    return { archiveBytes: (await stat(join(directoryOf(job), ARCHIVE))).size };
+    return { archiveBytes: (await stat(archiveOf(job, volume))).size };
   }
 
-  /** Makes the same archive as `#pack`, from a copy. */
-  async #snapshot(job: Job, id: string): Promise<VolumeResult> {
-    const { store, volumes, runTool, clock } = this.#deps;
-    const { usedBytes } = await this.#usage(job.volume);
-    const volume = { ...job.volume, sizeBytes: Math.max(usedBytes, job.volume.sizeBytes) };
-    const kill = job.stop.signal;
-    using _space = await this.#reserve(2 * usedBytes);
-    await using cleanup = new AsyncDisposableStack();
-    const to = cleanup.adopt(await store.makeTemporary(`${id}-copy`), removeTree);
-    const { source: from } = await store.open(volume);
-    const frozenMs = await copyLive(kill, {
-      copy: ({ sinceMs, isFrozen }) =>
-        runTool(isFrozen ? 'mirrorFrozen' : 'mirrorRunning', {
-          volume,
-          from,
-          to,
-          kill,
-          argument: sinceMs === null ? '' : (sinceMs / 1000).toFixed(3),
-          isBackground: !isFrozen,
-        }),
-      whileFrozen: (work) => volumes.whileFrozen(volume, kill, work),
-      fileTimeMs: Date.now,
-      clock,
-    });
-    await runTool('pack', {
-      volume,
-      from: to,
-      to: directoryOf(job),
-      kill,
-      argument: MIRRORED,
-      isBackground: true,
-    });
-    const { size } = await stat(join(directoryOf(job), ARCHIVE));
-    return { archiveBytes: size, frozenMs: Math.round(frozenMs) };
+  /** Makes the same archives as `#pack`. */
+  async #snapshot(job: Job, group: readonly Volume[]): Promise<VolumeResult> {
+    const parts = await Promise.all(group.map((volume) => this.#measure(job, volume)));
+    using _space = await this.#reserve(snapshotBytes(parts.map(({ usedBytes }) => usedBytes)));
+    const frozenMs = await takeSnapshot(parts, job.stop.signal, this.#deps);
+    const [archiveBytes = 0, ...otherArchiveBytes] = await Promise.all(
+      group.map(async (volume) => (await stat(archiveOf(job, volume))).size),
+    );
+    return { archiveBytes, otherArchiveBytes, frozenMs: Math.round(frozenMs) };
   }
 
-  async #write(job: Job, offset: number, chunk: Uint8Array): Promise<VolumeResult> {
-    if (offset + chunk.length > maxArchiveBytes(job.volume)) throw tooLarge(job.volume);
+  /** A directory can exceed its size, from which the limit of its archive follows. */
+  async #measure(job: Job, volume: Volume): Promise<SnapshotPart & { readonly usedBytes: number }> {
+    const { usedBytes } = await this.#usage(volume);
+    const sizeBytes = Math.max(usedBytes, volume.sizeBytes);
+    return { volume: { ...volume, sizeBytes }, directory: directoryOf(job, volume), usedBytes };
+  }
+
+  async #write(job: Job, volume: Volume, offset: number, chunk: Uint8Array): Promise<VolumeResult> {
+    if (offset + chunk.length > maxArchiveBytes(volume)) throw tooLarge(volume);
     using _space = await this.#reserve(chunk.length);
-    await using file = await open(join(directoryOf(job), ARCHIVE), O_WRONLY | O_CREAT, 0o600);
+    await using file = await open(archiveOf(job, volume), O_WRONLY | O_CREAT, 0o600);
     const owner = fileOwner();
     if (owner !== null) await file.chown(owner.uid, owner.gid);
     const { bytesWritten } = await file.write(chunk, 0, chunk.length, offset);
@@ -249,15 +251,14 @@ export class VolumeJobs {
     return {};
   }
 
-  async #unpack(job: Job): Promise<VolumeResult> {
+  async #unpack(job: Job, volume: Volume): Promise<VolumeResult> {
     const { store, runTool } = this.#deps;
-    const { volume } = job;
     const storage = await store.open(volume);
     const { overflow, release } = await storage.watch(volume.sizeBytes, false);
     const kill = AbortSignal.any([job.stop.signal, overflow]);
     await store.initialize(volume, async () => {
       const [unpacked] = await Promise.allSettled([
-        runTool('unpack', { volume, from: directoryOf(job), to: storage.source, kill }),
+        runTool('unpack', { volume, from: directoryOf(job, volume), to: storage.source, kill }),
       ]);
       release();
       const { isFull, isExact } = await storage.usage(volume.sizeBytes);
@@ -272,7 +273,10 @@ export class VolumeJobs {
 const tooLarge = ({ sizeBytes }: Volume): Error =>
   new Error(`the archive does not fit into ${formatBytes(sizeBytes)}; give a larger --size`);
 
-function directoryOf({ directory }: Job): string {
+function directoryOf({ directories }: Job, { id }: Volume): string {
+  const directory = directories.get(id);
   if (directory === undefined) throw new Error('the transfer was interrupted; try again');
   return directory;
 }
+
+const archiveOf = (job: Job, volume: Volume): string => join(directoryOf(job, volume), ARCHIVE);

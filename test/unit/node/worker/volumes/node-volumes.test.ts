@@ -44,7 +44,12 @@ function setUp() {
     const workload = { ...anInstance({ scaling: { ...DEFAULT_SCALING, maxInstances: 1 } }), ...changes };
     return volumes.acquire({ name: 'data', workload, user: undefined, seed, kill });
   };
-  return { clock, events, rows, volumes, signal, acquire };
+  /** Returns the function with which one process takes each of its volumes. */
+  const process = () => {
+    const workload: Workload = { ...anInstance(), job: { kind: 'worker', processType: 'w' } };
+    return (name: string) => volumes.acquire({ name, workload, user: undefined, seed: null, kill: signal });
+  };
+  return { clock, events, rows, volumes, signal, acquire, process };
 }
 
 async function granted(acquired: ReturnType<NodeVolumes['acquire']>) {
@@ -109,8 +114,8 @@ test("a freeze waits for starting processes, takes only the volume's own, and ke
   (await granted(acquire(worker)))?.started(7);
   const starting = await granted(acquire(worker));
   const copy = Promise.withResolvers<void>();
-  const frozen = volumes.whileFrozen(aVolume(), signal, () => copy.promise);
-  await volumes.whileFrozen(aVolume({ tenant: 'red' }), signal, async () => undefined);
+  const frozen = volumes.whileFrozen([aVolume()], signal, () => copy.promise);
+  await volumes.whileFrozen([aVolume({ tenant: 'red' })], signal, async () => undefined);
   starting?.started(8);
   clock.advance(REVIEW_MS);
   const later = acquire(worker);
@@ -124,7 +129,66 @@ test("a freeze waits for starting processes, takes only the volume's own, and ke
 test('a process that never starts fails the freeze', async () => {
   const { acquire, volumes, clock, signal } = setUp();
   await granted(acquire());
-  const failed = assert.rejects(volumes.whileFrozen(aVolume(), signal, unexpected), /starting/);
+  const failed = assert.rejects(volumes.whileFrozen([aVolume()], signal, unexpected), /starting/);
   for (let ms = 0; ms <= START_WAIT_MS; ms += REVIEW_MS) await settled().then(() => clock.advance(REVIEW_MS));
   await failed;
+});
+
+const GROUP = [aVolume({ name: 'db' }), aVolume({ name: 'uploads' })];
+
+test('one freeze takes each process that has any volume of the group, and keeps new ones out of all', async () => {
+  const { process, volumes, events, signal } = setUp();
+  const start = async (pid: number, ...names: string[]) => {
+    const take = process();
+    const leases = [];
+    for (const name of names) leases.push(await granted(take(name)));
+    for (const lease of leases) lease?.started(pid);
+  };
+  await start(5, 'db', 'uploads');
+  await start(6, 'uploads');
+  await start(7, 'other');
+  const copy = Promise.withResolvers<void>();
+  const frozen = volumes.whileFrozen(GROUP, signal, () => copy.promise);
+  const later = process()('uploads');
+  const overlapping = volumes.whileFrozen(GROUP.slice(0, 1), signal, async () => undefined);
+  assert.equal(await granted(later), undefined);
+  assert.deepEqual(events, ['freeze 5,6']);
+  copy.resolve();
+  await Promise.all([frozen, overlapping]);
+  assert.ok(await granted(later));
+  assert.equal(events.at(-1), 'freeze 5');
+});
+
+for (const next of ['uploads', 'other'])
+  test(`a process that has one volume of the group, and then takes ${next}, waits for the freeze`, async () => {
+    const { process, volumes, clock, events, signal } = setUp();
+    const take = process();
+    await granted(take('db'));
+    const copy = Promise.withResolvers<void>();
+    const frozen = volumes.whileFrozen(GROUP, signal, () => copy.promise);
+    await settled();
+    const second = take(next);
+    await clock.pass(REVIEW_MS);
+    assert.deepEqual({ events, lease: await granted(second) }, { events: ['freeze '], lease: undefined });
+    copy.resolve();
+    await frozen;
+    assert.ok(await granted(second));
+  });
+
+test('a process that waits for an export of its second volume does not delay a freeze', async () => {
+  const { process, volumes, events, signal } = setUp();
+  const exported = Promise.withResolvers<void>();
+  void volumes.exclusively(aVolume({ name: 'uploads' }), signal, () => exported.promise);
+  const take = process();
+  await granted(take('db'));
+  const second = take('uploads');
+  const failed = assert.rejects(
+    volumes.whileFrozen(GROUP, signal, () => Promise.reject(new Error('no copy'))),
+    /no copy/,
+  );
+  await settled();
+  assert.deepEqual(events, ['freeze ']);
+  await failed;
+  exported.resolve();
+  assert.ok(await granted(second));
 });

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import type { VolumeStorage } from '../../../../../node/worker/volumes/storage.ts';
@@ -11,11 +11,13 @@ import { unexpected } from '../../../../support/builders/calls.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
 import { MIB } from '../../../../support/builders/observation.ts';
 import { aVolume } from '../../../../support/builders/volumes.ts';
+import { eventually } from '../../../../support/eventually.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 const SIZE = aVolume().sizeBytes;
 const DONE = { type: 'volume' };
 const WRITE = { type: 'write', offset: 0, chunk: Buffer.from('ab') } as const;
+const groupWith = (id: string): VolumeRequest['step'] => ({ type: 'snapshot', others: [aVolume({ id })] });
 const untilKilled = ({ kill }: ToolOrder) =>
   new Promise((_, reject) => kill.addEventListener('abort', reject));
 
@@ -48,7 +50,7 @@ function setUp(t: TestContext) {
     },
     volumes: {
       exclusively: (_volume, _signal, work) => note('exclusive').then(work),
-      whileFrozen: (_volume, _signal, work) => note('frozen').then(work),
+      whileFrozen: (group, _signal, work) => note(`frozen ${group.map(({ id }) => id)}`).then(work),
     },
     store: {
       makeTemporary: async (name) => {
@@ -188,8 +190,13 @@ test('a snapshot stops nothing, needs room for a copy and an archive, and leaves
   node.spare = 2 * MIB - 1;
   assert.match(await refusal({ type: 'snapshot' }, 'small'), /to spare/);
   node.spare++;
-  assert.deepEqual(await ask({ type: 'snapshot' }), { ...DONE, archiveBytes: 3, frozenMs: 0 });
-  assert.deepEqual(events, ['mirrorRunning', 'frozen', 'mirrorFrozen', 'pack']);
+  assert.deepEqual(await ask({ type: 'snapshot' }), {
+    ...DONE,
+    archiveBytes: 3,
+    otherArchiveBytes: [],
+    frozenMs: 0,
+  });
+  assert.deepEqual(events, ['mirrorRunning', 'frozen v1', 'mirrorFrozen', 'pack']);
   assert.deepEqual(
     orders.map(({ isBackground }) => isBackground),
     [true, false, true],
@@ -212,4 +219,59 @@ test('a volume does not grow while a snapshot reads it', async (t) => {
   assert.deepEqual(events, ['mirrorRunning']);
   await ask({ type: 'close' });
   assert.deepEqual(await grown, DONE);
+});
+
+test('a snapshot of several volumes has one freeze, and an archive for each', async (t) => {
+  const { ask, node, events, root } = setUp(t);
+  node.tool = ({ volume, to }) => writeFileSync(join(to, ARCHIVE), volume.id);
+  const answer = await ask(groupWith('second'));
+  assert.deepEqual(answer, { ...DONE, archiveBytes: 2, otherArchiveBytes: [6], frozenMs: 0 });
+  assert.equal(
+    events.join(),
+    'mirrorRunning,mirrorRunning,frozen v1,second,mirrorFrozen,mirrorFrozen,pack,pack',
+  );
+  for (const id of ['v1', 'second'])
+    assert.deepEqual(await ask({ type: 'read', offset: 0 }, 'j', id), { ...DONE, chunk: Buffer.from(id) });
+  await ask({ type: 'close' });
+  assert.deepEqual(readdirSync(root), []);
+});
+
+test('it needs room for all copies and one archive, because each archive replaces its copy', async (t) => {
+  const { ask, refusal, node, root } = setUp(t);
+  let copies = 0;
+  node.tool = ({ to }) => {
+    copies = readdirSync(root).filter((name) => name.endsWith('-copy')).length;
+    writeFileSync(join(to, ARCHIVE), '');
+  };
+  node.spare = 3 * MIB - 1;
+  assert.match(await refusal(groupWith('v2'), 'small'), /to spare/);
+  node.spare++;
+  assert.equal((await ask(groupWith('v2'))).type, 'volume');
+  assert.equal(copies, 1, 'while the last archive is written');
+});
+
+test('any volume of a snapshot waits to grow, and its removal ends the snapshot', async (t) => {
+  const { ask, node, events, root } = setUp(t);
+  node.spare = 2 * SIZE;
+  node.tool = untilKilled;
+  const snapshot = ask(groupWith('v2'));
+  await eventually('the copy', () => events.length > 0);
+  node.tool = () => null;
+  const grown = ask({ type: 'grow' }, 'k', 'v2');
+  await settled();
+  assert.deepEqual(events, ['mirrorRunning']);
+  assert.deepEqual(await ask({ type: 'remove' }, 'l', 'v2'), DONE);
+  assert.equal((await snapshot).type, 'refused');
+  await grown;
+  assert.deepEqual(readdirSync(root), []);
+});
+
+test('two snapshots of the same volumes in opposite order both end', async (t) => {
+  const { ask, node } = setUp(t);
+  node.tool = ({ to }) => writeFileSync(join(to, ARCHIVE), '');
+  const answers = await Promise.all([ask(groupWith('v2')), ask(groupWith('v1'), 'k', 'v2')]);
+  assert.deepEqual(
+    answers.map(({ type }) => type),
+    ['volume', 'volume'],
+  );
 });
