@@ -39,6 +39,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   volumes: {
     sources: [
       'cli/{lost-volumes,volume-source}.ts',
+      'cli/commands/volume-restore.ts',
       'node/api/rest/volume-metrics.ts',
       'node/calls/routing/successor.ts',
       'node/cluster/state/{,apply/}volumes.ts',
@@ -49,7 +50,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/worker/handlers/{joined-runs,volume-user}.ts',
       'node/worker/isolation/volume-paths.ts',
       'node/worker/volumes/{access-queue,live-copy,node-volumes,polled-directory,volume-jobs}.ts',
-      'node/worker/volumes/{snapshot,stored-volumes,tool-errors,volume-checks}.ts',
+      'node/worker/volumes/{seed-marker,snapshot,stored-volumes,tool-errors,volume-checks}.ts',
       'protocols/schema/volume{,-advice}.ts',
     ],
     moreTests: ['node/api/rest/metrics', 'node/cluster/state/volumes', 'node/master/runs/scheduling-volumes'],

@@ -11,7 +11,7 @@ import type { RunTool } from './tools.ts';
 import type { VolumeStore } from './volume-store.ts';
 
 export interface SnapshotDependencies {
-  readonly store: Pick<VolumeStore, 'open' | 'makeTemporary'>;
+  readonly store: Pick<VolumeStore, 'open' | 'makeTemporary' | 'awaitsSeed'>;
   readonly volumes: Pick<NodeVolumes, 'whileFrozen'>;
   readonly runTool: RunTool;
   readonly clock: Clock;
@@ -40,6 +40,7 @@ export async function takeSnapshot(
     copies.push({ ...part, mirror, source: (await store.open(part.volume)).source });
   }
   const group = parts.map(({ volume }) => volume);
+  const awaitsSeed = new Map<Volume, boolean>();
   const frozenMs = await copyLive(kill, {
     async copy({ sinceMs, isFrozen }) {
       for (const { volume, source, mirror } of copies)
@@ -52,12 +53,16 @@ export async function takeSnapshot(
           isBackground: !isFrozen,
         });
     },
-    whileFrozen: (work) => volumes.whileFrozen(group, kill, work),
+    whileFrozen: (work) =>
+      volumes.whileFrozen(group, kill, async () => {
+        await work();
+        for (const volume of group) awaitsSeed.set(volume, await store.awaitsSeed(volume));
+      }),
     fileTimeMs: Date.now,
     clock,
   });
   for (const { volume, mirror, directory } of copies) {
-    await runTool('pack', {
+    await runTool(awaitsSeed.get(volume) ? 'packUnseeded' : 'pack', {
       volume,
       from: mirror,
       to: directory,

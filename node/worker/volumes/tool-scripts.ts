@@ -1,4 +1,5 @@
 /** The shell scripts that copy, pack and unpack volumes with cp, rsync and GNU tar. Each reads /from and writes /to. */
+import { SEED_MARKER_OPTION } from './seed-marker.ts';
 
 export const ARCHIVE = 'archive';
 /** The directory of a mirror that has the volume's files. */
@@ -100,5 +101,7 @@ export const SCRIPTS = {
   seed: 'cp -Rf /from/. /to && chmod -R u+w /to && sync -f /to',
   /** $1 is the directory of /from to pack, if not all. */
   pack: `${PACK} ${pacedBy(`-d /to/${ARCHIVE}`)} --file /to/${ARCHIVE} -C "/from/$1" . && ${SUCCEEDED}`,
+  /** Like `pack`, for a volume that awaits its seed. The part of a seed that it may have is left out. */
+  packUnseeded: `${PACK} ${SEED_MARKER_OPTION} --no-recursion --file /to/${ARCHIVE} -C "/from/$1" .`,
   unpack: UNPACK,
 };

@@ -17,6 +17,7 @@ import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { collectBuffers } from '../../base/os/collect-buffers.ts';
 import { removeTree } from '../../base/os/remove-tree.ts';
 import type { NodeVolumes } from './node-volumes.ts';
+import { hasSeedMarker } from './seed-marker.ts';
 import { type SnapshotPart, snapshotBytes, takeSnapshot } from './snapshot.ts';
 import { fileOwner } from './storage.ts';
 import { ARCHIVE, FLUSHED_BYTES } from './tool-scripts.ts';
@@ -215,9 +216,10 @@ export class VolumeJobs {
     const { volume, directory: to, usedBytes } = await this.#measure(job, wanted);
     const kill = job.stop.signal;
     using _space = await this.#reserve(usedBytes);
-    await volumes.exclusively(volume, kill, async () =>
-      runTool('pack', { volume, from: (await store.open(volume)).source, to, kill }),
-    );
+    await volumes.exclusively(volume, kill, async () => {
+      const tool = (await store.awaitsSeed(volume)) ? 'packUnseeded' : 'pack';
+      await runTool(tool, { volume, from: (await store.open(volume)).source, to, kill });
+    });
     return { archiveBytes: (await stat(archiveOf(job, volume))).size };
   }
 
@@ -253,10 +255,11 @@ export class VolumeJobs {
 
   async #unpack(job: Job, volume: Volume): Promise<VolumeResult> {
     const { store, runTool } = this.#deps;
+    const seed = (await hasSeedMarker(archiveOf(job, volume))) ? null : undefined;
     const storage = await store.open(volume);
     const { overflow, release } = await storage.watch(volume.sizeBytes, false);
     const kill = AbortSignal.any([job.stop.signal, overflow]);
-    await store.initialize(volume, async () => {
+    const fill = async (): Promise<void> => {
       const [unpacked] = await Promise.allSettled([
         runTool('unpack', { volume, from: directoryOf(job, volume), to: storage.source, kill }),
       ]);
@@ -265,7 +268,8 @@ export class VolumeJobs {
       if (isFull && (!isExact || unpacked.status === 'rejected')) throw tooLarge(volume);
       if (unpacked.status === 'rejected')
         throw new Error(`the archive cannot be unpacked: ${messageOf(unpacked.reason)}`);
-    });
+    };
+    await store.initialize(volume, fill, seed);
     return {};
   }
 }

@@ -145,17 +145,26 @@ export class VolumeStore {
     return this.ids.has(id) && !existsSync(join(this.directory, id, 'unused'));
   }
 
+  /** Whether `initialize` would copy a seed into it. Any files that it has are then from an interrupted copy. */
+  async awaitsSeed(volume: Volume): Promise<boolean> {
+    const home = join(this.directory, volume.id);
+    if (existsSync(join(home, 'unused'))) return true;
+    return (
+      !existsSync(join(home, 'seeded')) && (await isEmpty(directoryOf(await this.open(volume)))) === true
+    );
+  }
+
   /**
    * Calls `fill` unless the volume was used before. After a crash in between, it is called again. The first seed with
    * files also fills a used volume that is empty, because a failed deploy of other code may have mounted it.
-   * @param seed the directory that `fill` copies, or null if the code has none. An import omits it, and is never seeded.
+   * @param seed the directory that `fill` copies, or null if there is none yet. Without it, the volume is never seeded.
    */
   async initialize(volume: Volume, fill: () => Promise<void>, seed?: string | null): Promise<void> {
     const home = join(this.directory, volume.id);
     const unused = join(home, 'unused');
     const seeded = join(home, 'seeded');
     const isFirstSeed = seed && !existsSync(seeded) && (await isEmpty(seed)) === false;
-    if (isFirstSeed && (await isEmpty(directoryOf(await this.open(volume))))) await writeDurably(unused, '');
+    if (isFirstSeed && (await this.awaitsSeed(volume))) await writeDurably(unused, '');
     const fills = existsSync(unused);
     if (fills) await fill();
     if (isFirstSeed || seed === undefined) await writeDurably(seeded, '');

@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import fc from 'fast-check';
-import { MIRRORED } from '../../../../../node/worker/volumes/tool-scripts.ts';
+import { hasSeedMarker } from '../../../../../node/worker/volumes/seed-marker.ts';
+import { ARCHIVE, MIRRORED } from '../../../../../node/worker/volumes/tool-scripts.ts';
 import { NO_SERVER_SANDBOX } from '../../../../support/server-sandbox.ts';
 import { seeded } from '../../../../support/steps.ts';
 import {
@@ -140,6 +141,17 @@ describe('the tools of volumes', { skip: NO_SERVER_SANDBOX }, () => {
     await assert.rejects(bench.run('copy', volume.source, await bench.temporary()), short);
     await assert.rejects(bench.run('mirrorFrozen', volume.source, await bench.temporary()), short);
     await assert.rejects(imported(bench, await packed(bench, volume.source)), short);
+  });
+
+  test('the archive of a volume that awaits its seed is marked, and has no files', async () => {
+    await using volume = await bench.volume();
+    const empty = await packed(bench, volume.source);
+    buildTree(volume.directory, [anEntry('part-of-a-seed')]);
+    const marked = await bench.temporary();
+    await bench.run('packUnseeded', volume.source, marked);
+    assert.equal(await hasSeedMarker(join(marked, ARCHIVE)), true);
+    assert.equal(await hasSeedMarker(join(empty, ARCHIVE)), false);
+    assert.deepEqual(Object.keys(await imported(bench, marked)), Object.keys(await imported(bench, empty)));
   });
 
   test("they cannot read another user's file", { skip: NEEDS_ROOT }, async () => {

@@ -28,7 +28,13 @@ function setUp(t: TestContext) {
   const note = async (event: string) => void events.push(event);
   const stored: Volume[] = [];
   const usage = { usedBytes: MIB, isFull: false, isExact: true };
-  const node = { spare: SIZE, isDeleted: true, wasUsed: true, tool: (_order: ToolOrder): unknown => null };
+  const node = {
+    spare: SIZE,
+    isDeleted: true,
+    wasUsed: true,
+    awaitsSeed: (_volume: Volume): boolean => false,
+    tool: (_order: ToolOrder): unknown => null,
+  };
   const storage: VolumeStorage = {
     source: 'source',
     usage: async () => usage,
@@ -61,6 +67,7 @@ function setUp(t: TestContext) {
       open: async () => storage,
       isImage: () => usage.isExact,
       wasUsed: () => node.wasUsed,
+      awaitsSeed: async (volume) => node.awaitsSeed(volume),
       initialize: (_volume, fill) => fill(),
       grow: (_volume, copy) => copy('from', 'to'),
       remove: () => note('remove'),
@@ -274,4 +281,14 @@ test('two snapshots of the same volumes in opposite order both end', async (t) =
     answers.map(({ type }) => type),
     ['volume', 'volume'],
   );
+});
+
+test('the archive of a volume is marked if it awaits its seed at the moment of the copy', async (t) => {
+  const { ask, node, events } = setUp(t);
+  node.tool = ({ to }) => writeFileSync(join(to, ARCHIVE), '');
+  node.awaitsSeed = ({ id }) => id === 'v2' && /exclusive|frozen/i.test(events.at(-1) ?? '');
+  await ask({ type: 'pack' }, 'export', 'v2');
+  assert.deepEqual(events.splice(0), ['exclusive', 'packUnseeded']);
+  await ask(groupWith('v2'));
+  assert.deepEqual(events.slice(-2), ['pack', 'packUnseeded']);
 });

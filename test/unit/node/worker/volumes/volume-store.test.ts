@@ -16,11 +16,13 @@ function setUp(t: TestContext) {
   t.after(() => root[Symbol.dispose]());
   const data = root.at('v/data');
   for (const each of [data, root.at('empty')]) mkdirSync(each);
-  const initialize = (fill: () => Promise<void>, seed?: string | null) =>
+  const store = () =>
     new VolumeStore(
       { directory: root.at('.') },
       { clock: new FakeClock(), logger: silentLogger, onRoom: () => {} },
-    ).initialize(volume, fill, seed && root.at(seed));
+    );
+  const initialize = (fill: () => Promise<void>, seed?: string | null) =>
+    store().initialize(volume, fill, seed && root.at(seed));
   const mount = async (seed: string | null): Promise<string> => {
     await initialize(() => cp(root.at(seed ?? 'empty'), data, { recursive: true }), seed);
     return readdirSync(data).join();
@@ -29,7 +31,7 @@ function setUp(t: TestContext) {
   const clear = (): void => {
     for (const name of readdirSync(data)) rmSync(`${data}/${name}`);
   };
-  return { initialize, mount, write, clear };
+  return { initialize, mount, write, clear, awaitsSeed: () => store().awaitsSeed(volume) };
 }
 
 test('the temporary files of earlier processes are removed in the background, and new ones stay', async () => {
@@ -77,4 +79,18 @@ test('an empty import stays empty', async (t) => {
   const { initialize, mount } = setUp(t);
   await initialize(async () => {});
   assert.equal(await mount('code'), '');
+});
+
+test('a volume awaits its seed exactly while a mount would copy it', async (t) => {
+  const { mount, write, clear, awaitsSeed } = setUp(t);
+  assert.equal(await awaitsSeed(), true, 'unused');
+  write('part-of-a-seed');
+  assert.equal(await awaitsSeed(), true, 'after an interrupted copy');
+  await mount(null);
+  assert.equal(await awaitsSeed(), false, 'with files of its own');
+  clear();
+  assert.equal(await awaitsSeed(), true, 'used by code without files');
+  await mount('code');
+  clear();
+  assert.equal(await awaitsSeed(), false, 'seeded and emptied');
 });

@@ -1,0 +1,91 @@
+/** What a backup and an export keep of volumes besides their files: one moment for a function, and a pending seed. */
+import assert from 'node:assert/strict';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { TestCluster } from '../../support/daemon-process.ts';
+import { eventually } from '../../support/eventually.ts';
+import { FunctionUser } from '../../support/function-user.ts';
+import { NO_SERVER_SANDBOX } from '../../support/server-sandbox.ts';
+
+/** The worker stores each upload, and then its row. At any one moment, the two counts differ by at most one. */
+const SHOP = `import os, time
+files = [os.open(f"{name}/count", os.O_RDWR | os.O_CREAT) for name in ("uploads", "db")]
+for number in range(1, 10 ** 9):
+    for file in files:
+        os.pwrite(file, b"%12d" % number, 0)
+    time.sleep(0.002)
+`;
+const SHELL = `import subprocess
+def handler(event):
+    return subprocess.run(event["sh"], shell=True, stdout=-1, stderr=-2, text=True).stdout
+`;
+const lacksTools = spawnSync('sh', ['-c', 'command -v restic && command -v rsync']).status !== 0;
+const skip = (lacksTools && 'needs restic and rsync') || NO_SERVER_SANDBOX;
+
+test('backups of volumes', { skip }, async (t) => {
+  await using cluster = await TestCluster.create(['--allow-network']);
+  using user = new FunctionUser(await cluster.add());
+  user.write({
+    'shop/shop.py': SHOP,
+    'shop/Procfile': 'web: python3 -m http.server $PORT --bind 127.0.0.1\nworker: python3 shop.py',
+    'shell/app.py': SHELL,
+    'shell/data/seed': '',
+    password: 'open sesame\n',
+  });
+  const repository = join(user.directory, 'repository');
+  const password = ['--password-file', 'password'];
+  const sh = async (name: string, script: string) =>
+    JSON.parse(await user.ok('invoke', name, JSON.stringify({ sh: script })));
+  const mounts = ['--volume', 'db:db:16M', '--volume', 'uploads:uploads:16M'];
+  await user.ok('deploy', 'shop', ...mounts, '--scale', 'worker=1', '--network');
+  for (const name of ['unused', 'emptied'])
+    await user.ok('deploy', 'shell', '--name', name, '--volume', `${name}:data:16M`, '--no-verify');
+  assert.equal(await sh('emptied', 'ls data; rm data/seed'), 'seed\n');
+  for (const name of ['unused', 'emptied']) await user.ok('volume', 'export', name, `${name}.tar`);
+  await user.ok('backups', 'setup', repository, ...password);
+
+  await t.test("hold all of a function's volumes as of one moment", () => {
+    const script = `restic --no-cache -r repository ${password.join(' ')} dump --tag name=$0 latest /default_$0.tar | tar -xO ./count`;
+    const count = (name: string) => Number(execFileSync('sh', ['-c', script, name], { cwd: user.directory }));
+    const rows = count('db');
+    const uploads = count('uploads');
+    assert.ok(rows > 0 && (uploads === rows || uploads === rows + 1), `${rows} rows, ${uploads} uploads`);
+  });
+
+  await t.test('are restored one at a time, with the command for the others', async () => {
+    const { stderr } = await user.run('volume', 'restore', 'db', '--force', '--yes');
+    const [, command = ''] =
+      /"fsched (volume restore uploads [^"]*)"/.exec(stderr.replace(/\s+/g, ' ')) ?? [];
+    assert.match(await user.ok(...command.split(' '), '--yes'), /restored uploads/);
+  });
+
+  const assertSeeds = async () =>
+    assert.deepEqual(
+      { unused: await sh('unused', 'ls data; rm data/seed'), emptied: await sh('emptied', 'ls data') },
+      { unused: 'seed\n', emptied: '' },
+    );
+
+  await t.test("give the code's files to an unused volume after its restore", async () => {
+    for (const name of ['unused', 'emptied']) await user.ok('volume', 'restore', name, '--force', '--yes');
+    await assertSeeds();
+  });
+
+  await t.test('and after its import', async () => {
+    for (const name of ['unused', 'emptied'])
+      await user.ok('volume', 'import', name, `${name}.tar`, '--force');
+    await assertSeeds();
+  });
+
+  await t.test("and after the cluster's restore", async () => {
+    await user.node.kill('SIGKILL');
+    await user.ok('restore', repository, '--data-dir', cluster.nextDataDir, ...password);
+    user.node = await cluster.add();
+    await eventually('the volumes', async () =>
+      (await user.json('volume', 'list')).volumes.every(
+        ({ status }: { status: string }) => status === 'ready',
+      ),
+    );
+    await assertSeeds();
+  });
+});
