@@ -19,7 +19,7 @@ export function causeIn(output: string): string {
   const lines = output.trim().split('\n').map(printable);
   const deep = lines.find((line) => Buffer.byteLength(line) > MAX_PATH_BYTES && TOO_LONG.test(line));
   if (deep !== undefined)
-    return `a path has over ${MAX_PATH_BYTES.toLocaleString('en')} bytes: shorten or delete it (${cutMiddle(deep, MAX_LINE_LENGTH)})`;
+    return `a path has over ${MAX_PATH_BYTES.toLocaleString('en')} bytes: shorten it (${cutMiddle(deep, MAX_LINE_LENGTH)})`;
   const all = lines.map((line) => cutMiddle(line, MAX_LINE_LENGTH)).join('; ');
   return all.length <= MAX_CAUSE_LENGTH ? all : `${all.slice(0, MAX_CAUSE_LENGTH - 1).toWellFormed()}…`;
 }
