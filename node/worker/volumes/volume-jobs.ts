@@ -74,7 +74,7 @@ export class VolumeJobs {
     const { job: id, volume, step } = request;
     if (step.type === 'close') return this.#end(id).then(() => ({ type: 'volume' }));
     collectBuffers();
-    const job = this.#jobs.get(id) ?? {
+    const job: Job = this.#jobs.get(id) ?? {
       id,
       volumeIds: new Set(),
       stop: new AbortController(),

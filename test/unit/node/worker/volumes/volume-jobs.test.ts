@@ -17,7 +17,10 @@ import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 const SIZE = aVolume().sizeBytes;
 const DONE = { type: 'volume' };
 const WRITE = { type: 'write', offset: 0, chunk: Buffer.from('ab') } as const;
-const groupWith = (id: string): VolumeRequest['step'] => ({ type: 'snapshot', others: [aVolume({ id })] });
+const groupWith = (id: string): VolumeRequest['step'] => ({
+  type: 'snapshot',
+  others: [aVolume({ id, name: id })],
+});
 const untilKilled = ({ kill }: ToolOrder) =>
   new Promise((_, reject) => kill.addEventListener('abort', reject));
 
@@ -56,7 +59,7 @@ function setUp(t: TestContext) {
     },
     volumes: {
       exclusively: (_volume, _signal, work) => note('exclusive').then(work),
-      whileFrozen: (group, _signal, work) => note(`frozen ${group.map(({ id }) => id)}`).then(work),
+      whileFrozen: (group, _signal, work) => note(`frozen ${group.map(({ name }) => name)}`).then(work),
     },
     store: {
       makeTemporary: async (name) => {
@@ -203,7 +206,7 @@ test('a snapshot stops nothing, needs room for a copy and an archive, and leaves
     otherArchiveBytes: [],
     frozenMs: 0,
   });
-  assert.deepEqual(events, ['mirrorRunning', 'frozen v1', 'mirrorFrozen', 'pack']);
+  assert.deepEqual(events, ['mirrorRunning', 'frozen data', 'mirrorFrozen', 'pack']);
   assert.deepEqual(
     orders.map(({ isBackground }) => isBackground),
     [true, false, true],
@@ -235,7 +238,7 @@ test('a snapshot of several volumes has one freeze, and an archive for each', as
   assert.deepEqual(answer, { ...DONE, archiveBytes: 2, otherArchiveBytes: [6], frozenMs: 0 });
   assert.equal(
     events.join(),
-    'mirrorRunning,mirrorRunning,frozen v1,second,mirrorFrozen,mirrorFrozen,pack,pack',
+    'mirrorRunning,mirrorRunning,frozen data,second,mirrorFrozen,mirrorFrozen,pack,pack',
   );
   for (const id of ['v1', 'second'])
     assert.deepEqual(await ask({ type: 'read', offset: 0 }, 'j', id), { ...DONE, chunk: Buffer.from(id) });
