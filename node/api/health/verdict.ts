@@ -28,6 +28,8 @@ export interface HealthSources {
   readonly workers: readonly WorkerGroup[];
   /** Why aliases of the function get no calls. */
   readonly aliases?: readonly string[];
+  /** Why calls from or to other tenants are refused. */
+  readonly references?: readonly string[];
   readonly volumes?: FunctionSummary['volume_warnings'];
 }
 
@@ -70,14 +72,14 @@ export function alarmOf({ stats, events, runs: [lastRun], workers }: HealthSourc
 }
 
 export function healthOf(sources: HealthSources): Health {
-  const { stats, deploys, events, runs, workers, aliases = [], volumes = [] } = sources;
+  const { stats, deploys, events, runs, workers, aliases = [], references = [], volumes = [] } = sources;
   const { calls, errors, unserved, bad, areMostlyFailing } = countCalls(stats);
   const missed = stats?.target?.missed ?? 0;
   const isUnanswered = stats?.unanswered !== undefined;
   const candidates: readonly (readonly [applies: boolean, text: string])[] = [
     ...volumes.map(({ message }) => [true, message] as const),
     [isUnanswered, `no answer since its deploy: ${stats?.unanswered}`],
-    ...aliases.map((text) => [true, text] as const),
+    ...[...aliases, ...references].map((text) => [true, text] as const),
     [errors > 0, `${errors} of ${plural(calls, 'call')} failed`],
     [bad > 0, `${bad} of ${plural(calls, 'call')} returned a 5xx status`],
     [unserved > 0, `${plural(unserved, 'call')} could not be served`],

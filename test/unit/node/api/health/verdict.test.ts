@@ -102,3 +102,7 @@ test('the alarm needs repeated failures, and ends only with a sign that the func
   assert.equal(alarm({ runs: [{ state: 'failed' }] }), 'unknown');
   assert.equal(alarm({ events, runs: [{ state: 'succeeded' }] }), 'clear');
 });
+
+test('an ended consent degrades a function', () => {
+  assert.deepEqual(judge({ references: ['it has ended'] }), ['degraded', 1]);
+});
