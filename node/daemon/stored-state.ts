@@ -29,6 +29,7 @@ const CHANGES_CALLS: Readonly<Record<Command['type'], boolean>> = {
   'member-remove': true,
   'project-delete': true,
   'project-put': true,
+  'references-renew': true,
   'registry-login-delete': true,
   'registry-login-put': true,
   'registry-login-secrets': true,

@@ -1,6 +1,6 @@
 /** Who may call which function, and who has called. Everything here needs the feature `functionIdentity`. */
 import Type from 'typebox';
-import { listOf, type Value } from './fields.ts';
+import { listOf, name, type Value } from './fields.ts';
 import { fail, type Outcome, succeed } from './outcome.ts';
 import { type QualifiedName, TenantName } from './tenant.ts';
 
@@ -36,6 +36,19 @@ export const AcceptedCallers = listOf(
     examples: [['shop/checkout']],
   },
 );
+
+/** The settings of a function that can name another tenant. */
+export const REFERENCE_SETTINGS = ['callers', 'calls'] as const;
+export type References = Readonly<Record<(typeof REFERENCE_SETTINGS)[number], readonly string[]>>;
+
+/** Some entries of a function's `callers` and `calls`. Needs the feature `tenantReferences`. */
+export const FunctionReferences = Type.Object({
+  tenant: TenantName,
+  name: name(255),
+  callers: AcceptedCallers,
+  calls: Callees,
+});
+export type FunctionReferences = Value<typeof FunctionReferences>;
 
 /** The functions whose calls have led to a call, each as `callerOf` writes it. The last one has made the call. */
 export const CallChain = listOf(

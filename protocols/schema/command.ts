@@ -11,6 +11,7 @@ import { BackupPlan } from './backup-plan.ts';
 import { BLOB_STORAGE_COMMANDS } from './blob-storage.ts';
 import { BlockFence, BudgetBlock, LoadReport } from './budget.ts';
 import { CallTimes, MAX_CALL_SERIES } from './call-times.ts';
+import { FunctionReferences } from './callers.ts';
 import { CERTIFICATE_COMMANDS } from './certificate.ts';
 import { DOMAIN_COMMANDS } from './domain.ts';
 import { EVENT_SOURCE_COMMANDS } from './event-source.ts';
@@ -107,6 +108,8 @@ export const Command = Type.Union([
   variant('tenant-put', { tenant: Tenant }),
   /** Deletes a tenant. Fails with `IN_USE` while the tenant has sub-tenants, tasks or runs. */
   variant('tenant-delete', { name: TenantName }),
+  /** Makes ended entries valid again, for the tenants that have their names now. */
+  variant('references-renew', { references: FunctionReferences }),
   /**
    * Records that a majority has the new cluster key on disk. `removals` is the count of member removals when the key
    * was created. Fails with `STALE` if a member has been removed since.

@@ -9,6 +9,7 @@ import type { PredictedInterference } from '../../../predictor/interference.ts';
 import type { MeasuredCurve, PredictorInfo } from '../../../predictor/types.ts';
 import type { BackupPlan } from '../../../protocols/schema/backup-plan.ts';
 import type { BlobStorage } from '../../../protocols/schema/blob-storage.ts';
+import type { References } from '../../../protocols/schema/callers.ts';
 import type { DomainGrant } from '../../../protocols/schema/domain.ts';
 import type { ClusterEvent, EventFilter, EventId } from '../../../protocols/schema/event.ts';
 import type { LogLevel, NodeId } from '../../../protocols/schema/fields.ts';
@@ -315,6 +316,8 @@ export interface FunctionsBackend {
   functionResources(name: QualifiedName): Answer<FunctionResources>;
   /** Resolves once all reachable nodes have applied the deletion. */
   deleteFunction(name: QualifiedName): Promise<Answer<FunctionResources>>;
+  /** The ended entries of a function, named as by `callerOf`. Reads this node's own copy of the state. */
+  endedReferences(caller: string): References;
   /** The aliases of one function, or of all functions if `of` is omitted. */
   aliases(of?: QualifiedName): readonly AliasView[];
   /** Applies a change to aliases. Resolves once all reachable nodes route calls by the changed aliases. */

@@ -9,6 +9,7 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { functionKey, refersTo } from '../../base/lib/function-reference.ts';
 import { unwrap } from '../../calls/http/errors.ts';
 import { shutOutAdvice } from '../../calls/routing/successor.ts';
+import { endedWarnings } from '../../master/functions/ended-references.ts';
 import { isRefused } from '../../master/functions/pinned-aliases.ts';
 import { deletedWarning, stopsFunction } from '../../master/volumes/condition.ts';
 import { isBad } from '../health/run-state.ts';
@@ -86,6 +87,7 @@ export async function examine(
           isRefused(alias, { task: (id) => backend.task(id)?.task, taskNamed: () => stored }),
         )
         .map(({ alias }) => shutOutAdvice(alias)),
+      references: endedWarnings(stored, (caller) => backend.endedReferences(caller)),
       volumes,
     };
     const { health, problems } = healthOf(sources);

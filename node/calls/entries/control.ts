@@ -45,7 +45,9 @@ export function lookUpCallee(
   const find = ({ name, tenant }: QualifiedName): Promise<Answer<ResolvedTask>> =>
     lookUp('function', name, tenant);
   return needsConsent(principal, callee)
-    ? checkConsent(principal, callee, find).then(() => find(callee))
+    ? checkConsent(principal, callee, { find, endedOf: (caller) => lookUp('endedReferences', caller) }).then(
+        () => find(callee),
+      )
     : find(callee);
 }
 

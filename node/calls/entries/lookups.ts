@@ -1,4 +1,5 @@
 /** What a gateway asks its daemon about functions. */
+import type { References } from '../../../protocols/schema/callers.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { ResolvedTask } from '../routing/types.ts';
 import type { SigningKey } from './authorizers/key-set.ts';
@@ -16,6 +17,8 @@ export type KeyPair = Readonly<Record<'cert' | 'key', string>>;
 export interface Lookups {
   /** See `Invoker.resolve`. */
   function(reference: string, tenant: string): Promise<Answer<ResolvedTask>>;
+  /** See `ConsentSources.endedOf`. It needs no lease, because it follows a lookup of a function. */
+  endedReferences(caller: string): Promise<Answer<References>>;
   /** Describes what the function URL listener serves under a name, in lower case and without a port. */
   host(hostName: string): Promise<Answer<Host>>;
   /** See `SigningKeys.find`. */

@@ -1,11 +1,17 @@
 /** Which function a call is for, whether its caller may call it, and what that caller may see of the result. */
 import { hash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
-import { acceptsCaller, listsCallee, withTenant } from '../../../protocols/schema/callers.ts';
+import {
+  acceptsCaller,
+  callerOf,
+  listsCallee,
+  type References,
+  withTenant,
+} from '../../../protocols/schema/callers.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, type QualifiedName } from '../../../protocols/schema/tenant.ts';
-import { ApiError, failureToError } from './errors.ts';
+import { ApiError, failureToError, unwrap } from './errors.ts';
 import type { Principal } from './principal.ts';
 import { TENANT_HEADER, tenantAccessOf } from './tenancy.ts';
 
@@ -57,22 +63,40 @@ export const needsConsent = (
   { tenant }: QualifiedName,
 ): principal is Principal => principal?.callers !== undefined && principal.tenant !== tenant;
 
+/** Where `checkConsent` reads the state. */
+export interface ConsentSources {
+  /** Returns the newest version of a function. */
+  find(callee: QualifiedName): Promise<Found> | Found;
+  /** Returns the entries of a function's lists whose tenant was deleted. */
+  endedOf(caller: string): Promise<Answer<References>> | Answer<References>;
+}
+
+const without = (entries: readonly string[] = [], ended: readonly string[]): string[] =>
+  entries.filter((entry) => !ended.includes(entry));
+
 /**
  * The newest version decides, so that a deploy withdraws the consent of all versions.
- * @param find returns the newest version of a function
- * @throws ApiError NOT_FOUND, which is the same for a function that does not exist
+ * @throws ApiError NOT_FOUND, which is the same for a function that does not exist, or FORBIDDEN if the caller's own
+ * entry has ended
  */
 export async function checkConsent(
-  { who }: Principal,
+  { who, calls }: Principal,
   callee: QualifiedName,
-  find: (callee: QualifiedName) => Promise<Found> | Found,
+  { find, endedOf }: ConsentSources,
 ): Promise<void> {
   const name = callee.name.replace(/@[\w-]+$/, '');
   const found = await find({ tenant: callee.tenant, name });
   if (!found.ok && found.error.code === 'UNAVAILABLE') throw failureToError(found.error);
+  if (!listsCallee(without(calls, unwrap(await endedOf(who)).calls), '', callee))
+    throw new ApiError(
+      'FORBIDDEN',
+      `the function ${who} may no longer call into tenant ${callee.tenant}, which was deleted: allow a new tenant of that name with "fsched update NAME --calls LIST"`,
+    );
   // The lookup also takes the id of an old version.
-  if (found.ok && found.value.name === name && acceptsCaller(found.value.settings?.callers ?? [], who))
-    return;
+  if (found.ok && found.value.name === name) {
+    const ended = unwrap(await endedOf(callerOf({ tenant: callee.tenant, name })));
+    if (acceptsCaller(without(found.value.settings?.callers, ended.callers), who)) return;
+  }
   throw new ApiError(
     'NOT_FOUND',
     `tenant ${callee.tenant} has no function ${JSON.stringify(name)} that was deployed with --callers ${who}`,

@@ -26,6 +26,7 @@ import { BlockTable } from './blocks.ts';
 import { ClusterKeyTable } from './cluster-keys.ts';
 import { DeliveryTable } from './deliveries.ts';
 import { DomainTable } from './domains.ts';
+import { EndedReferenceTable } from './ended-references.ts';
 import { LambdaResourceTable } from './lambda-resources.ts';
 import { MemberTable } from './members.ts';
 import { ModelTable } from './models.ts';
@@ -257,6 +258,7 @@ export function createState(retention: RunRetention) {
     acmeAccounts: new AcmeAccountTable(),
     certificates: new CertificateTable(),
     restoration: new RestorationTable(),
+    endedReferences: new EndedReferenceTable(),
   } satisfies Record<string, Table>;
 }
 

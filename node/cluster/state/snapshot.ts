@@ -12,6 +12,7 @@ import { Outlet, PendingDeliveries } from '../../../protocols/schema/async-event
 import { BackupPlan } from '../../../protocols/schema/backup-plan.ts';
 import { BlobStorage } from '../../../protocols/schema/blob-storage.ts';
 import { BlockRecord } from '../../../protocols/schema/budget.ts';
+import { FunctionReferences } from '../../../protocols/schema/callers.ts';
 import { TableVersions } from '../../../protocols/schema/capacity.ts';
 import { AcmeAccount, Certificate } from '../../../protocols/schema/certificate.ts';
 import { Change } from '../../../protocols/schema/change.ts';
@@ -100,6 +101,7 @@ export const Row = Type.Union([
   variant('removal', { id: NodeId, atMs: moment(), tokens: whole() }),
   variant('tenant', { tenant: Tenant }),
   variant('tenant-account', { account: TenantAccount }),
+  variant('ended-references', { references: FunctionReferences }),
   variant('segment', { segment: Segment }),
   variant('expired-runs', { tenant: TenantName, ids: HashList }),
   variant('pinned-run', { run: KeptRun }),

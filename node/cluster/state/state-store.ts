@@ -288,6 +288,9 @@ export class StateStore implements StateMachine<ApplyResult> {
   get certificates(): Pick<State['certificates'], 'all' | 'get'> {
     return this.#state.certificates;
   }
+  get endedReferences(): Pick<State['endedReferences'], 'of'> {
+    return this.#state.endedReferences;
+  }
   get projects(): Pick<State['projects'], 'all' | 'named'> {
     return this.#state.projects;
   }

@@ -78,6 +78,10 @@ export class TokenTable implements Table {
     return true;
   }
 
+  narrow(token: ApiToken, calls: readonly string[]): void {
+    this.#api.set(token.id, { ...token, calls });
+  }
+
   /** Returns false for an unknown id. */
   revoke(id: TokenId, atMs: number): boolean {
     const join = this.#join.get(id);

@@ -1,5 +1,6 @@
 /** Creates, changes and deletes tenants, and reports their usage. */
 
+import { REFERENCE_SETTINGS, withTenant } from '../../../protocols/schema/callers.ts';
 import { type Answer, badRequest, conflict, succeed } from '../../../protocols/schema/outcome.ts';
 import {
   DEFAULT_TENANT,
@@ -11,6 +12,7 @@ import {
 } from '../../../protocols/schema/tenant.ts';
 import { KeyedMutex } from '../../base/lib/mutex.ts';
 import { parseNetworkRule } from '../../base/net/network-rules.ts';
+import { mayHaveBeenDeleted } from '../../cluster/state/apply/tenant-references.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { dayOf } from '../../cluster/state/tenants.ts';
 import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
@@ -85,6 +87,8 @@ export class TenantService {
     if (checked?.ok === false) return checked;
     const emptied = requireFeature('reusedTenantNames', this.#deps);
     if (!emptied.ok && !isTenant(stateStore, name) && hasLeftovers(stateStore, name)) return emptied;
+    const ended = requireFeature('tenantReferences', this.#deps);
+    if (!ended.ok && !isTenant(stateStore, name) && wouldInherit(stateStore, name)) return ended;
     const cleared = known === undefined ? await this.#removeDependents(name) : null;
     if (cleared?.ok === false) return cleared;
     // An older client sends no retention settings. Keep the stored ones, because a reset could delete results.
@@ -171,6 +175,21 @@ const IMPLICIT_DEFAULT_TENANT: Tenant = {
   limits: NO_LIMITS,
   createdAtMs: 0,
 };
+
+/** Whether a function or a token may still name a deleted tenant of this name. */
+function wouldInherit(stateStore: StateStore, name: string): boolean {
+  const tokens = stateStore.tokens.apiTokens().filter(({ revokedAtMs }) => revokedAtMs === null);
+  const entries = [
+    ...stateStore
+      .tasks()
+      .flatMap(({ settings }) => REFERENCE_SETTINGS.flatMap((key) => settings?.[key] ?? [])),
+    ...tokens.flatMap(({ calls = [] }) => calls),
+  ];
+  return (
+    entries.some((entry) => withTenant(entry, '').tenant === name) &&
+    mayHaveBeenDeleted(stateStore.audit(), name)
+  );
+}
 
 /** Whether a deleted tenant has left data under this name. */
 function hasLeftovers(stateStore: StateStore, name: string): boolean {

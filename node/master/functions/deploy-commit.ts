@@ -21,6 +21,7 @@ import { missingForGuarantee, wayQuotas } from '../sizing/guarantee-needs.ts';
 import { dropProducts } from './build-products.ts';
 import { lacksRevision } from './deploy-revision.ts';
 import type { Deployed, Pending, Prepared, WriteVersions } from './deploy-types.ts';
+import { endedWarnings, renewReferences } from './ended-references.ts';
 import { aliasesOfOriginal, pinnedAliases } from './pinned-aliases.ts';
 import { sandboxWarnings } from './sandbox-warnings.ts';
 import { isSameVersion, type TaskService } from './task-service.ts';
@@ -197,6 +198,8 @@ export class VersionCommitter {
       const limited = await tasks.limit(id, limit);
       if (!limited.ok) return limited;
     }
+    const renewed = await renewReferences(pending.request, this.#deps);
+    if (!renewed.ok) return renewed;
     for (const environment of draft.deployment?.dependencies?.environments ?? [])
       if (withEnvironment(stateStore.task(id) ?? draft, environment) !== null)
         await propose({ type: 'task-environment', taskId: id, environment });
@@ -219,6 +222,7 @@ export class VersionCommitter {
     const warnings = [
       ...findings.warnings,
       ...missing,
+      ...endedWarnings(task, (caller) => stateStore.endedReferences.of(caller)),
       ...sandboxWarnings(task, nodes(), stateStore.tenants),
     ];
     // A project's aliases were committed with its versions, so they exist by now.

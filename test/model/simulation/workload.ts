@@ -459,6 +459,10 @@ function drawAccessCommand(random: Prng, node: string, atMs: number): Command {
     }),
     () => ({ type: 'tenant-delete', name: tenantAt(atMs) }),
     () => ({
+      type: 'references-renew',
+      references: { tenant: 'default', name: 'f', callers: [`${tenantAt(atMs)}/*`], calls: [] },
+    }),
+    () => ({
       type: 'audit',
       entry: { atMs, who: 'a', tokenId: null, node, action: 'DELETE /x', subject: 'y' },
     }),

@@ -271,6 +271,62 @@ test('an invoke token calls its functions, and reads nothing', options, async ()
   assert.equal((await holder.request('POST', '/submit', { function_name: 'callee' })).status, 403);
 });
 
+test('consent, calls and tokens end with the tenant that they name', options, async () => {
+  const openShop = async () => {
+    await operator.ok('PUT', '/tenants/shop', {});
+    await deploy('shop', 'checkout', '--calls', 'beta/pay', '--callers', 'beta/pay');
+  };
+  const deployPay = () => deploy('beta', 'pay', '--callers', 'shop/checkout', '--calls', 'shop/checkout');
+  /** The result of a direct and of a durable call in each direction. */
+  const results = async () => {
+    const call = (from: string, tenant: string, to: string) =>
+      Promise.all(
+        ['', '?durable=true'].map(async (query) => {
+          const { caller, status } = await invoke(from, { to, query }, tenant);
+          return caller ?? status;
+        }),
+      );
+    return {
+      toPay: await call('checkout', 'shop', 'beta%2Fpay'),
+      toShop: await call('pay', 'beta', 'shop%2Fcheckout'),
+    };
+  };
+  const open = { toPay: ['shop/checkout', 'shop/checkout'], toShop: ['beta/pay', 'beta/pay'] };
+  const ended = { toPay: [404, 404], toShop: [403, 403] };
+  await deployPay();
+  await openShop();
+  const { token } = await user.json('token', 'create', '--calls', 'shop/checkout');
+  const holder = new TenantCaller(node, { token, actsFor: 'shop' });
+  await holder.ok('POST', '/functions/checkout/invoke', {});
+  assert.deepEqual(await results(), open);
+
+  await user.ok('function', 'delete', 'checkout', '--tenant', 'shop', '--yes');
+  await operator.ok('DELETE', '/tenants/shop');
+  await openShop();
+  assert.deepEqual(await results(), ended);
+  assert.equal((await holder.request('POST', '/functions/checkout/invoke', {})).status, 401);
+  const shown = () => user.json('function', 'show', 'pay', '--tenant', 'beta');
+  assert.match((await shown()).problems.join(), /--callers shop\/checkout/);
+
+  await user.ok('update', 'pay', '--tenant', 'beta', '--env', 'A=1');
+  await user.ok('rollback', 'pay', '1', '--tenant', 'beta');
+  await deployPay();
+  assert.deepEqual(await results(), ended);
+  await user.ok(
+    'update',
+    'pay',
+    '--tenant',
+    'beta',
+    '--callers',
+    'shop/checkout',
+    '--calls',
+    'shop/checkout',
+  );
+  assert.deepEqual(await results(), open);
+  assert.deepEqual((await shown()).problems, []);
+  await cluster.untilStatesAreEqual();
+});
+
 test("a tenant's usage has calls, CPU time and memory", options, async () => {
   await eventually('the usage', async () => {
     await invoke('callee', {});

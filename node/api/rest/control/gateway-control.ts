@@ -1,6 +1,6 @@
 /** The daemon's side of the call path: it answers its gateways from this node's state. */
 
-import { notFound } from '../../../../protocols/schema/outcome.ts';
+import { notFound, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Clock, Logger } from '../../../base/lib/ports.ts';
 import { DialRules } from '../../../base/net/dial-rules.ts';
 import { getJsonBy } from '../../../base/net/http-client.ts';
@@ -35,6 +35,7 @@ export function createGatewayControl(options: RestOptions, dependencies: Depende
   const lookups: Lookups = {
     signingKeys: (source, kid) => signingKeys.find(source, kid),
     function: (reference, tenant) => backend.invoker.resolve(reference, tenant),
+    endedReferences: async (caller) => succeed(backend.endedReferences(caller)),
     host: (hostName) => describeHost(backend, options, hostName),
     keyPair: async (hostName) => certificates?.keyPair(hostName) ?? NO_HTTPS,
     thumbprint: async () => certificates?.thumbprint() ?? NO_HTTPS,

@@ -24,14 +24,17 @@ export function visibleTo<T>(
 export async function admittedCallee(
   request: FastifyRequest,
   reference: string,
-  backend: Pick<RestBackend, 'functionNamed'>,
+  backend: Pick<RestBackend, 'functionNamed' | 'endedReferences'>,
 ): Promise<Pick<SubmitRequest, 'functionName' | 'callers'> & { readonly tenant: string }> {
   const { principal } = request;
   const callee = calleeOf(request, reference);
   if (needsConsent(principal, callee))
-    await checkConsent(principal, callee, (wanted) => {
-      const found = backend.functionNamed(wanted);
-      return found.ok ? succeed(found.value.task) : found;
+    await checkConsent(principal, callee, {
+      find: (wanted) => {
+        const found = backend.functionNamed(wanted);
+        return found.ok ? succeed(found.value.task) : found;
+      },
+      endedOf: (caller) => succeed(backend.endedReferences(caller)),
     });
   const callers = request.principal?.callers;
   return { tenant: callee.tenant, functionName: callee.name, ...(callers && { callers }) };

@@ -86,6 +86,8 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
         return deleted;
       }),
 
+    endedReferences: (caller) => deps.stateStore.endedReferences.of(caller),
+
     aliases: (of) => {
       const { stateStore } = deps;
       const aliases = of ? stateStore.aliases.ofFunction(of.name, of.tenant) : stateStore.aliases.all();

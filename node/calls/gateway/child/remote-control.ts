@@ -1,5 +1,6 @@
 /** A gateway's side of the call path for one listener. It answers from cached decisions of the daemon. */
 
+import { tenantOfCaller } from '../../../../protocols/schema/callers.ts';
 import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { NO_TENANT } from '../../../base/lib/tenant-shares.ts';
 import { Authorizers } from '../../entries/authorizers/authorizers.ts';
@@ -49,6 +50,7 @@ export interface RemoteControlDependencies
 function ownerOf(name: keyof Lookups, subject: unknown, found: unknown): string {
   if (name === 'signingKeys') return tenantOf(subject as KeySource);
   if (name === 'function') return tenantOf(found as ResolvedTask);
+  if (name === 'endedReferences') return tenantOfCaller(subject as string);
   if (name !== 'host') return NO_TENANT;
   const host = found as Host;
   return host.type === 'refused' ? NO_TENANT : tenantOf(host);

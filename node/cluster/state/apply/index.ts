@@ -24,6 +24,7 @@ import { PROJECT_HANDLERS } from './projects.ts';
 import { ROUTE_HANDLERS } from './route-sets.ts';
 import { RUN_HANDLERS } from './runs.ts';
 import { TASK_HANDLERS } from './tasks.ts';
+import { REFERENCE_HANDLERS } from './tenant-references.ts';
 import { TENANT_HANDLERS } from './tenants.ts';
 import { VOLUME_HANDLERS } from './volumes.ts';
 
@@ -39,6 +40,7 @@ const HANDLERS: Handlers = {
   ...LAMBDA_HANDLERS,
   ...MEMBER_HANDLERS,
   ...PROJECT_HANDLERS,
+  ...REFERENCE_HANDLERS,
   ...ROUTE_HANDLERS,
   ...RUN_HANDLERS,
   ...TASK_HANDLERS,

@@ -88,12 +88,5 @@ export const resourceOfAlias = ({ tenant, functionName, name }: AliasKey): Resou
   alias: name,
 });
 
-/** Call after deleting a version. A later function with the same name must not inherit a public URL. */
-export function afterTaskDelete({ tasks, lambdaResources }: State, task: Task): void {
-  const tenant = tenantOf(task);
-  if (!tasks.newest(keyOfFunction({ name: task.name, tenant })))
-    lambdaResources.delete({ tenant, functionName: task.name, alias: null });
-}
-
 const targetsOf = ({ taskId, canary }: Alias): readonly string[] =>
   [taskId, canary?.taskId].filter((id) => typeof id === 'string');

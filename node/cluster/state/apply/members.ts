@@ -8,6 +8,7 @@ import {
 import { FULL, NOT_FOUND, OK, STALE } from '../results.ts';
 import { withRevisions } from '../revisions.ts';
 import { changed, type Handlers } from './handler.ts';
+import { endEarlierReferences } from './tenant-references.ts';
 
 export const MEMBER_HANDLERS = {
   'member-put': (state, { member }) => {
@@ -58,6 +59,7 @@ export const MEMBER_HANDLERS = {
       : [];
     for (const task of revised) tasks.replace(task);
     if (reaches('runHistory')) runs.beginHistory();
+    if (reaches('tenantReferences')) endEarlierReferences(state);
     // A cluster created by the first release is at the base feature level, like a new cluster. It counts as new only
     // if it has never had a task.
     const isNew = versions.featureLevel === BASE_LEVEL && versions.counters.tasks === 0;

@@ -10,7 +10,7 @@ import { keyOfFunction, withEnvironment } from '../task-versions.ts';
 import type { ApplyResult } from '../types.ts';
 import { detachDomains } from './domains.ts';
 import { changed, type Handlers } from './handler.ts';
-import { addVersion, afterTaskDelete, hasNewest } from './lambda.ts';
+import { addVersion, hasNewest } from './lambda.ts';
 
 /**
  * Returns the reason to refuse a task, or null if the task is accepted. A task may replace a staged task with the same
@@ -20,6 +20,14 @@ export function versionRefusal(state: State, task: Task): ApplyResult | null {
   const known = state.tasks.get(task.id);
   if (known !== undefined && !known.staged) return EXISTS;
   return state.clusterKeys.accepts(task.secrets) ? null : STALE;
+}
+
+/** A later function with the same name must inherit nothing, such as a public URL. */
+function afterTaskDelete({ tasks, lambdaResources, endedReferences }: State, task: Task): void {
+  const owner = { tenant: tenantOf(task), name: task.name };
+  if (tasks.newest(keyOfFunction(owner))) return;
+  lambdaResources.delete({ tenant: owner.tenant, functionName: owner.name, alias: null });
+  endedReferences.put(owner, { callers: [], calls: [] });
 }
 
 export const TASK_HANDLERS = {

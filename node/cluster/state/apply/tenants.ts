@@ -8,6 +8,7 @@ import { DEFAULT_TENANT, isWithin, tenantOf } from '../../../../protocols/schema
 import type { State } from '../registry.ts';
 import { IN_USE, NOT_FOUND } from '../results.ts';
 import { changed, type Handlers } from './handler.ts';
+import { endReferencesTo, mayHaveBeenDeleted } from './tenant-references.ts';
 
 type IsOwned = (entity: { readonly tenant?: string }) => boolean;
 
@@ -23,7 +24,15 @@ type ClusterWide =
   | 'restoration'
   | 'acmeAccounts';
 /** The tables whose rows end with their task. A name with tasks is in use. */
-type OfTasks = 'tasks' | 'profiles' | 'observations' | 'runTimes' | 'aliases' | 'lambdaResources' | 'blocks';
+type OfTasks =
+  | 'tasks'
+  | 'profiles'
+  | 'observations'
+  | 'runTimes'
+  | 'aliases'
+  | 'lambdaResources'
+  | 'blocks'
+  | 'endedReferences';
 /** A name with volumes is in use too, and nobody can read a deleted one. */
 type OfNodes = 'volumes';
 /** The tables that `TenantService` empties with their own commands, at the same two moments. */
@@ -55,6 +64,7 @@ export const TENANT_HANDLERS = {
     if (state.tenants.get(name) === undefined && losesHistory(state, name)) {
       if (isInUse(state, name, true)) return IN_USE;
       empty(state, name, true);
+      if (mayHaveBeenDeleted(state.audit.entries(), name)) endReferencesTo(state, name);
     }
     state.tenants.put(tenant);
     return changed(state, 'members');
@@ -64,6 +74,7 @@ export const TENANT_HANDLERS = {
     if (isInUse(state, name, false)) return IN_USE;
     state.tenants.delete(name);
     empty(state, name, false);
+    endReferencesTo(state, name);
     return changed(state, 'members');
   },
 } satisfies Partial<Handlers>;

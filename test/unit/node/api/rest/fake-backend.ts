@@ -369,6 +369,7 @@ export class FakeBackend implements RestBackend {
   configuredUrl: RestBackend['configuredUrl'] = () => undefined;
   manageLambda: RestBackend['manageLambda'] = async () =>
     fail({ code: 'CONFLICT', message: "Lambda's management API needs feature level 4" });
+  endedReferences: RestBackend['endedReferences'] = () => ({ callers: [], calls: [] });
   aliases: RestBackend['aliases'] = () => [];
   changeAliases: RestBackend['changeAliases'] = async () =>
     fail({ code: 'CONFLICT', message: 'aliases need feature level 4' });

@@ -56,6 +56,7 @@ function lookUpWith(find: Lookups['function']): LookUp {
   const lookups: Lookups = {
     function: find,
     host: unexpected,
+    endedReferences: unexpected,
     signingKeys: unexpected,
     keyPair: unexpected,
     thumbprint: unexpected,

@@ -62,6 +62,7 @@ async function open(
   const lookups: Lookups = {
     host: async (name) => (name === 'f.test' ? host : REMOVED),
     function: async (name) => succeed(server(name)),
+    endedReferences: unexpected,
     signingKeys: unexpected,
     keyPair: unexpected,
     thumbprint: unexpected,

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
+  type ConsentSources,
   calleeOf,
   checkConsent,
   needsConsent,
@@ -8,6 +9,7 @@ import {
   seesOutput,
 } from '../../../../../node/calls/http/callees.ts';
 import { type Principal, principalOfFunction } from '../../../../../node/calls/http/principal.ts';
+import type { References } from '../../../../../protocols/schema/callers.ts';
 import { fail, notFound, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aPrincipal } from '../../../../support/builders/calls.ts';
 
@@ -56,14 +58,27 @@ test("only a function's call into another tenant needs consent", () => {
 const PAY = { tenant: 'bank', name: 'pay@live' };
 const accepting = (caller: string, name = 'pay') => succeed({ name, settings: { callers: [caller] } });
 
+/** @param ended the ended entries, by function */
+const sources = (
+  find: ConsentSources['find'],
+  ended: Record<string, Partial<References>> = {},
+): ConsentSources => ({
+  find,
+  endedOf: (caller) => succeed({ callers: [], calls: [], ...ended[caller] }),
+});
+
 test('the newest version gives the consent, whichever is called', async (t) => {
   const find = t.mock.fn((_callee: object) => accepting('shop/cart'));
-  await checkConsent(FUNCTION, PAY, find);
+  await checkConsent(FUNCTION, PAY, sources(find));
   assert.deepEqual(find.mock.calls[0]?.arguments, [{ tenant: 'bank', name: 'pay' }]);
 });
 
 test('without consent, the answer is the one for a function that does not exist', async () => {
-  const absent = await checkConsent(FUNCTION, PAY, () => notFound('gone')).catch((error) => error);
+  const absent = await checkConsent(
+    FUNCTION,
+    PAY,
+    sources(() => notFound('gone')),
+  ).catch((error) => error);
   assert.equal(absent.code, 'NOT_FOUND');
   for (const found of [
     succeed({ name: 'pay' }),
@@ -71,14 +86,30 @@ test('without consent, the answer is the one for a function that does not exist'
     accepting('shop/cart', 'found-by-id'),
   ])
     await assert.rejects(
-      checkConsent(FUNCTION, PAY, () => found),
+      checkConsent(
+        FUNCTION,
+        PAY,
+        sources(() => found),
+      ),
       absent,
     );
 });
 
+test('an ended entry allows nothing, on either side', async () => {
+  const check = (ended: Record<string, Partial<References>>) =>
+    checkConsent(
+      FUNCTION,
+      PAY,
+      sources(() => accepting('shop/cart'), ended),
+    );
+  await assert.rejects(check({ 'bank/pay': { callers: ['shop/cart'] } }), { code: 'NOT_FOUND' });
+  await assert.rejects(check({ 'shop/cart': { calls: ['bank/pay@live'] } }), { code: 'FORBIDDEN' });
+  await check({ 'bank/pay': { callers: ['shop/*'] }, 'shop/cart': { calls: ['bank/pay'] } });
+});
+
 test('a lookup that is unavailable is not taken for a lack of consent', async () => {
   const find = () => fail({ code: 'UNAVAILABLE', message: 'later' } as const);
-  await assert.rejects(checkConsent(FUNCTION, PAY, find), { code: 'UNAVAILABLE' });
+  await assert.rejects(checkConsent(FUNCTION, PAY, sources(find)), { code: 'UNAVAILABLE' });
 });
 
 test('an invoke token sees no output, and a function only that of its own tenant', () => {

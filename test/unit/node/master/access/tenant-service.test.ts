@@ -4,7 +4,7 @@ import { TenantService, type TenantSettings } from '../../../../../node/master/a
 import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
-import { memberOf, peerId } from '../../../../support/builders/entities.ts';
+import { apiTokenOf, memberOf, peerId } from '../../../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 
@@ -120,4 +120,23 @@ test('a concurrent change of the weight does not remove new network rules', asyn
     [{ network: ['public'] }, { weight: 7 }].map((each) => service.put('acme', { ...SETTINGS, ...each })),
   );
   assert.partialDeepStrictEqual(stateStore.tenants.get('acme'), { network: ['public'], weight: 7 });
+});
+
+test('until references can end, a deleted name that a function or token names cannot be used again', async () => {
+  const { service, apply } = setUp();
+  apply({ type: 'feature-level', level: FEATURES.tenantReferences.level - 1, members: [NODE] });
+  const settings = { callers: ['shop/*', 'new/*'] };
+  apply({ type: 'task-create', task: { ...TASK, id: 'pay', settings } });
+  apply({ type: 'api-token-put', token: apiTokenOf('t', { calls: ['mail/send'] }), replaces: null });
+  for (const subject of ['shop', 'mail', 'unnamed']) {
+    const entry = { atMs: 1, who: 'a', tokenId: null, node: NODE, action: 'DELETE /tenants/:name', subject };
+    apply({ type: 'audit', entry });
+  }
+  const isCreated = async (name: string) => (await service.put(name, SETTINGS)).ok;
+  assert.equal(await isCreated('shop'), false);
+  assert.equal(await isCreated('mail'), false);
+  assert.equal(await isCreated('new'), true);
+  assert.equal(await isCreated('unnamed'), true);
+  apply({ type: 'feature-level', level: FEATURES.tenantReferences.level, members: [NODE] });
+  assert.equal(await isCreated('shop'), true);
 });
