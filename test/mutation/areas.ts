@@ -129,6 +129,22 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/calls/http/connection-shares.slow',
     ],
   },
+  permissions: {
+    sources: [
+      'node/api/rest/audit.ts',
+      'node/calls/http/callees.ts',
+      'node/cluster/state/{ended-references,apply/tenant-references}.ts',
+      'node/master/access/effects.ts',
+      'node/master/functions/ended-references.ts',
+      'node/master/projects/project-effects.ts',
+    ],
+    moreTests: [
+      'node/api/rest/{effects,exec}',
+      'node/cluster/state/tenant-references',
+      'node/master/functions/permissions',
+      'node/master/projects/effects',
+    ],
+  },
   latency: {
     sources: [
       'node/api/ui/shared/latency-text.ts',

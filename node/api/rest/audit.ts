@@ -1,12 +1,18 @@
 /** Records changes that need the `operate` or `admin` scope in the audit trail, before they are executed. */
 import type { FastifyRequest, RouteOptions } from 'fastify';
+import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { printable } from '../../../protocols/schema/text.ts';
 import { MAX_SUBJECT } from '../../../protocols/schema/token.ts';
+import { scopeProblem } from '../../calls/http/auth.ts';
 import { unwrap } from '../../calls/http/errors.ts';
 import { isRead } from '../../calls/http/http-headers.ts';
 import type { Principal } from '../../calls/http/principal.ts';
+import type { Authorize } from '../../master/access/effects.ts';
 import type { AuditEvent } from '../../master/requests.ts';
+import { auditSubject } from './routes/caller.ts';
 import type { App, RouteContext } from './routes/context.ts';
+
+const MAX_NAMED_EFFECTS = 5;
 
 type AuditContext = Pick<RouteContext, 'backend' | 'clientOf'>;
 
@@ -30,7 +36,48 @@ export function addAuditHook(app: App, context: AuditContext): void {
   });
 }
 
-export function auditEventOf(
+/** @param name the object of the request, in the caller's tenant */
+export function authorizerOf(request: FastifyRequest, name: string, context: AuditContext): Authorize {
+  const { principal } = request;
+  if (principal === null) throw new Error(`${request.routeOptions.url} has no authenticated caller`);
+  // A deployment outlives its request, whose socket then has no address.
+  const event = auditEventOf(request, principal, name, context);
+  const prefix = auditSubject(request, { name });
+  const allowed = new Set<string>();
+  return async (wanted) => {
+    const effects = wanted.filter((effect) => !allowed.has(effect));
+    if (effects.length === 0) return succeed(undefined);
+    const problem = scopeProblem(principal, 'operate');
+    if (problem !== null) {
+      const named = effects.slice(0, MAX_NAMED_EFFECTS).join(', ');
+      const more = effects.length - MAX_NAMED_EFFECTS;
+      const message = `this request would ${named}${more > 0 ? ` and make ${more} more changes` : ''}, which ${problem}`;
+      return fail({ code: 'FORBIDDEN', message });
+    }
+    for (const subject of subjectsOf(prefix, effects)) {
+      const recorded = await context.backend.record({ ...event, subject: boundedSubject(subject) });
+      if (!recorded.ok) return recorded;
+    }
+    for (const effect of effects) allowed.add(effect);
+    return succeed(undefined);
+  };
+}
+
+/** Divides the effects among as few audit entries as can hold them all. */
+function subjectsOf(prefix: string, effects: readonly string[]): string[] {
+  const subjects: string[] = [];
+  for (const effect of effects) {
+    const joined = `${subjects.at(-1)}, ${effect}`;
+    if (subjects.length > 0 && joined.length <= MAX_SUBJECT) subjects[subjects.length - 1] = joined;
+    else subjects.push(`${prefix}: ${effect}`);
+  }
+  return subjects;
+}
+
+const boundedSubject = (subject: string): string =>
+  printable(subject).slice(0, MAX_SUBJECT).toWellFormed() || 'nothing';
+
+function auditEventOf(
   request: FastifyRequest,
   { who, tokenId, tenant }: Principal,
   subject: string,
@@ -44,6 +91,6 @@ export function auditEventOf(
     node: member ?? backend.localHealth().id,
     ...(isProxied && { clientAddress: address }),
     action: `${request.method} ${request.routeOptions.url}`,
-    subject: printable(subject).slice(0, MAX_SUBJECT) || 'nothing',
+    subject: boundedSubject(subject),
   };
 }

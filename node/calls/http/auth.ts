@@ -107,15 +107,18 @@ const challenge = (error?: string, scope?: Scope) => ({
     .join(', '),
 });
 
-/** @throws ApiError FORBIDDEN, naming the missing scope */
-export function checkScope({ scope, who, tokenId, tenant }: Principal, needed: Scope): void {
-  if (includes(scope, needed)) return;
+/** Returns a verb phrase that names the missing scope and the remedy, or null if the caller has the scope. */
+export function scopeProblem({ scope, who, tokenId, tenant }: Principal, needed: Scope): string | null {
+  if (includes(scope, needed)) return null;
   const what = tokenId === null ? who : `the token "${who}" (${tokenId})`;
-  throw new ApiError(
-    'FORBIDDEN',
-    `this request needs the scope "${needed}", but ${what} has "${scope}": use a token with that scope (${tokenRecipe(['--scope', needed], tenant)})`,
-    challenge('insufficient_scope', needed),
-  );
+  return `needs the scope "${needed}", but ${what} has "${scope}": use a token with that scope (${tokenRecipe(['--scope', needed], tenant)})`;
+}
+
+/** @throws ApiError FORBIDDEN, naming the missing scope */
+export function checkScope(principal: Principal, needed: Scope): void {
+  const problem = scopeProblem(principal, needed);
+  if (problem !== null)
+    throw new ApiError('FORBIDDEN', `this request ${problem}`, challenge('insufficient_scope', needed));
 }
 
 /**

@@ -12,6 +12,7 @@ import type { Clock, Random } from '../../base/lib/ports.ts';
 import { dependencyBlobs } from '../../cluster/state/blobs.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type FunctionKey, keyOfFunction, withEnvironment } from '../../cluster/state/task-versions.ts';
+import { type Authorize, aliasEffect } from '../access/effects.ts';
 import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
 import { overQuota } from '../access/storage-quota.ts';
 import { destinationWarnings } from '../async-events/check-destinations.ts';
@@ -171,10 +172,11 @@ export class VersionCommitter {
   }
 
   /** A rollback makes a copy, and only that can use the volume. An alias of the original would be left with 503. */
-  async #moveAliases(copy: Task): Promise<string[]> {
+  async #moveAliases(copy: Task, authorize: Authorize): Promise<string[]> {
     const { stateStore, propose, clock, random } = this.#deps;
     const notes: string[] = [];
     for (const stored of aliasesOfOriginal(stateStore, copy)) {
+      if (!(await authorize([aliasEffect(stored)])).ok) continue;
       const alias = { ...stored, taskId: copy.id, revision: random.id(), updatedAtMs: clock.nowMs() };
       const outcome = await propose({ type: 'alias-put', alias, replaces: stored.revision });
       if (outcome.ok && outcome.value.ok)
@@ -190,7 +192,8 @@ export class VersionCommitter {
   async #finish({ task: draft, isNew, pending, ...findings }: Prepared): Promise<Answer<Deployed>> {
     const { stateStore, tasks, nodes, propose } = this.#deps;
     const { id, name } = draft;
-    const moved = 'from' in pending.request ? await this.#moveAliases(stateStore.task(id) ?? draft) : [];
+    const authorize = 'from' in pending.request && pending.request.authorize;
+    const moved = authorize ? await this.#moveAliases(stateStore.task(id) ?? draft, authorize) : [];
     const { sha256 } = draft.deployment?.built?.source ?? draft;
     const tenant = tenantOf(draft);
     const limit = this.#limitOf(draft, pending.request);

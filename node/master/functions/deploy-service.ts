@@ -12,6 +12,7 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { KeyedMutex } from '../../base/lib/mutex.ts';
 import { type FunctionKey, keyOfFunction } from '../../cluster/state/task-versions.ts';
+import { aliasEffect } from '../access/effects.ts';
 import { STALE_KEY } from '../access/secret-service.ts';
 import { unknownTenant, watchDeletion } from '../access/tenants.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
@@ -52,6 +53,7 @@ import type { Draft } from './draft-types.ts';
 import { type EphemeralWarning, textOf } from './ephemeral-advice.ts';
 import { hookWarnings, profileWarnings, readHerokuFiles } from './heroku-files.ts';
 import { hiddenFiles } from './hidden-files.ts';
+import { aliasesOfRollback } from './pinned-aliases.ts';
 import type { ReleaseService, ReleaseServiceDependencies } from './release-service.ts';
 import type { SandboxSurvey } from './sandbox-survey.ts';
 import { withAdvice } from './unused-builds.ts';
@@ -156,6 +158,9 @@ export class DeployService {
     write?: WriteVersions,
   ): Promise<Answer<Deployed>> {
     if (!('changes' in request)) return this.#deploy(request, onProgress, write);
+    const moved = request.from === undefined ? [] : aliasesOfRollback(this.#deps.stateStore, request.from);
+    const allowed = await request.authorize?.(moved.map(aliasEffect));
+    if (allowed?.ok === false) return allowed;
     return this.#updates.take(keyOfFunction(request), () => this.#deploy(request, onProgress, write));
   }
 

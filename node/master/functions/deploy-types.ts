@@ -6,6 +6,7 @@ import type { FunctionConfig, SettingsPatch } from '../../../protocols/schema/fu
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import type { Authorize } from '../access/effects.ts';
 import type { CarryOver, ProfileSource } from '../profiling/carry-over.ts';
 import type { EVIDENCE, Evidence, Kind } from './detection/candidate.ts';
 import type { EphemeralWarning } from './ephemeral-advice.ts';
@@ -51,6 +52,8 @@ export interface UpdateRequest extends CommonRequest {
   readonly name: string;
   /** Id of the version to start from. @default the newest */
   readonly from?: string;
+  /** Allows a rollback to move the aliases that need its volume. Without it, they stay. */
+  readonly authorize?: Authorize;
   readonly code?: Code;
   readonly changes: SettingsPatch;
   /** Secrets to set. Each replaces the stored secret of the same name. */

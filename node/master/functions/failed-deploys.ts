@@ -143,8 +143,8 @@ export class RecordingDeployService extends DeployService {
       reached = progress;
       onProgress?.(progress);
     });
-    // NOT_FOUND means that the request names a function or an upload that does not exist.
-    if (!prepared.ok && prepared.error.code !== 'NOT_FOUND')
+    // A request that names no function or upload, or that lacks a scope, says nothing about the function's health.
+    if (!prepared.ok && prepared.error.code !== 'NOT_FOUND' && prepared.error.code !== 'FORBIDDEN')
       this.failures.add(
         { tenant: request.tenant, functionName, stage: reached.stage, runId: reached.runId },
         prepared.error,

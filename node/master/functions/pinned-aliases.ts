@@ -47,6 +47,18 @@ export function pinnedAliases(stateStore: StateStore, task: Task, isUpdate: bool
 const secretsOriginOf = ({ secrets, secretsFrom, id }: Task): string | null =>
   secrets.length === 0 ? null : (secretsFrom ?? id);
 
+/** The aliases that a rollback to this version would move. A rollback to the newest version makes no copy. */
+export function aliasesOfRollback(
+  stateStore: Pick<StateStore, 'task' | 'taskNamed' | 'aliases'>,
+  taskId: string,
+): Alias[] {
+  const task = stateStore.task(taskId);
+  if (task === undefined) return [];
+  const isNewest = stateStore.taskNamed(task.name, tenantOf(task))?.id === taskId;
+  const copy = { ...task, id: `copy of ${taskId}`, secretsFrom: task.secretsFrom ?? taskId };
+  return aliasesOfOriginal(stateStore, isNewest ? task : copy);
+}
+
 /** The aliases whose version cannot use its volume any more, and of which a rollback has made `copy`. */
 export function aliasesOfOriginal(stateStore: Pick<StateStore, 'task' | 'aliases'>, copy: Task): Alias[] {
   return stateStore.aliases.ofFunction(copy.name, tenantOf(copy)).filter(({ taskId, canary }) => {

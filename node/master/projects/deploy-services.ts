@@ -54,7 +54,7 @@ export function createFunctions(options: BuildServiceOptions, dependencies: Depe
   return {
     service,
     deployProject: (...request) => projectJobs.deploy(...request),
-    deleteProject: (name) => projects.delete(name),
+    deleteProject: (...request) => projects.delete(...request),
     deploy: (...request) => jobs.deploy(...request),
     exec: (request) => commands.exec(request),
     execScheduled: (request) => commands.execScheduled(request),

@@ -16,6 +16,7 @@ import type { Clock, Random } from '../../base/lib/ports.ts';
 import { encodeCommand } from '../../cluster/state/commands.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { accessRefusal, isAccessWarning } from '../../code/runtimes/static/foreign-rules.ts';
+import type { Authorize } from '../access/effects.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { routeChanges, urlChanges } from '../functions/access-changes.ts';
 import type { DeployService } from '../functions/deploy-service.ts';
@@ -25,6 +26,7 @@ import { unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import type { SourceService } from '../sources/service.ts';
 import { checkProject } from './check-project.ts';
+import { projectEffects } from './project-effects.ts';
 import { projectEntry } from './project-entry.ts';
 import type { DeployedProject, ProjectRequest, ProjectView } from './types.ts';
 
@@ -50,6 +52,9 @@ export class ProjectService {
 
   async deploy(request: ProjectRequest, onProgress?: OnProgress): Promise<Answer<DeployedProject>> {
     const { stateStore, deploys, clock } = this.#deps;
+    // This comes first, because the CLI answers a refusal by leaving out the aliases and triggers that may conflict.
+    const allowed = await request.authorize(projectEffects(request, stateStore));
+    if (!allowed.ok) return allowed;
     const { eventSources = [] } = request;
     const feature = eventSources.some(({ settings }) => hasKafkaOptions(settings))
       ? 'kafkaOptions'
@@ -57,8 +62,6 @@ export class ProjectService {
     const supported = requireFeature(feature ?? 'projects', this.#deps);
     const valid = supported.ok ? checkProject(request, stateStore, clock.nowMs()) : supported;
     if (!valid.ok) return valid;
-    const audited = await request.audit?.();
-    if (audited?.ok === false) return audited;
     const previous = stateStore.projects.named(request);
     const previousSources = stateStore.eventSources.ofProject(request);
     await using uncommitted = new AsyncDisposableStack();
@@ -96,10 +99,12 @@ export class ProjectService {
     );
   }
 
-  async delete({ tenant, name }: QualifiedName): Promise<Answer<ProjectView>> {
+  async delete({ tenant, name }: QualifiedName, authorize: Authorize): Promise<Answer<ProjectView>> {
     const { stateStore, propose } = this.#deps;
     const project = stateStore.projects.named({ tenant, name });
     if (project === undefined) return unknownName('project', { tenant, name });
+    const allowed = await authorize(projectEffects({ tenant, name, functions: [], http: null }, stateStore));
+    if (!allowed.ok) return allowed;
     const view = viewProject(project, stateStore);
     const outcome = await propose({ type: 'project-delete', tenant, name });
     return outcome.ok ? succeed(view) : unavailable(outcome.error);
@@ -145,8 +150,10 @@ export class ProjectService {
     tasks: readonly Task[],
   ): Promise<Answer<Project>> {
     const { stateStore, clock, random, propose } = this.#deps;
-    const nowMs = clock.nowMs();
     // Check the project again, because the builds may have taken minutes.
+    const allowed = await request.authorize(projectEffects(request, stateStore));
+    if (!allowed.ok) return allowed;
+    const nowMs = clock.nowMs();
     const valid = checkProject(request, stateStore, nowMs);
     const callable = valid.ok ? checkCalls(request, prepared, stateStore) : valid;
     if (!callable.ok) return callable;

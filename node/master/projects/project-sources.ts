@@ -4,7 +4,7 @@ import type { EventSource } from '../../../protocols/schema/event-source.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type LimitedTables, limitRefusal } from '../access/cluster-limits.ts';
 import { eventFormat } from '../sources/kafka-options.ts';
-import type { ProjectRequest } from './types.ts';
+import type { ProjectRequest, ProjectSource } from './types.ts';
 
 /** Returns why the project cannot have its sources, or null. */
 export function sourceConflictOf(
@@ -22,6 +22,9 @@ export function sourceConflictOf(
   return limitRefusal(tables, 'event sources', request.tenant, wanted.length - owned.length);
 }
 
+export const isUnchangedSource = (stored: EventSource, { settings, paused }: ProjectSource): boolean =>
+  stored.project?.paused === paused && isDeepStrictEqual(stored.settings, settings);
+
 /** An operator's pause lasts until the file changes whether the source is paused. */
 export function projectSources(
   { name, by, eventSources: wanted = [] }: ProjectRequest,
@@ -31,7 +34,7 @@ export function projectSources(
   return wanted.map(({ settings, paused }) => {
     const stored = stateStore.eventSources.named(settings);
     const isKept = stored?.project?.paused === paused;
-    if (isKept && isDeepStrictEqual(stored.settings, settings)) return stored;
+    if (stored && isUnchangedSource(stored, { settings, paused })) return stored;
     return {
       ...(stored ?? {
         id: newId(),

@@ -1,9 +1,9 @@
 /** The request and result of a project's deployment. */
 import type { SourceSettings } from '../../../protocols/schema/event-source.ts';
-import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { Project } from '../../../protocols/schema/project.ts';
 import type { RouteSet } from '../../../protocols/schema/route-set.ts';
 import type { Schedule } from '../../../protocols/schema/schedule.ts';
+import type { Authorize } from '../access/effects.ts';
 import type { Deployed, DeployRequest } from '../functions/deploy-types.ts';
 
 export interface ProjectFunction extends Pick<DeployRequest, 'sha256' | 'fileName' | 'config' | 'secrets'> {
@@ -17,17 +17,21 @@ export interface ProjectSchedule
   readonly paused: boolean;
 }
 
+export interface ProjectSource {
+  readonly settings: SourceSettings;
+  readonly paused: boolean;
+}
+
 /** The whole project. Anything that only an earlier deployment had is removed, except for functions. */
 export interface ProjectRequest extends Pick<DeployRequest, 'tenant' | 'upgrade' | 'verify' | 'jobId'> {
   readonly name: string;
   readonly functions: readonly ProjectFunction[];
   readonly schedules: readonly ProjectSchedule[];
-  readonly eventSources?: readonly { readonly settings: SourceSettings; readonly paused: boolean }[];
+  readonly eventSources?: readonly ProjectSource[];
   readonly http: Omit<RouteSet, 'name' | 'tenant' | 'updatedAtMs'> | null;
   /** The caller's display name, which is recorded in the schedules. */
   readonly by: string;
-  /** Records the deployment in the audit trail before it starts. */
-  readonly audit?: () => Promise<Answer<unknown>>;
+  readonly authorize: Authorize;
 }
 
 export interface DeployedProject {

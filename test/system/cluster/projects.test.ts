@@ -172,6 +172,51 @@ Resources:
     assert.equal(reply.status, 403);
   });
 
+  await t.test(
+    "a deploy token keeps a project's trigger, and only an audited operator removes it",
+    async (t) => {
+      const broker = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+      await once(broker, 'listening');
+      t.after(() => void broker.close());
+      const url = `amqp://127.0.0.1:${(broker.address() as AddressInfo).port}`;
+      const operator = new TenantCaller(user.node);
+      const { token } = await operator.ok('POST', '/tokens', { kind: 'api', name: 'ci', scope: 'deploy' });
+      const ci = new TenantCaller(user.node, { token });
+      const put = async (caller: TenantCaller, hasTrigger: boolean) => {
+        const { json: file } = await user.node.request('/files', {
+          method: 'POST',
+          headers: { ...caller.headers, 'content-type': 'application/octet-stream' },
+          body: `def handler(event, context): return ${Number(hasTrigger)}`,
+        });
+        const source = {
+          name: 'jobs',
+          function_name: 'work',
+          rabbitmq: { url, queue: 'jobs' },
+          paused: true,
+        };
+        return caller.request('PUT', '/projects/queue', {
+          functions: [{ name: 'work', sha256: file.sha256, file_name: 'app.py' }],
+          event_sources: hasTrigger ? [source] : [],
+        });
+      };
+      const created = await put(operator, true);
+      assert.equal(created.status, 200, JSON.stringify(created.json));
+      for (const refused of [await put(ci, false), await ci.request('DELETE', '/projects/queue')]) {
+        assert.equal(refused.status, 403);
+        assert.match(refused.json.message, /delete the trigger jobs.*"operate"/);
+      }
+      await operator.ok('GET', '/event-sources/jobs');
+      assert.equal((await operator.ok('GET', '/functions/work')).version, 1);
+      assert.equal((await put(ci, true)).status, 200);
+      assert.equal((await put(operator, false)).status, 200);
+      const { entries } = await operator.ok('GET', '/audit');
+      assert.partialDeepStrictEqual(entries[0], {
+        action: 'PUT /projects/:name',
+        subject: 'queue: delete the trigger jobs',
+      });
+    },
+  );
+
   await t.test('the URL of a plain CloudFormation alias follows a rollback', async () => {
     const deployed = async (release: string) => {
       user.write({ 'plain/stack.template': plainTemplate(release) });

@@ -7,6 +7,7 @@ import { includes } from '../../../calls/http/principal.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import type { DeployProgress as Progress, VersionRequest } from '../../../master/functions/deploy-types.ts';
 import { lostByDeletion } from '../../../master/functions/lost-volumes.ts';
+import { authorizerOf } from '../audit.ts';
 import { idempotencyKey } from '../request-state.ts';
 import {
   DeployBody,
@@ -50,7 +51,8 @@ export function stillDeploying(progress: Progress, reply: FastifyReply) {
   return presentProgress(progress);
 }
 
-export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: RouteContext): void {
+export function deploymentRoutes(app: App, context: RouteContext): void {
+  const { backend, functionUrlOf, clock } = context;
   const route = routeGroup(app, 'tasks');
   const config = { repeatable: true, scope: 'submit', waitsFor: () => 'POST /functions' } as const;
   const response = { 200: DeployAnswer, ...UNFINISHED };
@@ -79,7 +81,8 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
         'NOT_FOUND',
         `${name} has no version ${version}; "fsched task list" shows the versions`,
       );
-    return { tenant, name, from: found.value.task.id, changes: {}, mayKeepSecrets: true };
+    const authorize = authorizerOf(request, name, context);
+    return { tenant, name, from: found.value.task.id, changes: {}, mayKeepSecrets: true, authorize };
   }
 
   route('POST', '/functions', {
@@ -172,7 +175,7 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
     operationId: 'rollBackFunction',
     summary: 'Roll a function back',
     description:
-      'Creates a version with the code, dependencies, secrets, settings and profiles of an earlier one. It deletes nothing. If the earlier version has a volume, its aliases move to the copy. It is verified and polled like POST /functions.',
+      'Creates a version with the code, dependencies, secrets, settings and profiles of an earlier one. It deletes nothing. If the earlier version has a volume, its aliases move to the copy, which needs the scope `operate`. It is verified and polled like POST /functions.',
     config,
     params: PlainNameParams,
     body: RollbackBody,

@@ -5,6 +5,7 @@ import { functionKey } from '../../../base/lib/function-reference.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { unknownTenant } from '../../../master/access/tenants.ts';
+import { authorizerOf } from '../audit.ts';
 import { examine } from '../function-summaries.ts';
 import { toJson } from '../json.ts';
 import { masterErrors } from '../schemas/fields.ts';
@@ -95,9 +96,21 @@ export function functionRoutes(app: App, context: RouteContext): void {
     handler: async (request) => {
       const name = qualify(request, request.params.name);
       if (request.principal?.tenant) refuseQueueTriggers(name, backend);
+      unwrap(await authorizerOf(request, name.name, context)(deletedWith(name, backend)));
       return toJson(unwrap(await backend.deleteFunction(name)));
     },
   });
+}
+
+function deletedWith(name: QualifiedName, backend: RouteContext['backend']): string[] {
+  const resources = backend.functionResources(name);
+  if (!resources.ok) return [];
+  const { triggers, domains, schedules } = resources.value;
+  return [
+    ...triggers.map((each) => `delete the trigger ${each}`),
+    ...domains.map((each) => `delete the domain ${each}`),
+    ...schedules.map((each) => `delete the schedule ${each}`),
+  ];
 }
 
 /** A token that is restricted to a tenant may not remove a RabbitMQ trigger, not even together with its function. */

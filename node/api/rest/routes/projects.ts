@@ -1,18 +1,13 @@
-/**
- * Routes for projects. Deploying a project needs the `submit` scope, and `operate` if the deployment moves an alias
- * or has event sources.
- */
+/** Routes for projects. They need the scope `submit`, and `operate` for what `projectEffects` lists. */
 
-import type { FastifyRequest } from 'fastify';
 import type { Project } from '../../../../protocols/schema/project.ts';
 import { providerWarnings } from '../../../calls/entries/authorizers/provider-warnings.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
-import { includes } from '../../../calls/http/principal.ts';
 import { qualify } from '../../../calls/http/tenancy.ts';
 import { unknownName } from '../../../master/names.ts';
 import type { ProjectView } from '../../../master/projects/types.ts';
-import { auditEventOf } from '../audit.ts';
+import { authorizerOf } from '../audit.ts';
 import { idempotencyKey } from '../request-state.ts';
 import { presentDeployment } from '../schemas/deployments.ts';
 import { masterErrors } from '../schemas/fields.ts';
@@ -36,20 +31,6 @@ export function projectRoutes(app: App, context: RouteContext): void {
   const { backend, functionUrlOf, clock } = context;
   const urlOf = (project: Project): string | null => (project.hasRoutes ? functionUrlOf(project) : null);
   const present = (view: ProjectView) => presentProject(view, urlOf(view.project));
-
-  /**
-   * Checks that the caller may move aliases and connect brokers, and returns a function that audits the change. The deployment calls that
-   * function once, however often the client polls.
-   */
-  function authorize(request: FastifyRequest, name: string, parts: string) {
-    const { principal } = request;
-    if (principal === null || !includes(principal.scope, 'operate'))
-      throw new ApiError(
-        'FORBIDDEN',
-        `the project ${name} has ${parts}, which need a token with the scope operate`,
-      );
-    return () => backend.record(auditEventOf(request, principal, `${parts} of ${name}`, context));
-  }
 
   route('GET', '/projects', {
     operationId: 'listProjects',
@@ -80,7 +61,7 @@ export function projectRoutes(app: App, context: RouteContext): void {
     operationId: 'deployProject',
     summary: 'Deploy a project',
     description:
-      'Builds and loads every function as POST /functions does, then commits all versions, aliases, schedules, event sources and routes in one step, or none. Schedules, event sources and routes of the previous deployment that the request lacks are removed; functions stay. An alias or an event source needs the scope `operate`. It is polled like POST /functions.',
+      'Builds and loads every function as POST /functions does, then commits all versions, aliases, schedules, event sources and routes in one step, or none. Schedules, event sources and routes of the previous deployment that the request lacks are removed; functions stay. An alias, a new, changed or removed event source, and removing routes that have a domain need the scope `operate`. It is polled like POST /functions.',
     config: {
       repeatable: true,
       scope: 'submit',
@@ -97,16 +78,10 @@ export function projectRoutes(app: App, context: RouteContext): void {
     handler: async (request, reply) => {
       const owner = qualify(request, request.params.name);
       const wanted = toProjectRequest(owner, request.body, request.principal?.who ?? 'unknown');
-      const parts = [
-        ...(wanted.functions.some(({ alias }) => alias !== null) ? ['aliases'] : []),
-        ...(wanted.eventSources?.length ? ['event sources'] : []),
-      ];
-      const audit = parts.length > 0 && authorize(request, owner.name, parts.join(' and '));
+      const authorize = authorizerOf(request, owner.name, context);
       const key = idempotencyKey(request) ?? request.id;
       const waitMs = limitWait(request, preferredWaitMs(request), clock);
-      const outcome = unwrap(
-        await backend.deployProject({ ...wanted, ...(audit && { audit }) }, key, waitMs),
-      );
+      const outcome = unwrap(await backend.deployProject({ ...wanted, authorize }, key, waitMs));
       if ('stage' in outcome) return stillDeploying(outcome, reply);
       return {
         name: owner.name,
@@ -123,11 +98,15 @@ export function projectRoutes(app: App, context: RouteContext): void {
   route('DELETE', '/projects/:name', {
     operationId: 'deleteProject',
     summary: 'Delete a project',
-    description: 'Removes its routes, schedules and event sources. Its functions and their aliases stay.',
+    description:
+      'Removes its routes, schedules and event sources. Its functions and their aliases stay. With an event source or a domain, it needs the scope `operate`.',
     config: { scope: 'submit' },
     params: ProjectParams,
     response: { 200: ProjectAnswer, ...masterErrors(404) },
-    handler: async (request) =>
-      present(unwrap(await backend.deleteProject(qualify(request, request.params.name)))),
+    handler: async (request) => {
+      const { name } = request.params;
+      const authorize = authorizerOf(request, name, context);
+      return present(unwrap(await backend.deleteProject(qualify(request, name), authorize)));
+    },
   });
 }

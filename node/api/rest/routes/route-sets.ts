@@ -6,7 +6,9 @@ import type { RouteSet } from '../../../../protocols/schema/route-set.ts';
 import { providerWarnings } from '../../../calls/entries/authorizers/provider-warnings.ts';
 import { unwrap } from '../../../calls/http/errors.ts';
 import { qualify } from '../../../calls/http/tenancy.ts';
+import { detachedDomains } from '../../../master/access/effects.ts';
 import { unknownName } from '../../../master/names.ts';
+import { authorizerOf } from '../audit.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
   presentRouteSet,
@@ -20,7 +22,8 @@ import { visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
-export function routeSetRoutes(app: App, { backend, functionUrlOf, signingKeys }: RouteContext): void {
+export function routeSetRoutes(app: App, context: RouteContext): void {
+  const { backend, functionUrlOf, signingKeys } = context;
   const route = routeGroup(app, 'routes');
   const present = (set: RouteSet) => presentRouteSet(set, functionUrlOf(set));
 
@@ -65,12 +68,14 @@ export function routeSetRoutes(app: App, { backend, functionUrlOf, signingKeys }
   route('DELETE', '/routes/:name', {
     operationId: 'deleteRouteSet',
     summary: 'Delete an HTTP route set',
-    description: 'Its functions remain.',
+    description: 'Its functions remain. With a domain, it needs the scope `operate`.',
     config: { scope: 'submit' },
     params: RouteSetParams,
     response: { 200: RouteSetAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const name = qualify(request, request.params.name);
+      const domains = backend.domains().domains.map(({ domain }) => domain);
+      unwrap(await authorizerOf(request, name.name, context)(detachedDomains(domains, name)));
       return present(unwrap(await backend.changeRoutes((service) => service.delete(name))));
     },
   });

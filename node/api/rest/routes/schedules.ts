@@ -1,10 +1,11 @@
 /** Routes for cron schedules. */
+import type { FastifyRequest } from 'fastify';
 import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
-import { checkScope } from '../../../calls/http/auth.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
-import type { Principal } from '../../../calls/http/principal.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { describeCommand } from '../../../master/functions/command-service.ts';
+import { authorizerOf } from '../audit.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
   PauseBody,
@@ -25,13 +26,19 @@ function checkShowable(parameters: unknown): void {
     throw new ApiError('BAD_REQUEST', '"parameters" is nested too deeply');
 }
 
-export function scheduleRoutes(app: App, { backend }: RouteContext): void {
+export function scheduleRoutes(app: App, context: RouteContext): void {
+  const { backend } = context;
   const route = routeGroup(app, 'schedules');
 
-  /** Whoever may not run a command may not resume or stop one either. */
-  function checkCommandScope(principal: Principal | null, name: QualifiedName): void {
+  /** A scheduled command needs the scope and the audit entry of a one-off command, also to resume or stop it. */
+  async function authorize(request: FastifyRequest, verb: string, name: string, argv?: readonly string[]) {
+    const effects = argv === undefined ? [] : [`${verb} the scheduled command ${describeCommand(argv)}`];
+    unwrap(await authorizerOf(request, name, context)(effects));
+  }
+
+  function commandOf(name: QualifiedName): readonly string[] | undefined {
     const found = backend.scheduleNamed(name);
-    if (principal && found.ok && found.value.schedule.argv !== undefined) checkScope(principal, 'operate');
+    return found.ok ? found.value.schedule.argv : undefined;
   }
 
   route('GET', '/schedules', {
@@ -64,7 +71,7 @@ export function scheduleRoutes(app: App, { backend }: RouteContext): void {
     response: { 201: ScheduleAnswer, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
       const { body, bodyText } = request;
-      if (body.command !== undefined && request.principal) checkScope(request.principal, 'operate');
+      await authorize(request, 'add', body.name, body.command);
       checkShowable(body.parameters);
       const wanted = toScheduleRequest(body, bodyText ?? '', tenantAccessOf(request).own);
       const made = await backend.createSchedule(wanted, callerName(request));
@@ -81,7 +88,7 @@ export function scheduleRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: ScheduleAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const name = qualify(request, request.params.name);
-      checkCommandScope(request.principal, name);
+      await authorize(request, request.body.paused ? 'pause' : 'resume', name.name, commandOf(name));
       return presentSchedule(unwrap(await backend.pauseSchedule(name, request.body.paused)));
     },
   });
@@ -95,7 +102,7 @@ export function scheduleRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: ScheduleAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const name = qualify(request, request.params.name);
-      checkCommandScope(request.principal, name);
+      await authorize(request, 'delete', name.name, commandOf(name));
       return presentSchedule(unwrap(await backend.deleteSchedule(name)));
     },
   });

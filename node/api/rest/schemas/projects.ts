@@ -109,7 +109,7 @@ export function toProjectRequest(
   owner: QualifiedName,
   body: Static<typeof ProjectBody>,
   by: string,
-): ProjectRequest {
+): Omit<ProjectRequest, 'authorize'> {
   return {
     ...owner,
     by,

@@ -48,7 +48,8 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
         (master) => master.functions.deployProject(...request),
         (value) => 'project' in value,
       ),
-    deleteProject: (name) => access.runAndPropagate((master) => master.functions.deleteProject(name)),
+    deleteProject: (...request) =>
+      access.runAndPropagate((master) => master.functions.deleteProject(...request)),
     projects: () => deps.stateStore.projects.all().map((project) => viewProject(project, deps.stateStore)),
     planDeployment: (request) => access.run((master) => master.functions.service.plan(request)),
     ephemeralFiles: (task) =>

@@ -31,6 +31,10 @@ test('scheduling a command needs the scope operate, as running it does', async (
     const token = rest.backend.addToken(scope.repeat(8), scope);
     assert.equal((await rest.call('POST', '/schedules', body, token)).status, status, scope);
   }
+  assert.deepEqual(
+    rest.backend.auditEvents.map(({ subject }) => subject),
+    ['nightly: add the scheduled command ls'],
+  );
 });
 
 test('pausing, resuming or deleting a schedule needs the scope operate only if it has a command', async (t) => {
@@ -50,4 +54,8 @@ test('pausing, resuming or deleting a schedule needs the scope operate only if i
       assert.equal((await rest.call('POST', `${path}/pause`, { paused }, token)).status, status, scope);
     assert.equal((await rest.call('DELETE', path, undefined, token)).status, status, scope);
   }
+  assert.deepEqual(
+    rest.backend.auditEvents.map(({ subject }) => subject),
+    ['pause', 'resume', 'delete'].map((verb) => `${schedule.name}: ${verb} the scheduled command ls`),
+  );
 });

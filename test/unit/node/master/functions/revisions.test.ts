@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import type { UpdateRequest } from '../../../../../node/master/functions/deploy-types.ts';
 import type { SettingsPatch } from '../../../../../protocols/schema/function-config.ts';
+import { allowAll } from '../projects/fixtures.ts';
 import { setUp } from './deploy-fixture.ts';
 import { setUpStages } from './stages-fixture.ts';
 
@@ -69,7 +70,11 @@ test('a project keeps the revision of an existing function, unless it selects on
       alias: null,
     }));
     const project = { tenant: 'default', name: 'p', functions: members, schedules: [], upgrade: false };
-    const answer = await functions.deployProject({ ...project, http: null, by: 'test' }, key, null);
+    const answer = await functions.deployProject(
+      { ...project, http: null, by: 'test', authorize: allowAll },
+      key,
+      null,
+    );
     assert.ok(answer.ok, JSON.stringify(answer));
     return ['f', 'g'].map((name) => stateStore.taskNamed(name)?.deployment?.revision);
   };

@@ -15,7 +15,7 @@ import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { SQS, settingsOf } from '../../calls/sources/fixtures.ts';
-import { OWNER, ROUTE, requestOf, setUp, TICK } from './fixtures.ts';
+import { allowAll, OWNER, ROUTE, requestOf, setUp, TICK } from './fixtures.ts';
 
 const PUBLIC = { url: 'public' } as const;
 const named = (name: string, config = {}) => ({
@@ -120,8 +120,9 @@ test('a project that is invalid or too new for the cluster is refused before any
 
 test('a host name that is taken after the first check stops the deploy', async () => {
   const { apply, said } = setUp();
-  const audit = async () => succeed(apply(withUrl('shop')));
-  assert.match(await said('1', { audit }), /belongs to the function shop/);
+  let checks = 0;
+  const authorize = async () => succeed(void (++checks === 2 && apply(withUrl('shop'))));
+  assert.match(await said('1', { authorize }), /belongs to the function shop/);
 });
 
 test('four functions are prepared at once, or all without verification, and none starts after a failure', async () => {
@@ -182,7 +183,9 @@ test('a deploy or a deletion fails if the master has lost its role', async () =>
   await deploy('1');
   const deposed = setUp(4, { stateStore, propose: async () => fail({ code: 'NOT_LEADER', leader: null }) });
   assert.equal(await deposed.deploy('2'), 'NO_MASTER');
-  assert.partialDeepStrictEqual(await deposed.service.delete(OWNER), { error: { code: 'NO_MASTER' } });
+  assert.partialDeepStrictEqual(await deposed.service.delete(OWNER, allowAll), {
+    error: { code: 'NO_MASTER' },
+  });
 });
 
 test("only a new schedule starts paused, so an operator's resume outlasts a redeploy", async () => {

@@ -13,6 +13,7 @@ import { FakeClock } from '../../../../support/fake-clock.ts';
 import { memoryFiles } from '../../../../support/memory-files.ts';
 import { stateWithTask } from '../../cluster/state/fixtures.ts';
 
+export const allowAll = async () => succeed(undefined);
 export const OWNER = { tenant: 'default', name: 'shop' };
 export const ROUTE = {
   method: 'GET',
@@ -37,6 +38,7 @@ export const TICK = {
 export const requestOf = (release: string, changes: Partial<ProjectRequest> = {}): ProjectRequest => ({
   ...OWNER,
   by: 'ann',
+  authorize: allowAll,
   upgrade: false,
   functions: ['a', 'b'].map((name) => ({
     name,

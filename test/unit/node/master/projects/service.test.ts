@@ -13,7 +13,7 @@ import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { SQS, settingsOf } from '../../calls/sources/fixtures.ts';
-import { OWNER, ROUTE, requestOf, setUp, TICK } from './fixtures.ts';
+import { allowAll, OWNER, ROUTE, requestOf, setUp, TICK } from './fixtures.ts';
 
 test('a project deployment commits versions, aliases, schedules and routes in one log entry, and removes omitted ones', async () => {
   const { stateStore, deploy, live, proposed } = setUp();
@@ -123,7 +123,7 @@ test('a project cannot take over objects that it does not own, and refers only t
   assert.equal(await deploy('1', { schedules: [{ ...TICK, cron: 'often' }] }), 'BAD_REQUEST');
   apply({ type: 'routes-put', routeSet: { ...OWNER, routes: [ROUTE], updatedAtMs: 0 } });
   assert.equal(await deploy('1'), 'CONFLICT');
-  await service.delete(OWNER);
+  await service.delete(OWNER, allowAll);
   assert.equal(await deploy('1', { name: 'copy' }), 'ok');
   assert.equal(await setUp(3).deploy('1'), 'CONFLICT');
 });
@@ -131,7 +131,7 @@ test('a project cannot take over objects that it does not own, and refers only t
 test('a project deployment does not change aliases if the change cannot be audited', async () => {
   const { deploy, proposed } = setUp();
   assert.equal(
-    await deploy('1', { audit: async () => fail({ code: 'UNAVAILABLE', message: 'busy' }) }),
+    await deploy('1', { authorize: async () => fail({ code: 'UNAVAILABLE', message: 'busy' }) }),
     'UNAVAILABLE',
   );
   assert.deepEqual(proposed, []);
@@ -208,7 +208,10 @@ test('a function that leaves a project is named in a warning, with its URL if it
     ['b', false],
     ['c', true],
   ]);
-  assert.deepEqual([(await service.delete(OWNER)).ok, (await service.delete(OWNER)).ok], [true, false]);
+  assert.deepEqual(
+    [(await service.delete(OWNER, allowAll)).ok, (await service.delete(OWNER, allowAll)).ok],
+    [true, false],
+  );
 });
 
 test('authorizers need feature level 5, and a function that exists', async () => {
@@ -262,7 +265,7 @@ test("a project owns its event sources, and an operator's pause outlasts a redep
     undefined,
     [1, false, 1],
   ]);
-  await service.delete(OWNER);
+  await service.delete(OWNER, allowAll);
   assert.deepEqual(stored(), []);
   apply({ type: 'event-source-put', source: { ...source, project: null }, replaces: null });
   assert.equal(await deploy('3', wanted(1)), 'CONFLICT');
@@ -276,7 +279,7 @@ test('deleting a project removes its routes and schedules, but no route set that
       assert.ok(apply({ type: 'routes-put', routeSet: { ...OWNER, routes: [ROUTE], updatedAtMs: 0 } }).ok);
       assert.equal(await deploy('1', { http }), 'ok');
     }
-    assert.partialDeepStrictEqual(await service.delete(OWNER), {
+    assert.partialDeepStrictEqual(await service.delete(OWNER, allowAll), {
       value: {
         functions: [
           { name: 'a', version: 1 },
@@ -295,7 +298,7 @@ test('deleting a project removes its routes and schedules, but no route set that
         ['a-1', 'b-1', 'a-1'],
       ],
     );
-    assert.partialDeepStrictEqual(await service.delete(OWNER), { error: { code: 'NOT_FOUND' } });
+    assert.partialDeepStrictEqual(await service.delete(OWNER, allowAll), { error: { code: 'NOT_FOUND' } });
     assert.partialDeepStrictEqual(apply({ type: 'project-delete', ...OWNER }), { code: 'NOT_FOUND' });
   }
 });
