@@ -4541,7 +4541,7 @@ export type Paths = {
         200: JsonBody<Project>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
-    /** Deploy a project. Builds and loads every function as POST /functions does, then commits all versions, aliases, schedules, event sources and routes in one step, or none. Schedules, event sources and routes of the previous deployment that the request lacks are removed; functions stay. An alias or an event source needs the scope `operate`. It is polled like POST /functions. */
+    /** Deploy a project. Builds and loads every function as POST /functions does, then commits all versions, aliases, schedules, event sources and routes in one step, or none. Schedules, event sources and routes of the previous deployment that the request lacks are removed; functions stay. An alias, a new, changed or removed event source, and removing routes that have a domain need the scope `operate`. It is polled like POST /functions. */
     put: {
       parameters: {
         path: {
@@ -4559,7 +4559,7 @@ export type Paths = {
         202: JsonBody<DeployProgress>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503 | 507>;
     };
-    /** Delete a project. Removes its routes, schedules and event sources. Its functions and their aliases stay. */
+    /** Delete a project. Removes its routes, schedules and event sources. Its functions and their aliases stay. With an event source or a domain, it needs the scope `operate`. */
     delete: {
       parameters: {
         path: {
@@ -4678,7 +4678,7 @@ export type Paths = {
     };
   };
   "/functions/{name}/rollback": {
-    /** Roll a function back. Creates a version with the code, dependencies, secrets, settings and profiles of an earlier one. It deletes nothing. If the earlier version has a volume, its aliases move to the copy. It is verified and polled like POST /functions. */
+    /** Roll a function back. Creates a version with the code, dependencies, secrets, settings and profiles of an earlier one. It deletes nothing. If the earlier version has a volume, its aliases move to the copy, which needs the scope `operate`. It is verified and polled like POST /functions. */
     post: {
       parameters: {
         path: {
@@ -5440,7 +5440,7 @@ export type Paths = {
         200: JsonBody<RouteSet>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
-    /** Delete an HTTP route set. Its functions remain. */
+    /** Delete an HTTP route set. Its functions remain. With a domain, it needs the scope `operate`. */
     delete: {
       parameters: {
         path: {
