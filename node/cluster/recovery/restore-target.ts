@@ -6,8 +6,8 @@ import { RecoveryError, replayLog } from './recover.ts';
 
 export const STAGING_DIRECTORY = 'restore.new';
 const SET_ASIDE = 'before-restore-';
-/** A new file system already has the first. */
-const IGNORED = ['lost+found', STAGING_DIRECTORY];
+/** A new file system already has the first, and a node that is stopped before it has a log leaves the next two. */
+const IGNORED = ['lost+found', 'ballast', 'clock', STAGING_DIRECTORY];
 
 const namesIn = (directory: string): Promise<string[]> =>
   readdir(directory).catch((error: NodeJS.ErrnoException) => {

@@ -33,6 +33,7 @@ buildSync({
 });
 cpSync(await installWeed(), join(share, 'weed'));
 cpSync(join(import.meta.dirname, '../../../docs/start/first-server.md'), join(share, 'first-server.md'));
+cpSync(join(import.meta.dirname, '../../../docs/operate/backup.md'), join(share, 'backup.md'));
 compileProbe(join(share, 'network-probe'));
 writeFileSync(join(share, 'patterns.json'), JSON.stringify(process.argv.slice(2)));
 execFileSync(process.execPath, [join(import.meta.dirname, '../../../packaging/debian.mjs'), share], {

@@ -1,4 +1,4 @@
-"""Follows docs/start/first-server.md literally, on a machine without fsched."""
+"""Follows docs/start/first-server.md literally, on a machine without fsched, and then the manual's restore."""
 
 import re
 import ssl
@@ -85,7 +85,42 @@ def read(url: str, trust: ssl.SSLContext) -> tuple[int, str, str]:
 
 
 class FirstServer(unittest.TestCase):
-    def test_eight_steps_give_https_backups_a_schedule_and_notifications(self) -> None:
+    def follow(self, commands: str) -> None:
+        done = subprocess.run(
+            ["bash", "-ec", commands],
+            cwd=HOME,
+            env={"PATH": "/usr/sbin:/usr/bin", "HOME": "/root", "AWS_EC2_METADATA_DISABLED": "true"},
+            input=PASSWORD,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
+        print(f"\n$ {commands}{done.stdout}", flush=True)
+        self.assertEqual(done.returncode, 0)
+
+    def restore(self, browser: ssl.SSLContext) -> None:
+        """Loses the machine, and gets the site back with the commands of docs/operate/backup.md."""
+        section = (HERE / "backup.md").read_text().split("## Restoring the cluster")[1].split("\n#")[0]
+        restoring, promoting = re.findall(r"^```sh\n(.*?)^```$", section, re.S | re.M)
+        shell("dpkg --purge fsched; rm -rf /var/lib/fsched /etc/fsched")
+        (HOME / "backup-password").write_text(PASSWORD)
+        self.follow(restoring)
+
+        def is_served() -> bool:
+            try:
+                return read("https://shop.example.com", browser)[2] == "shop tasks have run"
+            except OSError:
+                return False
+
+        wait_until("the restored site", is_served)
+        self.follow(promoting)
+        # The service starts in the same way after a reboot.
+        self.assertEqual(shell("systemctl is-enabled fsched"), "enabled")
+        shell("systemctl restart fsched")
+        wait_until("the site after a restart", is_served)
+        self.assertEqual(request("/backups/plan")["warning"], None)
+
+    def test_eight_steps_give_https_a_schedule_notifications_and_backups_that_restore(self) -> None:
         steps = re.findall(r"^```(sh|json)\n(.*?)^```$", (HERE / "first-server.md").read_text(), re.S | re.M)
         self.assertLessEqual(len(steps), 8)
         shell("dpkg --purge fsched")
@@ -101,17 +136,7 @@ class FirstServer(unittest.TestCase):
                 CONFIG.write_text(text)
                 continue
             self.assertNotRegex(text.replace("\\\n", "").strip(), r"[\n;&|]", "a step is one command")
-            done = subprocess.run(
-                ["bash", "-c", text],
-                cwd=HOME,
-                env={"PATH": "/usr/sbin:/usr/bin", "HOME": "/root", "AWS_EC2_METADATA_DISABLED": "true"},
-                input=PASSWORD,
-                stdout=subprocess.PIPE,
-                stderr=subprocess.STDOUT,
-                text=True,
-            )
-            print(f"\n$ {text}{done.stdout}", flush=True)
-            self.assertEqual(done.returncode, 0)
+            self.follow(text)
             wait_until("the node", is_healthy)
 
         root = read(f"https://{AUTHORITY}:15000/roots/0", ssl.create_default_context(cafile=CERTIFICATE))[2]
@@ -132,6 +157,8 @@ class FirstServer(unittest.TestCase):
         messages = OUTSIDE / "messages"
         self.assertRegex(messages.read_text(), "^/TOPIC fsched will report problems here\n")
         self.assertNotIn("shop", messages.read_text())
+        shell("fsched backups now")
+        self.restore(browser)
         shell("fsched exec shop -- touch data/broken")
 
         def is_reported() -> bool:

@@ -133,3 +133,9 @@ test("a rehearsal closes every tenant's network, and another restore none", asyn
   assert.deepEqual(await restoredAs('rehearsal', true), { role: 'rehearsal', usual: [], web: [] });
   assert.deepEqual(await restoredAs('copy', false), { role: 'copy', usual: undefined, web: ['public'] });
 });
+
+test('restore takes the directory of a node that was stopped during its first start', async () => {
+  await mkdir(join(folder, 'early'));
+  for (const name of ['ballast', 'clock']) await writeFile(join(folder, 'early', name), '');
+  assert.equal((await (await attempt('early', bytes)).restored).setAside, undefined);
+});
