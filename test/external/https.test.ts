@@ -3,8 +3,9 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
-import { type IncomingMessage, request as requestPlain } from 'node:http';
-import { type RequestOptions, request } from 'node:https';
+import { createServer, type IncomingMessage, request as requestPlain } from 'node:http';
+import { Agent, type RequestOptions, request } from 'node:https';
+import { connect, createServer as createTcpServer } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
@@ -31,6 +32,7 @@ server.listen(process.env.PORT);
 `;
 const SECOND = '127.0.0.2';
 const THIRD = '127.0.0.3';
+const CDN = '127.0.0.4';
 const SHOP = 'shop.example.com';
 const API = 'api.example.com';
 const PAGE_URL = 'page.apps.example.net';
@@ -44,10 +46,33 @@ async function send(options: RequestOptions, client = request) {
   ];
   const serial = (response.socket as TLSSocket).getPeerX509Certificate?.()?.serialNumber;
   return {
+    isResumed: (response.socket as TLSSocket).isSessionReused?.(),
     status: response.statusCode,
     location: response.headers.location,
     body: await text(response),
     serial,
+  };
+}
+
+/** Redirects all of HTTP to HTTPS, and passes HTTPS on to `origin`. */
+async function openCdn(origin: string): Promise<Disposable> {
+  const plain = createServer(({ headers, url }, response) => {
+    const host = headers.host?.replace(/:80$/, '');
+    response.writeHead(301, { location: `https://${host}${url}`, connection: 'close' }).end();
+  });
+  const secure = createTcpServer((visitor) => {
+    const node = connect(443, origin).on('error', () => visitor.destroy());
+    visitor
+      .on('error', () => node.destroy())
+      .pipe(node)
+      .pipe(visitor);
+  });
+  await Promise.all([once(plain.listen(80, CDN), 'listening'), once(secure.listen(443, CDN), 'listening')]);
+  return {
+    [Symbol.dispose]() {
+      plain.close();
+      secure.close();
+    },
   };
 }
 
@@ -155,6 +180,25 @@ testOnLoopback(
       assert.equal((await visit(THIRD, name)).status, 200);
     });
 
+    stack.use(await openCdn(THIRD));
+    await t.test('a name whose HTTP is redirected to HTTPS gets its first certificate', async () => {
+      const name = 'cdn.example.com';
+      await pebble.point(name, CDN);
+      assert.match(await user.ok('domains', 'add', name, 'page'), /has a certificate/);
+      assert.equal((await visit(CDN, name)).body, `https://${name}`);
+      const path = `/.well-known/acme-challenge/${'a'.repeat(43)}`;
+      assert.equal((await visit(CDN, name, { path })).body, `https://${name}`, 'without an order');
+    });
+
+    await t.test('a second connection resumes the TLS session', async () => {
+      for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
+        const agent = new Agent({ maxVersion });
+        assert.equal((await visit(THIRD, SHOP, { agent })).isResumed, false, maxVersion);
+        const again = await visit(THIRD, SHOP, { agent });
+        assert.partialDeepStrictEqual(again, { isResumed: true, body: `https://${SHOP}` });
+      }
+    });
+
     await t.test('no private key is stored in the clear', () => {
       const log = join(second.dataDir, 'log');
       const stored = readdirSync(log).map((file) => readFileSync(join(log, file), 'latin1'));
@@ -163,18 +207,22 @@ testOnLoopback(
     });
 
     const firstRoot = pebble.root;
-    await t.test('a lost account is replaced, and the next master renews a certificate', async () => {
-      const name = 'short.example.com';
-      await firstPebble.disposeAsync();
-      pebble = await startPebble(stack, { authority, validitySeconds: 45 });
-      await pebble.point(name, THIRD);
-      assert.match(await user.fails(1, 'domains', 'add', name, 'page'), /does not work yet/);
-      assert.match(await user.ok('domains', 'add', name, 'page'), /has a certificate/);
-      await first.kill('SIGKILL');
-      const lenient = { rejectUnauthorized: false };
-      const { serial } = await eventually('a visit', () => visit(SECOND, name, lenient));
-      await eventually('a new certificate', async () => (await visit(SECOND, name)).serial !== serial);
-    });
+    await t.test(
+      'a lost account is replaced, and the next master renews a certificate behind a CDN',
+      async () => {
+        const name = 'short.example.com';
+        await firstPebble.disposeAsync();
+        pebble = await startPebble(stack, { authority, validitySeconds: 45 });
+        await pebble.point(name, THIRD);
+        assert.match(await user.fails(1, 'domains', 'add', name, 'page'), /does not work yet/);
+        assert.match(await user.ok('domains', 'add', name, 'page'), /has a certificate/);
+        await pebble.point(name, CDN);
+        await first.kill('SIGKILL');
+        const lenient = { rejectUnauthorized: false };
+        const { serial } = await eventually('a visit', () => visit(SECOND, name, lenient));
+        await eventually('a new certificate', async () => (await visit(SECOND, name)).serial !== serial);
+      },
+    );
 
     // The master prints the URL, and now serves HTTPS itself.
     await t.test('a deploy says that a name with an underscore gets no certificate', async () => {

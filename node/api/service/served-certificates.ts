@@ -3,6 +3,7 @@
  * master, and tells the master which names lack one. Custom domains and the API are asked for at once. A function URL
  * is asked for at its first visit, because many are never visited, and authorities limit the certificates of a domain.
  */
+import { hkdfSync, randomBytes } from 'node:crypto';
 import {
   KEY,
   MAX_WANTED_NAMES,
@@ -11,10 +12,11 @@ import {
 } from '../../../protocols/schema/certificate.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import { functionOfHost } from '../../../protocols/schema/function-url.ts';
-import { type Answer, notFound, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, conflict, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT, topTenantOf } from '../../../protocols/schema/tenant.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
+import { TICKET_KEY_BYTES } from '../../base/net/session-tickets.ts';
 import type { KeyRing } from '../../base/secrets/key-ring.ts';
 import { ownerOfCertificate } from '../../base/secrets/sealing.ts';
 import type { KeyPair } from '../../calls/entries/lookups.ts';
@@ -24,8 +26,12 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 import { openSecrets } from '../../master/access/secret-service.ts';
 import { ASK_MS } from '../../master/certificates/certificate-service.ts';
 
-/** How long a handshake waits for a first certificate, and a challenge for a new account. */
+/** How long a function URL's first visit waits for its certificate, and a challenge for a new account. */
 export const WAIT_MS = 12_000;
+/** How long a handshake waits for another name's first certificate. It may be the authority's, which waits 5 s or more. */
+export const SHORT_WAIT_MS = 4_000;
+/** A stolen ticket key reveals the TLS 1.2 sessions of at most this period. */
+export const TICKET_KEY_MS = 6 * 3_600_000;
 const POLL_MS = 100;
 /** The longest time between reviews, which bounds the effect of a clock that is set. */
 const IDLE_MS = 600_000;
@@ -59,6 +65,7 @@ export class ServedCertificates {
   #stopWatching: Cancel | null = null;
   #next: { readonly atMs: number; readonly cancel: Cancel } | null = null;
   #hasAsked = false;
+  #tickets: { readonly secret: Uint8Array; readonly untilMs: number } | null = null;
   readonly #startedAtMs: number;
 
   constructor(options: ServedCertificatesOptions, dependencies: ServedCertificatesDependencies) {
@@ -87,7 +94,10 @@ export class ServedCertificates {
       : 'it cannot serve HTTPS until all nodes are upgraded';
   }
 
-  /** Waits for the first certificate of a name that is served. It also returns an expired one, which browsers explain. */
+  /**
+   * Waits for the first certificate of a name that is served, and fails with CONFLICT if there is still none. It also
+   * returns an expired one, which browsers explain.
+   */
   async keyPair(name: string): Promise<Answer<KeyPair>> {
     const { stateStore } = this.#deps;
     const record = () => stateStore.certificates.get({ directory: this.#options.directory, name });
@@ -95,31 +105,53 @@ export class ServedCertificates {
     if (served) {
       if (served.kind === 'function_url') this.#visited.add(name);
       if (!record()) this.#reviewIn(POLL_MS);
-      await this.#until(() => Boolean(record()?.issued ?? record()?.failure));
+      const waitMs = served.kind === 'function_url' ? WAIT_MS : SHORT_WAIT_MS;
+      await this.#until(() => Boolean(record()?.issued ?? record()?.failure), waitMs);
     }
     const pair = this.#open(name);
-    return pair === null ? notFound('this host name has no certificate') : succeed(pair);
+    if (pair !== null) return succeed({ ...pair, ticketKeys: this.#ticketKeysOf(pair.cert) });
+    return served
+      ? conflict('this host name has no certificate yet')
+      : notFound('this host name is not served');
   }
 
-  /** See `AcmeAccount.thumbprint`. The authority's request can arrive before this node has applied a new account. */
-  async thumbprint(): Promise<Answer<string>> {
+  /**
+   * See `AcmeAccount.thumbprint`. The authority's request can arrive before this node has applied a new account.
+   * @param name if given, the thumbprint is returned only while this host name may have an order
+   */
+  async thumbprint(name?: string): Promise<Answer<string>> {
+    if (name !== undefined && !this.#mayHaveOrder(name)) return notFound('this host name has no order');
     const { acmeAccounts } = this.#deps.stateStore;
     const account = () => acmeAccounts.get(this.#options) ?? acmeAccounts.all()[0];
-    if (this.#hasAsked) await this.#until(() => account() !== undefined);
+    if (this.#hasAsked) await this.#until(() => account() !== undefined, WAIT_MS);
     const thumbprint = account()?.thumbprint;
     return thumbprint === undefined ? notFound('no certificate has been ordered') : succeed(thumbprint);
   }
 
-  async #until(isDone: () => boolean): Promise<void> {
-    for (
-      let waitedMs = 0;
-      waitedMs < WAIT_MS && this.#stopWatching !== null && !isDone();
-      waitedMs += POLL_MS
-    )
+  /** A certificate that is due counts too, because this node may not have applied its order yet. */
+  #mayHaveOrder(name: string): boolean {
+    const { stateStore, clock } = this.#deps;
+    const { certificates, acmeAccounts } = stateStore;
+    const issued = certificates.get({ directory: this.#options.directory, name })?.issued;
+    if (!issued || renewalAtMs(issued) <= clock.nowMs()) return true;
+    return acmeAccounts.all().some(({ directory }) => certificates.get({ directory, name })?.orderUrl);
+  }
+
+  #ticketKeysOf(cert: string): Uint8Array {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (this.#tickets === null || nowMs >= this.#tickets.untilMs)
+      this.#tickets = { secret: randomBytes(32), untilMs: nowMs + TICKET_KEY_MS };
+    return new Uint8Array(
+      hkdfSync('sha256', this.#tickets.secret, cert, 'session tickets', TICKET_KEY_BYTES),
+    );
+  }
+
+  async #until(isDone: () => boolean, waitMs: number): Promise<void> {
+    for (let waitedMs = 0; waitedMs < waitMs && this.#stopWatching !== null && !isDone(); waitedMs += POLL_MS)
       await pause(this.#deps.clock, POLL_MS);
   }
 
-  #open(name: string): KeyPair | null {
+  #open(name: string): Pick<KeyPair, 'cert' | 'key'> | null {
     const record = this.#deps.stateStore.certificates.get({ directory: this.#options.directory, name });
     if (!record?.issued) return null;
     const sealed = record.secrets.filter((each) => each.name === KEY);

@@ -5,6 +5,7 @@
 import type { Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
 import type { Pace } from '../lib/turns.ts';
+import { withTicketKeysOf } from './session-tickets.ts';
 
 interface TlsHandle {
   /** Makes the handshake stop at the ClientHello until `endParser`, and at each new session until `newSessionDone`. */
@@ -25,11 +26,14 @@ interface TlsHandle {
 
 export interface Handshake {
   readonly pace: Pace;
-  /** Has the certificate for the server name. By default, the connection's own context has it. */
+  /** Has the certificate and the ticket keys for the server name. By default, the connection's own context has them. */
   readonly context?: SecureContext | undefined;
 }
 
-/** @param prepare gets the server name that the client has asked for, which is empty if it has named none */
+/**
+ * The socket's `servername` is only ever a name that `prepare` has got, or false.
+ * @param prepare gets the server name that the client has asked for, which is empty if it has named none
+ */
 export function secured(
   raw: Socket,
   secureContext: SecureContext,
@@ -41,24 +45,30 @@ export function secured(
     ALPNProtocols: ['http/1.1', 'http/1.0'],
   });
   const { _handle: handle } = socket as TLSSocket & { readonly _handle: TlsHandle };
-  let hasWaited = false;
+  let preparedName: string | null = null;
+  // Node would adopt another name from a second ClientHello or a renegotiation.
+  Object.defineProperty(socket, 'servername', { get: () => preparedName || false, set: () => undefined });
   const wait = (serverName: string, proceed: () => void): void => {
-    hasWaited = true;
+    preparedName = serverName;
     // Node would buffer without limit what the client sends meanwhile.
     handle.readStop();
     void prepare(serverName).then(({ pace, context }) =>
       pace.later(() => {
         if (socket.destroyed) return;
-        if (context !== undefined) handle.sni_context = context.context;
         handle.readStart();
-        proceed();
+        if (context === undefined) return proceed();
+        handle.sni_context = context.context;
+        withTicketKeysOf(context, secureContext, proceed);
       }),
     );
   };
   handle.onclienthello = ({ servername }) => wait(servername, () => handle.endParser());
-  // Node does not report a ClientHello that spans several records.
-  handle.oncertcb = ({ servername }) =>
-    hasWaited ? handle.certCbDone() : wait(servername || '', () => handle.certCbDone());
+  // Node does not report a ClientHello that spans several records, or reports it without its server name.
+  handle.oncertcb = ({ servername }) => {
+    const isPrepared = preparedName !== null && (preparedName !== '' || !servername);
+    if (isPrepared) handle.certCbDone();
+    else wait(servername || '', () => handle.certCbDone());
+  };
   handle.enableCertCb();
   handle.onnewsession = () => process.nextTick(() => socket.destroyed || handle.newSessionDone());
   handle.enableSessionCallbacks();

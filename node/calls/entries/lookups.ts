@@ -7,7 +7,12 @@ import type { KeySource } from './authorizers/signing-keys.ts';
 import type { Host } from './urls/host.ts';
 
 /** A certificate chain and its private key, in PEM. */
-export type KeyPair = Readonly<Record<'cert' | 'key', string>>;
+export interface KeyPair {
+  readonly cert: string;
+  readonly key: string;
+  /** Encrypt the TLS sessions of this certificate alone, in all gateways of the node. */
+  readonly ticketKeys: Uint8Array;
+}
 
 /**
  * Questions to the daemon, with plain data in and out. A gateway caches each successful answer until the cluster
@@ -25,7 +30,7 @@ export interface Lookups {
   signingKeys(source: KeySource, kid: string): Promise<Answer<readonly SigningKey[]>>;
   /** See `ServedCertificates`. */
   keyPair(hostName: string): Promise<Answer<KeyPair>>;
-  thumbprint(): Promise<Answer<string>>;
+  thumbprint(hostName?: string): Promise<Answer<string>>;
 }
 
 export type LookUp = <Name extends keyof Lookups>(

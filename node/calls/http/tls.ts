@@ -1,7 +1,8 @@
 /** Loads and validates the REST server's TLS certificate, and checks its expiry. */
-import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { createPrivateKey, randomBytes, X509Certificate } from 'node:crypto';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import { CodedError } from '../../../protocols/schema/outcome.ts';
+import { TICKET_KEY_BYTES } from '../../base/net/session-tickets.ts';
 import { readSmallFile } from '../../base/os/small-file.ts';
 
 export interface TlsFiles {
@@ -48,7 +49,9 @@ export async function loadTls({ certFile, keyFile }: TlsFiles): Promise<TlsPair>
   );
   if (!certificate.checkPrivateKey(privateKey))
     throw new TlsError('MISMATCH', `the key in ${keyFile} does not match the certificate in ${certFile}`);
-  const secureContext: SecureContextOptions = { cert, key, minVersion: MIN_VERSION };
+  // With the same keys, each gateway resumes the sessions of the others.
+  const ticketKeys = randomBytes(TICKET_KEY_BYTES);
+  const secureContext: SecureContextOptions = { cert, key, ticketKeys, minVersion: MIN_VERSION };
   // OpenSSL rejects weak keys and malformed chains here.
   attempt(() => createSecureContext(secureContext), 'CERTIFICATE', `${certFile} cannot be used`);
   return {

@@ -38,7 +38,7 @@ export function createGatewayControl(options: RestOptions, dependencies: Depende
     endedReferences: async (caller) => succeed(backend.endedReferences(caller)),
     host: (hostName) => describeHost(backend, options, hostName),
     keyPair: async (hostName) => certificates?.keyPair(hostName) ?? NO_HTTPS,
-    thumbprint: async () => certificates?.thumbprint() ?? NO_HTTPS,
+    thumbprint: async (hostName) => certificates?.thumbprint(hostName) ?? NO_HTTPS,
   };
   return {
     shares,

@@ -53,7 +53,7 @@ import type { CallParts } from './call-path.ts';
 import { openCallPath } from './call-path.ts';
 import { DaemonChannel } from './daemon-channel.ts';
 import type { Dispatcher } from './dispatcher.ts';
-import { admittedHost, PublicPorts } from './public-ports.ts';
+import { admittedHost, isChallenge, PublicPorts } from './public-ports.ts';
 import { createRemoteControl, remoteLookUp } from './remote-control.ts';
 import { remoteRetries } from './remote-retries.ts';
 import { Reports } from './reports.ts';
@@ -321,6 +321,18 @@ export class Gateway {
   }
 
   #serve(exchange: SocketExchange, connection: ClientConnection): void {
+    if (connection.acceptedOn === 'https' && isChallenge(exchange))
+      void this.#serveChallenge(exchange, connection);
+    else this.#route(exchange, connection);
+  }
+
+  /** This precedes the check of the handshake's name, because a CDN may use another name for its origin. */
+  async #serveChallenge(exchange: SocketExchange, connection: ClientConnection): Promise<void> {
+    const hostName = hostNameOf(exchange.head.headers.host ?? '');
+    if (!(await this.#publicPorts.answerChallenge(exchange, hostName))) this.#route(exchange, connection);
+  }
+
+  #route(exchange: SocketExchange, connection: ClientConnection): void {
     const { acceptedOn } = connection;
     const host = acceptedOn === 'https' ? admittedHost(exchange) : undefined;
     if (host === null) return;

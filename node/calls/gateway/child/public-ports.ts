@@ -3,6 +3,8 @@ import { createSecureContext, type SecureContext, type TLSSocket } from 'node:tl
 import { LRUCache } from 'lru-cache';
 import { hostNameOf } from '../../../../protocols/schema/function-url.ts';
 import { parseDomainName } from '../../../base/net/domain-names.ts';
+import { selfSigned } from '../../../base/net/self-signed.ts';
+import { setTicketKeys } from '../../../base/net/session-tickets.ts';
 import type { KeyPair, LookUp } from '../../entries/lookups.ts';
 import { type Exchange, sendBody } from '../../http/exchange.ts';
 import { MIN_VERSION } from '../../http/tls.ts';
@@ -11,14 +13,21 @@ const MAX_CONTEXTS = 1024;
 const CHALLENGE = /^\/\.well-known\/acme-challenge\/([\w-]{16,256})$/;
 const TEXT = { 'content-type': 'text/plain', 'x-content-type-options': 'nosniff' };
 
-const contextOf = (pair?: KeyPair): SecureContext =>
-  createSecureContext({ honorCipherOrder: true, minVersion: MIN_VERSION, ...pair });
+/** The new context resumes no session. */
+function contextOf(pair?: Pick<KeyPair, 'cert' | 'key'>): SecureContext {
+  const context = createSecureContext({ honorCipherOrder: true, minVersion: MIN_VERSION, ...pair });
+  setTicketKeys(context);
+  return context;
+}
+
+export const isChallenge = (exchange: Exchange): boolean => CHALLENGE.test(exchange.head.url);
 
 export class PublicPorts {
   readonly #lookUp: LookUp;
   /** By certificate. */
   readonly #contexts = new LRUCache<string, SecureContext>({ max: MAX_CONTEXTS });
   #withoutCertificate: SecureContext | undefined;
+  #placeholder: SecureContext | undefined;
 
   constructor(dependencies: { readonly lookUp: LookUp }) {
     this.#lookUp = dependencies.lookUp;
@@ -30,32 +39,49 @@ export class PublicPorts {
     return this.#withoutCertificate;
   }
 
-  /** Never rejects. */
+  /**
+   * A name that still lacks its first certificate gets a self-signed one, which an authority accepts when its challenge
+   * is redirected to HTTPS. Never rejects.
+   */
   async contextFor(serverName: string): Promise<SecureContext | undefined> {
     try {
       const pair = await this.#lookUp('keyPair', hostNameOf(serverName));
-      if (!pair.ok) return undefined;
-      const context = this.#contexts.get(pair.value.cert) ?? contextOf(pair.value);
-      this.#contexts.set(pair.value.cert, context);
+      if (!pair.ok) {
+        if (pair.error.code !== 'CONFLICT') return undefined;
+        this.#placeholder ??= contextOf(selfSigned('fsched: no certificate yet'));
+        return this.#placeholder;
+      }
+      const { cert, key, ticketKeys } = pair.value;
+      const context = this.#contexts.get(cert) ?? contextOf({ cert, key });
+      this.#contexts.set(cert, context);
+      setTicketKeys(context, ticketKeys);
       return context;
     } catch {
       return undefined;
     }
   }
 
-  /**
-   * Serves port 80, where no function is called. The response to a challenge (RFC 8555, section 8.3) proves control
-   * only for the cluster's own account, so it is safe for any token, and nodes need not know the orders.
-   */
+  /** Serves port 80, where no function is called. */
   async servePlain(exchange: Exchange): Promise<void> {
     const { url, headers } = exchange.head;
-    const token = CHALLENGE.exec(url)?.[1];
     const host = parseDomainName(hostNameOf(headers.host ?? ''));
-    if (token === undefined && host.ok && url.startsWith('/'))
+    if (!isChallenge(exchange) && host.ok && url.startsWith('/'))
       return sendBody(exchange, 308, { location: `https://${host.value}${url}` }, new Uint8Array());
-    const thumbprint = token === undefined ? null : await this.#lookUp('thumbprint').catch(() => null);
+    if (!(await this.answerChallenge(exchange)))
+      sendBody(exchange, 404, TEXT, Buffer.from('nothing is served at this address\n'));
+  }
+
+  /**
+   * Returns whether it has responded. The response to a challenge (RFC 8555, section 8.3) proves control only for the
+   * cluster's own account, so it is safe for any token, and nodes need not know the tokens. Never rejects.
+   * @param hostName given on port 443, where the path belongs to the function unless this name may have an order
+   */
+  async answerChallenge(exchange: Exchange, hostName?: string): Promise<boolean> {
+    const token = CHALLENGE.exec(exchange.head.url)?.[1];
+    const thumbprint =
+      token === undefined ? null : await this.#lookUp('thumbprint', hostName).catch(() => null);
     if (thumbprint?.ok) sendBody(exchange, 200, TEXT, Buffer.from(`${token}.${thumbprint.value}`));
-    else sendBody(exchange, 404, TEXT, Buffer.from('nothing is served at this address\n'));
+    return thumbprint?.ok === true;
   }
 }
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
-import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls';
+import { type ConnectionOptions, connect, createSecureContext, type TLSSocket } from 'node:tls';
 import { createRestServer, type RestServer } from '../../../../../node/api/rest/server.ts';
 import type { Logger } from '../../../../../node/base/lib/ports.ts';
 import { systemClock, systemRandom } from '../../../../../node/base/os/adapters.ts';
@@ -41,6 +41,13 @@ describe('REST over HTTPS', { skip: noCertificates }, () => {
     const { port } = await server.start();
     return { server, port, logged, [Symbol.asyncDispose]: () => server.stop() };
   }
+
+  test('all gateways get the same keys for session tickets', async () => {
+    const { secureContext } = await loadTls(authority.issue());
+    const keysOfGateway = (): Buffer =>
+      createSecureContext(structuredClone(secureContext)).context.getTicketKeys();
+    assert.deepEqual(keysOfGateway(), keysOfGateway());
+  });
 
   async function open(port: number, options: ConnectionOptions = {}): Promise<TLSSocket> {
     const socket = connect({ port, host: '127.0.0.1', ca: authority.ca, ...options });

@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ServedCertificates, WAIT_MS } from '../../../../../node/api/service/served-certificates.ts';
+import {
+  ServedCertificates,
+  SHORT_WAIT_MS,
+  TICKET_KEY_MS,
+  WAIT_MS,
+} from '../../../../../node/api/service/served-certificates.ts';
 import { emptyStatus } from '../../../../../node/cluster/consensus/status-view.ts';
 import { ASK_MS } from '../../../../../node/master/certificates/certificate-service.ts';
 import { MAX_WANTED_NAMES } from '../../../../../protocols/schema/certificate.ts';
@@ -42,7 +47,7 @@ function setUp({ id = VOTER, apiDomain = null as string | null, level = 8 } = {}
     const reply = node.keyPair(name);
     await rig.clock.pass(withinMs);
     return Promise.race([
-      reply.then((pair) => (pair.ok ? pair.value : 'none')),
+      reply.then((pair) => (pair.ok ? { cert: pair.value.cert, key: pair.value.key } : pair.error.code)),
       settled().then(() => 'waiting'),
     ]);
   };
@@ -86,7 +91,7 @@ test('an unknown name is refused at once, and orders nothing', async () => {
   const { own, visit } = setUp();
   own.served.add('f.localhost');
   for (const name of ['other.test', 'f.apps.test', 'f.localhost', ''])
-    assert.equal(await visit(name), 'none');
+    assert.equal(await visit(name), 'NOT_FOUND');
   assert.deepEqual(own.lists, []);
 });
 
@@ -95,7 +100,7 @@ test('a visit stops waiting after a failure, and without a master only stored ce
   for (const name of 'abc') own.served.add(`${name}.apps.test`);
   const pair = await visit('a.apps.test');
   world.onOrder = () => Promise.reject(refusal('FAILED'));
-  assert.equal(await visit('b.apps.test'), 'none');
+  assert.equal(await visit('b.apps.test'), 'CONFLICT');
   own.leader = null;
   assert.deepEqual(await visit('a.apps.test', 10), pair);
   assert.equal(await visit('c.apps.test'), 'waiting');
@@ -109,7 +114,7 @@ test('a certificate whose key the node lacks is asked for, and not served', asyn
   await clock.pass(300);
   world.hasKey = false;
   world.onOrder = () => Promise.reject(refusal('FAILED'));
-  assert.equal(await visit('api.test'), 'none');
+  assert.equal(await visit('api.test'), 'CONFLICT');
   await clock.block(DAY_MS);
   assert.deepEqual(own.lists.at(-1), ['api api.test default']);
 });
@@ -147,7 +152,7 @@ test('a worker-only member and a cluster below the feature level say that they c
   ] as const) {
     const { node, visit, own } = setUp({ ...changes, apiDomain: 'api.test' });
     assert.match(node.healthWarning ?? '', warning);
-    assert.equal(await visit('api.test'), 'none');
+    assert.equal(await visit('api.test'), 'NOT_FOUND');
     assert.deepEqual(own.lists, []);
   }
 });
@@ -193,4 +198,49 @@ test('a list has no more names than the master accepts', async () => {
   }
   await clock.pass(10);
   assert.equal(own.lists[0]?.length, MAX_WANTED_NAMES);
+});
+
+test("a handshake for a domain stops waiting before the authority's own handshake times out", async () => {
+  const { own, visit, world, addDomain } = setUp();
+  world.onComplete = () => new Promise(() => {});
+  for (const name of ['shop.test', 'f.apps.test']) own.served.add(name);
+  addDomain('shop.test');
+  assert.equal(await visit('shop.test', SHORT_WAIT_MS - 200), 'waiting');
+  assert.equal(await visit('shop.test', SHORT_WAIT_MS + 200), 'CONFLICT');
+  assert.equal(await visit('f.apps.test', SHORT_WAIT_MS + 200), 'waiting');
+});
+
+test("a name's challenges are answered while it lacks a certificate, is due, or has an order at any authority", async () => {
+  const { node, clock, apply, record, stateStore, service } = setUp({ apiDomain: 'api.test' });
+  const isAnswered = async (name: string) => (await node.thumbprint(name)).ok;
+  await clock.pass(300);
+  service.stop();
+  assert.equal(await isAnswered('new.test'), true);
+  assert.equal(await isAnswered('api.test'), false);
+  const directory = 'https://staging.test/directory';
+  const account = { ...(stateStore.acmeAccounts.all()[0] ?? assert.fail()), directory, revision: 1 };
+  const staging = { ...(record('api.test') ?? assert.fail()), directory, revision: 1 };
+  apply({ type: 'acme-account-put', account });
+  apply({ type: 'certificate-put', certificate: { ...staging, orderUrl: `${directory}/1` } });
+  assert.equal(await isAnswered('api.test'), true);
+  apply({ type: 'certificate-put', certificate: { ...staging, revision: 2 } });
+  assert.equal(await isAnswered('api.test'), false);
+  await clock.block(61 * DAY_MS);
+  assert.equal(await isAnswered('api.test'), true);
+});
+
+test('each certificate has its own ticket keys, which are replaced regularly', async () => {
+  const { node, own, visit, clock } = setUp({ apiDomain: 'api.test' });
+  own.served.add('f.apps.test');
+  for (const name of ['api.test', 'f.apps.test']) await visit(name);
+  const keysOf = async (name: string) => {
+    const pair = await node.keyPair(name);
+    return pair.ok ? pair.value.ticketKeys : assert.fail(name);
+  };
+  const keys = await keysOf('api.test');
+  assert.notDeepEqual(await keysOf('f.apps.test'), keys);
+  await clock.block(TICKET_KEY_MS - 1000);
+  assert.deepEqual(await keysOf('api.test'), keys);
+  await clock.block(1000);
+  assert.notDeepEqual(await keysOf('api.test'), keys);
 });

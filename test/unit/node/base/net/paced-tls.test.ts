@@ -128,3 +128,12 @@ test('a server name gets its own certificate, also on a connection that has none
     client.destroy();
   }
 });
+
+test('the server name stays the one that was prepared', { skip: noCertificates }, async (t) => {
+  const { client, proceed, socket } = await (await listen(t))({ servername: 'localhost' });
+  proceed();
+  await once(client, 'secureConnect');
+  client.destroy();
+  // Node assigns the name of each later ClientHello, which its own client cannot change.
+  assert.equal(Object.assign(socket, { servername: 'f.localhost' }).servername, 'localhost');
+});

@@ -1,9 +1,17 @@
 import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { test } from 'node:test';
+import { type AddressInfo, connect as connectTcp, createServer } from 'node:net';
+import { Duplex } from 'node:stream';
+import { type TestContext, test } from 'node:test';
+import { type ConnectionOptions, connect } from 'node:tls';
+import { secured } from '../../../../../node/base/net/paced-tls.ts';
+import { selfSigned } from '../../../../../node/base/net/self-signed.ts';
+import { TICKET_KEY_BYTES } from '../../../../../node/base/net/session-tickets.ts';
 import type { LookUp } from '../../../../../node/calls/entries/lookups.ts';
 import { admittedHost, PublicPorts } from '../../../../../node/calls/gateway/child/public-ports.ts';
-import { notFound, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { conflict, notFound, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aClient, anExchange, anHttpHead } from '../../../../support/builders/calls.ts';
 import { Authority, noCertificates } from '../../../../support/certificates.ts';
 
@@ -69,4 +77,100 @@ test('a certificate is parsed once, a renewed one replaces it, and a name withou
   );
   assert.notEqual((await ports.contextFor('a.test')) ?? assert.fail(), context);
   for (const name of ['bad.test', 'other.test']) assert.equal(await ports.contextFor(name), undefined);
+});
+
+test('port 443 answers a challenge only for a name that may have an order', async () => {
+  const ports = portsWith((name) => (name === 'due.test' ? succeed('print') : notFound('')));
+  const due = requestOf('due.test', CHALLENGE + TOKEN);
+  assert.equal(await ports.answerChallenge(due.exchange, 'due.test'), true);
+  assert.deepEqual(due.sent, [`200 ${TOKEN}.print`]);
+  const valid = requestOf('valid.test', CHALLENGE + TOKEN);
+  assert.equal(await ports.answerChallenge(valid.exchange, 'valid.test'), false);
+  assert.deepEqual(valid.sent, []);
+});
+
+/** Sends the ClientHello in two records, which hides it from Node's own parser. */
+function splitHello(port: number): Duplex {
+  const raw = connectTcp(port, '127.0.0.1');
+  const recordOf = (bytes: Buffer) => Buffer.of(22, 3, 1, bytes.length >> 8, bytes.length & 255, ...bytes);
+  const split = new Duplex({
+    read() {},
+    write(bytes: Buffer, _encoding, done) {
+      const records = [recordOf(bytes.subarray(5, 100)), recordOf(bytes.subarray(100))];
+      raw.write(raw.bytesWritten === 0 ? Buffer.concat(records) : bytes, done);
+    },
+    destroy(error, done) {
+      raw.destroy();
+      done(error);
+    },
+  });
+  raw.on('data', (bytes) => split.push(bytes)).on('close', () => split.push(null));
+  return split;
+}
+
+/** Two gateways, which take turns. Each replies with its connection's server name. `new.test` has no certificate yet. */
+async function openGateways(t: TestContext) {
+  const aPair = (name: string) => succeed({ ...selfSigned(name), ticketKeys: randomBytes(TICKET_KEY_BYTES) });
+  const pairs = new Map<unknown, unknown>(['a.test', 'b.test'].map((name) => [name, aPair(name)]));
+  pairs.set('new.test', conflict(''));
+  const gateways = [0, 1].map(() => portsWith((name) => pairs.get(name) ?? notFound('')));
+  const pace = { mayRun: () => true, later: (proceed: () => void) => proceed() };
+  const server = createServer((raw) => {
+    const ports = gateways.reverse()[0] ?? assert.fail();
+    const prepare = async (name: string) => ({ pace, context: await ports.contextFor(name) });
+    const socket = secured(raw, ports.initialContext, prepare);
+    socket.on('data', () => socket.write(String(socket.servername))).on('error', () => undefined);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close());
+  const { port } = server.address() as AddressInfo;
+  const visit = async (servername: string, options: ConnectionOptions = {}) => {
+    const client = connect({ host: '127.0.0.1', port, servername, rejectUnauthorized: false, ...options });
+    t.after(() => client.destroy());
+    const ticket = new Promise<Buffer>((resolve) => client.on('session', resolve));
+    client.on('error', () => undefined).write('?');
+    const served = String((await once(client, 'data'))[0]);
+    return { client, served, ticket, isResumed: client.isSessionReused() };
+  };
+  return { visit, port, replace: (name: string) => pairs.set(name, aPair(name)) };
+}
+
+for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
+  test(`each gateway resumes a ${maxVersion} session, until the certificate is replaced`, async (t) => {
+    const { visit, replace } = await openGateways(t);
+    const session = await (await visit('a.test', { maxVersion })).ticket;
+    for (const gateway of ['other', 'same']) {
+      const again = await visit('a.test', { maxVersion, session });
+      assert.equal(again.isResumed, true, gateway);
+      assert.equal(again.served, 'a.test', gateway);
+    }
+    replace('a.test');
+    assert.equal((await visit('a.test', { maxVersion, session })).isResumed, false);
+  });
+
+  test(`a ${maxVersion} session does not continue under another name`, async (t) => {
+    const { visit, port } = await openGateways(t);
+    for (const dial of [() => ({}), () => ({ socket: splitHello(port) })]) {
+      const session = await (await visit('a.test', { maxVersion, ...dial() })).ticket;
+      // Node's client would send the session's own name.
+      const renamed = (name: string) =>
+        Buffer.from(session.toString('latin1').replaceAll('a.test', name), 'latin1');
+      for (const _gateway of [1, 2])
+        await assert.rejects(visit('c.test', { maxVersion, session: renamed('c.test'), ...dial() }));
+      const other = await visit('b.test', { maxVersion, session: renamed('b.test'), ...dial() });
+      assert.equal(other.isResumed, false);
+      assert.equal(other.served, 'b.test');
+    }
+  });
+}
+
+test('a name that awaits its first certificate gets a self-signed one, and an unknown name none', async (t) => {
+  const { visit } = await openGateways(t);
+  const { client, ticket } = await visit('new.test');
+  const certificate = client.getPeerX509Certificate() ?? assert.fail();
+  assert.equal(certificate.verify(certificate.publicKey), true);
+  assert.equal(client.authorized, false);
+  const session = await ticket;
+  for (const _gateway of [1, 2]) assert.equal((await visit('new.test', { session })).isResumed, false);
+  await assert.rejects(visit('other.test'));
 });
