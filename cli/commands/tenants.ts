@@ -4,7 +4,7 @@ import { type ApiFlags, makeClient, sizeBytes, wholeNumber, withApiOptions } fro
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatBytes } from '../format.ts';
 import { describeNetwork, networkOf } from '../network-rules.ts';
-import { show } from '../output.ts';
+import { note, show } from '../output.ts';
 import { describeRetention, type RetentionFlags, retentionOf, withRetentionOptions } from '../retention.ts';
 import { type Column, formatTable } from '../table.ts';
 
@@ -129,6 +129,7 @@ async function set(name: string, flags: SetFlags): Promise<void> {
     ...describeRetention(tenant),
     ...describeNetwork(tenant, tenants),
   ]);
+  for (const warning of made.warnings ?? []) note(warning);
 }
 
 function limit(

@@ -1,5 +1,6 @@
 /** Builds authentication, the REST server and the backend behind it. */
 
+import { lookup } from 'node:dns/promises';
 import type { NodeId } from '../../protocols/schema/fields.ts';
 import type { Findings } from '../../protocols/schema/problem.ts';
 import { describeHost } from '../api/rest/control/hosts.ts';
@@ -8,6 +9,7 @@ import { createRestServer } from '../api/rest/server.ts';
 import { createBackend } from '../api/service/backend.ts';
 import { invite } from '../api/service/invitation.ts';
 import { findProblems } from '../api/service/problems.ts';
+import { ruleWarnings } from '../api/service/rule-warnings.ts';
 import { ServedCertificates } from '../api/service/served-certificates.ts';
 import { TokenAuthenticator } from '../api/service/token-auth.ts';
 import type { Cancel } from '../base/lib/ports.ts';
@@ -70,6 +72,12 @@ export function createApi(
     events,
     host,
     enforcement,
+    ruleWarnings: (rules) =>
+      ruleWarnings(rules, {
+        ...ports,
+        machines: parts.machines,
+        lookup: (name) => lookup(name, { all: true }),
+      }),
     isRemoved: () => membership.isRemoved,
     removalAdvice: () => membership.removalAdvice,
     staleMs: () => digests.staleMs(),

@@ -5,7 +5,6 @@
 
 import { uptime } from 'node:os';
 import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
-import { hostOf } from '../base/net/addresses.ts';
 import { systemClock } from '../base/os/adapters.ts';
 import { probeServer } from '../calls/entries/urls/probe.ts';
 import type { ConsensusDriver } from '../cluster/consensus/driver.ts';
@@ -138,7 +137,7 @@ async function buildParts(context: Context) {
     acquireVolume,
     networkPolicy: {
       rulesOf: (tenant) => cluster.stateStore.tenants.networkRulesOf(tenant),
-      memberHosts: () => cluster.stateStore.members().flatMap(({ addresses }) => addresses.map(hostOf)),
+      machines: { hosts: () => membership.machines.hosts(), apis: () => membership.machines.apis() },
     },
   });
   const cluster = await openCluster(context, storage, isMaster);
@@ -170,7 +169,8 @@ async function startParts(context: Context, parts: Awaited<ReturnType<typeof bui
   startServices(parts.masterLifecycle, parts.blobSync, parts.keySync, parts.modelSync);
   startServices(parts.heldToken, parts.gossiper, parts.rediscovery, parts.invocations, parts.sources);
   await joinCluster(context, parts);
-  await stack.use(parts.rest).start();
+  parts.machines.start(await stack.use(parts.rest).start());
+  stack.defer(() => parts.machines.stop());
   // `giveUp` runs early in the shutdown, so that no component waits for a log write on a full disk.
   stack.defer(() => parts.store.giveUp());
   startServices(parts.loop);

@@ -3,17 +3,19 @@
  * builder.
  */
 
+import type { LookupAddress } from 'node:dns';
 import { lookup } from 'node:dns/promises';
 import { rmdir } from 'node:fs/promises';
-import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { MAX_OFFERED_INTERPRETERS } from '../../protocols/schema/runtime-version.ts';
 import type { InterpreterOffers } from '../base/lib/interpreter-choice.ts';
 import { pause } from '../base/lib/pause.ts';
 import type { Clock, Logger } from '../base/lib/ports.ts';
 import { DialRules } from '../base/net/dial-rules.ts';
+import type { ClusterMachines } from '../base/net/exposure.ts';
 import { RegistryPolicy } from '../base/net/registry-policy.ts';
 import { upstreamOf } from '../base/net/upstream-proxy.ts';
+import { listAddresses } from '../base/os/interfaces.ts';
 import type { BlobStore } from '../cluster/store/blobs/blob-store.ts';
 import { BundleCache } from '../code/bundle/cache.ts';
 import type { Bundles } from '../code/bundle/types.ts';
@@ -25,6 +27,8 @@ import { ImageStore, type Images } from '../code/images/image-store.ts';
 import { connectByProxy } from '../code/images/registry-proxy.ts';
 import { defaultsOf, RuntimeFinder } from '../code/runtimes/installed.ts';
 import type { Installation } from '../code/runtimes/types.ts';
+import { REFRESH_MS } from '../worker/firewall/firewall.ts';
+import { HostNames, namesAmong } from '../worker/firewall/host-names.ts';
 import { imageMountPoints } from '../worker/isolation/image-view.ts';
 import type { FunctionServices } from '../worker/workspace/step.ts';
 import type { Environment, NodeConfig } from './config/config.ts';
@@ -54,6 +58,7 @@ interface FunctionSupportDependencies extends Pick<FunctionServices, 'guardLoopb
   readonly onOutput: (sha256: string) => void;
   /** Whether the cluster was created by a release that had no build proxy. */
   readonly predatesProxy: () => boolean;
+  readonly machines: ClusterMachines;
   readonly shortage: () => string | null;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -72,11 +77,14 @@ const FETCH_WITHIN_MS = 240_000;
 /** The interval between scans for newly installed interpreters. */
 const SCAN_PERIOD_MS = 10_000;
 
+const lookUpAll = (host: string): Promise<LookupAddress[]> => lookup(host, { all: true });
+
 export class FunctionSupport implements AsyncDisposable {
   readonly #options: FunctionSupportOptions;
   readonly #deps: FunctionSupportDependencies;
   readonly #finder: RuntimeFinder;
   readonly #firstScan: Promise<void>;
+  readonly #memberNames: HostNames;
   #runtimes: readonly Installation[] = [];
   readonly #resources = new AsyncDisposableStack();
   #services: (FunctionServices & { readonly images: Images }) | null = null;
@@ -99,6 +107,7 @@ export class FunctionSupport implements AsyncDisposable {
     this.#options = options;
     this.#deps = dependencies;
     this.#finder = new RuntimeFinder(options);
+    this.#memberNames = new HostNames({ lookup: lookUpAll, clock: dependencies.clock });
     this.#firstScan = this.#scan();
   }
 
@@ -135,7 +144,7 @@ export class FunctionSupport implements AsyncDisposable {
     const rules = new DialRules({ listen: this.#options.listen, allowed: this.#options.allowDial });
     const upstream = upstreamOf(env);
     const network = {
-      policy: new RegistryPolicy(this.#options.allowRegistry, rules),
+      policy: new RegistryPolicy(this.#options.allowRegistry, rules, this.#deps.machines),
       connectByProxy: connectByProxy(upstream, () => this.#dialer({ registries: [], upstream })),
     };
     const images = new ImageStore(
@@ -179,11 +188,17 @@ export class FunctionSupport implements AsyncDisposable {
   #dialer({ registries, upstream }: BuildRoutes): Dialer {
     const { listen, allowDial, allowRegistry } = this.#options;
     const rules = new DialRules({ listen, allowed: allowDial });
-    const ownAddresses = Object.values(networkInterfaces()).flatMap((each = []) =>
-      each.map(({ address }) => address),
-    );
+    const machines = { apis: () => this.#deps.machines.apis(), ranges: () => this.#memberRanges() };
     const routes = { registries: [...registries, ...allowRegistry], upstream };
-    return new Dialer(routes, { rules, ownAddresses, lookup: (host) => lookup(host, { all: true }) });
+    return new Dialer(routes, { rules, ownAddresses: listAddresses(), machines, lookup: lookUpAll });
+  }
+
+  async #memberRanges(): Promise<string[]> {
+    const hosts = this.#deps.machines.hosts();
+    const names = namesAmong(hosts);
+    this.#memberNames.keepOnly(names);
+    await this.#memberNames.refresh(names, REFRESH_MS);
+    return this.#memberNames.expand(hosts);
   }
 
   async #scan(): Promise<void> {

@@ -1,8 +1,10 @@
 /** Builds peer discovery and membership, and founds or joins the cluster. */
 import { join } from 'node:path';
 import { StartError } from '../base/lib/start-error.ts';
+import { listAddresses } from '../base/os/interfaces.ts';
 import { Discovery } from '../cluster/membership/discovery.ts';
 import { JoinTokenWatch } from '../cluster/membership/join-token-watch.ts';
+import { Machines } from '../cluster/membership/machines.ts';
 import { Membership } from '../cluster/membership/membership.ts';
 import { PeerRediscovery } from '../cluster/membership/peer-rediscovery.ts';
 import { locationsOf, ReachabilityCheck } from '../cluster/membership/reachability.ts';
@@ -44,6 +46,8 @@ export async function openMembership(
     { name: config.name, join: config.join, apiToken },
     { ...common, ...ports, store, discovery, onRemoved, withVolumes, logger: log('membership') },
   );
+  const self = membership.self.bind(membership);
+  const machines = new Machines({ ...common, self, readAddresses: listAddresses });
   const removalCheck = new RemovalCheck({ ...common, membership });
   const rediscovery = new PeerRediscovery({ ...common, discovery, logger: log('membership') });
   const reach = new ReachabilityCheck({ joined: await locationsOf(config.join) }, { mesh, stateStore });
@@ -52,7 +56,8 @@ export async function openMembership(
 
   health.add(() => heldToken.healthWarning);
   health.add(() => reach.healthWarning);
-  return { membership, removalCheck, heldToken, rediscovery, reach, clusterId, knownPeers };
+  health.add(() => machines.healthWarning);
+  return { membership, machines, removalCheck, heldToken, rediscovery, reach, clusterId, knownPeers };
 }
 
 export async function joinCluster(context: Context, parts: MembershipParts): Promise<void> {

@@ -82,6 +82,7 @@ export async function openStorage(
       ensureBlob,
       onOutput,
       predatesProxy,
+      machines: networkPolicy.machines,
       revisionOf,
       shortage: () => reserve.shortage,
       guardLoopback: () => loopback.enter(),

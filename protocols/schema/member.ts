@@ -3,12 +3,14 @@ import Type from 'typebox';
 import {
   Addresses,
   AdvertisedAddresses,
+  listOf,
   moment,
   name,
   nullable,
   PeerId,
   Sha256,
   type Value,
+  whole,
 } from './fields.ts';
 import { TokenId } from './token.ts';
 
@@ -25,6 +27,17 @@ export const NewMember = Type.Object({
 /** A node that asks to join, or a member whose name or addresses have changed. */
 export type NewMember = Value<typeof NewMember>;
 
+export const MAX_MACHINE_RANGES = 256;
+
+/** The addresses of a member's machine, whether or not the mesh uses them. Needs the feature `memberAddresses`. */
+export const MachineAddresses = Type.Object({
+  /** Addresses and CIDR ranges. They contain all public addresses, and some private ones. */
+  ranges: listOf(name(64), MAX_MACHINE_RANGES),
+  /** The address that the REST server is bound to. */
+  api: Type.Object({ host: name(64), port: whole({ maximum: 65_535 }) }),
+});
+export type MachineAddresses = Value<typeof MachineAddresses>;
+
 export const Member = Type.Object({
   ...NewMember.properties,
   addresses: Addresses,
@@ -35,6 +48,7 @@ export const Member = Type.Object({
    */
   joinedBy: nullable(TokenId),
   joinedAtMs: moment(),
+  machine: Type.Optional(MachineAddresses),
 });
 export type Member = Value<typeof Member>;
 

@@ -48,7 +48,7 @@ import {
   ProcessReport,
   StatsRange,
 } from './function-activity.ts';
-import { KnownPeer, NewMember } from './member.ts';
+import { KnownPeer, MachineAddresses, NewMember } from './member.ts';
 import { ReportedSample } from './observation.ts';
 import { PreloadRequest, PreloadStatus } from './preload.ts';
 import { ClusterKey, KeyId } from './secret.ts';
@@ -104,8 +104,8 @@ const applicant = { member: NewMember, featureLevel: Type.Optional(FeatureLevel)
 const ofTenant = { within: nullable(TenantName) };
 
 export const ControlRequest = Type.Union([
-  /** To the master: the sending member's address or name has changed. */
-  variant('admit', { member: NewMember }),
+  /** To the master: the sending member's address or name has changed. An absent `machine` is unchanged. */
+  variant('admit', { member: NewMember, machine: Type.Optional(MachineAddresses) }),
   /** To the master: admit this new node. The sender forwards the new node's proof that it has a join token. */
   variant('admit-joiner', { ...applicant, proof: ShownProof }),
   /** To the master: an attempt has started. */

@@ -18,7 +18,8 @@ export interface Area {
 }
 
 /** This code decides which addresses a node may connect to. */
-export const NEVER_MUTATED = 'node/{{base/net,cluster/mesh}/**,code/images/registry-{http,proxy}.ts}';
+export const NEVER_MUTATED =
+  'node/{{base/net,cluster/mesh}/**,cluster/membership/machines.ts,code/images/registry-{http,proxy}.ts}';
 
 export const AREAS: Readonly<Record<string, Area>> = {
   sigv4: {
@@ -411,6 +412,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   firewall: {
     sources: [
       'cli/network-rules.ts',
+      'node/api/service/rule-warnings.ts',
       'node/worker/firewall/!(machine|table).ts',
       'node/worker/workspace/network.ts',
     ],

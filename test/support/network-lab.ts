@@ -17,6 +17,8 @@ export const OWN_PUBLIC_ADDRESS = '203.0.113.1';
 const RESOLVER = '127.0.0.53';
 const FAR_V4 = [PUBLIC_HOST, '10.0.3.5', '10.0.4.5', '10.0.5.5', '10.0.5.6', '169.254.169.254'];
 const FAR_V6 = ['2001:db8::10', 'fd00::5', 'fd00:ec2::254'];
+/** The addresses of the link to the machine of `addMachine`. */
+export const PRIVATE_LINK = { near: '10.0.9.1', far: '10.0.9.2' };
 /** The ports of the two tenants' services on the machine itself. */
 export const OWN_PORTS = { acme: 7001, beta: 7002 };
 
@@ -31,6 +33,10 @@ const ready = ports.flatMap((port) => [
   }),
 ]);
 Promise.all(ready.map((each) => require('events').once(each, 'listening'))).then(() => console.log('up'));
+process.stdin.resume().on('end', () => process.exit());`;
+
+const WEB = `
+require('http').createServer((_request, response) => response.writeHead(418).end()).listen(80, () => console.log('up'));
 process.stdin.resume().on('end', () => process.exit());`;
 
 const shell = (script: string, ...prefix: string[]): void => {
@@ -75,6 +81,31 @@ export class NetworkLab implements Disposable {
     await once(lab.#resolver.bind(53, RESOLVER), 'listening');
     writeFileSync(join(lab.#folder, 'resolv.conf'), `nameserver ${RESOLVER}\n`);
     return lab;
+  }
+
+  /** Adds a machine with a web server on port 80 of all its addresses. `command` is a prefix that execs a program there. */
+  async addMachine(): Promise<{ command: readonly string[]; addAddresses(hosts: readonly string[]): void }> {
+    const { pid } = await this.#start('unshare', '--net', 'sh', '-c', 'echo up && exec cat');
+    const command = ['nsenter', `--net=/proc/${pid}/ns/net`];
+    shell(`ip link add second type veth peer name first netns ${pid}
+      ip address add ${PRIVATE_LINK.near}/24 dev second; ip link set second up`);
+    shell(
+      `ip link set lo up; ip address add ${PRIVATE_LINK.far}/24 dev first; ip link set first up
+      ip route add 2001:db8::1 dev first`,
+      ...command,
+    );
+    shell('ip address add 2001:db8::1 dev second nodad');
+    await this.#start(...command, process.execPath, '-e', WEB);
+    const batch = (lines: readonly string[], ...prefix: string[]): void =>
+      shell(`ip -batch - <<END\n${lines.join('\n')}\nEND`, ...prefix);
+    const addAddresses = (hosts: readonly string[]): void => {
+      batch(
+        hosts.map((host) => `address add ${host} dev first ${host.includes(':') ? 'nodad' : ''}`),
+        ...command,
+      );
+      batch(hosts.map((host) => `route add ${host} dev second`));
+    };
+    return { command, addAddresses };
   }
 
   /** A command prefix that execs a program with the lab's name server. */

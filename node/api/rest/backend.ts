@@ -449,6 +449,8 @@ export interface AccessBackend extends Principals {
   /** Returns all tenants, sorted by name. */
   tenants(): readonly TenantView[];
   putTenant(name: string, wanted: TenantSettings): Promise<Answer<TenantView>>;
+  /** Says what these network rules give away. */
+  ruleWarnings(rules: readonly string[]): Promise<string[]>;
   deleteTenant(name: string): Promise<Answer<void>>;
 }
 

@@ -6,44 +6,51 @@ import { BlockList, isIP } from 'node:net';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { hostOf, isLoopback } from './addresses.ts';
 
-/** Address ranges in which no cluster member can be. */
-const FORBIDDEN_RANGES: readonly string[] = [
-  // "This host", which Linux treats as loopback.
-  '0.0.0.0/8',
-  // Link-local. Cloud metadata services hand out credentials at 169.254.169.254.
+/** Where cloud metadata services hand out credentials. */
+export const METADATA_RANGES: readonly string[] = [
+  // Link-local. Most are at 169.254.169.254, and those for containers near it.
   '169.254.0.0/16',
-  // Multicast, reserved, broadcast.
-  '224.0.0.0/3',
-  // The metadata services of Alibaba, Oracle and Azure.
+  // Alibaba, Oracle and Azure.
   '100.100.100.200/32',
   '192.0.0.192/32',
   '168.63.129.16/32',
+  // Amazon, Google and OpenStack over IPv6.
+  'fd00:ec2::/32',
+  'fd20:ce::254/128',
+  'fe80::a9fe:a9fe/128',
+  // The IPv4 ranges above, reached through NAT64 or 6to4.
+  '64:ff9b::a9fe:0/112',
+  '64:ff9b::6464:64c8/128',
+  '64:ff9b::c000:c0/128',
+  '64:ff9b::a83f:8110/128',
+  '2002:a9fe::/32',
+  '2002:6464:64c8::/48',
+];
+
+/** Address ranges in which no cluster member can be. */
+const FORBIDDEN_RANGES: readonly string[] = [
+  ...METADATA_RANGES,
+  // "This host", which Linux treats as loopback.
+  '0.0.0.0/8',
+  // Multicast, reserved, broadcast.
+  '224.0.0.0/3',
   // The unspecified address, and deprecated IPv4-compatible addresses.
   '::/96',
   'fe80::/10',
   'ff00::/8',
-  // The IPv6 metadata services of Amazon and Google.
-  'fd00:ec2::/32',
-  'fd20:ce::254/128',
-  // The IPv4 ranges above, reached through NAT64 or 6to4.
+  // The IPv4 ranges above and loopback, reached through NAT64 or 6to4.
   '64:ff9b::/104',
   '64:ff9b::7f00:0/104',
-  '64:ff9b::a9fe:0/112',
   '64:ff9b::e000:0/99',
-  '64:ff9b::6464:64c8/128',
-  '64:ff9b::c000:c0/128',
-  '64:ff9b::a83f:8110/128',
   '2002::/24',
   '2002:7f00::/24',
-  '2002:a9fe::/32',
   '2002:e000::/19',
-  '2002:6464:64c8::/48',
 ];
 
 /**
  * Private address ranges. Cluster members may have such addresses, but external endpoints such as webhooks may not.
  */
-const PRIVATE_RANGES: readonly string[] = [
+export const PRIVATE_RANGES: readonly string[] = [
   '10.0.0.0/8',
   '100.64.0.0/10',
   '172.16.0.0/12',
@@ -58,7 +65,7 @@ const PRIVATE_RANGES: readonly string[] = [
   '2002::/16',
 ];
 
-const LOOPBACK_RANGES: readonly string[] = ['127.0.0.0/8', '::1/128'];
+export const LOOPBACK_RANGES: readonly string[] = ['127.0.0.0/8', '::1/128'];
 
 /** The ranges that `permitsOutside` refuses. Some contain others. */
 export const NON_PUBLIC_RANGES: readonly string[] = [

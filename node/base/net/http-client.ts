@@ -122,7 +122,7 @@ export const getJsonBy =
       const response = await sendRequest(url, { headers, signal }, { permitsOutside });
       return await readDocument(response, maxBytes).finally(() => response.destroy());
     } catch (error) {
-      if (!isSecure && error instanceof ForbiddenHost)
+      if (!isSecure && error instanceof ForbiddenHost && !error.mustStayClosed)
         return fail(`use HTTPS, or list ${unbracket(url.hostname)} in --allow-dial`);
       return fail(reasonOf(error, signal, timeoutMs));
     }

@@ -1,6 +1,7 @@
 /** Parses the rules of `fsched tenants set --network`. */
-import { isIP, SocketAddress } from 'node:net';
+import { isIP } from 'node:net';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { canonicalAddress, significantBits } from './address-ranges.ts';
 import { isHost } from './addresses.ts';
 import { parseNetwork } from './dial-rules.ts';
 
@@ -13,31 +14,10 @@ type Destination =
 /** A null `port` stands for all ports. */
 export type NetworkRule = Destination & { readonly port: number | null };
 
-/** Returns the one spelling of an IP address. The kernel sends to an IPv4-mapped address over IPv4. */
-export function canonicalAddress(written: string): string {
-  if (isIP(written) !== 6) return written;
-  const { address } = new SocketAddress({ address: written.replace(/%.*$/, ''), family: 'ipv6' });
-  return address.replace(/^::ffff:(?=\d+\.)/, '');
-}
-
 function splitPort(text: string): readonly [host: string, port: string | undefined] {
   const [, bracketed, plain, port] = /^(?:\[(.*:.*)\]|([^:]*))(?::(.*))?$/.exec(text) ?? [];
   // Without brackets, all colons of an IPv6 address belong to it.
   return parseNetwork(text) === null ? [bracketed ?? plain ?? text, port] : [text, undefined];
-}
-
-/** The number of bits up to the last one that is set. */
-function significantBits(address: string): number {
-  const toBits = (parts: string[], radix: number, width: number): string =>
-    parts.map((part) => Number.parseInt(part, radix).toString(2).padStart(width, '0')).join('');
-  if (isIP(address) === 4) return toBits(address.split('.'), 10, 8).lastIndexOf('1') + 1;
-  // A URL's host has no dotted part.
-  const [head = [], tail = []] = new URL(`http://[${address}]`).hostname
-    .slice(1, -1)
-    .split('::')
-    .map((half) => half.split(':').filter(Boolean));
-  const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill('0'), ...tail];
-  return toBits(groups, 16, 16).lastIndexOf('1') + 1;
 }
 
 function parseDestination(host: string): Outcome<Destination, string> {

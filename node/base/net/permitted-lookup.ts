@@ -3,12 +3,25 @@ import { type LookupAddress, type LookupOptions, lookup } from 'node:dns';
 import { isIP, type LookupFunction } from 'node:net';
 import { unbracket } from './addresses.ts';
 import type { DialRules } from './dial-rules.ts';
+import { exposuresOf, keepClosed } from './exposure.ts';
 
 export type AddressRule = Pick<DialRules, 'permitsOutside'>;
 
 export class ForbiddenHost extends Error {
-  constructor(host: string) {
-    super(`${host} is on a private network: to allow it, start the nodes with --allow-dial and its network`);
+  readonly addresses: readonly string[];
+  /** Whether no message may advise allowing the host. */
+  readonly mustStayClosed: boolean;
+
+  /** @param addresses those of a host name */
+  constructor(host: string, addresses: readonly string[] = [host]) {
+    const [exposure] = exposuresOf(addresses, null, []);
+    super(
+      exposure
+        ? `${host} ${keepClosed(exposure)}`
+        : `${host} is on a private network: to allow it, start the nodes with --allow-dial and its network`,
+    );
+    this.addresses = addresses;
+    this.mustStayClosed = exposure !== undefined;
   }
 }
 
@@ -18,7 +31,15 @@ export const lookupBy =
   (host, options: LookupOptions, callback) => {
     lookup(host, { ...options, all: true }, (error, found: readonly LookupAddress[] = []) => {
       const [first, ...others] = found.filter(({ address }) => rules.permitsOutside(address));
-      if (error !== null || first === undefined) callback(error ?? new ForbiddenHost(host), '');
+      if (error !== null) callback(error, '');
+      else if (first === undefined)
+        callback(
+          new ForbiddenHost(
+            host,
+            found.map(({ address }) => address),
+          ),
+          '',
+        );
       else if (options.all) callback(null, [first, ...others]);
       else callback(null, first.address, first.family);
     });

@@ -4,6 +4,7 @@
  */
 import { formatHostPort, type HostPort, parseHostPort, unbracket } from './addresses.ts';
 import type { DialRules } from './dial-rules.ts';
+import { type ClusterMachines, exposuresOf, keepClosed } from './exposure.ts';
 import type { AddressRule } from './permitted-lookup.ts';
 
 /** Returns a URL's host, without brackets, and port. The URL parser has already normalized the host's spelling. */
@@ -21,17 +22,16 @@ export function parseRegistry(text: string): HostPort[] {
   return urls.flatMap((each) => URL.parse(each) ?? []).map(endpointOf);
 }
 
-export const registryRefusal = (endpoint: HostPort): string =>
-  `${formatHostPort(endpoint)} is not a public address or a registry of the nodes: to allow it, start the nodes with --allow-registry ${formatHostPort(endpoint)}`;
-
 export class RegistryPolicy {
   readonly #listed: ReadonlySet<string>;
   readonly #rules: DialRules;
+  readonly #machines: Pick<ClusterMachines, 'apis'>;
 
   /** @param registries the listed registries, in any form that `parseRegistry` accepts */
-  constructor(registries: readonly string[], rules: DialRules) {
+  constructor(registries: readonly string[], rules: DialRules, machines: Pick<ClusterMachines, 'apis'>) {
     this.#listed = new Set(registries.flatMap(parseRegistry).map(formatHostPort));
     this.#rules = rules;
+    this.#machines = machines;
   }
 
   lists(endpoint: HostPort): boolean {
@@ -45,5 +45,15 @@ export class RegistryPolicy {
   rulesFor(url: URL): AddressRule {
     if (!this.lists(endpointOf(url))) return this.#rules;
     return { permitsOutside: (address) => this.#rules.permitsRegistry(address) };
+  }
+
+  /** Explains the refusal of an endpoint that has these addresses. */
+  refusalOf(endpoint: HostPort, addresses: readonly string[]): string {
+    const shown = formatHostPort(endpoint);
+    const [exposure] = exposuresOf(addresses, endpoint.port, this.#machines.apis());
+    if (exposure) return `${shown} ${keepClosed(exposure)}`;
+    return addresses.some((address) => this.#rules.permitsRegistry(address))
+      ? `${shown} is not a public address outside the cluster, or a registry of the nodes: to allow it, start the nodes with --allow-registry ${shown}`
+      : `${shown} is a link-local, multicast or reserved address: if a registry is there, start the nodes with --allow-dial and its address`;
   }
 }

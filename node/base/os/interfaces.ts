@@ -1,5 +1,6 @@
 /** The machine's network interfaces. Listing them opens a socket, and so throws while no descriptor is free. */
 import os from 'node:os';
+import { orNull } from '../lib/or-null.ts';
 
 const list = os.networkInterfaces;
 let last: ReturnType<typeof list> | null = null;
@@ -13,6 +14,10 @@ export function listInterfaces(): ReturnType<typeof list> {
   }
   return last;
 }
+
+/** The addresses of all interfaces. Never throws. */
+export const listAddresses = (): string[] =>
+  Object.values(orNull(listInterfaces) ?? {}).flatMap((each = []) => each.map(({ address }) => address));
 
 /**
  * Makes libraries use `listInterfaces`. libp2p and mDNS list the interfaces in timers of their own, where an exception

@@ -5,13 +5,13 @@
 import type { IncomingMessage } from 'node:http';
 import { type HttpRoute, sendRequest } from '../../base/net/http-client.ts';
 import { ForbiddenHost } from '../../base/net/permitted-lookup.ts';
-import { endpointOf, type RegistryPolicy, registryRefusal } from '../../base/net/registry-policy.ts';
+import { endpointOf, type RegistryPolicy } from '../../base/net/registry-policy.ts';
 import { Refusal } from '../environments/proxy/dialer.ts';
 import { ImageError } from './errors.ts';
 import type { ConnectByProxy } from './registry-proxy.ts';
 
 export interface RegistryNetwork {
-  readonly policy: Pick<RegistryPolicy, 'rulesFor'>;
+  readonly policy: Pick<RegistryPolicy, 'rulesFor' | 'refusalOf'>;
   readonly connectByProxy: ConnectByProxy;
 }
 
@@ -65,7 +65,8 @@ async function send(request: RegistryRequest, network: RegistryNetwork): Promise
   };
   const via = (await openProxy(request, network)) ?? network.policy.rulesFor(url);
   return sendRequest(url, { headers, signal, idleMs: SILENCE_MS }, via).catch((error: Error) => {
-    if (error instanceof ForbiddenHost) throw new ImageError('REFUSED', registryRefusal(endpointOf(url)));
+    if (error instanceof ForbiddenHost)
+      throw new ImageError('REFUSED', network.policy.refusalOf(endpointOf(url), error.addresses));
     throw unreachable(url, error);
   });
 }

@@ -4,9 +4,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { purposeOf } from '../../../protocols/join/index.ts';
 import { isProof } from '../../../protocols/proof/signature.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
-import { advertisedLevel, BASE_LEVEL, upgradeAdvice } from '../../../protocols/schema/features.ts';
+import { advertisedLevel, BASE_LEVEL, supports, upgradeAdvice } from '../../../protocols/schema/features.ts';
 import { MAX_MEMBERS } from '../../../protocols/schema/fields.ts';
-import type { Member, NewMember } from '../../../protocols/schema/member.ts';
+import type { MachineAddresses, Member, NewMember } from '../../../protocols/schema/member.ts';
 import type { ControlRequest, ControlResponse, ShownProof } from '../../../protocols/schema/messages.ts';
 import {
   type Answer,
@@ -18,6 +18,7 @@ import {
 import type { TokenId } from '../../../protocols/schema/token.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { isTokenFault, TOKEN_ADVICE } from '../../base/lib/token-advice.ts';
+import { isMachineRange } from '../../base/net/address-ranges.ts';
 import { isDialable } from '../../base/net/addresses.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { TokenBucket } from '../../cluster/mesh/token-bucket.ts';
@@ -42,6 +43,10 @@ type AdmitResult = Outcome<
 const BAD_ADDRESS = {
   code: 'BAD_ADDRESS',
   message: 'a mesh address must be a TCP multiaddr such as /ip4/192.0.2.1/tcp/8300',
+};
+const BAD_RANGE = {
+  code: 'BAD_ADDRESS',
+  message: "a machine's addresses must be IP addresses or narrow CIDR ranges",
 };
 const NOT_YOURSELF = {
   code: 'NOT_YOURSELF',
@@ -78,7 +83,7 @@ export class JoinHandler {
     if (!member.addresses.every(isDialable)) return { type: 'refused', ...BAD_ADDRESS };
     const admitted =
       request.type === 'admit'
-        ? await this.#updateMember(from, member)
+        ? await this.#updateMember(from, member, request.machine)
         : await this.#admitJoiner(from, member, request.proof, advertisedLevel(request));
     if (admitted.ok) return { type: 'ok' };
     const { code, message } = admitted.error;
@@ -99,7 +104,7 @@ export class JoinHandler {
   }
 
   /** Commits a member's new name or addresses, or the founding node's first row. */
-  async #updateMember(from: NodeId, member: NewMember): Promise<AdmitResult> {
+  async #updateMember(from: NodeId, member: NewMember, reported?: MachineAddresses): Promise<AdmitResult> {
     const { mesh, stateStore, clock } = this.#deps;
     const known = stateStore.member(from);
     // The founding node is master before it has a row in the member table.
@@ -109,9 +114,12 @@ export class JoinHandler {
       joinedBy: null,
       joinedAtMs: clock.nowMs(),
     };
-    const row = { ...member, mayVote, joinedBy, joinedAtMs };
+    if (reported?.ranges.every(isMachineRange) === false) return fail(BAD_RANGE);
+    const machine = (supports(stateStore.featureLevel, 'memberAddresses') && reported) || known?.machine;
+    const row = { ...member, mayVote, joinedBy, joinedAtMs, ...(machine && { machine }) };
     if (isDeepStrictEqual(known, row)) return succeed(row);
-    if (!this.#changeLimiter.take(from)) return fail(TOO_OFTEN);
+    // A machine whose other addresses keep changing must still be able to move its mesh address.
+    if (!this.#changeLimiter.take(reported ? `${from} machine` : from)) return fail(TOO_OFTEN);
     return this.#commit(row, { type: 'member-put', member: row });
   }
 

@@ -97,7 +97,7 @@ interface Ready extends ExecutionServices {
   readonly firewall: Firewall;
 }
 
-const NO_RULES: NetworkPolicy = { rulesOf: () => [], memberHosts: () => [] };
+const NO_RULES: NetworkPolicy = { rulesOf: () => [], machines: { hosts: () => [], apis: () => [] } };
 
 export class ProcessExecutor implements Executor {
   readonly readMemory = readNodeMemory;

@@ -5,15 +5,15 @@
  * change, is replaced: the new one is complete before the old one goes. If that fails, the confined processes are
  * stopped.
  */
-import { isIP } from 'node:net';
 import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { TenantRules } from '../../../protocols/schema/tenant.ts';
 import { succeeds } from '../../base/lib/or-null.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import { shareCalls } from '../../base/lib/shared-calls.ts';
-import { canonicalAddress } from '../../base/net/network-rules.ts';
-import { HostNames } from './host-names.ts';
+import { outermost } from '../../base/net/address-ranges.ts';
+import { type ClusterMachines, exposuresOf } from '../../base/net/exposure.ts';
+import { HostNames, namesAmong } from './host-names.ts';
 import type { Machine } from './machine.ts';
 import { describeRefusal, judgeOf, type Level, levelOf, namesIn, type Surroundings } from './policy.ts';
 import { EMPTY, hasChangedRules, rulesetOf } from './ruleset.ts';
@@ -23,8 +23,7 @@ import type { Refusal, Table } from './table.ts';
 export interface NetworkPolicy {
   /** See `TenantTable.networkRulesOf`. */
   rulesOf(tenant: string): readonly TenantRules[];
-  /** The addresses and host names of the cluster's members. */
-  memberHosts(): readonly string[];
+  readonly machines: ClusterMachines;
 }
 
 export interface FirewallDependencies {
@@ -75,6 +74,8 @@ export class Firewall implements AsyncDisposable {
   readonly #names: HostNames;
   #table: Table | null = null;
   #applied = EMPTY;
+  /** Cached, because each start and end of a process needs them. */
+  #members: { readonly key: string; readonly ranges: readonly string[] } = { key: '', ranges: [] };
   #failure: { readonly cause: string; readonly atMs: number } | null = null;
   #cancel: Cancel | null = null;
 
@@ -150,7 +151,7 @@ export class Firewall implements AsyncDisposable {
 
   #namesOf(tenants: readonly string[]): string[] {
     const { policy } = this.#deps;
-    const ofMembers = tenants.length === 0 ? [] : policy.memberHosts().filter((host) => isIP(host) === 0);
+    const ofMembers = tenants.length === 0 ? [] : namesAmong(policy.machines.hosts());
     return [...tenants.flatMap((tenant) => policy.rulesOf(tenant).flatMap(namesIn)), ...ofMembers];
   }
 
@@ -180,10 +181,10 @@ export class Firewall implements AsyncDisposable {
   }
 
   #surroundings(machine: Machine): Surroundings {
-    const members = this.#deps.policy
-      .memberHosts()
-      .flatMap((host) => (isIP(host) === 0 ? this.#names.addressesOf(host) : [canonicalAddress(host)]));
-    return { resolvers: machine.readResolvers(), members };
+    const hosts = this.#names.expand(this.#deps.policy.machines.hosts());
+    const key = hosts.join();
+    if (key !== this.#members.key) this.#members = { key, ranges: outermost(hosts) };
+    return { resolvers: machine.readResolvers(), members: this.#members.ranges };
   }
 
   /** The kernel knows the machine's own addresses, and a judge must be told. */
@@ -259,6 +260,7 @@ export class Firewall implements AsyncDisposable {
     const key = `${protocol} ${endpoint.host} ${endpoint.port}`;
     if (loggedAtMs.has(key) || loggedAtMs.size >= LOG.lines) return;
     loggedAtMs.set(key, nowMs);
-    admitted.log(describeRefusal(protocol, endpoint, this.#judgeOf(tenant, machine)(endpoint)));
+    const [exposure] = exposuresOf([endpoint.host], endpoint.port, this.#deps.policy.machines.apis());
+    admitted.log(describeRefusal(protocol, endpoint, this.#judgeOf(tenant, machine)(endpoint), exposure));
   }
 }

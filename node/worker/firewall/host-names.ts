@@ -1,8 +1,8 @@
 /** The addresses of the host names in network rules. The node resolves them, so that a function has no say in it. */
 import pLimit from 'p-limit';
 import type { Clock } from '../../base/lib/ports.ts';
-import { DialRules } from '../../base/net/dial-rules.ts';
-import { canonicalAddress } from '../../base/net/network-rules.ts';
+import { canonicalAddress } from '../../base/net/address-ranges.ts';
+import { DialRules, parseNetwork } from '../../base/net/dial-rules.ts';
 
 /** Functions cache answers, and some name servers give a different one each time, so old addresses stay this long. */
 export const KEEP_MS = 300_000;
@@ -11,6 +11,10 @@ const MAX_ADDRESSES = 256;
 const LOOKUPS_AT_A_TIME = 2;
 /** A name may lead to loopback or a private address, but never to a metadata service. */
 const RULES = new DialRules({ listen: [], allowed: [] });
+
+/** The host names in a list that also has addresses and CIDR ranges. */
+export const namesAmong = (hosts: readonly string[]): string[] =>
+  hosts.filter((host) => parseNetwork(host) === null);
 
 interface Entry {
   /** When each address was last returned, oldest first. */
@@ -35,6 +39,11 @@ export class HostNames {
 
   readonly addressesOf = (name: string): string[] =>
     [...(this.#entries.get(name)?.seenAtMs.keys() ?? [])].sort();
+
+  /** Replaces each host name with its known addresses. */
+  expand(hosts: readonly string[]): string[] {
+    return hosts.flatMap((host) => (parseNetwork(host) === null ? this.addressesOf(host) : [host]));
+  }
 
   isKnown(name: string): boolean {
     return Number.isFinite(this.#entries.get(name)?.askedAtMs);

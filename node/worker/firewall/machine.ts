@@ -3,13 +3,13 @@ import { execFile } from 'node:child_process';
 import { lookup } from 'node:dns/promises';
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
-import { networkInterfaces } from 'node:os';
 import { delimiter } from 'node:path';
 import { promisify } from 'node:util';
 import { orNull } from '../../base/lib/or-null.ts';
 import type { Clock } from '../../base/lib/ports.ts';
+import { canonicalAddress } from '../../base/net/address-ranges.ts';
 import { formatHostPort } from '../../base/net/addresses.ts';
-import { canonicalAddress } from '../../base/net/network-rules.ts';
+import { listAddresses } from '../../base/os/interfaces.ts';
 import { resolveProgram } from '../command.ts';
 import type { HostNameDependencies } from './host-names.ts';
 import type { Endpoint } from './policy.ts';
@@ -81,10 +81,7 @@ export async function findMachine(
     openTable: (events) => openTable({ nft: nft.value, launcher }, events, clock),
     lookup: (name) => lookup(name, { all: true }),
     readResolvers: () => parseResolvers(orNull(() => readFileSync('/etc/resolv.conf', 'utf8')) ?? ''),
-    readAddresses: () =>
-      Object.values(orNull(networkInterfaces) ?? {}).flatMap((each = []) =>
-        each.map(({ address }) => address),
-      ),
+    readAddresses: listAddresses,
     closeConnections: (isRefused) => closeConnections(ss.value, isRefused),
   };
 }

@@ -1,13 +1,13 @@
 /** What a tenant's network rules permit, once names are resolved. `ruleset.ts` says the same to the kernel. Pure. */
-import { isIP } from 'node:net';
 import type { TenantRules } from '../../../protocols/schema/tenant.ts';
 import { shellQuoted } from '../../base/lib/shell-quote.ts';
+import { overlapsWith } from '../../base/net/address-ranges.ts';
 import { formatHostPort } from '../../base/net/addresses.ts';
-import { NON_PUBLIC_RANGES, networks } from '../../base/net/dial-rules.ts';
+import { NON_PUBLIC_RANGES } from '../../base/net/dial-rules.ts';
+import { type Exposure, keepClosed } from '../../base/net/exposure.ts';
 import { type NetworkRule, parseNetworkRule } from '../../base/net/network-rules.ts';
 
 export const DNS_PORT = 53;
-const NON_PUBLIC = networks(NON_PUBLIC_RANGES);
 
 export interface Endpoint {
   readonly host: string;
@@ -23,7 +23,7 @@ export interface Level {
 /** The addresses that matter to all tenants. */
 export interface Surroundings {
   readonly resolvers: readonly string[];
-  /** The addresses of the cluster's machines, which are never public. */
+  /** The addresses and ranges of the cluster's machines, which are never public. For nft, they must not overlap. */
   readonly members: readonly string[];
 }
 
@@ -51,28 +51,33 @@ export function judgeOf(
   levels: readonly Level[],
   { resolvers, members }: Surroundings,
 ): (endpoint: Endpoint) => string[] {
+  const isNonPublic = overlapsWith([...NON_PUBLIC_RANGES, ...members]);
+  const isPublic = (host: string): boolean => !isNonPublic(host);
   const compiled = levels.map(({ tenant, rules }) => ({
     tenant,
-    rules: rules.map((rule) => ({ ...rule, list: rule.kind === 'range' ? networks([rule.range]) : null })),
+    rules: rules.map((rule) => ({
+      ...rule,
+      has: rule.kind === 'range' ? overlapsWith([rule.range]) : isPublic,
+    })),
   }));
   return ({ host, port }) => {
     if (port === DNS_PORT && resolvers.includes(host)) return [];
-    const family = isIP(host) === 4 ? 'ipv4' : 'ipv6';
-    const isPublic = !NON_PUBLIC.check(host, family) && !members.includes(host);
     const permits = ({ rules }: (typeof compiled)[number]): boolean =>
-      rules.some((rule) => {
-        // A `BlockList` would find an IPv4 address in a wide IPv6 range.
-        const isSameFamily = rule.kind === 'public' || rule.range.includes(':') === (family === 'ipv6');
-        return (rule.port ?? port) === port && isSameFamily && (rule.list?.check(host, family) ?? isPublic);
-      });
+      rules.some((rule) => (rule.port ?? port) === port && rule.has(host));
     return compiled.filter((level) => !permits(level)).map(({ tenant }) => tenant);
   };
 }
 
 /** The line in a function's log. `refusing` is empty if the rules have been widened since. */
-export function describeRefusal(protocol: string, endpoint: Endpoint, refusing: readonly string[]): string {
+export function describeRefusal(
+  protocol: string,
+  endpoint: Endpoint,
+  refusing: readonly string[],
+  exposure?: Exposure,
+): string {
   const address = formatHostPort(endpoint);
   const refused = `fsched: the tenant's network rules refused ${protocol} to ${address}`;
+  if (exposure && refusing.length > 0) return `${refused}, which ${keepClosed(exposure)}\n`;
   const commands = refusing.map(
     (name) => `fsched tenants set ${name} --network ${shellQuoted(`+${address}`)}`,
   );

@@ -8,7 +8,8 @@
  * Only addresses, numbers and hashes reach a command, and no text that a user wrote.
  */
 import { hash } from 'node:crypto';
-import { NON_PUBLIC_RANGES, networks, parseNetwork } from '../../base/net/dial-rules.ts';
+import { outermost } from '../../base/net/address-ranges.ts';
+import { NON_PUBLIC_RANGES } from '../../base/net/dial-rules.ts';
 import { DNS_PORT, type Level, type Surroundings } from './policy.ts';
 
 /** The changing part of a table. */
@@ -25,14 +26,7 @@ export const EMPTY: Ruleset = { chains: new Map(), users: new Map() };
 const PRIORITY = -160;
 
 /** nft refuses a set whose ranges overlap. */
-const OUTERMOST_RANGES = NON_PUBLIC_RANGES.filter((range) => {
-  const { address = '', prefix = 0, family } = parseNetwork(range) ?? {};
-  const wider = NON_PUBLIC_RANGES.filter((other) => {
-    const parsed = parseNetwork(other);
-    return parsed !== null && parsed.family === family && parsed.prefix < prefix;
-  });
-  return !networks(wider).check(address, family);
-});
+const OUTERMOST_RANGES = outermost(NON_PUBLIC_RANGES);
 
 const chainOf = (kind: 'tenant' | 'rules', tenant: string): string =>
   `${kind}_${hash('sha256', tenant).slice(0, 24)}`;

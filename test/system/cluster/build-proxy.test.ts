@@ -78,8 +78,9 @@ testOnLoopback('a build reaches only public addresses and registries', options, 
   const expected = [`${LISTED} listed`, `${PUBLIC} git`, `${PUBLIC} public`, `${PUBLIC} redirect`];
   assert.deepEqual([...reached].sort(), expected);
   assert.match(String((await node.post('/functions/f/invoke', {})).json), /^(?:failed|403)$/);
-  for (const refused of [`${PRIVATE}:80`, `${PRIVATE}:443`, `${LISTED}:81`, new URL(node.rest).host])
+  for (const refused of [`${PRIVATE}:80`, `${PRIVATE}:443`, `${LISTED}:81`])
     assert.match(stderr, new RegExp(`--allow-registry\\s+${refused}\\b`));
+  assert.ok(stderr.includes(`${new URL(node.rest).host} is the cluster's API: keep it closed`), stderr);
   assert.doesNotMatch((await node.get('/healthz')).json.troubles.join(), /--build-network/);
 
   assert.match((await deploy('2.0.0')).stderr, /--build-network\s+host/);

@@ -48,7 +48,7 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: TenantAnswer, ...masterErrors(404, 409) },
     handler: async ({ params, body }) => {
       const { weight = 1, limits, retention, network } = body;
-      return presentTenant(
+      const tenant = presentTenant(
         unwrap(
           await backend.putTenant(params.name, {
             weight,
@@ -58,6 +58,8 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
           }),
         ),
       );
+      const warnings = network ? await backend.ruleWarnings(network) : [];
+      return { ...tenant, ...(warnings.length > 0 && { warnings }) };
     },
   });
 

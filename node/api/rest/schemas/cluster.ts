@@ -51,8 +51,8 @@ export const WorkerList = documented('WorkerList', {
 
 const { load1, profilers, troubles, modelVersion: _, ...machineProperties } = machine;
 const { role, host, alive, drained, runs, lag } = MemberView.properties;
-/** The hash of a member's API token is not exposed. */
-const { apiToken: __, ...memberProperties } = Member.properties;
+/** The hash of a member's API token is not exposed, nor are the other addresses of its machine. */
+const { apiToken: __, machine: _addresses, ...memberProperties } = Member.properties;
 
 const Domain = { ...jsonOf(DomainView), title: 'Domain' };
 
@@ -113,7 +113,7 @@ function presentWorker(view: MemberView, within: string | null): WorkerJson {
     labels: [],
     modelVersion: null,
   };
-  const { apiToken: __, ...known } = member;
+  const { apiToken: __, machine: _addresses, ...known } = member;
   const total = (ways: (domain: DomainView) => number) =>
     capacity === null ? null : domains.reduce((sum, domain) => sum + ways(domain), 0);
   return {

@@ -57,6 +57,11 @@ const TenantJson = named('Tenant', {
   ),
   way_seconds: decimal('Total cache usage, in ways times seconds.'),
   way_seconds_today: decimal('Way-seconds used today (UTC), including current allocations.'),
+  warnings: Type.Optional(
+    Type.Array(Type.String(), {
+      description: 'What the network rules give away. Only in the response to a request that sets them.',
+    }),
+  ),
 });
 export type TenantJson = Static<typeof TenantJson>;
 

@@ -23,6 +23,7 @@ export function accessBackend(deps: BackendDependencies, access: MasterAccess): 
 
     tenants: () => deps.master()?.tenants.list() ?? [],
     putTenant: (name, wanted) => access.run((master) => master.tenants.put(name, wanted)),
+    ruleWarnings: (rules) => deps.ruleWarnings(rules),
     deleteTenant: (name) => access.runAndPropagate((master) => master.tenants.delete(name)),
   };
 }

@@ -46,6 +46,7 @@ export interface BackendDependencies extends ClusterViewDependencies, Pick<Backu
   readonly invoker: DirectInvocations;
   readonly host: ModelHost;
   readonly authenticator: Pick<TokenAuthenticator, 'bearer' | 'accessKey' | 'nodePrincipal'>;
+  readonly ruleWarnings: (rules: readonly string[]) => Promise<string[]>;
   readonly isRemoved: () => boolean;
   readonly removalAdvice?: () => string;
   /** Upper bound on how far the local state lags behind the committed log, or null if that is unknown. */

@@ -4,10 +4,11 @@ import type { LookupAddress } from 'node:dns';
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import { LRUCache } from 'lru-cache';
 import { Mutex } from '../../../base/lib/mutex.ts';
-import { formatHostPort } from '../../../base/net/addresses.ts';
+import { overlapsWith } from '../../../base/net/address-ranges.ts';
 import { type DialRules, networks } from '../../../base/net/dial-rules.ts';
+import type { ClusterMachines } from '../../../base/net/exposure.ts';
 import type { HttpRoute } from '../../../base/net/http-client.ts';
-import { endpointOf, RegistryPolicy, registryRefusal } from '../../../base/net/registry-policy.ts';
+import { endpointOf, RegistryPolicy } from '../../../base/net/registry-policy.ts';
 import {
   authorizationFor,
   connectToUpstream,
@@ -29,6 +30,10 @@ export interface DialerDependencies {
   readonly rules: DialRules;
   /** The addresses of this machine's interfaces. */
   readonly ownAddresses: readonly string[];
+  readonly machines: Pick<ClusterMachines, 'apis'> & {
+    /** The current addresses and ranges of all members. */
+    ranges(): Promise<readonly string[]>;
+  };
   readonly lookup: (host: string) => Promise<readonly LookupAddress[]>;
 }
 
@@ -54,7 +59,7 @@ export class Dialer {
   constructor({ registries, upstream }: BuildRoutes, dependencies: DialerDependencies) {
     this.#upstream = upstream;
     this.#deps = dependencies;
-    this.#policy = new RegistryPolicy(registries, dependencies.rules);
+    this.#policy = new RegistryPolicy(registries, dependencies.rules, dependencies.machines);
     this.#own = networks([...THIS_MACHINE, ...dependencies.ownAddresses]);
   }
 
@@ -72,15 +77,13 @@ export class Dialer {
       this.#lookups.delete(endpoint.host);
       throw error;
     });
-    const permitted = found.filter(({ address }) => this.#permits(url, address));
+    const isMember = overlapsWith(await this.#deps.machines.ranges());
+    const permitted = found.filter(({ address }) => this.#permits(url, address, isMember(address)));
     // The operator's proxy may choose any of the addresses, so with a proxy all addresses must be permitted.
     if (upstream === null ? permitted.length > 0 : permitted.length === found.length)
       return upstream ?? permitted;
-    if (found.some(({ address }) => this.#deps.rules.permitsRegistry(address)))
-      throw new Refusal(registryRefusal(endpoint));
-    throw new Refusal(
-      `${formatHostPort(endpoint)} is a link-local, multicast or cloud metadata address: if a registry is there, start the nodes with --allow-dial and its address`,
-    );
+    const refused = found.filter((each) => !permitted.includes(each)).map(({ address }) => address);
+    throw new Refusal(this.#policy.refusalOf(endpoint, refused));
   }
 
   /** Opens a byte stream to the URL's host and port. The stream stays open until the signal aborts. */
@@ -106,11 +109,12 @@ export class Dialer {
 
   /**
    * Whether the build may connect to `address`. The REST API trusts local connections from the daemon's user, so even
-   * --allow-dial does not let a build reach the node's own machine.
+   * --allow-dial does not let a build reach the node's own machine. Other members count as private addresses.
    */
-  #permits(url: URL, address: string): boolean {
+  #permits(url: URL, address: string, isMember: boolean): boolean {
     const isOwn = this.#own.check(address, isIP(address) === 4 ? 'ipv4' : 'ipv6');
-    if (isOwn && !this.#policy.lists(endpointOf(url))) return false;
+    const needsListing = isOwn || (isMember && !this.#deps.rules.exempts(address));
+    if (needsListing && !this.#policy.lists(endpointOf(url))) return false;
     return this.#policy.rulesFor(url).permitsOutside(address);
   }
 

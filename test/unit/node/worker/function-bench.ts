@@ -51,6 +51,7 @@ export async function functionBench(
       ensureBlob: (sha256) => blobs.has(sha256),
       shortage: () => null,
       predatesProxy: () => false,
+      machines: { hosts: () => [], apis: () => [] },
       revisionOf: () => 2,
       onOutput: () => undefined,
       guardLoopback: () => () => {},

@@ -351,6 +351,7 @@ export class FakeBackend implements RestBackend {
     this.put.set(name, wanted);
     return succeed(viewOf(name, wanted));
   };
+  ruleWarnings: RestBackend['ruleWarnings'] = async () => [];
   deleteTenant: RestBackend['deleteTenant'] = async (name) =>
     this.put.delete(name)
       ? succeed(undefined)

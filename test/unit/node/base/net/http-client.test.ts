@@ -5,6 +5,7 @@ import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { DialRules } from '../../../../../node/base/net/dial-rules.ts';
 import { postBy, sendRequest } from '../../../../../node/base/net/http-client.ts';
+import { ForbiddenHost } from '../../../../../node/base/net/permitted-lookup.ts';
 
 const LISTEN = '/ip4/127.0.0.1/tcp/8300';
 const LOOPBACK = ['127.0.0.0/8', '::1'];
@@ -124,4 +125,14 @@ test('a POST closes its connection without waiting for the response body', { tim
   );
   await endless.post('127.0.0.1');
   await closed.promise;
+});
+
+test('the refusal of a metadata service, also by name, does not advise allowing it', () => {
+  for (const { message } of [
+    new ForbiddenHost('169.254.169.254'),
+    new ForbiddenHost('a.test', ['fd00:ec2::254']),
+  ]) {
+    assert.match(message, /cloud credentials/);
+    assert.doesNotMatch(message, /--allow/);
+  }
 });

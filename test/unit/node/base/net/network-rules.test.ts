@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { canonicalAddress, parseNetworkRule } from '../../../../../node/base/net/network-rules.ts';
+import { canonicalAddress } from '../../../../../node/base/net/address-ranges.ts';
+import { parseNetworkRule } from '../../../../../node/base/net/network-rules.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { cases } from '../../../../support/thorough.ts';
 

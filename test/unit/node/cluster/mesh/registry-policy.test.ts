@@ -2,9 +2,10 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { DialRules } from '../../../../../node/base/net/dial-rules.ts';
 import { parseRegistry, RegistryPolicy } from '../../../../../node/base/net/registry-policy.ts';
+import { NO_MACHINES } from '../../../../support/builders/machines.ts';
 
 const permits = (registries: string[], url: string, address: string, allowed: string[] = []): boolean =>
-  new RegistryPolicy(registries, new DialRules({ listen: ['/ip4/0.0.0.0/tcp/1'], allowed }))
+  new RegistryPolicy(registries, new DialRules({ listen: ['/ip4/0.0.0.0/tcp/1'], allowed }), NO_MACHINES)
     .rulesFor(new URL(url))
     .permitsOutside(address);
 

@@ -1,4 +1,5 @@
 /** Tests the build proxy against mocks of an operator's proxy. The mocks respond directly and connect to nothing. */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer as createHttpServer, type IncomingMessage, request } from 'node:http';
@@ -11,6 +12,7 @@ import { Dialer } from '../../../../../node/code/environments/proxy/dialer.ts';
 import { PROBLEMS_PATH } from '../../../../../node/code/environments/proxy/relay-address.ts';
 import { BuildProxy, MAX_CONNECTIONS } from '../../../../../node/code/environments/proxy/server.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
+import { NO_MACHINES } from '../../../../support/builders/machines.ts';
 
 /**
  * Starts a build proxy that uses `upstream`, and returns a client function. The client returns the response status and
@@ -22,7 +24,12 @@ async function behind(t: TestContext, scheme: string, upstream: Server) {
   const proxy = new BuildProxy(
     new Dialer(
       { registries: [], upstream: { http: url, https: url, noProxy: '' } },
-      { rules: new DialRules({ listen: [], allowed: [] }), ownAddresses: [], lookup: () => Promise.reject() },
+      {
+        rules: new DialRules({ listen: [], allowed: [] }),
+        ownAddresses: [],
+        machines: NO_MACHINES,
+        lookup: () => Promise.reject(),
+      },
     ),
   );
   const socketPath = join(directoryWith(t), 'proxy');

@@ -1,4 +1,5 @@
 /** An image store with a real cache and a mock registry. */
+
 import assert from 'node:assert/strict';
 import {
   existsSync,
@@ -28,6 +29,7 @@ import type { BlobRef } from '../../../../../protocols/schema/files.ts';
 import { parseImageReference } from '../../../../../protocols/schema/oci-image.ts';
 import type { Outcome } from '../../../../../protocols/schema/outcome.ts';
 import type { RegistryCredentials } from '../../../../../protocols/schema/registry-login.ts';
+import { NO_MACHINES } from '../../../../support/builders/machines.ts';
 import { digestOf, MockRegistry } from '../../../../support/oci-images.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 
@@ -97,10 +99,10 @@ export async function storeFixture({
   const lookup = async (host: string) =>
     host.startsWith('inside') ? [{ address: '127.0.0.1', family: 4 }] : assert.fail('no such name');
   const network = {
-    policy: new RegistryPolicy(routes.registries, rules),
+    policy: new RegistryPolicy(routes.registries, rules, NO_MACHINES),
     connectByProxy: connectByProxy(
       routes.upstream,
-      () => new Dialer(routes, { rules, ownAddresses: [], lookup }),
+      () => new Dialer(routes, { rules, ownAddresses: [], machines: NO_MACHINES, lookup }),
     ),
   };
   async function open() {

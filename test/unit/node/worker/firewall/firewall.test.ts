@@ -23,7 +23,7 @@ function setUp({ rulesOfA = ['10.0.0.1'], members = [] as string[], lack = '' } 
   const firewall = new Firewall({
     policy: {
       rulesOf: (tenant) => (rules.has(tenant) ? [{ tenant, rules: rules.get(tenant) ?? [] }] : []),
-      memberHosts: () => members,
+      machines: { hosts: () => members, apis: () => [{ ranges: ['127.0.0.1'], port: 8200 }] },
     },
     machine: lack ? fail(lack) : succeed(machine),
     clock,
@@ -240,6 +240,18 @@ describe('host names', () => {
   });
 });
 
+test("the members' ranges reach the table without overlaps, and follow a change", async () => {
+  const members = ['203.0.113.9', '203.0.113.8/30'];
+  const { firewall, machine, start } = setUp({ members });
+  const lookup = mock.method(machine, 'lookup');
+  await start('a', 1);
+  assert.match(machine.rules, /ip daddr \{ 203\.0\.113\.8\/30 \} goto refuse/);
+  members.push('2001:db8::/120');
+  await firewall.review();
+  assert.match(machine.rules, /ip6 daddr \{ 2001:db8::\/120 \} goto refuse/);
+  assert.equal(lookup.mock.callCount(), 0);
+});
+
 describe('the log of refusals', () => {
   test('only the refused process gets the line, with the command that allows it', async () => {
     const { logged, start, refuse } = setUp();
@@ -247,6 +259,21 @@ describe('the log of refusals', () => {
     for (const uid of [2, 3, 4]) refuse(uid, 80);
     assert.equal(logged.length, 1);
     assert.match(logged.join(), /^2 .*tenants set b --network '?\+10\.0\.0\.9:80/);
+  });
+
+  test('the API and metadata services get no such command, but what they would give away', async () => {
+    const { logged, start, refuse } = setUp();
+    await start('a', 1);
+    refuse(1, 80, '169.254.169.254');
+    refuse(1, 80, 'fd00:ec2::254');
+    refuse(1, 8200, '127.0.0.1');
+    assert.deepEqual(
+      logged.map((line) => /cloud credentials|control the cluster/.exec(line)?.[0]),
+      ['cloud credentials', 'cloud credentials', 'control the cluster'],
+    );
+    assert.doesNotMatch(logged.join(), /tenants set/);
+    refuse(1, 5432, '127.0.0.1');
+    assert.match(logged.at(-1) ?? '', /tenants set/);
   });
 
   test('a process gets each destination once in a window, and only so many', async () => {

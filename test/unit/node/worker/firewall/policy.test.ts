@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { describeRefusal, judgeOf, levelOf, namesIn } from '../../../../../node/worker/firewall/policy.ts';
 
-const SURROUNDINGS = { resolvers: ['127.0.0.53'], members: ['203.0.113.9'] };
+const SURROUNDINGS = { resolvers: ['127.0.0.53'], members: ['203.0.113.9', '2001:db8:1::/120'] };
 const addressesOf = (name: string) => (name === 'db.internal' ? ['10.0.0.5', 'fd00::5'] : []);
 
 function refusing(lineage: Record<string, readonly string[]>, host: string, port: number): string[] {
@@ -35,7 +35,16 @@ test('a rule permits only its own addresses and port', () => {
 });
 
 test('public excludes loopback, private and link-local addresses, and the members', () => {
-  for (const host of ['127.0.0.2', '::1', '192.168.0.1', 'fd00::1', '169.254.0.1', 'fe80::1', '203.0.113.9'])
+  for (const host of [
+    '127.0.0.2',
+    '::1',
+    '192.168.0.1',
+    'fd00::1',
+    '169.254.0.1',
+    'fe80::1',
+    '203.0.113.9',
+    '2001:db8:1::ff',
+  ])
     assert.deepEqual(refusing({ a: ['public'] }, host, 80), ['a'], host);
 });
 
