@@ -3817,6 +3817,8 @@ export type Tenant = {
   way_seconds: number;
   /** Way-seconds used today (UTC), including current allocations. */
   way_seconds_today: number;
+  /** What the network rules give away. Only in the response to a request that sets them. */
+  warnings?: Array<string> | undefined;
 };
 
 export type TenantLimits = {
