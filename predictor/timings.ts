@@ -3,12 +3,14 @@
  * them, because work may vary by far more than the cache changes it. Pure.
  */
 import { mean, sum, sumOf } from '../protocols/schema/statistics.ts';
-import type { CacheGeometry, MeasuredCurve } from './types.ts';
+import { type CacheGeometry, type MeasuredCurve, seesCache } from './types.ts';
 
 /** The possible standard deviations of a log time, from 0.5 to 256 %. All are equally likely at first. */
 const NOISES = Array.from({ length: 19 }, (_, step) => 0.005 * 2 ** (step / 2));
 /** The relative error of a width's mean that does not average out over many times. */
 export const BIAS = 0.003;
+/** Noisier times could not show a change of a few per cent. */
+const MAX_STEADY_NOISE = 0.05;
 
 interface Width {
   readonly ways: number;
@@ -36,8 +38,27 @@ export const timingsOf = ({ points }: Pick<MeasuredCurve, 'points'>): Timings =>
 export const countOf = (timings: Timings): number => sumOf(timings, ({ count }) => count);
 
 /** The standard deviation of the log times within a width. NaN unless some width has two. */
-export const noiseOf = (timings: Timings): number =>
+const noiseOf = (timings: Timings): number =>
   Math.sqrt(sumOf(timings, ({ scatter }) => scatter) / (countOf(timings) - timings.length));
+
+export const isSteady = (timings: Timings): boolean => noiseOf(timings) <= MAX_STEADY_NOISE;
+
+/**
+ * Whether a curve consists of runs that cannot show a slowdown. A slowdown is relative to the time with the whole
+ * cache, so it needs that time and one with fewer ways. Runs also differ in their work, so their times must be steady.
+ */
+export function isFragment(curve: MeasuredCurve, geometry: CacheGeometry): boolean {
+  if (curve.origin !== 'run' || !seesCache(curve)) return false;
+  const timings = timingsOf(curve);
+  const hasWholeCache = timings.some(
+    ({ ways }) => ways * curve.wayBytes >= geometry.ways * geometry.wayBytes,
+  );
+  return !(hasWholeCache && timings.length > 1 && isSteady(timings));
+}
+
+/** Reduces each fragment to a duration. Its widest point would otherwise count as the whole cache. */
+export const withoutFragments = (known: readonly MeasuredCurve[], geometry: CacheGeometry): MeasuredCurve[] =>
+  known.map((curve) => (isFragment(curve, geometry) ? { ...curve, profiler: 'wallclock' } : curve));
 
 /** Returns the function that gives a curve's log likelihood, up to a constant. */
 export function likelihoodOf(timings: Timings): (slowdownAt: (ways: number) => number) => number {

@@ -8,7 +8,16 @@
 import { sumOf } from '../../protocols/schema/statistics.ts';
 import { quantileCurve } from '../choose-ways.ts';
 import { projected } from '../hierarchy/simulation.ts';
-import { BIAS, countOf, isTimedOn, likelihoodOf, normalized, type Timings, timingsOf } from '../timings.ts';
+import {
+  BIAS,
+  countOf,
+  isFragment,
+  isTimedOn,
+  likelihoodOf,
+  normalized,
+  type Timings,
+  timingsOf,
+} from '../timings.ts';
 import {
   type CacheGeometry,
   type Calibration,
@@ -83,8 +92,8 @@ export function predictOnMachine(
   const prediction = predictor.predict(expected, inputSize, geometry);
   if (prediction.mode === 'INOP') return prediction;
   const own = known.filter((curve) => curve.inputSize === inputSize);
-  const isTimed = own.some((curve) => isEnforced(curve, geometry)) && !own.some(isSimulated);
-  if (isTimed) return { ...prediction, calibration };
+  const isTimed = own.some((curve) => isEnforced(curve, geometry) && !isFragment(curve, geometry));
+  if (isTimed && !own.some(isSimulated)) return { ...prediction, calibration };
   const spread = Math.hypot(Math.log(aim) / CAUTION, MIN_SPREAD);
   return { ...prediction, quantiles: widened(prediction, spread, BIAS), calibration };
 }

@@ -15,6 +15,7 @@
  */
 
 import { probabilityAbove } from '../slowdown-tail.ts';
+import { isFragment, withoutFragments } from '../timings.ts';
 import {
   type CacheGeometry,
   type MeasuredCurve,
@@ -23,6 +24,7 @@ import {
   seesCache,
 } from '../types.ts';
 import { FEATURE_COUNT, FEATURE_VERSION, featuresOf, upgraded } from './features.ts';
+import type { KnownCurve } from './known-curve.ts';
 import { PlainNetworks } from './plain-network.ts';
 import { postprocess } from './postprocess.ts';
 import { chooseReferenceCurves, type ReferenceCurves } from './reference-curves.ts';
@@ -52,10 +54,11 @@ export class ModelPredictor {
     this.#networks = new PlainNetworks(weights);
   }
 
-  predict(known: readonly MeasuredCurve[], inputSize: number, geometry: CacheGeometry): Prediction {
+  predict(evidence: readonly MeasuredCurve[], inputSize: number, geometry: CacheGeometry): Prediction {
     if (!Number.isInteger(geometry.ways) || geometry.ways < 1 || !(geometry.wayBytes > 0))
       return NOTHING_KNOWN;
-    // Runs that were not restricted to their cache ways give a duration, but almost no information about the cache.
+    const known = withoutFragments(evidence, geometry);
+    // A run's duration alone says almost nothing about the cache.
     if (!known.some((curve) => isBenchmark(curve) || seesCache(curve))) return NOTHING_KNOWN;
     const references = chooseReferenceCurves(known, inputSize, geometry);
     if (references === null) return NOTHING_KNOWN;
@@ -64,7 +67,12 @@ export class ModelPredictor {
     const probabilities = features.rows === 0 ? new Float32Array() : this.#networks.probabilities(features);
     const { first } = references;
     const measured = first.inputSize === Math.max(1, inputSize) ? first : null;
-    const predicted = postprocess(probabilities, thresholds, measured);
+    const predicted = postprocess(
+      probabilities,
+      thresholds,
+      measured,
+      floorOf(evidence, inputSize, geometry),
+    );
     const mode = modeOf(known, inputSize, predicted);
     if (mode === 'INOP') return NOTHING_KNOWN;
     return {
@@ -74,6 +82,16 @@ export class ModelPredictor {
       isSimulated: first.isSimulated,
     };
   }
+}
+
+/** A fragment still gives a lower bound, because the whole cache is at least as fast as its widest point. */
+function floorOf(
+  evidence: readonly MeasuredCurve[],
+  inputSize: number,
+  geometry: CacheGeometry,
+): KnownCurve | null {
+  const own = evidence.filter((curve) => curve.inputSize === inputSize && isFragment(curve, geometry));
+  return chooseReferenceCurves(own, inputSize, geometry)?.first ?? null;
 }
 
 const isBenchmark = ({ origin = 'benchmark' }: MeasuredCurve): boolean => origin === 'benchmark';

@@ -11,14 +11,16 @@ const MIN_BINDING_WEIGHT = 0.5;
  * Returns the expected slowdown, its quantiles and its tail probabilities for each way count.
  * @param probabilities the probability of exceeding each threshold, with one row for each of 1..ways - 1 ways
  * @param measured the curve at the requested input size, or null if that size was not measured
+ * @param floor the least slowdown, which applies unless `measured` does
  */
 export function postprocess(
   probabilities: Float32Array,
   thresholds: readonly number[],
   measured: KnownCurve | null,
+  floor: KnownCurve | null = null,
 ): Pick<Prediction, 'slowdown' | 'quantiles' | 'tail'> {
-  const facts = measured?.seesCache && measured.weight >= MIN_BINDING_WEIGHT ? measured : null;
-  const tail = toTail(probabilities, thresholds, facts);
+  const facts = ifBinding(measured);
+  const tail = toTail(probabilities, thresholds, facts, ifBinding(floor));
   const all = tail.exceeds.length;
   const within = (slowdown: number, ways: number): number => {
     if (facts === null || ways === all) return slowdown;
@@ -35,22 +37,27 @@ export function postprocess(
   return { slowdown: curve((exceeds) => 1 + expectedAbove(thresholds, exceeds, 1)), quantiles, tail };
 }
 
+const ifBinding = (curve: KnownCurve | null): KnownCurve | null =>
+  curve?.seesCache && curve.weight >= MIN_BINDING_WEIGHT ? curve : null;
+
 function toTail(
   probabilities: Float32Array,
   thresholds: readonly number[],
   facts: KnownCurve | null,
+  floor: KnownCurve | null,
 ): SlowdownTail {
   const rows = probabilities.length / thresholds.length;
   const exceeds: number[][] = [];
   for (let row = 0; row < rows; row++) {
     const level = facts?.at(row + 1);
+    const low = level?.low ?? floor?.middleAt(row + 1);
     const bounded = facts !== null && row + 1 >= (facts.ways[0] ?? 1);
     let least = 1;
     const line = thresholds.map((threshold, column) => {
       const log = Math.log(threshold);
       let value = probabilities[row * thresholds.length + column] ?? 0;
       if (!Number.isFinite(value)) value = 1;
-      if (level !== undefined && level.low > log) value = 1;
+      if (low !== undefined && low > log) value = 1;
       else if (level !== undefined && bounded && level.high <= log) value = 0;
       // Enforce monotonicity: the probability cannot rise with more ways or with a higher threshold.
       least = Math.min(least, value, exceeds[row - 1]?.[column] ?? 1);

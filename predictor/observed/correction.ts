@@ -7,7 +7,7 @@ import { sumOf } from '../../protocols/schema/statistics.ts';
 import { postprocess } from '../model/postprocess.ts';
 import { normalFrom, randomFrom } from '../random.ts';
 import { quantileOf, type SlowdownTail } from '../slowdown-tail.ts';
-import { countOf, likelihoodOf, noiseOf, normalized, type Timings } from '../timings.ts';
+import { countOf, isSteady, likelihoodOf, normalized, type Timings } from '../timings.ts';
 import type { Prediction } from '../types.ts';
 
 /** The prior probability that the network is wrong. Without a target, it is believed until times refute it. */
@@ -20,8 +20,6 @@ const LOSS = { least: 0.05, most: 3 };
 const POWER = { least: 0.25, most: 4 };
 /** Conflict misses continue until the cache is this many times the footprint. */
 const HEADROOM = 1.25;
-/** Noisier times could not show a change of a few per cent, so a probe would only add risk. */
-const MAX_PROBED_NOISE = 0.05;
 
 const random = randomFrom(1);
 const normal = normalFrom(random);
@@ -56,8 +54,6 @@ function candidatesOf(
     ];
   });
 }
-
-export const isSteady = (timings: Timings): boolean => noiseOf(timings) <= MAX_PROBED_NOISE;
 
 export function corrected(prediction: Prediction, correction: Correction): Prediction {
   const { tail } = prediction;

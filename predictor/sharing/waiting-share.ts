@@ -1,5 +1,6 @@
 /** Estimates how much a function streams through memory. Pure. */
 import { chooseReferenceCurves } from '../model/reference-curves.ts';
+import { withoutFragments } from '../timings.ts';
 import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 
 /**
@@ -13,7 +14,7 @@ export function waitingShare(
   inputSize: number,
   geometry: CacheGeometry,
 ): number {
-  const first = chooseReferenceCurves(known, inputSize, geometry)?.first;
+  const first = chooseReferenceCurves(withoutFragments(known, geometry), inputSize, geometry)?.first;
   if (first === undefined || !first.seesCache) return 0;
   const ways = (geometry.ways * first.inputSize) / Math.max(1, inputSize);
   return 1 - Math.exp(first.end - first.middleAt(ways));

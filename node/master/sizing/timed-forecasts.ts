@@ -1,6 +1,6 @@
 /** Corrects an observed forecast by the times of runs and calls. The result is cached while those stay the same. */
-import { corrected, isSteady } from '../../../predictor/observed/correction.ts';
-import { countOf, isTimedOn, timingsOf } from '../../../predictor/timings.ts';
+import { corrected } from '../../../predictor/observed/correction.ts';
+import { countOf, isSteady, isTimedOn, timingsOf } from '../../../predictor/timings.ts';
 import type { CacheGeometry, MeasuredCurve, Prediction } from '../../../predictor/types.ts';
 import type { Expected } from './call-curve.ts';
 import type { Observed } from './observed-forecasts.ts';

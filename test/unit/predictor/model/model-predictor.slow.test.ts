@@ -112,6 +112,10 @@ describe('the shipped model', () => {
   test('the bundled model predicts without a benchmark only if the runs show that little cache is enough', () => {
     const runs = (missCost: number): MeasuredCurve => ({
       ...curveOf(50_000, bytesAt, [1, 2, 16], missCost),
+      points: [1, 2, 16].map((ways) => ({
+        ways,
+        seconds: Array(2).fill(timeOf(bytesAt(50_000), ways, GEOMETRY, missCost)),
+      })),
       profiler: 'resctrl',
       origin: 'run',
     });
