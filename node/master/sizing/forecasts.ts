@@ -40,9 +40,9 @@ const FORECAST_TTL_MS = 500;
 /** Below this number of timings, each new timing can change the forecast, and so invalidates the cached forecast. */
 const FEW_TIMES = 16;
 
-/** A benchmark of one width gives only a duration. The predictor decides what the times of runs show. */
-const informsOfCache = (curve: MeasuredCurve): boolean =>
-  seesCache(curve) && (curve.origin === 'run' || curve.points.length > 1);
+/** A benchmark of one among several widths gives only a duration. The predictor decides what the times of runs show. */
+const informsOfCache = (curve: MeasuredCurve, cache: CacheGeometry): boolean =>
+  seesCache(curve) && (curve.origin === 'run' || curve.points.length > 1 || cache.ways === 1);
 
 /** A task's measurements, and the model's prediction for one input size. */
 interface Forecast {
@@ -176,7 +176,7 @@ export class Forecasts {
         const predict = (curves: Evidence['curves']) =>
           predictor.predict(curves, inputSize, geometryOf(cache));
         const prediction = predict(evidence.curves);
-        const cacheAwareCurves = evidence.curves.filter(informsOfCache);
+        const cacheAwareCurves = evidence.curves.filter((curve) => informsOfCache(curve, cache));
         if (cacheAwareCurves.length === 0) return { evidence, prediction, cacheAware: null, expected: null };
         const cacheAware =
           cacheAwareCurves.length === evidence.curves.length ? prediction : predict(cacheAwareCurves);
