@@ -19,6 +19,7 @@ import { writeTar } from '../../bundle/write-tar.ts';
 import { DependencyError } from '../../manifests/inputs.ts';
 import { belongsToSite, mayGuardSite, prefixOf } from '../../runtimes/static/public-paths.ts';
 import { type BuildJob, type CommandRequest, type InstallerSettings, SETTINGS_FILES } from '../job.ts';
+import { allowDependencies, copyShrinkwraps } from '../npm/earlier-defaults.ts';
 import { Workspace } from '../workspace.ts';
 import { installNodePackages } from './node-packages.ts';
 import { installPythonPackages } from './python-packages.ts';
@@ -37,6 +38,8 @@ export async function runBuildCommand(
   copySource(realpathSync(job.codeDirectory), tree);
   const workspace = new Workspace(job, settings, '.');
   const shell = new Shell(command, workspace);
+  allowDependencies(job, tree);
+  copyShrinkwraps(job, tree);
   keepGemsInTree(tree);
   const keep = installPythonPackages(job, command, shell);
   const prune = await installNodePackages(command, shell, workspace);

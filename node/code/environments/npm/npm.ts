@@ -14,6 +14,7 @@ import {
 import type { Installer } from '../workspace.ts';
 import { CommandFailure, type Workspace, warn, warnAboutChanges } from '../workspace.ts';
 import type { NpmDeclaration } from './declaration.ts';
+import { allowDependencies } from './earlier-defaults.ts';
 import { dependenciesOf, SECTIONS } from './package-json.ts';
 
 export const QUIET = ['--no-audit', '--no-fund', '--no-update-notifier', '--no-progress'];
@@ -62,6 +63,7 @@ export function npmDriver(declaration: NpmDeclaration, workspace: Workspace): Dr
   );
   const text = source === undefined ? '' : readFileSync(inProject(source), 'utf8');
   if (source === 'npm-shrinkwrap.json') renameSync(inProject(source), lockFile);
+  allowDependencies(workspace.job, workspace.project);
 
   /** npm would choose the newest version for a tag whose locked package has no URL, or that of another registry. */
   const keepLockedTags = (given: Table): void => {
