@@ -98,7 +98,8 @@ export function launch(args) {
   if (node === null) {
     complain(
       `found Node ${process.versions.node}, but Node ${NEEDED_MAJOR} or newer is required and the bundled ` +
-        'copy is missing; install Node 24, or reinstall fsched without --omit=optional.',
+        'copy is missing; install Node 24, or reinstall fsched without --omit=optional ' +
+        '(from Git, with --allow-scripts=node,classic-level).',
     );
     return;
   }

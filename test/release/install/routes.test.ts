@@ -3,9 +3,11 @@
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import {
   chmodSync,
   cpSync,
+  createReadStream,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -15,10 +17,13 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { VERSION } from '../../../node/base/lib/version.ts';
+import { NPM_RELEASES, pathWithNpm } from '../../support/npm-releases.ts';
 import { ROOT } from '../compat/checkout.ts';
 import { run, runMainJob } from './main-job.ts';
 
@@ -66,6 +71,10 @@ async function commitWorkingTree(): Promise<void> {
     await run(repository, [...git, ...words]);
 }
 
+const commandIn = (page: string, pattern: RegExp): string =>
+  pattern.exec(readFileSync(join(ROOT, 'docs', page), 'utf8'))?.[1] ??
+  assert.fail(`${page} lacks ${pattern}`);
+
 const TYPED_CLIENT = `import { createFschedClient } from 'fsched/client';
 const client = createFschedClient({ url: '' });
 export const total: number | undefined = (await client.GET('/tasks')).data?.total;
@@ -104,6 +113,36 @@ describe('install routes', { concurrency: 2 }, () => {
       await runMainJob([join(prefix, 'bin/fsched')], project);
     });
   }
+
+  for (const version of NPM_RELEASES)
+    test(`the manual's commands install with npm ${version}`, async (t) => {
+      const project = makeProject(`with-npm-${version}`);
+      const PATH = await pathWithNpm(version, project);
+      const server = createServer((_, response) => createReadStream(tarball).pipe(response));
+      await once(server.listen(0, '127.0.0.1'), 'listening');
+      t.after(() => void server.close());
+      const PACKAGE = `http://127.0.0.1:${(server.address() as AddressInfo).port}/fsched.tgz`;
+      const commands = [
+        commandIn('deploy/ci.md', /run: (npm install .*)/),
+        commandIn('start/installation.md', /`(npm install [^`]*\.tgz)`/).replace(/\S+$/, tarball),
+        // The other tests cover Git with the machine's npm. This route takes minutes, so only the newest repeats it.
+        ...(version === NPM_RELEASES.at(-1)
+          ? [
+              commandIn('start/installation.md', /`(npm install [^`]*URL)`/).replace(
+                'URL',
+                `file://${repository}`,
+              ),
+            ]
+          : []),
+      ];
+      for (const [index, command] of commands.entries()) {
+        const prefix = join(project, `prefix-${index}`);
+        const variables = { PATH, PACKAGE, npm_config_prefix: prefix, npm_config_prefer_offline: 'true' };
+        await run(project, ['sh', '-c', command], variables);
+        // The machine's Node may be too old, and then the installed one has to work.
+        assert.equal(await run(project, [join(prefix, 'bin/fsched'), '--version']), VERSION, command);
+      }
+    });
 
   const skip = spawnSync('dpkg-deb', ['--version']).status !== 0 && 'needs dpkg-deb';
   test('fsched installs from the Debian package', { skip }, async () => {

@@ -23,7 +23,7 @@ interface Step {
 
 /** The built bundle takes the place of the package, whose installation `test:install` checks. */
 const PRELUDE = `
-npm() { [ "$*" = "install --global $TEST_BUNDLE" ]; }
+npm() { [ "$*" = "install --global --allow-remote=root $TEST_BUNDLE" ]; }
 fsched() { "$TEST_NODE" "$TEST_BUNDLE" "$@"; }
 `;
 
