@@ -2464,6 +2464,8 @@ export type ProjectDeployment = {
       /** Time without calls until an instance stops. */
       idle_timeout_seconds?: number | undefined;
     } | undefined;
+    /** answered: a deploy chose this start without flags, and it has answered. temporary: a flag has replaced such a start, to which the next deploy without flags returns. Absent otherwise. */
+    start_status?: "answered" | "temporary" | undefined;
     /** Version of the function, as used in NAME@VERSION. */
     version: number;
     /** False if the newest version already had this code and these settings. */
@@ -3741,6 +3743,8 @@ export type Task = {
     /** Time without calls until an instance stops. */
     idle_timeout_seconds?: number | undefined;
   } | undefined;
+  /** answered: a deploy chose this start without flags, and it has answered. temporary: a flag has replaced such a start, to which the next deploy without flags returns. Absent otherwise. */
+  start_status?: "answered" | "temporary" | undefined;
   /** Version of the function, as used in NAME@VERSION. */
   version: number;
 };
