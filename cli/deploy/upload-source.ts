@@ -9,6 +9,7 @@ import { CONFIG_FILE, type FunctionConfig } from '../../protocols/schema/functio
 import { type FailureReason, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { type ApiClient, ApiFailure } from '../api-client.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
+import { firstTasks } from '../lookup.ts';
 import { throughElections, uploadFile } from '../upload.ts';
 import type { Report } from './await-deployment.ts';
 import { uploadCode } from './bundle.ts';
@@ -89,7 +90,7 @@ export async function uploadSource(
       throw error;
     });
   if (dockerfile !== undefined) return asImage();
-  const previous = await findPrevious(client, nameOf(path, settings));
+  const previous = await findPrevious(client, nameOf(path, settings), fields.keep_settings);
   const why = whyDockerfile(name, settings, previous);
   if (why !== null) return asImage(why);
   const installation = hasBuilder(process.env.PATH) ? '' : 'install docker, podman or buildah, and ';
@@ -155,9 +156,21 @@ export async function deployUpload(
   }
 }
 
-async function findPrevious(client: ApiClient, name: string): Promise<Previous | null> {
+/** Returns the newest version. Unless its settings are kept, a version with a temporary start is passed over. */
+async function findPrevious(
+  client: ApiClient,
+  name: string,
+  keepsSettings = false,
+): Promise<Previous | null> {
   try {
-    const task = await throughElections(() => client.get('/functions/{name}', { path: { name } }));
+    const newest = await throughElections(() => client.get('/functions/{name}', { path: { name } }));
+    const isPassedOver = newest.start_status === 'temporary' && !keepsSettings;
+    const { tasks = [newest] } = isPassedOver ? await firstTasks(client) : {};
+    const task =
+      tasks.find(
+        (each) =>
+          each.name === newest.name && each.tenant === newest.tenant && each.start_status !== 'temporary',
+      ) ?? newest;
     return {
       isImage: Boolean(task.deployment?.image),
       fileName: task.file_name,
@@ -234,7 +247,7 @@ async function uploadBuild(
   const warnings = await checkContext(path, file, builder);
   const fileName = archiveNameOf(relative(path, file));
   const name = nameOf(path, settings);
-  const previous = fields.keep_settings ? await findPrevious(client, name) : null;
+  const previous = fields.keep_settings ? await findPrevious(client, name, true) : null;
   const keepsMode = previous?.isImage && previous.mode !== 'server';
   const build = async (platform?: string): Promise<DeployRequest> => {
     report(`building ${basename(file)} with ${builder}${platform ? ` for ${platform}` : ''}`);

@@ -111,6 +111,13 @@ export const Task = Type.Object(
     version: Type.Optional(TaskVersion),
     deployment: Type.Optional(Deployment),
     settings: Type.Optional(FunctionSettings),
+    /** Needs the feature `answeredStarts`. */
+    startStatus: Type.Optional(
+      oneOf(['answered', 'temporary'], {
+        description:
+          'answered: a deploy chose this start without flags, and it has answered. temporary: a flag has replaced such a start, to which the next deploy without flags returns. Absent otherwise.',
+      }),
+    ),
     /**
      * Set while a deployment is still building or loading this version. The function's name does not resolve to this
      * version yet, and `version` is only the expected version number.

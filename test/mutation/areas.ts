@@ -339,12 +339,17 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
   },
   detection: {
-    sources: ['node/master/functions/detection/*.ts', 'node/code/runtimes/handler-evidence.ts'],
+    sources: [
+      'node/code/runtimes/handler-evidence.ts',
+      'node/master/functions/detection/*.ts',
+      'node/master/functions/start-status.ts',
+    ],
     moreTests: [
       'node/master/functions/derived-settings',
       'node/master/functions/detection/*',
       'node/master/functions/only-workers',
       'node/master/functions/release',
+      'node/master/functions/start-status',
       'node/master/functions/static-sites',
     ],
   },
@@ -390,8 +395,12 @@ export const AREAS: Readonly<Record<string, Area>> = {
     moreTests: ['cli/exec.slow', 'node/api/rest/{event-sources,exec,tenant-routes}'],
   },
   builds: {
-    sources: ['node/base/lib/shell-quote.ts', 'node/code/environments/command/!(toolchains).ts'],
-    moreTests: ['node/code/environments/build-steps.slow'],
+    sources: [
+      'node/base/lib/shell-quote.ts',
+      'node/code/environments/command/!(toolchains).ts',
+      'node/code/environments/npm/earlier-defaults.ts',
+    ],
+    moreTests: ['node/code/environments/build-steps.slow', 'node/code/environments/earlier-defaults'],
   },
   admission: {
     sources: [

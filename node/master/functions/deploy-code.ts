@@ -28,7 +28,7 @@ import type { Target } from './deploy-revision.ts';
 import type { Code, Derived, Guess, ListedCandidate } from './deploy-types.ts';
 import { candidatesOf, type Detection, detect } from './detection/detect.ts';
 import { guessOf, listCandidates } from './detection/explain.ts';
-import type { Earlier } from './detection/previous-start.ts';
+import type { Earlier, Previous } from './detection/previous-start.ts';
 import { SOURCE_BYTES } from './find-start.ts';
 import { type Inspection, inspectBundle } from './inspect-bundle.ts';
 import { inspectSource } from './inspect-source.ts';
@@ -90,8 +90,8 @@ interface CodeOptions {
   readonly revisionFor: RevisionFor;
   /** Whether the code is the result of the build command. */
   readonly isBuilt?: boolean;
-  /** Returns the version whose kind and entry point the function keeps. */
-  readonly previousOf?: (name: string) => Task | undefined;
+  /** Returns the function's newest version, and the newest one whose start is not temporary. */
+  readonly previousOf?: (name: string) => Readonly<Record<'newest' | 'lasting', Task | undefined>>;
 }
 
 interface Unpacked {
@@ -151,8 +151,9 @@ async function inspectFiles(
   if (mode !== undefined) return fail('"image_mode" needs an image: add --image, or remove it');
   const revision = revisionFor({ ...read.value, name });
   const stage = isBuilt ? 'built' : ignoresConfigFile ? 'stored' : 'source';
-  const task = stage === 'stored' ? undefined : previousOf?.(name);
-  const previous = task && { task, read: once(() => detectEarlier(task, deps)) };
+  const { newest, lasting } = (stage === 'stored' ? undefined : previousOf?.(name)) ?? {};
+  const readable = (task: Task): Previous => ({ task, read: once(() => detectEarlier(task, deps)) });
+  const previous = newest && { ...readable(newest), lasting: lasting && readable(lasting) };
   const detected = await detect(files, read.value, { revision, overrides, stage, previous });
   return detected.ok
     ? inspectDetected(bundle, detected.value, { ignoresConfigFile, revision, isBuilt })
@@ -164,8 +165,8 @@ function once<T>(make: () => Promise<T>): () => Promise<T> {
   return () => (made ??= make());
 }
 
-/** No version records why it starts what it does, so its source is scanned again. Unreadable code yields nothing. */
-async function detectEarlier(task: Task, deps: CodeDependencies): Promise<Earlier> {
+/** No version records its candidates, so its source is scanned again. Unreadable code yields nothing. */
+export async function detectEarlier(task: Task, deps: CodeDependencies): Promise<Earlier> {
   const earlier = await readCode({ ...task, ...task.deployment?.built?.source }, deps, async (directory) => {
     const files = await openBundleFiles(directory);
     const overrides = { environment: configOf(task).environment ?? {} };

@@ -26,13 +26,18 @@ export interface ProbeStepDependencies extends VerificationDependencies {
 }
 type Prober = VerificationDependencies & Required<Pick<ProbeStepDependencies, 'probe'>>;
 
-/** `status` is null if the version is a handler, or could not be asked. */
-type Previous = { readonly answers: boolean; readonly status: number | null };
+interface Previous {
+  readonly answers: boolean;
+  /** Null if the version is a handler, or could not be asked. */
+  readonly status: number | null;
+  /** Whether it was seen to work: a handler has loaded, or a server has answered without a flaw. */
+  readonly isUsable: boolean;
+}
 /** Probes the new version once it has loaded. */
 export type FinishProbe = () => Promise<Answer<ProbeFindings>>;
 
-const SILENT: Previous = { answers: false, status: null };
-const UNASKED: Previous = { answers: true, status: null };
+const SILENT: Previous = { answers: false, status: null, isUsable: false };
+const UNASKED: Previous = { answers: true, status: null, isUsable: false };
 
 /**
  * Returns the guess of a web server. The command of an image that the CLI has built is one, unless --serve replaces it.
@@ -58,14 +63,15 @@ function startOf({ deployment }: Task): unknown {
 }
 
 /** A handler is only loaded, because a call could have side effects. When in doubt, a version counts as answering. */
-async function askPrevious(task: Task, deps: Prober): Promise<Previous> {
+export async function askPrevious(task: Task, deps: Prober): Promise<Previous> {
   const { load, probe, stopped: signal } = deps;
   if (!task.deployment?.handler || lacksWebProcess(task)) return SILENT;
   const loaded = await load(task.id, { signal });
   if (loaded.type === 'failed') return SILENT;
-  if (loaded.type !== 'loaded' || !isServer(task)) return UNASKED;
-  const { status, problem, wasSent } = await probe(task, signal);
-  return wasSent ? { answers: problem === null, status } : UNASKED;
+  if (loaded.type !== 'loaded') return UNASKED;
+  if (!isServer(task)) return { ...UNASKED, isUsable: true };
+  const { status, problem, wasSent, flaw } = await probe(task, signal);
+  return wasSent ? { answers: problem === null, status, isUsable: problem === null && !flaw } : UNASKED;
 }
 
 /**
@@ -105,6 +111,7 @@ export async function beginProbe(
     return succeed({
       status,
       answered: problem === null,
+      isUsable: complaint === undefined,
       warning: hasReport ? report + describeCandidates(candidates) : null,
       candidates,
     });

@@ -56,6 +56,7 @@ import { hiddenFiles } from './hidden-files.ts';
 import { aliasesOfRollback } from './pinned-aliases.ts';
 import type { ReleaseService, ReleaseServiceDependencies } from './release-service.ts';
 import type { SandboxSurvey } from './sandbox-survey.ts';
+import { standingOf, TEMPORARY_START, withStartStatus } from './start-status.ts';
 import { withAdvice } from './unused-builds.ts';
 
 /** The maximum number of times that a request is prepared while other deployments keep changing the function. */
@@ -218,6 +219,7 @@ export class DeployService {
     const base = baseOf(request, task.name, stateStore);
     const repeats = base && this.#deps.unanswered?.has(base.id);
     const guess = guessedServer(task, { guess: result.value.guess, ...(newImage && { newImage }) }, repeats);
+    const standing = await standingOf(task, pending, this.#deps);
     const finishProbe = guess && (await this.#beginProbe(task, guess, pending));
     const reportWaits: OnProgress = (progress) => {
       const awaitedRuns = awaitedRunsOf(task, stateStore);
@@ -236,9 +238,10 @@ export class DeployService {
       return withHeadline({ code: 'UNPROCESSABLE', message: verdict.value.warnings.join('\n') }, [stalePin]);
     if (verdict.value.verification === 'loaded')
       hints.push(...((await this.#deps.ephemeral?.portWarnings(task)) ?? []));
+    if (standing === 'temporary' && previous?.startStatus !== standing) hints.push(TEMPORARY_START);
     const kept = cleanup.move();
     return succeed({
-      task,
+      task: withStartStatus(task, standing, verdict.value),
       isNew: same === undefined,
       pending,
       build,

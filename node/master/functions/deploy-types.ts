@@ -105,6 +105,8 @@ export interface DeployPlan {
 export interface ProbeFindings {
   readonly status: number | null;
   readonly answered: boolean;
+  /** Whether visitors can use the answer. */
+  readonly isUsable: boolean;
   /** Null if there is nothing to report. The commit makes it the last of the warnings. */
   readonly warning: string | null;
   readonly candidates: readonly OfferedCandidate[];

@@ -16,6 +16,7 @@ import type { Code } from './deploy-types.ts';
 import type { Draft, DraftDependencies, Sketch } from './draft-types.ts';
 import { admitChoice, withoutStalePin } from './runtime-choice.ts';
 import { layerWarnings } from './sandbox-warnings.ts';
+import { lastingVersion } from './start-status.ts';
 
 /** Completes a draft with the result of its build command, in which the handler or server is then found. */
 export async function withBuiltCode(
@@ -82,7 +83,10 @@ export async function sketchCode(
     {
       ...options,
       isBuilt: built !== undefined,
-      previousOf: (name) => deps.stateStore.taskNamed(name, tenant),
+      previousOf: (name) => {
+        const newest = deps.stateStore.taskNamed(name, tenant);
+        return { newest, lasting: newest && lastingVersion(newest, deps.stateStore) };
+      },
     },
     deps,
   );

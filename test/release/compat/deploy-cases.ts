@@ -13,6 +13,8 @@ export interface DeployCase {
   /** The project file to deploy. @default the directory */
   readonly project?: string;
   readonly flags?: readonly string[];
+  /** The flags of a deploy that replaces the function's start just before the command is repeated. */
+  readonly interlude?: readonly string[];
   /** The flags of an update that follows the deploy. */
   readonly update?: readonly string[];
   /** The answer on each release that the case is deployed on, and for a new function if it differs from the last. */
@@ -137,6 +139,15 @@ export const DEPLOY_CASES: Readonly<Record<string, DeployCase>> = {
   },
   'handler-and-script': besideStartScript('exports.handler = async () => 7;'),
   'unusual-and-script': besideStartScript('exports.orderHandler = async (event, context) => 7;'),
+  'after-maintenance': {
+    files: {
+      'package.json': '{"scripts": {"start": "node server.js"}}',
+      'server.js': `require('http').createServer((_, response) => response.end('7')).listen(process.env.PORT, '127.0.0.1');`,
+      'maintenance/index.html': 'back soon',
+    },
+    interlude: ['--static', 'maintenance'],
+    answers: { '0.5.0': '7' },
+  },
   'failing-build': {
     ...fromRevision3(FAILING_BUILD),
     answers: { '0.3.0': 'null', '0.5.0': 'null', new: '"production"' },

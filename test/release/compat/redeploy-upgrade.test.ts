@@ -19,7 +19,8 @@ const PROGRAMS = {
 
 /** Deploys the cases that have an answer in `column`, and compares it. */
 async function deployAll(t: TestContext, user: FunctionUser, column: Release | 'new', phase: string) {
-  for (const [name, { files, project, flags = [], update, answers }] of Object.entries(DEPLOY_CASES)) {
+  for (const [name, each] of Object.entries(DEPLOY_CASES)) {
+    const { files, project, flags = [], interlude, update, answers } = each;
     const expected =
       column === 'new' && answers.new === undefined ? Object.values(answers).at(-1) : answers[column];
     if (expected === undefined) continue;
@@ -31,6 +32,11 @@ async function deployAll(t: TestContext, user: FunctionUser, column: Release | '
       }
       const command = ['deploy', join(name, project ?? ''), ...flags];
       if (expected === REFUSED) return assert.notEqual((await user.run(...command)).exitCode, 0);
+      if (interlude) {
+        // After the upgrade, the interlude directly follows a version of the release.
+        if ((await user.node.get(`/functions/${name}`)).status === 404) await user.ok(...command);
+        await user.ok(...command, ...interlude);
+      }
       await user.ok(...command);
       if (update) await user.ok('update', name, ...update);
       const answer = flags.includes('--entry')

@@ -59,6 +59,13 @@ test('a directory with a Dockerfile', { skip }, async (t) => {
     assert.equal(await invoke(), '[1,2,3]');
   });
 
+  await t.test('is built again after a maintenance page', async () => {
+    user.write({ 'paused/Dockerfile': dockerfile(7), 'paused/maintenance/index.html': 'back soon' });
+    copyFileSync(at('app/server'), at('paused/server'));
+    for (const flags of [[], ['--static', 'maintenance'], []]) await user.ok('deploy', 'paused', ...flags);
+    assert.match(await user.ok('invoke', 'paused', '{}'), /\[7,/);
+  });
+
   await t.test('is built whatever characters its path, its name and TMPDIR have', async () => {
     user.write({ 'a, "b"/c,d': dockerfile(1), 't:m,p/keep': '' });
     copyFileSync(at('app/server'), at('a, "b"/server'));

@@ -41,6 +41,22 @@ test('a detected server', async (t) => {
     assert.equal(version, 3);
     assert.equal((await getPath(url, '/')).status, 200);
   });
+
+  await t.test('returns after a maintenance page and a restart of the node', async () => {
+    const plain = ['deploy', 'shop', '--name', 'plain', '--url', 'public'];
+    const page = async (...flags: string[]) =>
+      (await getPath((await user.json(...plain, ...flags)).function_url, '/')).text;
+    user.write({ 'shop/maintenance/index.html': 'back soon' });
+    assert.equal(await page('--env', 'DATABASE=1'), 'ok');
+    assert.equal(await page('--static', 'maintenance'), 'back soon');
+    await cluster.first.kill('SIGTERM');
+    await cluster.first.start();
+    await cluster.master();
+    const { stdout } = await user.run(...plain, '--dry-run');
+    assert.match(stdout, /^\* 1\. server: --serve 'npm start'/m);
+    assert.match(stdout, /no longer starts --static maintenance/);
+    assert.equal(await page('--env', 'DATABASE=1'), 'ok');
+  });
 });
 
 test('a server whose front page lacks a script says so last', async () => {

@@ -91,6 +91,11 @@ export const DeployAnswer = documented('Deployment', {
   examples: [deploymentExample],
 });
 
+const presentProbe = ({ isUsable: _, candidates, ...probe }: NonNullable<Deployed['probe']>) => ({
+  ...probe,
+  candidates: [...candidates],
+});
+
 export function presentDeployment(
   { task, isNew, build, commandRuns, carryOver, verification, probe, dropped, warnings }: Deployed,
   functionUrlOf: (task: Task) => string | null | undefined,
@@ -101,7 +106,7 @@ export function presentDeployment(
     created: isNew,
     build,
     verification,
-    ...(probe && { probe: { ...probe, candidates: [...probe.candidates] } }),
+    ...(probe && { probe: presentProbe(probe) }),
     dropped: [...dropped],
     warnings: [...warnings],
     ...presentCommandRuns(commandRuns),

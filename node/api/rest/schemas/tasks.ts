@@ -86,6 +86,7 @@ const {
   deployment: _deployment,
   settings: _settings,
   secretsFrom: _secretsFrom,
+  startStatus,
   staged: _staged,
   lambda: _lambda,
   ...shownProperties
@@ -110,6 +111,7 @@ const Task = named('Task', {
     ),
   ),
   ...FunctionFields.properties,
+  start_status: Type.Optional(jsonOf(startStatus)),
   version: integer('Version of the function, as used in NAME@VERSION.'),
 });
 export type TaskJson = Static<typeof Task>;

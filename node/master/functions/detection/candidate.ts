@@ -95,11 +95,11 @@ export function leadersOf(candidates: readonly Candidate[]): Candidate[] {
   return [first, ...others.filter(({ kind, evidence }) => kind === 'server' && evidence === first.evidence)];
 }
 
-export const buildCommandOf = ({ builds = [] }: Candidate): string =>
+export const buildCommandOf = ({ builds = [] }: Pick<Candidate, 'builds'>): string =>
   builds.map(({ command }) => command).join(' && ');
 
 /** The flags of `fsched deploy` that select a candidate, quoted for a shell. */
-export function flagsOf(candidate: Candidate): string {
+export function flagsOf(candidate: Pick<Candidate, 'settings' | 'flags' | 'builds'>): string {
   const { settings, flags = [] } = candidate;
   const build = buildCommandOf(candidate);
   const given = START_KEYS.flatMap((key) =>

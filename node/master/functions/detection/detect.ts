@@ -19,7 +19,7 @@ import { notesForCopy, withCandidate } from './derive-config.ts';
 import { choiceNotes, isOriginOf, refusalOf } from './explain.ts';
 import { gather, needsServer, prefersProcfile, type Subject } from './gather.ts';
 import type { Found } from './handler-candidates.ts';
-import { type Previous, withPreviousFirst } from './previous-start.ts';
+import { type Previous, returnNotes, withPreviousFirst } from './previous-start.ts';
 
 export interface DetectOptions {
   /** The version's runtime revision, unless the settings select one. */
@@ -151,6 +151,10 @@ export async function detect(
     const expected = applied.derived.filter((each) => !base.value.derived.includes(each));
     return succeed({ ...base.value, candidates, start: chosen.start, expected });
   }
-  const warnings = [...applied.warnings, ...choiceNotes(chosen, candidates, found.candidates[0])];
+  const warnings = [
+    ...applied.warnings,
+    ...returnNotes(chosen, previous),
+    ...choiceNotes(chosen, candidates, found.candidates[0]),
+  ];
   return succeed({ ...applied, warnings, candidates, chosen, start: chosen.start });
 }

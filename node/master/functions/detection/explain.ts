@@ -20,6 +20,9 @@ const FRONT_ROUTE =
   /^(?!(?:docs?|tests?|examples?|website)\/)(?:[\w-]+\/){0,3}(?:app\/(?:[[(][\w-]+[)\]]\/){0,2}page\.[jt]sx?|pages\/index\.(?:[jt]sx|vue|astro)|routes\/(?:\([\w-]+\)\/)?\+page\.svelte|routes\/_index\.[jt]sx)$/;
 const MAX_MANIFEST_BYTES = 256 * 1024;
 
+export const hasPages = (paths: readonly string[]): boolean =>
+  paths.some((path) => FRONT_PAGE.test(path) || FRONT_ROUTE.test(path));
+
 const offered = (candidate: Candidate): OfferedCandidate => ({
   flags: flagsOf(candidate),
   source: [candidate.source, candidate.doubt ?? []].flat().join(', but '),
@@ -171,7 +174,7 @@ export function guessOf(
   return {
     isDeclared: chosen.evidence === 'procfile',
     ...(isGiven && { isGiven }),
-    ...(paths.some((path) => FRONT_PAGE.test(path) || FRONT_ROUTE.test(path)) && { hasPages: true }),
+    ...(hasPages(paths) && { hasPages: true }),
     others: offersAmong(candidates.filter(isOffered)),
   };
 }

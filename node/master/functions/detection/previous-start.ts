@@ -32,6 +32,8 @@ export interface Previous {
   readonly task: Task;
   /** Unpacks and scans the source, so it is called only if the start would change. */
   readonly read: () => Promise<Earlier>;
+  /** The version to return to if this one's start is temporary. Absent if all such versions are deleted. */
+  readonly lasting?: Previous | undefined;
 }
 
 /** A site's directory in one spelling. */
@@ -47,6 +49,22 @@ function isSameStart({ kind, settings, start }: Candidate, task: Task, stored: F
   return (
     start.entry === task.entry && (handler?.runtime === 'provided' || start.handler?.name === handler?.name)
   );
+}
+
+/** Whether detection finds the version's start in its source, without a doubt. */
+export function isDetected(task: Task, { candidates }: Earlier): boolean {
+  const stored = patchConfig(task, {});
+  return leadersOf(candidates).some((each) => isSameStart(each, task, stored));
+}
+
+/** Says so if the choice ends a temporary start. */
+export function returnNotes(chosen: Candidate, previous: Previous | undefined): string[] {
+  if (previous?.task.startStatus !== 'temporary') return [];
+  const stored = patchConfig(previous.task, {});
+  if (isSameStart(chosen, previous.task, stored)) return [];
+  const flags = flagsOf({ settings: startSettingsOf(stored) });
+  const former = previous.task.deployment?.image ? 'an image' : flags;
+  return [`the function no longer starts ${former} as the previous version did, because no flag asks for it`];
 }
 
 /** Whether the settings of this deploy ask for another kind of function, or another language. */
@@ -182,13 +200,20 @@ async function doubtAboutGains(
 
 /**
  * Puts the previous version's start first, if it still exists and no flag or declaration changes it. If that candidate
- * has a doubt, nothing else may be chosen in its place.
+ * has a doubt, nothing else may be chosen in its place. A temporary start stays only if there is none to return to.
  */
 export async function withPreviousFirst(
   subject: Subject,
   candidates: readonly Candidate[],
   previous: Previous,
 ): Promise<readonly Candidate[]> {
+  if (previous.task.startStatus === 'temporary') {
+    const { lasting } = previous;
+    const isUnknown = lasting === undefined || lasting.task.deployment?.image !== undefined;
+    if (isUnknown && leadersOf(candidates).length > 0) return candidates;
+    const returned = lasting ? await withPreviousFirst(subject, candidates, lasting) : candidates;
+    if (returned !== candidates) return returned;
+  }
   const found = await findPrevious(subject, candidates, previous);
   if (found === undefined) return candidates;
   const isUsual = found === candidates[0] && found.doubt === undefined;

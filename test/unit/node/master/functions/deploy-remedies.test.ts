@@ -105,7 +105,7 @@ test('a failed build offers only the candidates that would not repeat it', async
 });
 
 test('the warning of a version that went live gets the correction too', async (t) => {
-  const probe = { status: 500, answered: false, warning: NO_FILE, candidates: [] };
+  const probe = { status: 500, isUsable: false, answered: false, warning: NO_FILE, candidates: [] };
   const result = await withRemedies(succeed({ probe, warnings: ['other', NO_FILE] }), DRAFT, dependencies(t));
   assert.ok(result.ok);
   assert.equal(result.value.probe.candidates.length, 1);
