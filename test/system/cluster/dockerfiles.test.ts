@@ -66,6 +66,17 @@ test('a directory with a Dockerfile', { skip }, async (t) => {
     assert.match(await user.ok('invoke', 'paused', '{}'), /\[7,/);
   });
 
+  await t.test('is built again after another image', async () => {
+    const buildah = (...words: string[]) => execFileSync('buildah', words, { env, stdio: 'ignore' });
+    user.write({ 'paused/Other': dockerfile(8) });
+    buildah('build', '--file', at('paused/Other'), '--tag', `oci-archive:${at('other.tar')}`, at('paused'));
+    await user.ok('deploy', '--image', './other.tar', '--name', 'paused');
+    assert.match(await user.ok('invoke', 'paused', '{}'), /\[8,/);
+    assert.equal((await user.json('task', 'show', 'paused')).start_status, 'temporary');
+    await user.ok('deploy', 'paused');
+    assert.match(await user.ok('invoke', 'paused', '{}'), /\[7,/);
+  });
+
   await t.test('is built whatever characters its path, its name and TMPDIR have', async () => {
     user.write({ 'a, "b"/c,d': dockerfile(1), 't:m,p/keep': '' });
     copyFileSync(at('app/server'), at('a, "b"/server'));
