@@ -44,7 +44,7 @@ testOnLoopback('restored clusters', options, async (t) => {
     contacts.add(request.url?.slice(1) ?? '');
     response.end();
   });
-  await once(stack.use(receiver).listen(new URL(RECEIVER).port, '127.0.0.1'), 'listening');
+  await once(stack.use(receiver).listen(Number(new URL(RECEIVER).port), '127.0.0.1'), 'listening');
   stack.defer(() => receiver.closeAllConnections());
   const watchPort = (port: number, what: string) => {
     const server = createTcpServer((socket) => void (contacts.add(what) && socket.destroy()));

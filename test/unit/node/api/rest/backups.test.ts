@@ -93,7 +93,7 @@ test('omitted settings stay, and a preview names the backups that a shorter rete
   const preview = await call('POST', '/backups/plan/preview', { ...SETTINGS, keep_seconds: 3600 });
   assert.deepEqual(preview.json, { deleted: [first] });
   assert.partialDeepStrictEqual((await call('PUT', '/backups/plan', SETTINGS)).json, given);
-  assert.partialDeepStrictEqual((await call('GET', '/backups')).json.backups[0], { complete: true });
+  assert.partialDeepStrictEqual((await call('GET', '/backups')).json, { backups: [{ complete: true }] });
 });
 
 test('a promotion says whether it has resumed backups', async () => {
