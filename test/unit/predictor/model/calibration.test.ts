@@ -123,3 +123,15 @@ test('the prediction interval widens with the uncertainty about the cost of a mi
     'a timed point has no uncertainty',
   );
 });
+
+test('only runs that reach the whole cache spare an input size the wider prediction interval', () => {
+  const slowdown = simulated.points.map(({ ways }) => levelAt(ways));
+  const quantiles = [0.05, 0.95].map((level) => ({ level, slowdown }));
+  const certain = {
+    predict: (): Prediction => ({ mode: 'BENCHMARKED', slowdown, quantiles, fullCacheSeconds: 1 }),
+  };
+  const quantilesAfter = (ways: readonly number[]) =>
+    predictOnMachine(certain, [simulated, ran(1, ways, { inputSize: 200 })], 200, GEOMETRY).quantiles;
+  assert.deepEqual(quantilesAfter([1, 16]), quantiles);
+  assert.notDeepEqual(quantilesAfter([1, 2]), quantiles);
+});

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { LOOKUP_PATIENCE_MS, ruleWarnings } from '../../../../../node/api/service/rule-warnings.ts';
-import { FakeClock } from '../../../../support/fake-clock.ts';
+import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 const NAMES: Readonly<Record<string, string>> = { localhost: '127.0.0.1', 'meta.test': '169.254.169.254' };
 
@@ -61,4 +61,24 @@ test('public names a few of the members whose other addresses are unknown', asyn
   assert.match((await warningsOf(['public:443'], ['a'])).join(), /mesh addresses of a,/);
   assert.match((await warningsOf(['public'], [...'abcd'])).join(), /of a, b, c and others/);
   assert.deepEqual(await warningsOf(['10.0.3.0/24'], ['a']), []);
+  assert.equal((await warningsOf(['10.0.3.0/24', 'public'], ['a'])).length, 1);
+});
+
+test('lookups that have not begun when the warnings are returned never begin', async () => {
+  const clock = new FakeClock();
+  const late = Promise.withResolvers<[]>();
+  const asked: string[] = [];
+  const warnings = ruleWarnings(['a.test:1', 'b.test:1', 'c.test:1'], {
+    machines: { apis: () => [], unreported: () => [] },
+    lookup: (name) => {
+      asked.push(name);
+      return late.promise;
+    },
+    clock,
+  });
+  await clock.pass(LOOKUP_PATIENCE_MS);
+  assert.equal((await warnings).length, 3);
+  late.resolve([]);
+  await settled();
+  assert.deepEqual(asked, ['a.test', 'b.test']);
 });

@@ -110,7 +110,11 @@ function splitHello(port: number): Duplex {
 
 /** Two gateways, which take turns. Each replies with its connection's server name. `new.test` has no certificate yet. */
 async function openGateways(t: TestContext) {
-  const aPair = (name: string) => succeed({ ...selfSigned(name), ticketKeys: randomBytes(TICKET_KEY_BYTES) });
+  const certificates = new Map<string, ReturnType<typeof selfSigned>>();
+  const aPair = (name: string, certificate = selfSigned(name)) => {
+    certificates.set(name, certificate);
+    return succeed({ ...certificate, ticketKeys: randomBytes(TICKET_KEY_BYTES) });
+  };
   const pairs = new Map<unknown, unknown>(['a.test', 'b.test'].map((name) => [name, aPair(name)]));
   pairs.set('new.test', conflict(''));
   const gateways = [0, 1].map(() => portsWith((name) => pairs.get(name) ?? notFound('')));
@@ -132,7 +136,8 @@ async function openGateways(t: TestContext) {
     const served = String((await once(client, 'data'))[0]);
     return { client, served, ticket, isResumed: client.isSessionReused() };
   };
-  return { visit, port, replace: (name: string) => pairs.set(name, aPair(name)) };
+  const replaceKeys = (name: string) => pairs.set(name, aPair(name, certificates.get(name)));
+  return { visit, port, replaceKeys, replace: (name: string) => pairs.set(name, aPair(name)) };
 }
 
 for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
@@ -146,6 +151,14 @@ for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
     }
     replace('a.test');
     assert.equal((await visit('a.test', { maxVersion, session })).isResumed, false);
+  });
+
+  test(`new ticket keys for the same certificate end a ${maxVersion} session`, async (t) => {
+    const { visit, replaceKeys } = await openGateways(t);
+    const session = await (await visit('a.test', { maxVersion })).ticket;
+    replaceKeys('a.test');
+    for (const gateway of ['other', 'same'])
+      assert.equal((await visit('a.test', { maxVersion, session })).isResumed, false, gateway);
   });
 
   test(`a ${maxVersion} session does not continue under another name`, async (t) => {

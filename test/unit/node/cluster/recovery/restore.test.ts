@@ -139,3 +139,14 @@ test('restore takes the directory of a node that was stopped during its first st
   for (const name of ['ballast', 'clock']) await writeFile(join(folder, 'early', name), '');
   assert.equal((await (await attempt('early', bytes)).restored).setAside, undefined);
 });
+
+test('restore leaves a node in place that was put to use during the download', async () => {
+  const dataDir = join(folder, 'overtaken');
+  async function* open() {
+    await mkdir(join(dataDir, 'volumes/v1'), { recursive: true });
+    yield bytes;
+  }
+  const restored = restore({ file: { open }, dataDir }, { clock: systemClock, random: systemRandom });
+  await assert.rejects(restored, /is not empty/);
+  assert.deepEqual(await readdir(dataDir), ['volumes']);
+});

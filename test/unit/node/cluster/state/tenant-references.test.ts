@@ -107,6 +107,16 @@ test('a name counts as used once the audit trail may have lost its deletion', ()
   assert.deepEqual(ended(), OF_SHOP);
 });
 
+test('entries that name the default tenant outlast the catching up, even with a full audit trail', () => {
+  const { raise, audit, deploy, issue, ended } = setUp(LEVEL - 1);
+  deploy({ callers: ['default/f', 'shop/f'] });
+  const token = issue(['default/f'], { tenant: 'bank' });
+  for (let count = 0; count < KEPT_AUDIT_ENTRIES; count++) audit('POST /tokens', 'api');
+  raise(LEVEL);
+  assert.deepEqual(ended(), { callers: ['shop/f'], calls: [] });
+  assert.deepEqual(token(), ['default/f']);
+});
+
 test('entries stay ended in new versions until they are renewed for a tenant that exists', () => {
   const { create, remove, deploy, renew, ended } = setUp();
   create('shop');
@@ -140,16 +150,18 @@ test('nothing ends below the feature level, and reaching it catches up with earl
     ['create name', false],
     ['name', false],
     ['name create', false],
+    ['name create refuse', false],
     ['create remove create name', false],
     ['create name remove', true],
     ['create name remove create', true],
     ['create remove name create', true],
   ] as const) {
-    const { raise, create, remove, deploy, issue, renew, ended } = setUp(LEVEL - 1);
+    const { raise, audit, create, remove, deploy, issue, renew, ended } = setUp(LEVEL - 1);
     let token: ReturnType<typeof issue> = assert.fail;
     for (const step of history.split(' ')) {
       if (step === 'create') create('shop');
       if (step === 'remove') remove('shop');
+      if (step === 'refuse') audit('DELETE /tenants/:name', 'shop');
       if (step !== 'name') continue;
       deploy();
       token = issue(['shop/f']);

@@ -192,3 +192,16 @@ test('a process that waits for an export of its second volume does not delay a f
   exported.resolve();
   assert.ok(await granted(second));
 });
+
+test('a process that waited for one freeze also waits for the next, if that begins first', async () => {
+  const { process, volumes, events, signal } = setUp();
+  const copies = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  for (const { promise } of copies) void volumes.whileFrozen(GROUP, signal, () => promise);
+  const waiting = process()('db');
+  for (const [earlier, copy] of copies.entries()) {
+    assert.equal(await granted(waiting), undefined);
+    assert.equal(events.length, earlier + 1, 'freezes so far');
+    copy.resolve();
+  }
+  assert.ok(await granted(waiting));
+});

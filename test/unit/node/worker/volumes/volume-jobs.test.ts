@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { SEED_MARKER_OPTION } from '../../../../../node/worker/volumes/seed-marker.ts';
 import type { VolumeStorage } from '../../../../../node/worker/volumes/storage.ts';
 import { ARCHIVE } from '../../../../../node/worker/volumes/tool-scripts.ts';
 import type { ToolOrder } from '../../../../../node/worker/volumes/tools.ts';
@@ -30,6 +32,7 @@ function setUp(t: TestContext) {
   const events: string[] = [];
   const note = async (event: string) => void events.push(event);
   const stored: Volume[] = [];
+  const seeds: (string | null | undefined)[] = [];
   const usage = { usedBytes: MIB, isFull: false, isExact: true };
   const node = {
     spare: SIZE,
@@ -71,7 +74,10 @@ function setUp(t: TestContext) {
       isImage: () => usage.isExact,
       wasUsed: () => node.wasUsed,
       awaitsSeed: async (volume) => node.awaitsSeed(volume),
-      initialize: (_volume, fill) => fill(),
+      initialize: (_volume, fill, seed) => {
+        seeds.push(seed);
+        return fill();
+      },
       grow: (_volume, copy) => copy('from', 'to'),
       remove: () => note('remove'),
     },
@@ -82,7 +88,7 @@ function setUp(t: TestContext) {
     const answer = await ask(...request);
     return answer.type === 'refused' ? answer.message : '';
   };
-  return { root, clock, events, usage, node, jobs, ask, refusal };
+  return { root, clock, events, seeds, usage, node, jobs, ask, refusal };
 }
 
 test('the unused size of a directory is not promised to another volume', async (t) => {
@@ -294,4 +300,16 @@ test('the archive of a volume is marked if it awaits its seed at the moment of t
   assert.deepEqual(events.splice(0), ['exclusive', 'packUnseeded']);
   await ask(groupWith('v2'));
   assert.deepEqual(events.slice(-2), ['pack', 'packUnseeded']);
+});
+
+test('an imported volume still awaits its seed only if its archive is marked', async (t) => {
+  const seedsAfter = async (...options: string[]) => {
+    const { ask, seeds, root } = setUp(t);
+    const chunk = execFileSync('tar', ['--format=posix', ...options, '-cf', '-', '.'], { cwd: root });
+    await ask({ ...WRITE, chunk });
+    assert.deepEqual(await ask({ type: 'unpack' }), DONE);
+    return seeds;
+  };
+  assert.deepEqual(await seedsAfter(SEED_MARKER_OPTION), [null]);
+  assert.deepEqual(await seedsAfter(), [undefined]);
 });

@@ -154,3 +154,17 @@ test('a restore does not go back for days unless it is told to', async (t) => {
   await assert.rejects(restoreAt(undefined), /the complete one with --at .*, or the newest with --at /);
   assert.equal((await restoreAt(completeMs)).isComplete, true);
 });
+
+test('a restore takes no volume from a failed backup that it has passed over', async (t) => {
+  const { restoreAt, replies, backUp, clock } = await setUp(t);
+  const completeMs = clock.nowMs();
+  const { snapshot = assert.fail() } = replies;
+  replies.snapshot = (request) => (request.volume.name === 'data' ? null : snapshot(request));
+  await backUp();
+  const { passedOverAtMs, volumes } = await restoreAt(undefined);
+  assert.deepEqual(passedOverAtMs, [completeMs + 1000]);
+  assert.deepEqual(
+    volumes.map(({ savedAtMs }) => savedAtMs),
+    [completeMs, completeMs, completeMs],
+  );
+});
