@@ -60,11 +60,11 @@ test('backups of three nodes', { skip }, async (t) => {
     assert.fail(pattern);
 
   for (const [folder, file] of Object.entries({
+    // Each later backup shares the photo's data. It comes first, because a check after other damage reads all data.
+    data: () => largest('data/*/*'),
     config: () => join(repository, 'config'),
     keys: () => largest('keys/*'),
     snapshots: () => largest('snapshots/*'),
-    // Each later backup shares the photo's data.
-    data: () => largest('data/*/*'),
     locks: () => join(repository, 'locks', 'a'.repeat(64)),
   }))
     await t.test(`are restorable or fail, with a damaged file in ${folder}`, async () => {
