@@ -23,11 +23,13 @@ def handler(event):
             os.mkdir("d" * 200)
             os.chdir("d" * 200)
 `;
-const PHOTO = randomBytes(2 ** 21);
+/** restic's chunks have 0.5 to 8 MiB, and only the first one of an unchanged volume's archive may be new. */
+const PHOTO = randomBytes(9 * 2 ** 20);
+const STRIDE_BYTES = 2 ** 18;
 const skip =
   spawnSync('sh', ['-c', 'command -v restic && command -v rsync']).status !== 0 && 'needs restic and rsync';
 
-/** Flips one bit in the middle of a file, until disposal. */
+/** Flips a bit in the middle of a small file, or one in each chunk of a large one, until disposal. */
 function damage(file: string): Disposable {
   const original = existsSync(file) ? readFileSync(file) : null;
   const put = (content: Buffer | null) => {
@@ -35,8 +37,9 @@ function damage(file: string): Disposable {
     if (content !== null) writeFileSync(file, content);
   };
   const changed = Buffer.from(original ?? Buffer.alloc(200));
-  const at = changed.length >> 1;
-  put(changed.fill((changed[at] ?? 0) ^ 1, at, at + 1));
+  for (let at = (changed.length >> 1) % STRIDE_BYTES; at < changed.length; at += STRIDE_BYTES)
+    changed.writeUInt8(changed.readUInt8(at) ^ 1, at);
+  put(changed);
   return { [Symbol.dispose]: () => (existsSync(file) ? put(original) : undefined) };
 }
 
