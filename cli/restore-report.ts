@@ -19,7 +19,7 @@ function describeVolume({ tenant, name, sizeBytes, savedAtMs, isOlder, problem }
   const volume = labelOf({ tenant, name });
   if (savedAtMs === null) return `no files  of the volume ${volume}: see "fsched volume import --help"`;
   if (problem !== undefined) return `volume    ${volume} CANNOT BE READ: ${problem}`;
-  const age = isOlder ? `, from the EARLIER backup of ${formatMoment(formatIso(savedAtMs))}` : '';
+  const age = isOlder ? `, from the EARLIER backup of ${exactly(savedAtMs)}` : '';
   return `volume    ${volume} (${formatBytes(sizeBytes)}) is imported when the node starts${age}`;
 }
 
@@ -62,15 +62,14 @@ export function describeRestore(restored: Restored, how: Circumstances): string[
 }
 
 /** Lists why a restore from a repository is not whole. A backup file has no volumes, so it cannot lack them. */
-export function lacksOf({ isComplete, hidesLater, withoutFile, volumes }: Restored): string[] {
+export function lacksOf({ isComplete, hidesLater, earlierAtMs, withoutFile, volumes }: Restored): string[] {
   if (isComplete === undefined) return [];
   const naming = (matches: (volume: PlannedVolume) => boolean, say: (names: string) => string): string[] =>
     volumes.some(matches) ? [say(volumes.filter(matches).map(labelOf).join(', '))] : [];
   const lacks = [
     ...naming(
       ({ problem }) => problem !== undefined,
-      (names) =>
-        `the backup of these volumes cannot be read: ${names}; keep any other copy of them, start the node, and choose an earlier backup with "fsched volume restore NAME --at TIME"`,
+      (names) => `the backup of these volumes cannot be read: ${names} (keep any other copy of them)`,
     ),
     ...naming(
       ({ savedAtMs }) => savedAtMs === null,
@@ -85,8 +84,13 @@ export function lacksOf({ isComplete, hidesLater, withoutFile, volumes }: Restor
       : [`the code of these functions is missing: ${withoutFile.join(', ')}`]),
   ];
   const unfit = 'this backup failed when it was made, so a volume may not fit the code of its function';
+  const own = lacks.length === 0 && !isComplete ? [unfit] : lacks;
+  // A single volume from another backup would not fit the function's other volumes.
+  const retry = (atMs: number): string =>
+    `the backup before may be whole: move the data directory away, and restore with --at ${exactly(atMs)}`;
   return [
-    ...(lacks.length === 0 && !isComplete ? [unfit] : lacks),
+    ...own,
+    ...(own.length > 0 && earlierAtMs ? [retry(earlierAtMs)] : []),
     ...(hidesLater ? ['a later backup is damaged, so this one may not be the newest'] : []),
   ];
 }

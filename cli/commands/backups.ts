@@ -5,7 +5,7 @@ import { DEFAULT_BACKUP_CRON, isInBucket } from '../../protocols/schema/backup-p
 import { labelOf } from '../../protocols/schema/volume-advice.ts';
 import { type ApiClient, ApiFailure, NO_ROUTE } from '../api-client.ts';
 import { type ApiFlags, ageMs, makeClient, withApiOptions } from '../api-command.ts';
-import { confirm } from '../confirm.ts';
+import { canAsk, confirm } from '../confirm.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatMoment, plural } from '../format.ts';
 import { note, show, showProgress } from '../output.ts';
@@ -108,7 +108,11 @@ async function confirmRetention(
   note(
     `--keep ${flags.keep} deletes ${plural(deleted.length, 'backup')}, from ${exactly(deleted.at(-1) ?? newest)} to ${exactly(newest)}`,
   );
-  if (!flags.yes) await confirm('Delete them?', 'nothing was changed');
+  if (flags.yes) return;
+  // A person is there, but cannot answer, because standard input is a pipe or has ended with the password.
+  if (process.stderr.isTTY && (!canAsk() || flags.passwordFile === '-'))
+    throw new CliError(EXIT.USAGE, 'nothing was changed: to confirm that, add --yes');
+  await confirm('Delete them?', 'nothing was changed');
 }
 
 const exactly = (time: string): string => time.replace(/\.\d+/, '');

@@ -18,10 +18,12 @@ export function registerPromote(program: Command): void {
 }
 
 async function promote(flags: ApiFlags): Promise<void> {
-  const promoted = await throughElections(() => makeClient(flags).post('/cluster/promote'));
+  const client = makeClient(flags);
+  const promoted = await throughElections(() => client.post('/cluster/promote'));
   if (promoted.backups_resumed) {
     note('backups have resumed; waiting for the volumes and the first backup');
     await awaitBackup(flags);
-  }
+  } else if ((await client.get('/backups/plan').catch(() => null))?.state === 'off')
+    note('backups are off: see "fsched backups setup --help"');
   show(flags, promoted, () => ['this cluster is the real one']);
 }

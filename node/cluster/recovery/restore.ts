@@ -28,6 +28,8 @@ export interface Choice {
   readonly isComplete: boolean;
   /** When each later backup was finished that was not chosen because it had failed. Newest first. */
   readonly passedOverAtMs: readonly number[];
+  /** When the complete backup before it was finished, if there is one. */
+  readonly earlierAtMs: number | null;
   /** Whether a later backup may have been complete, but cannot be read. */
   readonly hidesLater: boolean;
 }
@@ -56,7 +58,7 @@ export interface RestoreSource {
   open(): AsyncIterable<Uint8Array>;
   /** Writes the keys of the secrets, and returns the plan by which the new master restores the volumes. */
   complete?(
-    stateStore: StateStore,
+    backup: Backup,
     keyFile: string,
   ): Promise<{ readonly plan: BackupPlan; readonly volumes: readonly PlannedVolume[] }>;
 }
@@ -91,7 +93,7 @@ export async function restore(
       writeFile(join(blobs, sha256), content, { mode: 0o400, flush: true }),
     );
     await syncDirectory(blobs);
-    const completed = await source.complete?.(backup.stateStore, join(staging, 'cluster-key'));
+    const completed = await source.complete?.(backup, join(staging, 'cluster-key'));
     const { takenAtMs, nodeOptions = inferOptions(backup.stateStore) } = backup.head;
     const newClusterId = ports.random.id();
     const role = isRehearsal ? 'rehearsal' : 'copy';

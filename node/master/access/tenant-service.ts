@@ -15,6 +15,7 @@ import { parseNetworkRule } from '../../base/net/network-rules.ts';
 import { mayHaveBeenDeleted } from '../../cluster/state/apply/tenant-references.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { dayOf } from '../../cluster/state/tenants.ts';
+import { isRehearsal } from '../backups/restoration.ts';
 import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
 import { unavailable } from '../propose.ts';
 import { storedBytes } from './storage-quota.ts';
@@ -94,7 +95,8 @@ export class TenantService {
     // An older client sends no retention settings. Keep the stored ones, because a reset could delete results.
     // The same goes for network rules, whose removal would open the network.
     const { network: stored, ...kept } = tenants.get(name) ?? { createdAtMs: clock.nowMs() };
-    const network = rules === undefined ? stored : rules;
+    const initial = known === undefined && isRehearsal(stateStore) && !name.includes('.') ? [] : undefined;
+    const network = rules === undefined ? (stored ?? initial) : rules;
     const tenant: Tenant = { ...kept, name, ...wanted, ...(network && { network: [...new Set(network)] }) };
     const outcome = await propose({ type: 'tenant-put', tenant });
     if (!outcome.ok) return unavailable(outcome.error);

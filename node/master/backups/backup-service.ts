@@ -10,7 +10,7 @@ import type { Clock } from '../../base/lib/ports.ts';
 import { isOwn, type SavedBackup } from '../../cluster/recovery/repository/catalog.ts';
 import { withRemedy } from '../../cluster/recovery/repository/restic-error.ts';
 import { BackupSetup, type BackupSetupDependencies, type SetUpRequest } from './backup-setup.ts';
-import { afterBackup, backupWarning, isDue, isPaused } from './plan.ts';
+import { afterBackup, backupWarning, isDue, isPaused, replacedBy } from './plan.ts';
 import { NO_PLAN } from './plan-store.ts';
 import { endSilence, isRehearsal, REHEARSAL, type RestorationDependencies } from './restoration.ts';
 import { joinProblems, type TakeBackupDependencies, takeBackup } from './take-backup.ts';
@@ -89,7 +89,7 @@ export class BackupService extends PeriodicService {
     if (plans.plan !== null && this.state === 'paused') {
       const resumed = await this.#setup.resume(plans.plan);
       if (!resumed.ok) {
-        const message = `backups cannot resume (${resumed.error.message}): run "fsched backups setup" or "fsched backups off" first`;
+        const message = `backups cannot resume: ${resumed.error.message}; to promote this cluster all the same, first give "fsched backups setup" another repository`;
         return fail({ ...resumed.error, message });
       }
       this.#beginSoon();
@@ -155,14 +155,19 @@ export class BackupService extends PeriodicService {
         `the master does not find the repository at ${plan.address}${isInBucket(plan.address) ? '' : ': mount that directory on every voter'}`,
       ];
     const [newest] = (await repository.catalog()).backups;
-    if (newest !== undefined && !isOwn(newest, plan))
-      return [
-        `the cluster ${newest.clusterId} now writes to ${plan.address}: turn its backups off, and set these up again`,
-      ];
+    if (newest !== undefined && !isOwn(newest, plan)) return [replacedBy(newest, plan.address)];
     await repository.unlock();
     const backup = { ...plan, number: (newest?.number ?? 0) + 1 };
-    const gaps = await takeBackup(backup, repository, this.#deps, onUnsaved);
+    let unreadable: string[] = [];
+    const readBack = async (id: string): Promise<string[]> => {
+      unreadable = await this.#upkeep.readBack(plan, repository, ({ unfinished }) =>
+        unfinished.filter((part) => part.backup === id),
+      );
+      return unreadable;
+    };
+    const gaps = await takeBackup(backup, repository, this.#deps, { onUnsaved, readBack });
     restores.forgetCatalog();
+    if (unreadable.length > 0) return gaps;
     const problems = await this.#upkeep.after({ ...backup, isComplete: gaps.length === 0 }, repository);
     restores.forgetCatalog();
     return [...problems, ...gaps];

@@ -15,14 +15,14 @@ import {
 import { formatIso } from '../../base/lib/format.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { BACKUP_OWNER } from '../../base/secrets/sealing.ts';
-import { expiredBackups, type SavedBackup } from '../../cluster/recovery/repository/catalog.ts';
+import { expiredBackups, isOwn, type SavedBackup } from '../../cluster/recovery/repository/catalog.ts';
 import { type BackupRepository, secretsOf } from '../../cluster/recovery/repository/repository.ts';
 import { withRemedy } from '../../cluster/recovery/repository/restic-error.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { checkSchedule } from '../triggers/schedule-service.ts';
-import { isPaused, type Settings, settingsOf } from './plan.ts';
+import { isPaused, replacedBy, type Settings, settingsOf } from './plan.ts';
 import type { PlanStore, PlanStoreDependencies } from './plan-store.ts';
 import { isRehearsal, REHEARSAL } from './restoration.ts';
 import { retentionOf } from './upkeep.ts';
@@ -116,11 +116,16 @@ export class BackupSetup {
     return this.#deps.connectRepository(address, credentials, { signal: this.#signal, isBackground: false });
   }
 
-  #settingsOf(given: Partial<Settings>, { repositoryId, backups }: Found): Settings {
+  /** The plan, if this cluster has set it up with that repository. */
+  #planUsing({ repositoryId }: Found): BackupPlan | null {
     const { plans, clusterId } = this.#deps;
     const { plan } = plans;
-    const isInUse = plan !== null && plan.repositoryId === repositoryId && !isPaused(plan, clusterId());
-    return settingsOf(given, plan, isInUse ? undefined : backups[0]?.keepSeconds);
+    return plan?.repositoryId === repositoryId && !isPaused(plan, clusterId()) ? plan : null;
+  }
+
+  #settingsOf(given: Partial<Settings>, found: Found): Settings {
+    const foundKeepSeconds = this.#planUsing(found) ? undefined : found.backups[0]?.keepSeconds;
+    return settingsOf(given, this.#deps.plans.plan, foundKeepSeconds);
   }
 
   async #refusalOf(request: SetUpRequest): Promise<Answer<never> | null> {
@@ -152,9 +157,10 @@ export class BackupSetup {
     const [newest] = backups;
     if (newest !== undefined && newest.atMs > (plans.plan?.pausedAtMs ?? Number.POSITIVE_INFINITY))
       return conflict(
-        `the cluster ${newest.clusterId} wrote to ${address} at ${formatIso(newest.atMs)}, after this one was made from it, so it may still run: choose another place`,
+        `the cluster ${newest.clusterId} wrote to ${address} at ${formatIso(newest.atMs)}, after this one was made from it, so it has newer data, and may still run: restore that backup, or choose another place`,
       );
-    return found;
+    const plan = this.#planUsing(found.value);
+    return newest && plan && !isOwn(newest, plan) ? conflict(replacedBy(newest, address)) : found;
   }
 
   async #commit(

@@ -45,6 +45,10 @@ export function nextAfter(
 
 export const isPaused = (plan: BackupPlan, clusterId: string | null): boolean => plan.clusterId !== clusterId;
 
+/** For an original that returns. Its next backup would hide its successor's newer data from a restore. */
+export const replacedBy = ({ clusterId }: Pick<BackupPlan, 'clusterId'>, address: string): string =>
+  `the cluster ${clusterId} has replaced this one, and now writes to ${address}: stop this cluster, or give it another repository`;
+
 /** A due time beyond the next occurrence was set while the clock was ahead. */
 export function isDue(plan: BackupPlan, nowMs: number): boolean {
   const { dueAtMs } = plan;

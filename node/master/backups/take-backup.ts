@@ -45,6 +45,12 @@ export interface TakeBackupDependencies {
   readonly logger: Logger;
 }
 
+export interface BackupHooks {
+  readonly onUnsaved: (volume: Volume) => void;
+  /** Resolves with why the parts that this backup has saved so far cannot be read. */
+  readonly readBack: (id: string) => Promise<string[]>;
+}
+
 /** Lists the versions that mount a volume, as text that can be compared. */
 const mounting = ({ tenant, name }: Volume, tasks: readonly Task[]): string =>
   tasks
@@ -70,7 +76,7 @@ export async function takeBackup(
   }: Required<Pick<SavedBackup, 'number' | 'clusterId' | 'series' | 'keepSeconds'>>,
   repository: BackupRepository,
   deps: TakeBackupDependencies,
-  onUnsaved: (volume: Volume) => void,
+  { onUnsaved, readBack }: BackupHooks,
 ): Promise<string[]> {
   const { stateStore, openState, random } = deps;
   const id = random.id();
@@ -84,6 +90,7 @@ export async function takeBackup(
   const saver = new VolumeSaver({ id, versionsBefore }, { ...deps, repository, onUnsaved });
   for (const group of volumeGroups(stateStore)) await saver.save(group);
   gaps.push(...saver.gaps);
+  gaps.unshift(...(await readBack(id)));
   const isComplete = gaps.length === 0;
   await repository.saveFile(
     id,

@@ -1,11 +1,13 @@
-/** What follows each backup: reading it back, checking the repository, and removing old backups. */
+/** Reads each backup back, checks the repository, and removes old backups. */
 import type { BackupPlan } from '../../../protocols/schema/backup-plan.ts';
 import { messageOf } from '../../../protocols/schema/outcome.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import {
+  type Catalog,
   expiredIn,
-  partsOf,
+  KEY_FILE,
   type Retention,
+  type SavedFile,
   volumeKeyOf,
 } from '../../cluster/recovery/repository/catalog.ts';
 import type { BackupRepository } from '../../cluster/recovery/repository/repository.ts';
@@ -50,15 +52,35 @@ export class Upkeep {
     this.#deps = dependencies;
   }
 
-  /** Resolves with the problems that it has found. */
-  async after(backup: NewBackup, repository: BackupRepository): Promise<string[]> {
-    const { plans, restores } = this.#deps;
+  /**
+   * A backup reuses the data that the index lists, so it succeeds although that data may be gone or damaged. Resolves
+   * with the problem, if there is one.
+   */
+  async readBack(
+    { repositoryId }: Pick<NewBackup, 'repositoryId'>,
+    repository: BackupRepository,
+    select: (catalog: Catalog) => readonly SavedFile[],
+  ): Promise<string[]> {
     try {
-      await readBack(backup, repository);
+      const parts = select(await repository.catalog());
+      if (parts.length === 0) throw new Error('the repository does not list it');
+      for (const part of parts) await repository.verify(part);
+      return [];
     } catch (error) {
-      if (damageOf(error) !== null) await plans.setSuspect(backup.repositoryId, true);
+      if (damageOf(error) !== null) await this.#deps.plans.setSuspect(repositoryId, true);
       return [`it cannot be read back: ${withRemedy(error, REPLACE)}`];
     }
+  }
+
+  /** Follows a backup whose other parts have been read back. Resolves with the problems that it has found. */
+  async after(backup: NewBackup, repository: BackupRepository): Promise<string[]> {
+    const { plans, restores } = this.#deps;
+    const unreadable = await this.readBack(backup, repository, ({ backups }) =>
+      backups.flatMap(({ number, keys }) =>
+        number === backup.number ? { snapshot: keys, file: KEY_FILE } : [],
+      ),
+    );
+    if (unreadable.length > 0) return unreadable;
     const problems = await restores.unlessRestoring(() => this.#checkAndPrune(backup, repository));
     this.#unchecked = problems === null ? this.#unchecked + 1 : 0;
     if (problems !== null) return problems;
@@ -96,11 +118,4 @@ export class Upkeep {
       return [`"restic check" fails, so backups may be damaged: ${withRemedy(error, REPLACE)}`];
     }
   }
-}
-
-/** A backup reuses the data that the index lists, so it succeeds although that data may be gone or damaged. */
-async function readBack({ number }: NewBackup, repository: BackupRepository): Promise<void> {
-  const saved = (await repository.catalog()).backups.find((each) => each.number === number);
-  if (saved === undefined) throw new Error('the repository does not list it');
-  for (const part of partsOf(saved)) await repository.verify(part);
 }

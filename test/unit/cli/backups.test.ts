@@ -13,9 +13,12 @@ const PLAN = { state: 'waiting', problem: null };
 const PREVIEW = 'POST /backups/plan/preview';
 const CHANGE = 'PUT /backups/plan';
 
-async function setUp(t: TestContext, flags: string, preview?: FakeAnswer) {
+async function setUp(t: TestContext, flags: string, preview?: FakeAnswer, isTTY = false) {
   const file = join(directoryWith(t, { password: 'secret' }), 'password');
-  const register = (program: Command): void => registerBackups(program, {});
+  const register = (program: Command): void => {
+    Object.assign(process.stderr, { isTTY });
+    registerBackups(program, {});
+  };
   const line = `backups setup /backups --password-file ${file} --json ${flags}`.trim();
   const { requests, stderr } = await runCommand(t, register, line, {
     ...(preview && { [PREVIEW]: preview }),
@@ -50,4 +53,22 @@ test('promote fails if backups have resumed and the first one fails', async (t) 
   await assert.rejects(promote(true, 'the disk is full'), { exitCode: EXIT.FAILED });
   await assert.doesNotReject(promote(true, null));
   await assert.doesNotReject(promote(false, 'of an earlier backup'));
+});
+
+test('at a terminal that cannot be asked, only --yes deletes backups', async (t) => {
+  const preview: FakeAnswer = [200, { deleted: ['2026-01-01T03:00:00.000Z'] }];
+  await assert.rejects(setUp(t, '--keep 1d', preview, true), { exitCode: EXIT.USAGE, message: /--yes/ });
+  assert.deepEqual((await setUp(t, '--keep 1d --yes', preview, true)).sent, [PREVIEW, CHANGE]);
+});
+
+test('promote says so if backups stay off', async (t) => {
+  const noteWith = async (state: string) =>
+    (
+      await runCommand(t, registerPromote, 'promote', {
+        'POST /cluster/promote': [200, { backups_resumed: false }],
+        'GET /backups/plan': [200, { ...PLAN, state }],
+      })
+    ).stderr;
+  assert.match(await noteWith('off'), /backups are off/);
+  assert.doesNotMatch(await noteWith('waiting'), /backups are off/);
 });

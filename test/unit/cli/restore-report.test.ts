@@ -46,7 +46,8 @@ const BY_HAND = {
 
 test('a restore from a repository is whole only if nothing is missing, older or unreadable', () => {
   const lacks = (changes: Partial<Restored>) => lacksOf({ ...WHOLE, ...changes }).join('\n');
-  assert.equal(lacks({ passedOverAtMs: [5000] }), '');
+  assert.equal(lacks({ passedOverAtMs: [5000], earlierAtMs: 500 }), '');
+  assert.match(lacks({ isComplete: false, earlierAtMs: 7500 }), /restore with --at 1970-01-01T00:00:07Z$/);
   assert.match(lacks({ volumes: FROM_FILE.volumes }), /^no backup has the files of these volumes: data$/);
   assert.match(
     lacks({ volumes: [{ ...VOLUME, isOlder: true }], isComplete: false }),
@@ -54,7 +55,7 @@ test('a restore from a repository is whole only if nothing is missing, older or 
   );
   assert.match(
     lacks({ volumes: [VOLUME, { ...VOLUME, name: 'bad', problem: 'damaged' }] }),
-    /cannot be read: bad;/,
+    /cannot be read: bad /,
   );
   assert.match(lacks({ withoutFile: ['shop'] }), /code of these functions is missing: shop/);
   assert.match(lacks({ isComplete: false }), /failed when it was made/);

@@ -43,6 +43,7 @@ export const PlanBody = documented('BackupSettings', {
 });
 
 export const PlanPreview = documented('BackupSettingsPreview', {
+  description: 'What other settings would cost.',
   properties: {
     deleted: Type.Array(time('When the backup was finished.'), {
       description: 'The backups that these settings would delete, and the present ones keep. Newest first.',
@@ -52,6 +53,7 @@ export const PlanPreview = documented('BackupSettingsPreview', {
 });
 
 export const PromotionAnswer = documented('Promotion', {
+  description: 'The cluster is the real one.',
   properties: {
     backups_resumed: Type.Boolean({ description: 'Whether backups were paused. If so, one has begun.' }),
   },

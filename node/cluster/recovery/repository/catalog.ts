@@ -50,7 +50,7 @@ export interface SavedBackup {
   readonly atMs: number;
   readonly clusterId: string;
   readonly series: string;
-  /** Whether it had everything when it was made. Release 0.6.0 recorded neither this nor the retention. */
+  /** Whether it had everything, and that could be read back. Release 0.6.0 recorded neither this nor the retention. */
   readonly isComplete?: boolean;
   readonly keepSeconds?: number;
   /** The ids of the snapshots. */
@@ -67,7 +67,8 @@ export interface SavedFile {
 export interface Catalog {
   /** Newest first. */
   readonly backups: readonly SavedBackup[];
-  readonly unfinished: readonly { readonly snapshot: string; readonly atMs: number }[];
+  /** The parts of the backups that lack their state or their keys. */
+  readonly unfinished: readonly (SavedFile & { readonly backup: string; readonly atMs: number })[];
 }
 
 export type Part =
@@ -96,6 +97,9 @@ export function volumeKeyOf(
   };
 }
 
+const fileOf = ({ part, tenant = '', name = '' }: Readonly<Record<string, string | undefined>>): string =>
+  part === 'volume' ? archiveOf({ tenant, name }) : part === 'keys' ? KEY_FILE : STATE_FILE;
+
 /** Leaves out the snapshots of other programs. Returns null if a later release has written to the repository. */
 export function catalogOf(snapshots: readonly Snapshot[]): Catalog | null {
   const parts = snapshots
@@ -116,7 +120,9 @@ export function catalogOf(snapshots: readonly Snapshot[]): Catalog | null {
       volume = [],
     } = Object.groupBy(own, ({ fields }) => String(fields.part));
     if (state === undefined || keys === undefined) {
-      unfinished.push(...own.map(({ snapshot, atMs }) => ({ snapshot, atMs })));
+      unfinished.push(
+        ...own.map(({ snapshot, atMs, fields }) => ({ snapshot, atMs, backup: id, file: fileOf(fields) })),
+      );
       continue;
     }
     const { atMs, fields } = keys;
@@ -167,13 +173,6 @@ export function chooseBackup(backups: readonly SavedBackup[], atMs?: number): Sa
   return finished.find((each) => each.isComplete !== false || isNamed(each)) ?? finished[0];
 }
 
-/** The snapshots of a backup, each with its file. The keys come first, so that a half-removed backup does not count. */
-export const partsOf = ({ keys, state, volumes }: SavedBackup): SavedFile[] => [
-  { snapshot: keys, file: KEY_FILE },
-  { snapshot: state, file: STATE_FILE },
-  ...volumes.map((copy) => ({ snapshot: copy.snapshot, file: archiveOf(copy) })),
-];
-
 export const isCopyOf = (saved: VolumeKey, { tenant, name, tenantSinceMs }: VolumeKey): boolean =>
   saved.name === name && saved.tenant === tenant && saved.tenantSinceMs === tenantSinceMs;
 
@@ -211,8 +210,12 @@ export function expiredBackups(
 }
 
 /** Returns the snapshots to remove. */
-export const expiredIn = ({ backups, unfinished }: Catalog, retention: Retention): string[] =>
-  [
-    ...expiredBackups(backups, retention).flatMap(partsOf),
-    ...unfinished.filter(({ atMs }) => retention.nowMs - atMs > ABANDONED_MS),
-  ].map(({ snapshot }) => snapshot);
+export const expiredIn = ({ backups, unfinished }: Catalog, retention: Retention): string[] => [
+  // The keys go first, so that a half-removed backup does not count.
+  ...expiredBackups(backups, retention).flatMap(({ keys, state, volumes }) => [
+    keys,
+    state,
+    ...volumes.map(({ snapshot }) => snapshot),
+  ]),
+  ...unfinished.filter(({ atMs }) => retention.nowMs - atMs > ABANDONED_MS).map(({ snapshot }) => snapshot),
+];

@@ -7,6 +7,7 @@ import type { Volume } from '../../../../protocols/schema/volume.ts';
 import { formatIso } from '../../../base/lib/format.ts';
 import { KeyRing } from '../../../base/secrets/key-ring.ts';
 import { BACKUP_OWNER, seal } from '../../../base/secrets/sealing.ts';
+import { readBackup } from '../backup-file.ts';
 import { RecoveryError } from '../recover.ts';
 import type { PlannedVolume, RestoreSource } from '../restore.ts';
 import {
@@ -15,6 +16,7 @@ import {
   finishedBy,
   KEY_FILE,
   newestCopy,
+  type SavedBackup,
   type SavedVolume,
   STATE_FILE,
   volumeKeyOf,
@@ -33,13 +35,34 @@ export interface RepositoryChoice {
 const problemOf = (repository: BackupRepository, copy: SavedVolume): Promise<string | undefined> =>
   repository.verify({ snapshot: copy.snapshot, file: archiveOf(copy) }).then(() => undefined, messageOf);
 
+/**
+ * A backup of 0.6.0 has no verdict. It has failed if it lacks a volume of its own state, and so have those before it,
+ * back to the one that this state calls complete.
+ */
+async function withVerdicts(
+  backups: readonly SavedBackup[],
+  chosen: SavedBackup | undefined,
+  repository: BackupRepository,
+): Promise<readonly SavedBackup[]> {
+  if (chosen === undefined || chosen.isComplete !== undefined) return backups;
+  const { stateStore } = await readBackup(repository.read(chosen.state, STATE_FILE));
+  if (stateStore.volumes.ready().every((each) => newestCopy([chosen], volumeKeyOf(each, stateStore.tenants))))
+    return backups;
+  const completeMs = stateStore.backupPlan?.complete?.endedAtMs ?? 0;
+  const hasFailed = (each: SavedBackup): boolean =>
+    each === chosen ||
+    (each.isComplete === undefined && each.number < chosen.number && each.atMs > completeMs);
+  return backups.map((each) => (hasFailed(each) ? { ...each, isComplete: false } : each));
+}
+
 export async function sourceIn(
   repository: BackupRepository,
   { address, credentials, atMs }: RepositoryChoice,
 ): Promise<RestoreSource> {
   const repositoryId = await repository.id();
   if (repositoryId === null) throw new RecoveryError(`there is no repository at ${address}`);
-  const { backups: all, unfinished } = await repository.catalog();
+  const { backups: listed, unfinished } = await repository.catalog();
+  const all = await withVerdicts(listed, chooseBackup(listed, atMs), repository);
   const backup = chooseBackup(all, atMs);
   const oldest = all.at(-1);
   if (backup === undefined)
@@ -61,10 +84,11 @@ export async function sourceIn(
     choice: {
       isComplete: backup.isComplete !== false,
       passedOverAtMs: later.map((each) => each.atMs),
+      earlierAtMs: backups.slice(1).find((each) => each.isComplete !== false)?.atMs ?? null,
       hidesLater: hasLaterParts && (await repository.hasUnreadableSnapshot()),
     },
     open: () => repository.read(backup.state, STATE_FILE),
-    async complete(stateStore, keyFile) {
+    async complete({ stateStore, head }, keyFile) {
       await writeFile(keyFile, await buffer(repository.read(backup.keys, KEY_FILE)), {
         mode: 0o600,
         flush: true,
@@ -81,6 +105,7 @@ export async function sourceIn(
         repositoryId,
         secrets: secretsOf(credentials).map((secret) => seal(key, BACKUP_OWNER, secret)),
         restoring: { backup: backup.id, nodes: [...new Set(volumes.map(({ node }) => node))] },
+        ...(backup.isComplete && { complete: { startedAtMs: head.takenAtMs, endedAtMs: backup.atMs } }),
         inherited: Math.max(old.inherited, backup.number),
         revision: old.revision + 1,
       };

@@ -4,6 +4,7 @@ import { TenantService, type TenantSettings } from '../../../../../node/master/a
 import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
+import { aRestoration } from '../../../../support/builders/backups.ts';
 import { apiTokenOf, memberOf, peerId } from '../../../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
@@ -139,4 +140,19 @@ test('until references can end, a deleted name that a function or token names ca
   assert.equal(await isCreated('unnamed'), true);
   apply({ type: 'feature-level', level: FEATURES.tenantReferences.level, members: [NODE] });
   assert.equal(await isCreated('shop'), true);
+});
+
+test("a rehearsal's new tenant has no network access until it is given some", async () => {
+  const { service, apply, stateStore } = setUp();
+  const rulesAfter = async (name: string, settings: TenantSettings = SETTINGS) => {
+    assert.ok((await service.put(name, settings)).ok);
+    return stateStore.tenants.get(name)?.network;
+  };
+  apply({ type: 'feature-level', level: FEATURES.restoredClusters.level, members: [NODE] });
+  assert.equal(await rulesAfter('usual'), undefined);
+  apply({ type: 'restoration-put', restoration: aRestoration({ role: 'rehearsal' }) });
+  assert.deepEqual(await rulesAfter('acme'), []);
+  assert.equal(await rulesAfter('acme.web'), undefined, 'its parent binds it');
+  assert.equal(await rulesAfter('acme', { ...SETTINGS, network: null }), undefined);
+  assert.equal(await rulesAfter('acme'), undefined);
 });

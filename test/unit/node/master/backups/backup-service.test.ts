@@ -180,7 +180,8 @@ test('a restored cluster takes over the repository only when told to, and the or
   world.clusterId = 'cluster';
   await plans.change(() => original);
   await backUp();
-  assert.match(plan().problem ?? '', /the cluster restored now writes/);
+  assert.match(plan().problem ?? '', /the cluster restored has replaced this one/);
+  assert.match(problemOf(await setUp()), /stop this cluster/, 'and cannot take it back');
 });
 
 test('a restored cluster cannot take over a repository to which the original has written since', async () => {
@@ -198,7 +199,7 @@ test('a restored cluster cannot take over a repository to which the original has
   await plans.change(() => restored);
   clock.advance(1000);
   await backUp();
-  assert.match(problemOf(await setUp()), /so it may still run/);
+  assert.match(problemOf(await setUp()), /and may still run/);
   assert.equal(backups.state, 'paused');
   Object.assign(repository, { repositoryId: 'other', snapshots: [] });
   await setUp();
@@ -261,7 +262,7 @@ test('a backup is complete only if all of it can be read back, even while the re
   const { setUp, addVolume, repository, backUp, plan, clock } = backupCluster();
   addVolume();
   await setUp();
-  assert.deepEqual(repository.verified, ['cluster-key', 'cluster.backup', 'default_data.tar']);
+  assert.deepEqual(repository.verified, ['cluster.backup', 'default_data.tar', 'cluster-key']);
   const { complete } = plan();
   repository.before.check = failing('repository is already locked');
   repository.damaged.add('default_data.tar');
@@ -271,6 +272,17 @@ test('a backup is complete only if all of it can be read back, even while the re
   assert.match(plan().problem ?? '', /cannot be read back: the repository is damaged.*another one/);
   assert.partialDeepStrictEqual(plan(), { complete, isSuspect: true });
   assert.ok(!repository.calls.includes('remove'));
+  assert.deepEqual(
+    (await repository.catalog()).backups.map(({ isComplete }) => isComplete),
+    [false, true],
+  );
+});
+
+test('a backup whose keys cannot be read back fails', async () => {
+  const { setUp, repository, plan } = backupCluster();
+  repository.damaged.add('cluster-key');
+  await setUp();
+  assert.match(plan().problem ?? '', /cannot be read back/);
 });
 
 test('an outage during the reading fails the backup, but casts no doubt on the repository', async () => {

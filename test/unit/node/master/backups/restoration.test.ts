@@ -85,7 +85,7 @@ test('a promotion resumes backups with their settings and credentials, and may b
 test('a promotion changes nothing if the repository is gone, or the original still writes to it', async () => {
   const { backups, isSilent, plans, repository, clock } = await restored('copy');
   repository.repositoryId = null;
-  assert.match(problemOf(await backups.promote()), /does not find the repository.*backups off/);
+  assert.match(problemOf(await backups.promote()), /does not find the repository.*another repository/);
   assert.equal(repository.repositoryId, null);
   repository.repositoryId = 'repository';
   await plans.change((plan) => ({ ...plan, pausedAtMs: clock.nowMs() - 1 }));

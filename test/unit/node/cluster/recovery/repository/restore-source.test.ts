@@ -5,6 +5,7 @@ import { type TestContext, test } from 'node:test';
 import { systemClock, systemRandom } from '../../../../../../node/base/os/adapters.ts';
 import { KeyRing } from '../../../../../../node/base/secrets/key-ring.ts';
 import { BACKUP_OWNER, keyIdOf, open } from '../../../../../../node/base/secrets/sealing.ts';
+import { replayLog } from '../../../../../../node/cluster/recovery/recover.ts';
 import { KEY_FILE, STATE_FILE } from '../../../../../../node/cluster/recovery/repository/catalog.ts';
 import { credentialsIn } from '../../../../../../node/cluster/recovery/repository/repository.ts';
 import {
@@ -167,4 +168,32 @@ test('a restore takes no volume from a failed backup that it has passed over', a
     volumes.map(({ savedAtMs }) => savedAtMs),
     [completeMs, completeMs, completeMs],
   );
+});
+
+test('the restored plan calls its own backup the last complete one, and the one before is named', async (t) => {
+  const { restoreAt, firstMs, dataDir, clock } = await setUp(t);
+  assert.equal((await restoreAt(undefined)).earlierAtMs, firstMs);
+  await using store = await openLevelLogStore({ directory: join(dataDir, 'log') });
+  const { image, entries } = await store.load();
+  assert.deepEqual((await replayLog(store, image, entries)).backupPlan?.complete, {
+    startedAtMs: 1000,
+    endedAtMs: clock.nowMs(),
+  });
+});
+
+test('backups of 0.6.0 that lack a volume are passed over too', async (t) => {
+  for (const failures of [0, 2]) {
+    const { restoreAt, repository, replies, backUp, clock } = await setUp(t);
+    const completeMs = clock.nowMs();
+    replies.snapshot = () => null;
+    for (let count = 0; count < failures; count++) await backUp();
+    for (const each of repository.snapshots)
+      each.tags = each.tags.filter((tag) => !tag.startsWith('isComplete'));
+    const { isComplete, passedOverAtMs, volumes } = await restoreAt(undefined);
+    assert.deepEqual(
+      { isComplete, passedOver: passedOverAtMs?.length },
+      { isComplete: true, passedOver: failures },
+    );
+    assert.ok(volumes.every(({ savedAtMs, isOlder }) => savedAtMs === completeMs && !isOlder));
+  }
 });
