@@ -68,3 +68,6 @@ export const Restoration = Type.Object({
   nodeOptions: NodeOptions,
 });
 export type Restoration = Value<typeof Restoration>;
+
+export const isRehearsal = ({ restoration }: { readonly restoration: Restoration | null }): boolean =>
+  restoration?.role === 'rehearsal';

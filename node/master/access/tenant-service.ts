@@ -2,6 +2,7 @@
 
 import { REFERENCE_SETTINGS, withTenant } from '../../../protocols/schema/callers.ts';
 import { type Answer, badRequest, conflict, succeed } from '../../../protocols/schema/outcome.ts';
+import { isRehearsal } from '../../../protocols/schema/restoration.ts';
 import {
   DEFAULT_TENANT,
   isWithin,
@@ -15,7 +16,6 @@ import { parseNetworkRule } from '../../base/net/network-rules.ts';
 import { mayHaveBeenDeleted } from '../../cluster/state/apply/tenant-references.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { dayOf } from '../../cluster/state/tenants.ts';
-import { isRehearsal } from '../backups/restoration.ts';
 import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
 import { unavailable } from '../propose.ts';
 import { storedBytes } from './storage-quota.ts';

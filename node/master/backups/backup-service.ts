@@ -2,8 +2,10 @@
  * Makes backups when they are due. Only the master talks to the repository, so the nodes that have volumes need no
  * credentials. A backup that this master leaves unfinished is still due under the next.
  */
+
 import { type BackupPlan, isInBucket } from '../../../protocols/schema/backup-plan.ts';
 import { type Answer, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { isRehearsal } from '../../../protocols/schema/restoration.ts';
 import type { Volume } from '../../../protocols/schema/volume.ts';
 import { PeriodicService } from '../../base/lib/periodic.ts';
 import type { Clock } from '../../base/lib/ports.ts';
@@ -12,7 +14,7 @@ import { withRemedy } from '../../cluster/recovery/repository/restic-error.ts';
 import { BackupSetup, type BackupSetupDependencies, type SetUpRequest } from './backup-setup.ts';
 import { afterBackup, backupWarning, isDue, isPaused, replacedBy } from './plan.ts';
 import { NO_PLAN } from './plan-store.ts';
-import { endSilence, isRehearsal, REHEARSAL, type RestorationDependencies } from './restoration.ts';
+import { endSilence, REHEARSAL, type RestorationDependencies } from './restoration.ts';
 import { joinProblems, type TakeBackupDependencies, takeBackup } from './take-backup.ts';
 import { REPLACE, Upkeep } from './upkeep.ts';
 import type { VolumeRestores } from './volume-restores.ts';

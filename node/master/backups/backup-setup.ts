@@ -1,4 +1,5 @@
 /** Sets backups up, changes their settings, and turns them off. */
+
 import {
   type BackupPlan,
   isInBucket,
@@ -12,6 +13,7 @@ import {
   succeed,
   unprocessable,
 } from '../../../protocols/schema/outcome.ts';
+import { isRehearsal } from '../../../protocols/schema/restoration.ts';
 import { formatIso } from '../../base/lib/format.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { BACKUP_OWNER } from '../../base/secrets/sealing.ts';
@@ -24,7 +26,7 @@ import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { checkSchedule } from '../triggers/schedule-service.ts';
 import { isPaused, replacedBy, type Settings, settingsOf } from './plan.ts';
 import type { PlanStore, PlanStoreDependencies } from './plan-store.ts';
-import { isRehearsal, REHEARSAL } from './restoration.ts';
+import { REHEARSAL } from './restoration.ts';
 import { retentionOf } from './upkeep.ts';
 
 export interface BackupSetupDependencies

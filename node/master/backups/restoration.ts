@@ -1,7 +1,7 @@
 /** What a restored cluster holds back, because the original may still run, and the options that it lacks. */
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
-import type { RecordedOption, Restoration } from '../../../protocols/schema/restoration.ts';
+import { isRehearsal, type RecordedOption, type Restoration } from '../../../protocols/schema/restoration.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { labelOf } from '../../../protocols/schema/volume-advice.ts';
@@ -26,9 +26,6 @@ export interface RestorationDependencies extends Omit<ClusterState, 'stateStore'
   readonly propose: Propose;
   readonly clock: Pick<Clock, 'nowMs'>;
 }
-
-export const isRehearsal = ({ restoration }: Pick<StateStore, 'restoration'>): boolean =>
-  restoration?.role === 'rehearsal';
 
 /**
  * Whether heartbeats and messages about problems are held back. A cluster that was recovered, or restored by 0.6.0,
