@@ -19,6 +19,7 @@ const v04 = release('FSCHED_0_4');
 const v05 = release('FSCHED_0_5');
 const v051 = release('FSCHED_0_5_1');
 const v06 = release('FSCHED_0_6');
+const v061 = release('FSCHED_0_6_1');
 const FEATURE_LEVELS = new Map([
   [v02, 4],
   [v03, 5],
@@ -26,6 +27,7 @@ const FEATURE_LEVELS = new Map([
   [v05, 7],
   [v051, 7],
   [v06, 8],
+  [v061, 9],
 ]);
 const FILES = {
   'hello.sh': 'echo "hello $1"',
@@ -55,7 +57,18 @@ test('the CLIs of earlier releases work with an upgraded cluster', async (t) => 
   // An alias adds a record that the earlier releases cannot decode.
   await user.ok('alias', 'set', 'current@live', '1');
 
-  for (const [name, program] of Object.entries({ oldest, older, previous, v02, v03, v04, v05, v051, v06 }))
+  for (const [name, program] of Object.entries({
+    oldest,
+    older,
+    previous,
+    v02,
+    v03,
+    v04,
+    v05,
+    v051,
+    v06,
+    v061,
+  }))
     await t.test(name, async () => {
       const ok = (line: string) => run(program, user, line);
       await ok(`task upload hello.sh --name ${name} --command sh`);
@@ -101,7 +114,7 @@ test('the CLIs of earlier releases work with an upgraded cluster', async (t) => 
 
   await run(previous, user, 'deploy echo.py');
   assert.match(await run(previous, user, 'invoke echo {"n":41}'), /41/);
-  assert.equal((await user.json('backup', 'new.backup')).tasks, 11);
+  assert.equal((await user.json('backup', 'new.backup')).tasks, 12);
 });
 
 for (const [name, program] of Object.entries({ older, previous }))

@@ -20,6 +20,7 @@ for (const [name, program, oldLevel, options] of [
   ['0.5.0', release('FSCHED_0_5'), 7, {}],
   ['0.5.1', release('FSCHED_0_5_1'), 7, {}],
   ['0.6.0', release('FSCHED_0_6'), 8, {}],
+  ['0.6.1', release('FSCHED_0_6_1'), 9, {}],
 ] as const)
   test(`three nodes of ${name} are upgraded under direct calls, and no call fails`, options, () =>
     roll(program, oldLevel),

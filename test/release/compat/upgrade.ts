@@ -16,6 +16,7 @@ import { buildRelease, ROOT } from './checkout.ts';
 
 const COMMITS = {
   FSCHED_0_6: '92d7a418',
+  FSCHED_0_6_1: 'b9bed238',
   FSCHED_0_5_1: '580e13bd',
   FSCHED_0_5: '98d3eb2c',
   FSCHED_0_4: '4082e716',
