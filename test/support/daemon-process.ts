@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { glob, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -11,6 +11,7 @@ import { formatHostPort, hostOf, portOf } from '../../node/base/net/addresses.ts
 import { removeTree } from '../../node/base/os/remove-tree.ts';
 import { FIXED_DEFAULTS } from '../../node/daemon/config/config.ts';
 import { tagOf } from '../../node/worker/isolation/work-directory.ts';
+import { DiskImage } from '../../node/worker/volumes/disk-image.ts';
 import { eventually, HANG_MS } from './eventually.ts';
 import { ownPort } from './own-port.ts';
 
@@ -355,6 +356,11 @@ export class TestCluster implements AsyncDisposable {
     // A killed daemon cannot remove its in-memory directory of secrets.
     for (const { dataDir } of this.nodes)
       await rm(`/dev/shm/fsched-${tagOf(join(dataDir, 'work'))}`, { recursive: true, force: true });
-    await removeTree(this.#root);
+    await removeTree(this.#root).catch(async () => {
+      // A daemon that is killed while it opens a volume's image leaves it mounted, until its next start.
+      for await (const volume of glob(join(this.#root, '*/volumes/*')))
+        await DiskImage.unmountLeftover(volume);
+      await removeTree(this.#root);
+    });
   }
 }
