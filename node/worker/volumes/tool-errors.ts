@@ -1,5 +1,5 @@
 /** Turns what cp, rsync and tar print into a short cause. They quote a tenant's paths, which have any length. Pure. */
-import { printable } from '../../../protocols/schema/text.ts';
+import { printable, shortened } from '../../../protocols/schema/text.ts';
 
 /** How much of a tool's output is read. The cause follows the path, so this covers several of the longest. */
 export const MAX_OUTPUT_BYTES = 32 * 1024;
@@ -9,17 +9,12 @@ const MAX_LINE_LENGTH = 160;
 const MAX_PATH_BYTES = 4000;
 const TOO_LONG = /File name too long|overflows max-path/;
 
-function cutMiddle(text: string, length: number): string {
-  const half = Math.floor((length - 1) / 2);
-  return text.length <= length ? text : `${text.slice(0, half)}…${text.slice(-half)}`.toWellFormed();
-}
-
 /** Returns one line of at most `MAX_CAUSE_LENGTH` characters. */
 export function causeIn(output: string): string {
   const lines = output.trim().split('\n').map(printable);
   const deep = lines.find((line) => Buffer.byteLength(line) > MAX_PATH_BYTES && TOO_LONG.test(line));
   if (deep !== undefined)
-    return `a path has over ${MAX_PATH_BYTES.toLocaleString('en')} bytes: shorten it (${cutMiddle(deep, MAX_LINE_LENGTH)})`;
-  const all = lines.map((line) => cutMiddle(line, MAX_LINE_LENGTH)).join('; ');
+    return `a path has over ${MAX_PATH_BYTES.toLocaleString('en')} bytes: shorten it (${shortened(deep, MAX_LINE_LENGTH)})`;
+  const all = lines.map((line) => shortened(line, MAX_LINE_LENGTH)).join('; ');
   return all.length <= MAX_CAUSE_LENGTH ? all : `${all.slice(0, MAX_CAUSE_LENGTH - 1).toWellFormed()}…`;
 }
