@@ -1,6 +1,5 @@
 /** Builds authentication, the REST server and the backend behind it. */
 
-import { lookup } from 'node:dns/promises';
 import type { NodeId } from '../../protocols/schema/fields.ts';
 import type { Findings } from '../../protocols/schema/problem.ts';
 import { describeHost } from '../api/rest/control/hosts.ts';
@@ -76,7 +75,7 @@ export function createApi(
       ruleWarnings(rules, {
         ...ports,
         machines: parts.machines,
-        lookup: (name) => lookup(name, { all: true }),
+        lookup: context.system.lookUp,
       }),
     isRemoved: () => membership.isRemoved,
     removalAdvice: () => membership.removalAdvice,

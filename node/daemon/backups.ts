@@ -8,7 +8,6 @@ import { orNull } from '../base/lib/or-null.ts';
 import { KeyRing } from '../base/secrets/key-ring.ts';
 import { KEY_FILE } from '../cluster/recovery/repository/catalog.ts';
 import { Repository } from '../cluster/recovery/repository/repository.ts';
-import { resticFor } from '../cluster/recovery/repository/restic.ts';
 import type { MasterDependencies } from '../master/master.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
@@ -29,7 +28,7 @@ export async function directoryProblem(path: string, dataDir: string): Promise<s
 }
 
 export function backupParts(
-  { config: { dataDir }, ports, log }: Context,
+  { config: { dataDir }, system, ports, log }: Context,
   parts: StorageParts & ClusterParts & SyncParts,
   clusterId: () => string | null,
 ): Pick<MasterDependencies, 'openState' | 'connectRepository' | 'directoryProblem'> {
@@ -46,7 +45,7 @@ export function backupParts(
     directoryProblem: (path) => directoryProblem(path, dataDir),
     connectRepository: (address, credentials, { signal, isBackground }) =>
       new Repository(
-        resticFor(
+        system.resticFor(
           {
             address,
             credentials,

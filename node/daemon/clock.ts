@@ -5,8 +5,7 @@ import { join } from 'node:path';
 import { type Anchor, GuardedClock, STEP_MS } from '../base/lib/guarded-clock.ts';
 import { Mutex } from '../base/lib/mutex.ts';
 import { orNull } from '../base/lib/or-null.ts';
-import type { Cancel, Logger } from '../base/lib/ports.ts';
-import { systemClock } from '../base/os/adapters.ts';
+import type { Cancel, Clock, Logger } from '../base/lib/ports.ts';
 import { writeDurably } from '../base/os/durable-file.ts';
 import { readBootId } from '../base/os/procfs.ts';
 
@@ -24,9 +23,9 @@ export function readAnchor(dataDir: string): Anchor | null {
   return isValid ? { bootId, uptimeMs, atMs, isLowerBound: isLowerBound === true } : null;
 }
 
-export const openClock = (dataDir: string): GuardedClock =>
+export const openClock = (dataDir: string, system: Clock): GuardedClock =>
   new GuardedClock(readAnchor(dataDir), {
-    system: systemClock,
+    system,
     bootId: readBootId(),
     uptimeMs: () => 1000 * uptime(),
   });

@@ -16,7 +16,6 @@ import { JoinAuthenticator } from '../cluster/membership/join-authenticator.ts';
 import { LevelGuard } from '../cluster/membership/level-guard.ts';
 import { NodeStatusCache } from '../cluster/membership/node-status-cache.ts';
 import { STALLED, stallLimitMs } from '../cluster/membership/stall.ts';
-import { openMesh } from '../cluster/mesh/libp2p-mesh.ts';
 import { StateStore } from '../cluster/state/state-store.ts';
 import type { ApplyResult } from '../cluster/state/types.ts';
 import type { NodeConfig } from './config/config.ts';
@@ -56,7 +55,7 @@ export async function openCluster(context: Context, parts: StorageParts, isMaste
   const caughtUp = (): boolean => isMaster() || digests.isCaughtUp();
   const authenticator = new JoinAuthenticator({ token }, { stateStore, caughtUp, clock });
   const mesh = stack.use(
-    await openMesh(
+    await context.system.openMesh(
       {
         listen: config.listen,
         announce: config.announce,

@@ -2,12 +2,12 @@
 
 import type { Logger } from '../base/lib/ports.ts';
 import { Signal } from '../base/lib/signal.ts';
-import { systemRandom } from '../base/os/adapters.ts';
 import type { Emulate } from '../llc/choose-partitions.ts';
 import { openClock } from './clock.ts';
 import type { Environment, NodeConfig } from './config/config.ts';
 import { Health } from './health.ts';
 import type { DaemonLog } from './log.ts';
+import { REAL_SYSTEM, type System } from './system.ts';
 
 export interface StartOptions {
   readonly logger: DaemonLog;
@@ -19,6 +19,8 @@ export interface StartOptions {
   readonly environment?: Environment;
   /** Lets tests inspect the emulated kernel or inject faults into it. @default see `ChoiceDependencies` */
   readonly emulate?: Emulate;
+  /** @default REAL_SYSTEM */
+  readonly system?: System;
 }
 
 export type Context = ReturnType<typeof createContext>;
@@ -32,13 +34,15 @@ interface Service {
 export function createContext(config: NodeConfig, options: StartOptions, stack: AsyncDisposableStack) {
   const { promise: failed, resolve: onFatal } = Promise.withResolvers<Error>();
   const changed = new Signal();
-  const clock = openClock(config.dataDir);
+  const { system = REAL_SYSTEM } = options;
+  const clock = openClock(config.dataDir, system.clock);
   return {
     config,
     options,
     stack,
     clock,
-    ports: { clock, random: systemRandom },
+    system,
+    ports: { clock, random: system.random },
     log: (room: string): Logger => options.logger.child({ room }),
     health: new Health(),
     failed,

@@ -7,11 +7,8 @@ import { uptime } from 'node:os';
 import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
 import { systemClock } from '../base/os/adapters.ts';
 import { probeServer } from '../calls/entries/urls/probe.ts';
-import type { ConsensusDriver } from '../cluster/consensus/driver.ts';
 import { LogStoreError } from '../cluster/consensus/log-store.ts';
 import { rebuild } from '../cluster/recovery/rebuild.ts';
-import type { StateStore } from '../cluster/state/state-store.ts';
-import type { ApplyResult } from '../cluster/state/types.ts';
 import type { AcquireVolume } from '../worker/process/volumes.ts';
 import { createApi } from './api.ts';
 import { openCluster } from './cluster.ts';
@@ -47,7 +44,11 @@ export interface Daemon {
   configure(next: NodeConfig): ConfigChanges;
   /** Resolves on a fatal error, such as a disk failure. The caller should stop the daemon and exit with an error. */
   readonly failed: Promise<Error>;
+  /** For the checks of simulations. */
+  readonly parts: Parts;
 }
+
+type Parts = Awaited<ReturnType<typeof buildParts>>;
 
 const SERVING_WITHIN_MS = 1_000;
 
@@ -89,6 +90,7 @@ async function startOnce(config: NodeConfig, options: StartOptions): Promise<Dae
       ...(rest.functionUrls && { function_urls: rest.functionUrls }),
     },
     failed: context.failed,
+    parts,
     leave: (force) => shutdown.drain(force),
     reload: () => rest.reloadTls(),
     configure: (next) => {
@@ -156,12 +158,12 @@ async function buildParts(context: Context) {
   return { ...node, ...api, ...peers, sources };
 }
 
-async function startParts(context: Context, parts: Awaited<ReturnType<typeof buildParts>>): Promise<void> {
+async function startParts(context: Context, parts: Parts): Promise<void> {
   const { stack, startServices } = context;
   stack.defer(() => parts.gateways.stop());
   await parts.gateways.start();
   // Loading the ACME client blocks the event loop for about 200 ms, which a master should not do.
-  if (context.config.https) await import('../base/net/acme.ts');
+  if (context.config.https) await context.system.loadAuthority(context.clock);
   await startExecution(context, parts);
   await startMesh(parts);
   stack.defer(() => parts.watch.stop());
@@ -175,7 +177,7 @@ async function startParts(context: Context, parts: Awaited<ReturnType<typeof bui
   stack.defer(() => parts.store.giveUp());
   startServices(parts.loop);
   if (parts.certificates) startServices(parts.certificates);
-  await untilServing(parts.consensus, parts.stateStore, parts.mesh.id);
+  await untilServing(parts.common);
 }
 
 /**
@@ -183,11 +185,7 @@ async function startParts(context: Context, parts: Awaited<ReturnType<typeof bui
  * elects itself within milliseconds, and a member learns of the master with the next heartbeat. Waiting longer would
  * not help.
  */
-function untilServing(
-  consensus: ConsensusDriver<ApplyResult>,
-  stateStore: StateStore,
-  self: string,
-): Promise<void> {
+function untilServing({ consensus, stateStore, mesh: { id: self }, clock }: Parts['common']): Promise<void> {
   const serves = (): boolean => {
     const { leader, ready } = consensus.status();
     // A single-member cluster raises its feature level immediately, so wait for that too.
@@ -204,7 +202,7 @@ function untilServing(
       if (serves()) done();
     };
     const cancels = [
-      systemClock.after(SERVING_WITHIN_MS, done),
+      clock.after(SERVING_WITHIN_MS, done),
       consensus.onChange(check),
       stateStore.onApplied(check),
       stateStore.onReplaced(check),

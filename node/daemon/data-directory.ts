@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { apiTokenHash } from '../../protocols/proof/token-keys.ts';
 import type { Clock, Logger } from '../base/lib/ports.ts';
 import { StartError } from '../base/lib/start-error.ts';
-import { systemRandom } from '../base/os/adapters.ts';
 import { Ballast } from '../base/os/disk-ballast.ts';
 import { DiskReserve } from '../base/os/disk-reserve.ts';
 import { readSpace } from '../base/os/disk-space.ts';
@@ -18,11 +17,11 @@ import {
 } from '../cluster/membership/missing-log.ts';
 import { loadToken } from '../cluster/membership/token.ts';
 import { BlobStore } from '../cluster/store/blobs/blob-store.ts';
-import { openLevelLogStore } from '../cluster/store/level-log-store.ts';
 import { openPatientLogStore, type RetryingLogStore } from '../cluster/store/retrying-log-store.ts';
 import { canMeasure } from '../worker/quota/disk-usage.ts';
 import { DiskWatch } from '../worker/quota/disk-watch.ts';
 import type { NodeConfig } from './config/config.ts';
+import type { Context } from './context.ts';
 import { loadApiToken, warnIfOpen } from './preflight.ts';
 
 export interface Disk {
@@ -60,20 +59,15 @@ interface DataDirectory {
 }
 
 export async function openDataDirectory(
-  config: NodeConfig,
-  logger: Logger,
-  {
-    reserve,
-    watch,
-    makeRoom,
-    clock,
-  }: Disk & { readonly makeRoom: () => Promise<boolean>; readonly clock: Clock },
-  stack: AsyncDisposableStack,
+  { config, options, system, clock, stack }: Context,
+  { reserve, watch }: Disk,
+  makeRoom: () => Promise<boolean>,
 ): Promise<DataDirectory> {
+  const { logger } = options;
   if (await detectMissingLog(config.dataDir)) refuseToFound(config);
   // Open the log before the other contents, because it holds the lock on the data directory.
   const store = await openPatientLogStore({
-    open: () => openLevelLogStore({ directory: join(config.dataDir, 'log') }),
+    open: () => system.openLogStore({ directory: join(config.dataDir, 'log') }),
     onFull: () => void watch?.poll(),
     makeRoom,
     clock,
@@ -85,14 +79,14 @@ export async function openDataDirectory(
     else await clearMissingLog(config.dataDir);
   }
   const token = await readJoinToken(config, store, logger);
-  const apiToken = await loadApiToken(apiTokenFile(config), config.apiTokenFile === null, systemRandom);
+  const apiToken = await loadApiToken(apiTokenFile(config), config.apiTokenFile === null, system.random);
   await warnIfOpen(apiTokenFile(config), 'API token', logger);
   const blobStore = stack.use(
     new BlobStore(
       { directory: join(config.dataDir, 'blobs') },
       {
         clock,
-        random: systemRandom,
+        random: system.random,
         logger: logger.child({ room: 'blobs' }),
         shortage: () => reserve.shortage,
       },

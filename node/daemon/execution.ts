@@ -5,11 +5,9 @@ import { text } from 'node:stream/consumers';
 import type { NodeEnforcement } from '../../protocols/schema/capacity.ts';
 import type { Logger } from '../base/lib/ports.ts';
 import { StartError } from '../base/lib/start-error.ts';
-import { systemClock } from '../base/os/adapters.ts';
 import { SiteSet } from '../calls/host/site-set.ts';
 import { DEFAULT_POOL_LIMITS } from '../llc/allocation/types.ts';
 import { type ChosenPartitions, choosePartitions, partitionFiles } from '../llc/choose-partitions.ts';
-import { discoverTopology } from '../llc/topology.ts';
 import { TRAFFIC_ROUND_MS, TrafficLimit } from '../llc/traffic-limit.ts';
 import { COMMON_INTERPRETERS } from '../master/inputs/submission.ts';
 import { AttemptService } from '../worker/attempt-service.ts';
@@ -17,8 +15,7 @@ import { Interpreters } from '../worker/interpreters.ts';
 import { CachegrindProfiler } from '../worker/profilers/cachegrind.ts';
 import { ProfilerSet, resctrlProfiler, wallclockProfiler } from '../worker/profilers/profiler-set.ts';
 import type { ClusterParts } from './cluster.ts';
-import type { NodeConfig } from './config/config.ts';
-import type { Context, StartOptions } from './context.ts';
+import type { Context } from './context.ts';
 import { apiTokenFile } from './data-directory.ts';
 import { openObserver } from './observation.ts';
 import { deliverGivenBack, deliverReport, deliverStarted } from './rpc-router.ts';
@@ -39,7 +36,7 @@ export async function openExecution(
   const { common, stateStore, mesh, traces } = parts;
   const { blobSync } = parts;
 
-  const llc = await openPartitions(config, options, { nodeId: mesh.id, onChange, logger: log('llc') });
+  const llc = await openPartitions(context, { nodeId: mesh.id, onChange, logger: log('llc') });
   const { partitions, topology } = llc;
   parts.cache.isPartitioned = () => enforcementOf(llc) !== 'unenforced';
   parts.cache.observer = openObserver(context, parts, llc);
@@ -139,15 +136,15 @@ export async function startExecution(context: Context, parts: StorageParts & Exe
 }
 
 async function openPartitions(
-  { llc, llcGeometry, dataDir, poolBandwidth, runBandwidth }: NodeConfig,
-  { emulate, searchPath }: StartOptions,
+  { config, options: { emulate, searchPath }, system }: Context,
   node: { readonly nodeId: string; readonly onChange: () => void; readonly logger: Logger },
 ): Promise<ChosenPartitions> {
+  const { llc, llcGeometry, dataDir, poolBandwidth, runBandwidth } = config;
   const pool = { ...DEFAULT_POOL_LIMITS, bandwidthPercent: poolBandwidth };
-  const topology = await discoverTopology({ geometry: llcGeometry });
+  const topology = await system.discoverTopology({ geometry: llcGeometry });
   const chosen = await choosePartitions(
     { mode: llc, ...partitionFiles(dataDir), pool, runBandwidth, searchPath },
-    { ...node, topology, clock: systemClock, ...(emulate && { emulate }) },
+    { ...node, topology, clock: system.clock, ...(emulate && { emulate }) },
   );
   if (!chosen.ok) throw new StartError('RESCTRL', `--llc resctrl: ${chosen.error}`);
   return chosen.value;

@@ -1,10 +1,3 @@
-/**
- * Wires up what a node needs for deployed functions: language runtimes, the bundle cache, images and the dependency
- * builder.
- */
-
-import type { LookupAddress } from 'node:dns';
-import { lookup } from 'node:dns/promises';
 import { rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MAX_OFFERED_INTERPRETERS } from '../../protocols/schema/runtime-version.ts';
@@ -15,7 +8,6 @@ import { DialRules } from '../base/net/dial-rules.ts';
 import type { ClusterMachines } from '../base/net/exposure.ts';
 import { RegistryPolicy } from '../base/net/registry-policy.ts';
 import { upstreamOf } from '../base/net/upstream-proxy.ts';
-import { listAddresses } from '../base/os/interfaces.ts';
 import type { BlobStore } from '../cluster/store/blobs/blob-store.ts';
 import { BundleCache } from '../code/bundle/cache.ts';
 import type { Bundles } from '../code/bundle/types.ts';
@@ -25,13 +17,14 @@ import { type BuildRoutes, Dialer } from '../code/environments/proxy/dialer.ts';
 import { BuildProxy } from '../code/environments/proxy/server.ts';
 import { ImageStore, type Images } from '../code/images/image-store.ts';
 import { connectByProxy } from '../code/images/registry-proxy.ts';
-import { defaultsOf, RuntimeFinder } from '../code/runtimes/installed.ts';
+import { defaultsOf, type RuntimeFinder } from '../code/runtimes/installed.ts';
 import type { Installation } from '../code/runtimes/types.ts';
 import { REFRESH_MS } from '../worker/firewall/firewall.ts';
 import { HostNames, namesAmong } from '../worker/firewall/host-names.ts';
 import { imageMountPoints } from '../worker/isolation/image-view.ts';
 import type { FunctionServices } from '../worker/workspace/step.ts';
 import type { Environment, NodeConfig } from './config/config.ts';
+import type { System } from './system.ts';
 
 interface FunctionSupportOptions
   extends Pick<
@@ -51,6 +44,7 @@ interface FunctionSupportOptions
 }
 
 interface FunctionSupportDependencies extends Pick<FunctionServices, 'guardLoopback' | 'revisionOf'> {
+  readonly system: Pick<System, 'findRuntimes' | 'listAddresses' | 'lookUp'>;
   readonly blobs: Pick<BlobStore, 'ingest' | 'path' | 'has' | 'put'>;
   /** Fetches a blob from another member unless it is stored here. Resolves to whether it is stored now. */
   readonly ensureBlob: (sha256: string) => Promise<boolean>;
@@ -77,12 +71,10 @@ const FETCH_WITHIN_MS = 240_000;
 /** The interval between scans for newly installed interpreters. */
 const SCAN_PERIOD_MS = 10_000;
 
-const lookUpAll = (host: string): Promise<LookupAddress[]> => lookup(host, { all: true });
-
 export class FunctionSupport implements AsyncDisposable {
   readonly #options: FunctionSupportOptions;
   readonly #deps: FunctionSupportDependencies;
-  readonly #finder: RuntimeFinder;
+  readonly #finder: Pick<RuntimeFinder, 'scan'>;
   readonly #firstScan: Promise<void>;
   readonly #memberNames: HostNames;
   #runtimes: readonly Installation[] = [];
@@ -106,8 +98,8 @@ export class FunctionSupport implements AsyncDisposable {
   constructor(options: FunctionSupportOptions, dependencies: FunctionSupportDependencies) {
     this.#options = options;
     this.#deps = dependencies;
-    this.#finder = new RuntimeFinder(options);
-    this.#memberNames = new HostNames({ lookup: lookUpAll, clock: dependencies.clock });
+    this.#finder = dependencies.system.findRuntimes(options);
+    this.#memberNames = new HostNames({ lookup: dependencies.system.lookUp, clock: dependencies.clock });
     this.#firstScan = this.#scan();
   }
 
@@ -190,7 +182,8 @@ export class FunctionSupport implements AsyncDisposable {
     const rules = new DialRules({ listen, allowed: allowDial });
     const machines = { apis: () => this.#deps.machines.apis(), ranges: () => this.#memberRanges() };
     const routes = { registries: [...registries, ...allowRegistry], upstream };
-    return new Dialer(routes, { rules, ownAddresses: listAddresses(), machines, lookup: lookUpAll });
+    const { listAddresses, lookUp } = this.#deps.system;
+    return new Dialer(routes, { rules, ownAddresses: listAddresses(), machines, lookup: lookUp });
   }
 
   async #memberRanges(): Promise<string[]> {

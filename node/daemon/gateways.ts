@@ -3,7 +3,7 @@
 import { availableParallelism } from 'node:os';
 import type { CallListeners } from '../calls/gateway/gateway-pool.ts';
 import { GatewayPool } from '../calls/gateway/gateway-pool.ts';
-import { gatewayInDaemon, spawnGateway } from '../calls/gateway/spawn-gateway.ts';
+import { spawnGateway } from '../calls/gateway/spawn-gateway.ts';
 import { peerTimeoutMs } from '../calls/routing/node-links.ts';
 import type { ClusterParts } from './cluster.ts';
 import { otlpResource } from './cluster.ts';
@@ -13,7 +13,7 @@ import type { StorageParts } from './storage.ts';
 import { changesCalls } from './stored-state.ts';
 
 export function gatewayFactory(
-  { config, ports, log, options: { logger } }: Context,
+  { config, system, ports, log, options: { logger } }: Context,
   { stateStore, mesh, invocations, executor, gatewayAddress }: StorageParts & ClusterParts & InvocationParts,
 ): (listeners: CallListeners) => GatewayPool {
   const { gateways, otlpEndpoint: endpoint } = config;
@@ -32,7 +32,7 @@ export function gatewayFactory(
       gatewayCalls: invocations.gateways,
       instanceApis: executor.instanceApis,
       spawn: spawnGateway,
-      spawnInDaemon: gatewayInDaemon(),
+      spawnInDaemon: system.gatewayInDaemon(),
       logger: log('gateway'),
       servePassed: (taskId, call) => invocations.servePassed(taskId, call),
       describeNode: () => ({

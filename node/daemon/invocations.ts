@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { supports } from '../../protocols/schema/features.ts';
 import { notStarted } from '../../protocols/schema/invocation.ts';
 import { writeDurably } from '../base/os/durable-file.ts';
-import { readNodeMemory } from '../base/os/node-memory.ts';
 import { LocalLinks } from '../calls/gateway/call-links.ts';
 import { FunctionHistory } from '../calls/logs/history.ts';
 import type { OtlpLogs } from '../calls/logs/otlp-logs.ts';
@@ -93,7 +92,7 @@ export async function openInvocations(
     isCurrent: () => invocations.lease.wasCurrent && staleMs() !== null,
     hasRoom: () =>
       hasRoomToReload({
-        ...readNodeMemory(),
+        ...parts.executor.readMemory(),
         cpus,
         callCpus: invocations.callCpus,
         processes: parts.topology.domains.flatMap((domain) => parts.executor.processesOn(domain.cpus)),

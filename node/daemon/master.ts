@@ -5,10 +5,7 @@ import { presentEvent } from '../api/rest/schemas/webhooks.ts';
 import { MasterLifecycle } from '../api/service/master-lifecycle.ts';
 import { readOutput } from '../api/service/run-output.ts';
 import { EventLoopMonitor } from '../api/service/status/event-loop-monitor.ts';
-import type { ConnectBroker } from '../base/net/broker.ts';
 import { DialRules } from '../base/net/dial-rules.ts';
-import { postBy } from '../base/net/http-client.ts';
-import { watchLag } from '../base/os/adapters.ts';
 import { optionsWarning, silenceWarning } from '../master/backups/restoration.ts';
 import { Master, type MasterDependencies } from '../master/master.ts';
 import { backupParts } from './backups.ts';
@@ -31,15 +28,12 @@ export function createMasterRole(
   parts: StorageParts & ClusterParts & SyncParts,
   later: LaterParts,
 ) {
-  const { config, clock, ports, log, health, onChange } = context;
+  const { config, system, clock, ports, log, health, onChange } = context;
   const { token, blobStore, functions, keys } = parts;
   const { common, stateStore, consensus, watch, traces } = parts;
   const { host, history } = parts;
 
   const dialRules = new DialRules({ listen: config.listen, allowed: config.allowDial });
-  // Most clusters have no trigger, so the AMQP client is loaded on first use.
-  const connectBroker: ConnectBroker = async (...args) =>
-    (await import('../base/net/amqp.ts')).connectAmqp(dialRules, ...args);
   const masterParts = {
     history,
     ...common,
@@ -52,9 +46,9 @@ export function createMasterRole(
     keys,
     host,
     watch,
-    post: postBy({ timeoutMs: WEBHOOK_TIMEOUT_MS }, dialRules),
-    connectBroker,
-    authority: async () => (await import('../base/net/acme.ts')).acmeAuthority(clock),
+    post: system.postBy({ timeoutMs: WEBHOOK_TIMEOUT_MS }, dialRules),
+    connectBroker: system.brokerBy(dialRules),
+    authority: () => system.loadAuthority(clock),
     ...later,
     ...backupParts(context, parts, later.clusterId),
     createBlobService: parts.createBlobService,
@@ -77,7 +71,7 @@ export function createMasterRole(
   const master = (): Master | null => masterLifecycle.master;
   const transferLeadership = (): boolean => master()?.leaderTransfer.begin(null).ok === true;
   const loop = new EventLoopMonitor(config, {
-    readLag: watchLag(config.heartbeatMs),
+    readLag: system.watchLag(config.heartbeatMs),
     transferLeadership,
     clock,
     logger: log('service'),

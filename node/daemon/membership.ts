@@ -1,7 +1,6 @@
 /** Builds peer discovery and membership, and founds or joins the cluster. */
 import { join } from 'node:path';
 import { StartError } from '../base/lib/start-error.ts';
-import { listAddresses } from '../base/os/interfaces.ts';
 import { Discovery } from '../cluster/membership/discovery.ts';
 import { JoinTokenWatch } from '../cluster/membership/join-token-watch.ts';
 import { Machines } from '../cluster/membership/machines.ts';
@@ -47,7 +46,7 @@ export async function openMembership(
     { ...common, ...ports, store, discovery, onRemoved, withVolumes, logger: log('membership') },
   );
   const self = membership.self.bind(membership);
-  const machines = new Machines({ ...common, self, readAddresses: listAddresses });
+  const machines = new Machines({ ...common, self, readAddresses: context.system.listAddresses });
   const removalCheck = new RemovalCheck({ ...common, membership });
   const rediscovery = new PeerRediscovery({ ...common, discovery, logger: log('membership') });
   const reach = new ReachabilityCheck({ joined: await locationsOf(config.join) }, { mesh, stateStore });

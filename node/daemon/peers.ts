@@ -5,7 +5,6 @@ import { Gossiper } from '../api/service/status/gossiper.ts';
 import { NodeStatusReporter } from '../api/service/status/node-status.ts';
 import { VERSION } from '../base/lib/version.ts';
 import { isCritical } from '../base/os/disk-reserve.ts';
-import { readMachine } from '../base/os/machine.ts';
 import { loadIdentity } from '../cluster/membership/cluster-identity.ts';
 import { resultBlobs } from '../cluster/state/blobs.ts';
 import { PushIntake } from '../cluster/store/blobs/push-intake.ts';
@@ -67,7 +66,7 @@ export function createPeerServices(
       modelSync,
       masterLifecycle,
       check,
-      readMachine,
+      readMachine: context.system.readMachine,
       takesRuns,
       lowDisk,
       dataDisk: () => reserve.statusOf(config.dataDir),

@@ -2,7 +2,6 @@
 
 import type { Invoker, Leases } from '../calls/routing/types.ts';
 import { SourceRunner } from '../calls/sources/runner.ts';
-import { hostSpawner } from '../calls/sources/spawn-host.ts';
 import type { ApiParts } from './api.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
@@ -20,7 +19,7 @@ export const exclusiveInvoker = (
 });
 
 export function createSourceRunner(
-  { config, ports, log }: Context,
+  { config, system, ports, log }: Context,
   {
     stateStore,
     consensus,
@@ -35,7 +34,7 @@ export function createSourceRunner(
     stateStore,
     invoker: exclusiveInvoker(invocations),
     gatewayAddress: () => gateways.nextAddress,
-    spawn: hostSpawner(config.allowDial),
+    spawn: system.hostSpawner(config.allowDial),
     logger: log('sources'),
     async callMaster(request) {
       const { leader } = consensus.status();

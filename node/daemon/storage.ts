@@ -10,11 +10,10 @@ import { SocketOwners } from '../base/os/socket-owners.ts';
 import { KeyRing } from '../base/secrets/key-ring.ts';
 import { buildNetworkWarning } from '../code/environments/proxy/build-network.ts';
 import { EphemeralTracker } from '../worker/exec/ephemeral/tracker.ts';
-import { ProcessExecutor, type ProcessExecutorOptions } from '../worker/exec/process-executor.ts';
+import type { ProcessExecutorOptions } from '../worker/exec/process-executor.ts';
 import type { NetworkPolicy } from '../worker/firewall/firewall.ts';
 import { chooseRunAs } from '../worker/isolation/run-user.ts';
 import { openWorkDirectory } from '../worker/isolation/work-directory.ts';
-import { openLauncher } from '../worker/launcher/open-launcher.ts';
 import type { Observer } from '../worker/observation/observer.ts';
 import type { AcquireVolume } from '../worker/process/volumes.ts';
 import { ClockKeeper, stepWarning } from './clock.ts';
@@ -39,11 +38,11 @@ export async function openStorage(
   context: Context,
   { ensureBlob, onOutput, predatesProxy, revisionOf, acquireVolume, networkPolicy }: LaterStages,
 ) {
-  const { config, options, stack, clock, log, health, onChange } = context;
+  const { config, options, system, stack, clock, log, health, onChange } = context;
 
   const disk = await openDisk(config, { clock, onChange, logger: log('disk') });
   const { reserve, ballast } = disk;
-  const native = await openLauncher({ folder: join(config.dataDir, 'launcher') }, log('launcher'));
+  const native = await system.openLauncher({ folder: join(config.dataDir, 'launcher') }, log('launcher'));
   const slowness = native.ok
     ? null
     : `programs take longer to start without the native launcher: ${native.error}`;
@@ -51,7 +50,7 @@ export async function openStorage(
   // The partitions and the observer are opened by a later stage, which replaces these.
   const cache = { isPartitioned: (): boolean => false, observer: null as Observer | null };
   const ephemeral = new EphemeralTracker({ clock });
-  const executor = new ProcessExecutor(
+  const executor = system.createExecutor(
     executorOptions(config, options, () => config.cacheTimeSharing && !cache.isPartitioned()),
     {
       clock,
@@ -67,17 +66,13 @@ export async function openStorage(
     },
   );
   const makeRoom = async (): Promise<boolean> => (await ballast.release()) || executor.sweep();
-  const { store, token, apiToken, blobStore } = await openDataDirectory(
-    config,
-    options.logger,
-    { ...disk, makeRoom, clock },
-    stack,
-  );
+  const { store, token, apiToken, blobStore } = await openDataDirectory(context, disk, makeRoom);
   await stack.use(new ClockKeeper(config.dataDir, { clock, logger: log('clock') })).start();
   const loopback = new LoopbackGuard({ sockets: new SocketOwners(), clock });
   const functions: FunctionSupport = new FunctionSupport(
     { ...config, searchPath: options.searchPath, environment: options.environment ?? {} },
     {
+      system,
       blobs: blobStore,
       ensureBlob,
       onOutput,

@@ -1,6 +1,5 @@
 /** Builds the services that keep this node's blobs, model and keys in step with the replicated state. */
 
-import { NeuralModel } from '../../predictor/model/neural-model.ts';
 import { MAX_WEIGHTS_BYTES } from '../../predictor/model/weights-file.ts';
 import { MAX_OUTPUT_BYTES } from '../../protocols/schema/fields.ts';
 import { KeySync } from '../api/service/sync/key-sync.ts';
@@ -25,7 +24,7 @@ export async function openSync(context: Context, parts: StorageParts & ClusterPa
     blobStore,
     ensureBlob: (sha256) => blobSync.ensure(sha256),
   });
-  const host = stack.use(await NeuralModel.open());
+  const host = stack.adopt(await context.system.openModel(), (model) => model.stop());
   const modelSync = new ModelSync({
     stateStore,
     blobSync,

@@ -8,7 +8,6 @@ import { readSpace } from '../base/os/disk-space.ts';
 import { userOf } from '../cluster/state/volumes.ts';
 import type { Topology } from '../llc/types.ts';
 import type { Standing } from '../worker/volumes/access-queue.ts';
-import { freezeWith } from '../worker/volumes/freeze.ts';
 import { NodeVolumes } from '../worker/volumes/node-volumes.ts';
 import { leftoverWarning, readStored } from '../worker/volumes/stored-volumes.ts';
 import { sandboxedTools } from '../worker/volumes/tools.ts';
@@ -48,7 +47,7 @@ export function openVolumes(context: Context, parts: StorageParts & ClusterParts
     standingOf,
     refusesReplaced: () => supports(stateStore.featureLevel, 'currentEvents'),
     runTool,
-    whileFrozen: freezeWith(() => executor.launcherPath),
+    whileFrozen: context.system.freezeWith(() => executor.launcherPath),
     clock,
   });
   const jobs = new VolumeJobs({

@@ -56,11 +56,11 @@ export interface ProtocolServerDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly blobStore: BlobTransferStore;
-  readonly table: PeerTable;
-  readonly gate: Gate;
-  readonly links: RaftLinks;
+  readonly table: Pick<PeerTable, 'isMember' | 'recordActivity'>;
+  readonly gate: Pick<Gate, 'liftLimits'>;
+  readonly links: Pick<RaftLinks, 'send'>;
   readonly heartbeats: Pick<Heartbeats, 'receive'>;
-  readonly watch: ConnectionWatch;
+  readonly watch: Pick<ConnectionWatch, 'ponged' | 'recordActivity'>;
   readonly duplicates: Pick<DuplicatePeerDetector, 'admits' | 'isBlocked'>;
   readonly handlers: MeshHandlers;
   readonly authenticator: MeshAuthenticator;
@@ -85,7 +85,7 @@ export class ProtocolServer {
     this.#authFailures = new AuthFailureThrottle(dependencies);
   }
 
-  async register(host: Libp2p): Promise<void> {
+  async register(host: Pick<Libp2p, 'handle'>): Promise<void> {
     const { clock: timers, blobStore, handlers } = this.#deps;
     const member = (serve: Serve) => this.#membersOnly(serve);
     const anyone = (serve: Serve) => this.#public(serve);

@@ -69,6 +69,10 @@ export interface RestoreOptions {
   readonly isRehearsal?: boolean;
 }
 
+interface RestorePorts extends RecoveryPorts {
+  readonly openLogStore?: typeof openLevelLogStore;
+}
+
 /**
  * The restored files, in the order in which they are moved into place. A node refuses to start while `log.mark` exists
  * without `log`, so the node cannot start from a partial restore.
@@ -78,7 +82,7 @@ const PARTS = ['log.mark', 'blobs', 'peer-key', 'cluster-key', 'log'] as const;
 /** @throws BackupError, RecoveryError, LogStoreError, or the system's error */
 export async function restore(
   { file, dataDir, isRehearsal = false }: RestoreOptions,
-  ports: RecoveryPorts,
+  ports: RestorePorts,
 ): Promise<Restored> {
   await assertRestorable(dataDir);
   const source: RestoreSource = typeof file === 'string' ? { open: () => createReadStream(file) } : file;
@@ -149,7 +153,7 @@ async function writeLog(
   { head, chunks, stateStore }: Backup,
   { newClusterId, commands }: { readonly newClusterId: string; readonly commands: readonly Command[] },
   directory: string,
-  ports: RecoveryPorts,
+  { clock, openLogStore = openLevelLogStore }: RestorePorts,
 ): Promise<NodeId> {
   const { clusterId, index, term } = head;
   const node = peerIdFromPrivateKey(await loadKey(join(directory, 'peer-key'))).toString();
@@ -158,7 +162,7 @@ async function writeLog(
     term,
     configuration: { kind: 'configuration', index, term, configuration: { voters: [node], learners: [] } },
   };
-  await using store = await openLevelLogStore({ directory: join(directory, 'log') });
+  await using store = await openLogStore({ directory: join(directory, 'log') });
   for (const [number, chunk] of chunks.entries()) await store.writeChunk(index, number, chunk);
   const bytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
   const hardState = { term, votedFor: node, commitIndex: index };
@@ -168,7 +172,7 @@ async function writeLog(
   await foundNewCluster(
     store,
     { ...founding, storage, commands, term: term + 1, action: 'restore' },
-    ports.clock.nowMs(),
+    clock.nowMs(),
   );
   return node;
 }

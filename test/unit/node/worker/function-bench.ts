@@ -10,6 +10,7 @@ import { BlobStore } from '../../../../node/cluster/store/blobs/blob-store.ts';
 import { packDirectory } from '../../../../node/code/bundle/pack.ts';
 import { FIXED_DEFAULTS } from '../../../../node/daemon/config/config.ts';
 import { FunctionSupport } from '../../../../node/daemon/function-support.ts';
+import { REAL_SYSTEM } from '../../../../node/daemon/system.ts';
 import type { IsolationOptions } from '../../../../node/worker/isolation/types.ts';
 import type { FunctionServices } from '../../../../node/worker/workspace/step.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
@@ -47,6 +48,7 @@ export async function functionBench(
     },
     {
       ...ports,
+      system: REAL_SYSTEM,
       blobs,
       ensureBlob: (sha256) => blobs.has(sha256),
       shortage: () => null,
