@@ -77,6 +77,8 @@ export class MemoryLogStore implements LogStore {
   readonly disk: MemoryDisk;
   /** If true, writes complete immediately. Otherwise they wait for `sync`. */
   autoSync = true;
+  /** Called for each write that waits. */
+  onPending = (): void => {};
   /** If this error is set, every further write fails with it. */
   failure: LogStoreError | null = null;
   #pending: Pending[] = [];
@@ -164,6 +166,7 @@ export class MemoryLogStore implements LogStore {
     await new Promise<void>((done, failed) => {
       this.#pending.push({ apply, done, failed });
       if (this.autoSync) this.sync();
+      else this.onPending();
     });
   }
 

@@ -27,12 +27,18 @@ export class Scheduler {
     while (!done()) {
       const first = this.#heap[0];
       if (first === undefined || first.at > time) break;
-      this.#pop();
-      this.#now = first.at;
-      this.events++;
-      first.run();
+      this.runNext();
     }
     if (!done()) this.#now = Math.max(this.#now, time);
+  }
+
+  runNext(): void {
+    const first = this.#heap[0];
+    if (first === undefined) return;
+    this.#pop();
+    this.#now = first.at;
+    this.events++;
+    first.run();
   }
 
   #push(event: Scheduled): void {

@@ -1,0 +1,114 @@
+/** What simulated nodes reach outside their cluster. Each receiver records what it gets, and can be made to fail. */
+import { pause } from '../../../../node/base/lib/pause.ts';
+import type { Clock, Random } from '../../../../node/base/lib/ports.ts';
+import { type Authority, AuthorityError } from '../../../../node/base/net/authority.ts';
+import type { Broker } from '../../../../node/base/net/broker.ts';
+import { selfSigned } from '../../../../node/base/net/self-signed.ts';
+import { LocalLinks } from '../../../../node/calls/gateway/call-links.ts';
+import { SourceHost } from '../../../../node/calls/sources/host.ts';
+import type { QueueSending, Source } from '../../../../node/calls/sources/types.ts';
+import type { System } from '../../../../node/daemon/system.ts';
+import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
+import { Repositories } from './restic.ts';
+
+const ROUND_TRIP_MS = 30;
+const CERTIFICATE_MS = 90 * 86_400_000;
+
+export interface Post {
+  readonly atMs: number;
+  readonly url: string;
+  readonly headers: Readonly<Record<string, unknown>>;
+  readonly body: string;
+}
+
+type Receiver = 'http' | 'broker' | 'authority';
+type OutsidePorts = Pick<
+  System,
+  'postBy' | 'brokerBy' | 'hostSpawner' | 'loadAuthority' | 'resticFor' | 'lookUp'
+>;
+
+export class Outside {
+  readonly repositories = new Repositories();
+  /** The requests that were accepted: those of webhooks, heartbeats and HTTP destinations. */
+  readonly posts: Post[] = [];
+  /** The messages that SQS queues have accepted. */
+  readonly queued: QueueSending[] = [];
+  /** The names for which certificates were issued. */
+  readonly issued: string[] = [];
+  /** Returns the error of a receiver that fails now, or null. */
+  fault: (receiver: Receiver, address: string) => string | null = () => null;
+  readonly #pair = selfSigned('simulated');
+
+  /** Brokers have no messages. `test/model/brokers/` simulates those that do. */
+  portsOf(clock: Clock, random: Random): OutsidePorts {
+    const reach = async (receiver: Receiver, address: string): Promise<string | null> => {
+      await pause(clock, ROUND_TRIP_MS);
+      return this.fault(receiver, address);
+    };
+    const reaching = async <T>(receiver: Receiver, address: string, result: () => T): Promise<T> => {
+      const message = await reach(receiver, address);
+      if (message === null) return result();
+      throw receiver === 'authority' ? new AuthorityError('FAILED', message) : new Error(message);
+    };
+    const authority: Authority = {
+      newKey: async () => this.#pair.key,
+      register: (url) =>
+        reaching('authority', url, () => ({ url: `${url}/account`, thumbprint: 'a'.repeat(43) })),
+      order: ({ url }, name) => reaching('authority', name, () => `${url}/${random.id()}`),
+      complete: (_account, { name }) =>
+        reaching('authority', name, () => {
+          this.issued.push(name);
+          return {
+            chain: this.#pair.cert,
+            validFromMs: clock.nowMs(),
+            validToMs: clock.nowMs() + CERTIFICATE_MS,
+          };
+        }),
+    };
+    const sourceAt = (address: string): Source => ({
+      check: () => reaching('broker', address, () => undefined),
+      backlog: () => reaching('broker', address, () => ({ messages: 0, partitions: null })),
+      next: (signal) => pause(clock, 5000, signal).then(() => reaching('broker', address, () => null)),
+      eventOf: () => '{}',
+      async close() {},
+    });
+    return {
+      lookUp: async () => [{ address: '203.0.113.1', family: 4 }],
+      resticFor: (options) => this.repositories.resticFor(options, clock),
+      loadAuthority: async () => authority,
+      postBy: () => async (url, headers, body) => {
+        const message = await reach('http', url);
+        if (message !== null) return fail({ message });
+        this.posts.push({ atMs: clock.nowMs(), url, headers: { ...headers }, body });
+        return succeed(undefined);
+      },
+      brokerBy:
+        () =>
+        async ({ url }, _credentials, signal): Promise<Broker> => ({
+          blocked: null,
+          check: () => reaching('broker', url, () => undefined),
+          consume: () => reaching('broker', url, () => signal),
+        }),
+      hostSpawner: () => (onMessage) => {
+        const links = new LocalLinks(clock);
+        const host = new SourceHost({
+          clock,
+          random,
+          connect: async ({ settings }) => sourceAt(settings.name),
+          callGateway: (address, { tenant, functionName }, call) =>
+            links.callByName(address, { tenant, reference: functionName }, call),
+          send: (message) => clock.soon(() => onMessage(message)),
+          sendToQueue: async (sending) => {
+            const message = await reach('broker', sending.queue.queueUrl);
+            if (message === null) this.queued.push(sending);
+            return message === null ? succeed(undefined) : fail({ message, isFinal: false });
+          },
+        });
+        return {
+          send: (message) => clock.soon(() => host.receive(message)),
+          end: async () => host.receive({ type: 'assign', assignments: [], hasTenants: false }),
+        };
+      },
+    };
+  }
+}

@@ -1,0 +1,104 @@
+/** Virtual time. It passes only while somebody waits for something in it, and all promises settle between two timers. */
+import type { Cancel, Clock } from '../../../../node/base/lib/ports.ts';
+import { Scheduler } from '../../simulation/scheduler.ts';
+
+/** A Monday, at noon. */
+const START_MS = Date.UTC(2027, 0, 4, 12);
+const UPTIME_MS = 60_000;
+/** Only a hanging test waits this long. */
+const HANG_MS = 20 * 60_000;
+/** Time stands still for a library's `setImmediate`, and while a module is loaded. */
+const REAL_WORK = /^(Immediate|FSReq|CloseReq)/;
+
+export class Timeline implements Clock {
+  readonly #events = new Scheduler();
+  readonly #onThrow: (error: unknown) => void;
+  #waiting = 0;
+  #isRunning = false;
+
+  constructor(onThrow: (error: unknown) => void) {
+    this.#onThrow = onThrow;
+  }
+
+  nowMs(): number {
+    return START_MS + Math.floor(this.#events.now);
+  }
+
+  monotonicMs(): number {
+    return UPTIME_MS + this.#events.now;
+  }
+
+  /** As with Node's timers, the least delay is a millisecond. */
+  after(delayMs: number, task: () => void): Cancel {
+    let pending: (() => void) | null = task;
+    this.#events.after(Math.max(1, delayMs || 0), () => pending?.());
+    return () => {
+      pending = null;
+    };
+  }
+
+  every(periodMs: number, task: () => void): Cancel {
+    const tick = (): void => {
+      cancel = this.after(periodMs, tick);
+      task();
+    };
+    let cancel = this.after(periodMs, tick);
+    return () => cancel();
+  }
+
+  soon(task: () => void): void {
+    this.#events.after(0, task);
+  }
+
+  /** Lets time pass until `work` settles. @throws if it has not within `limitMs` */
+  async during<T>(what: string, work: Promise<T>, limitMs = HANG_MS): Promise<T> {
+    const late = Promise.withResolvers<never>();
+    const cancel = this.after(limitMs, () => late.reject(new Error(`not within ${limitMs} ms: ${what}`)));
+    this.#waiting += 1;
+    if (!this.#isRunning) setImmediate(this.#step);
+    this.#isRunning = true;
+    try {
+      return await Promise.race([work, late.promise]);
+    } finally {
+      cancel();
+      this.#waiting -= 1;
+    }
+  }
+
+  pass(ms: number): Promise<void> {
+    return this.during('a pause', new Promise((resolve) => this.after(ms, resolve)), ms + 2);
+  }
+
+  /** Polls until `probe` returns a value other than null, undefined or false. A probe that throws is repeated. */
+  async until<T>(
+    what: string,
+    probe: () => T | null | undefined | false | Promise<T | null | undefined | false>,
+    limitMs = HANG_MS,
+  ): Promise<T> {
+    const beganMs = this.monotonicMs();
+    for (let cause: unknown; ; ) {
+      try {
+        const value = await probe();
+        if (value !== null && value !== undefined && value !== false) return value;
+      } catch (error) {
+        cause = error;
+      }
+      const waitedMs = this.monotonicMs() - beganMs;
+      if (waitedMs > limitMs) throw new Error(`not within ${limitMs} ms: ${what}`, { cause });
+      await this.pass(20 + waitedMs / 10);
+    }
+  }
+
+  readonly #step = (): void => {
+    this.#isRunning = this.#waiting > 0;
+    if (!this.#isRunning) return;
+    const isBusy = process.getActiveResourcesInfo().some((name) => REAL_WORK.test(name));
+    setImmediate(this.#step);
+    if (isBusy) return;
+    try {
+      this.#events.runNext();
+    } catch (error) {
+      this.#onThrow(error);
+    }
+  };
+}
