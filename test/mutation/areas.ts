@@ -491,7 +491,6 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/cluster/state/table.ts',
       'node/master/projects/*.ts',
     ],
-    partly: { sources: ['node/cluster/state/registry.ts'], mentioning: /put\(project\)/ },
     moreTests: [
       'cli/projects/layers.slow',
       'node/cluster/state/{domains,projects}',

@@ -1,15 +1,17 @@
 /** The table of aliases, indexed by function. */
 import type { Alias, AliasKey } from '../../../protocols/schema/alias.ts';
-import type { RowOf } from './snapshot.ts';
-import type { Table } from './table.ts';
+import { RecordTable } from './table.ts';
 import { type FunctionKey, keyOfFunction } from './task-versions.ts';
 
 const functionOf = ({ functionName, tenant }: AliasKey): FunctionKey =>
   keyOfFunction({ name: functionName, tenant });
 
-export class AliasTable implements Table {
-  readonly rowTypes = ['alias'] as const;
+export class AliasTable extends RecordTable<'alias'> {
   readonly #byFunction = new Map<FunctionKey, Map<string, Alias>>();
+
+  constructor() {
+    super('alias', 'alias');
+  }
 
   /** Grouped by function, oldest first. */
   all(): readonly Alias[] {
@@ -32,12 +34,6 @@ export class AliasTable implements Table {
     if (aliases?.size === 0) this.#byFunction.delete(functionOf(key));
   }
 
-  rows(): RowOf<'alias'>[] {
-    return this.all().map((alias) => ({ type: 'alias', alias }));
-  }
-  restore({ alias }: RowOf<'alias'>): void {
-    this.put(alias);
-  }
   clear(): void {
     this.#byFunction.clear();
   }

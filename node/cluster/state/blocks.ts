@@ -2,8 +2,7 @@
 import type { BlockRecord, BudgetBlock } from '../../../protocols/schema/budget.ts';
 import type { NodeId } from '../consensus/types.ts';
 import { AllocatedWays, holderOf } from './allocated-ways.ts';
-import type { Row, RowOf } from './snapshot.ts';
-import type { Table } from './table.ts';
+import { RecordTable } from './table.ts';
 
 /** Workers are listed under this key and not under their task's id, so that no call is routed to one. */
 export const WORKERS = 'workers';
@@ -13,12 +12,15 @@ export const ownerOf = ({ spec, processType }: BudgetBlock): string =>
 
 type Index = Map<string, Map<string, BlockRecord>>;
 
-export class BlockTable implements Table {
-  readonly rowTypes = ['instance'] as const;
+export class BlockTable extends RecordTable<'instance'> {
   readonly #records = new Map<string, BlockRecord>();
   readonly #byTask: Index = new Map();
   readonly #byNode: Index = new Map();
   readonly #allocated = new AllocatedWays();
+
+  constructor() {
+    super('instance', 'instance');
+  }
 
   get allocated(): Pick<AllocatedWays, 'on'> {
     return this.#allocated;
@@ -65,14 +67,6 @@ export class BlockTable implements Table {
       index.get(key)?.delete(id);
       if (index.get(key)?.size === 0) index.delete(key);
     }
-  }
-
-  rows(): Row[] {
-    return this.all().map((block) => ({ type: 'instance', instance: block }));
-  }
-
-  restore(row: RowOf<'instance'>): void {
-    this.put(row.instance);
   }
 
   clear(): void {

@@ -7,18 +7,23 @@ import {
   suffixesOf,
 } from '../../../protocols/schema/domain.ts';
 import type { RowOf } from './snapshot.ts';
-import { Records, type Table } from './table.ts';
+import type { Table } from './table.ts';
 
 type DomainRow = RowOf<'domain' | 'domain-grant'>;
 
-export class DomainTable extends Records<Domain> implements Table {
+export class DomainTable implements Table {
   readonly rowTypes = ['domain', 'domain-grant'] as const;
+  readonly #domains = new Map<string, Domain>();
   readonly #grants = new Map<string, DomainGrant>();
   /** For each name, the tenants with a grant at or below it. Built on first use after a grant changes. */
   #tenantsBelow: Map<string, Set<string>> | null = null;
 
+  /** Oldest first. */
+  all(): readonly Domain[] {
+    return [...this.#domains.values()];
+  }
   named(name: string): Domain | undefined {
-    return this.byKey.get(name);
+    return this.#domains.get(name);
   }
   /** Oldest first. */
   grants(): readonly DomainGrant[] {
@@ -55,10 +60,10 @@ export class DomainTable extends Records<Domain> implements Table {
   }
 
   put(domain: Domain): void {
-    this.byKey.set(domain.name, domain);
+    this.#domains.set(domain.name, domain);
   }
   delete(name: string): void {
-    this.byKey.delete(name);
+    this.#domains.delete(name);
   }
   putGrant(grant: DomainGrant): void {
     this.#grants.set(grant.pattern, grant);
@@ -86,7 +91,7 @@ export class DomainTable extends Records<Domain> implements Table {
     if (row.type === 'domain') this.put(row.domain);
     else this.putGrant(row.grant);
   }
-  override clear(): void {
+  clear(): void {
     this.deleteWhere(() => true);
   }
 

@@ -1,23 +1,22 @@
 /** The table of tags, URLs, permissions and event configurations, by function or alias and by host name. */
 import type { LambdaResource, ResourceKey } from '../../../protocols/schema/lambda.ts';
-import type { RowOf } from './snapshot.ts';
-import type { Table } from './table.ts';
+import { Records } from './table.ts';
 
 const keyOf = ({ tenant, functionName, alias }: ResourceKey): string =>
   `${tenant}\n${functionName}\n${alias ?? ''}`;
 const hostOf = (tenant: string, label: string): string => `${tenant}\n${label}`;
 
-export class LambdaResourceTable implements Table {
-  readonly rowTypes = ['lambda-resource'] as const;
-  readonly #byKey = new Map<string, LambdaResource>();
+export class LambdaResourceTable extends Records<'lambda-resource'> {
   readonly #byHost = new Map<string, LambdaResource>();
+
+  constructor() {
+    super('lambda-resource', 'resource');
+  }
 
   /** A function or alias without a row has empty settings. */
   get(key: ResourceKey): LambdaResource {
     const { tenant, functionName, alias } = key;
-    return (
-      this.#byKey.get(keyOf(key)) ?? { tenant, functionName, alias, tags: [], url: null, statements: [] }
-    );
+    return this.byKey.get(keyOf(key)) ?? { tenant, functionName, alias, tags: [], url: null, statements: [] };
   }
   /** The resource whose URL has this host name label. */
   at(tenant: string, label: string): LambdaResource | undefined {
@@ -28,23 +27,17 @@ export class LambdaResourceTable implements Table {
     const { tenant, tags, url, statements, eventConfigs = [] } = resource;
     this.delete(resource);
     if (url !== null || tags.length + statements.length + eventConfigs.length > 0)
-      this.#byKey.set(keyOf(resource), resource);
+      this.byKey.set(keyOf(resource), resource);
     if (url !== null) this.#byHost.set(hostOf(tenant, url.label), resource);
   }
   delete(key: ResourceKey): void {
     const { url } = this.get(key);
     if (url !== null) this.#byHost.delete(hostOf(key.tenant, url.label));
-    this.#byKey.delete(keyOf(key));
+    this.byKey.delete(keyOf(key));
   }
 
-  rows(): RowOf<'lambda-resource'>[] {
-    return [...this.#byKey.values()].map((resource) => ({ type: 'lambda-resource', resource }));
-  }
-  restore({ resource }: RowOf<'lambda-resource'>): void {
-    this.put(resource);
-  }
-  clear(): void {
-    this.#byKey.clear();
+  override clear(): void {
+    this.byKey.clear();
     this.#byHost.clear();
   }
 }

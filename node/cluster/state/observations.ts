@@ -1,13 +1,19 @@
 /** The table of observations: a bounded number for each task, by program and input size. */
 import { KEPT_OBSERVATIONS, type Observation, seriesKey } from '../../../protocols/schema/observation.ts';
-import type { RowOf } from './snapshot.ts';
-import type { Table } from './table.ts';
+import { RecordTable } from './table.ts';
 
 const NONE: readonly Observation[] = [];
 
-export class ObservationTable implements Table {
-  readonly rowTypes = ['observation'] as const;
+export class ObservationTable extends RecordTable<'observation'> {
   readonly #byTask = new Map<string, readonly Observation[]>();
+
+  constructor() {
+    super('observation', 'observation');
+  }
+
+  all(): readonly Observation[] {
+    return [...this.#byTask.values()].flat();
+  }
 
   /** Least recently changed first. The array stays the same object until one of them changes. */
   of(taskId: string): readonly Observation[] {
@@ -21,14 +27,6 @@ export class ObservationTable implements Table {
 
   drop(taskId: string): void {
     this.#byTask.delete(taskId);
-  }
-
-  rows(): RowOf<'observation'>[] {
-    return [...this.#byTask.values()].flat().map((observation) => ({ type: 'observation', observation }));
-  }
-
-  restore({ observation }: RowOf<'observation'>): void {
-    this.put(observation);
   }
 
   clear(): void {

@@ -1,11 +1,13 @@
 /** The table of profiles: one for each task, input size and profiler. */
 import type { Profile } from '../../../protocols/schema/task.ts';
-import type { RowOf } from './snapshot.ts';
-import type { Table } from './table.ts';
+import { RecordTable } from './table.ts';
 
-export class ProfileTable implements Table {
-  readonly rowTypes = ['profile'] as const;
+export class ProfileTable extends RecordTable<'profile'> {
   readonly #byTask = new Map<string, Map<string, Profile>>();
+
+  constructor() {
+    super('profile', 'profile');
+  }
 
   all(): readonly Profile[] {
     return [...this.#byTask.keys()].flatMap((taskId) => this.of(taskId));
@@ -24,14 +26,6 @@ export class ProfileTable implements Table {
   /** Deletes a task's profiles. Returns false if the task had none. */
   drop(taskId: string): boolean {
     return this.#byTask.delete(taskId);
-  }
-
-  rows(): RowOf<'profile'>[] {
-    return this.all().map((profile) => ({ type: 'profile', profile }));
-  }
-
-  restore({ profile }: RowOf<'profile'>): void {
-    this.put(profile);
   }
 
   clear(): void {

@@ -6,13 +6,14 @@
 import type { Command } from '../../../protocols/schema/command.ts';
 import { parseOccurrenceKey, type Schedule, type ScheduleState } from '../../../protocols/schema/schedule.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { RowOf } from './snapshot.ts';
-import { Records, type Table } from './table.ts';
+import { Records } from './table.ts';
 
 type Step<T extends Command['type']> = Extract<Command, { type: T }>;
 
-export class ScheduleTable extends Records<ScheduleState> implements Table {
-  readonly rowTypes = ['schedule'] as const;
+export class ScheduleTable extends Records<'schedule'> {
+  constructor() {
+    super('schedule', 'state');
+  }
 
   get(id: string): ScheduleState | undefined {
     return this.byKey.get(id);
@@ -21,14 +22,18 @@ export class ScheduleTable extends Records<ScheduleState> implements Table {
     return this.all().find(({ schedule }) => schedule.name === name && tenantOf(schedule) === tenant);
   }
 
+  put(state: ScheduleState): void {
+    this.byKey.set(state.schedule.id, state);
+  }
+
   /** Returns false if the name or the id is taken. */
-  put(schedule: Schedule): boolean {
+  create(schedule: Schedule): boolean {
     // Log entries from before the feature `tenantNames` had cluster-wide names, and must replay with the same result.
     const existing = schedule.tenantScoped
       ? this.named(schedule.name, tenantOf(schedule))
       : this.all().find((state) => state.schedule.name === schedule.name);
     if (this.byKey.has(schedule.id) || existing) return false;
-    this.byKey.set(schedule.id, {
+    this.put({
       schedule,
       paused: false,
       settledAtMs: schedule.createdAtMs,
@@ -44,7 +49,7 @@ export class ScheduleTable extends Records<ScheduleState> implements Table {
     if (!state) return false;
     // Resuming skips the times that passed during the pause. A schedule that was not paused keeps its due times.
     const settledAtMs = state.paused && !paused ? Math.max(state.settledAtMs, atMs) : state.settledAtMs;
-    this.byKey.set(id, { ...state, paused, settledAtMs });
+    this.put({ ...state, paused, settledAtMs });
     return true;
   }
 
@@ -55,32 +60,24 @@ export class ScheduleTable extends Records<ScheduleState> implements Table {
     if (!state) return;
     const { dueAtMs } = due;
     const settledAtMs = Math.max(state.settledAtMs, dueAtMs);
-    this.byKey.set(due.scheduleId, { ...state, settledAtMs, lastRun: { runId, dueAtMs } });
+    this.put({ ...state, settledAtMs, lastRun: { runId, dueAtMs } });
   }
 
   /** Records a due time as skipped. Returns false if that time is already settled. */
   skip({ id, dueAtMs, reason }: Step<'schedule-skip'>): boolean {
     const state = this.byKey.get(id);
     if (!state || dueAtMs <= state.settledAtMs) return false;
-    this.byKey.set(id, { ...state, settledAtMs: dueAtMs, lastSkipped: { dueAtMs, reason } });
+    this.put({ ...state, settledAtMs: dueAtMs, lastSkipped: { dueAtMs, reason } });
     return true;
   }
 
   rewind({ atMs, afterMs }: Step<'clock-rewind'>): void {
     for (const state of this.all())
-      if (state.settledAtMs > afterMs) this.byKey.set(state.schedule.id, { ...state, settledAtMs: atMs });
+      if (state.settledAtMs > afterMs) this.put({ ...state, settledAtMs: atMs });
   }
 
   delete(id: string): boolean {
     return this.byKey.delete(id);
-  }
-
-  rows(): RowOf<'schedule'>[] {
-    return this.all().map((state) => ({ type: 'schedule', state }));
-  }
-
-  restore({ state }: RowOf<'schedule'>): void {
-    this.byKey.set(state.schedule.id, state);
   }
 
   toJSON(): unknown {

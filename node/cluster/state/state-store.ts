@@ -4,7 +4,7 @@
  */
 
 import type { Alias } from '../../../protocols/schema/alias.ts';
-import type { BlobStorage } from '../../../protocols/schema/blob-storage.ts';
+import { type BlobStorage, DEFAULT_STORAGE } from '../../../protocols/schema/blob-storage.ts';
 import type { TableVersions } from '../../../protocols/schema/capacity.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
@@ -273,7 +273,7 @@ export class StateStore implements StateMachine<ApplyResult> {
     return this.#state.lambdaResources;
   }
   get blobStorage(): BlobStorage {
-    return this.#state.blobStorage.value;
+    return this.#state.blobStorage.value ?? DEFAULT_STORAGE;
   }
   /** Null unless this cluster was restored from a backup. */
   get restoration(): State['restoration']['value'] {

@@ -1,6 +1,6 @@
 /** What the state machine needs from each table in `registry.ts`, and the storage that simple tables share. */
 import type { BlobRef } from '../../../protocols/schema/files.ts';
-import type { Row } from './snapshot.ts';
+import type { Row, RowOf } from './snapshot.ts';
 
 export interface Table {
   /** The snapshot rows that belong to this table. */
@@ -17,8 +17,50 @@ export interface Table {
   blobs?(): Iterable<BlobRef>;
 }
 
+type FieldOf<T extends Row['type']> = Exclude<keyof RowOf<T>, 'type'>;
+/** The record in a row that has only one field. */
+type RecordOf<T extends Row['type']> = RowOf<T>[FieldOf<T>];
+
+/** A table whose snapshot has one row of type `T` for each record. */
+export abstract class RecordTable<T extends Row['type'], Item = RecordOf<T>> implements Table {
+  readonly rowTypes: readonly [T];
+  readonly #field: FieldOf<T>;
+
+  /** @param field the field of the row that contains the record */
+  constructor(type: T, field: FieldOf<T>) {
+    this.rowTypes = [type];
+    this.#field = field;
+  }
+
+  abstract all(): readonly Item[];
+  abstract put(item: Item): void;
+  abstract clear(): void;
+
+  rows(): Row[] {
+    return this.all().map((item) => ({ type: this.rowTypes[0], [this.#field]: item }) as Row);
+  }
+  restore(row: RowOf<T>): void {
+    this.put(row[this.#field] as Item);
+  }
+}
+
+/** A table with at most one record. */
+export class SingleRecord<T extends Row['type']> extends RecordTable<T> {
+  value: RecordOf<T> | null = null;
+
+  all(): readonly RecordOf<T>[] {
+    return this.value === null ? [] : [this.value];
+  }
+  put(item: RecordOf<T>): void {
+    this.value = item;
+  }
+  clear(): void {
+    this.value = null;
+  }
+}
+
 /** Records in insertion order. Replacing a record does not change its position. */
-export class Records<Item> {
+export abstract class Records<T extends Row['type'], Item = RecordOf<T>> extends RecordTable<T, Item> {
   protected readonly byKey = new Map<string, Item>();
 
   get isEmpty(): boolean {
@@ -34,49 +76,56 @@ export class Records<Item> {
 }
 
 /** Records that are identified by some of their fields. */
-export abstract class RecordsByKey<Key, Item extends Key> extends Records<Item> {
-  protected abstract keyOf(key: Key): string;
+export class RecordsByKey<T extends Row['type'], Key> extends Records<T, RecordOf<T> & Key> {
+  readonly #keyOf: (key: Key) => string;
 
-  get(key: Key): Item | undefined {
-    return this.byKey.get(this.keyOf(key));
+  constructor(type: T, field: FieldOf<T>, keyOf: (key: Key) => string) {
+    super(type, field);
+    this.#keyOf = keyOf;
   }
-  put(item: Item): void {
-    this.byKey.set(this.keyOf(item), item);
+
+  get(key: Key): RecordOf<T> | undefined {
+    return this.byKey.get(this.#keyOf(key));
+  }
+  put(item: RecordOf<T> & Key): void {
+    this.byKey.set(this.#keyOf(item), item);
   }
   delete(key: Key): boolean {
-    return this.byKey.delete(this.keyOf(key));
+    return this.byKey.delete(this.#keyOf(key));
   }
-  deleteWhere(matches: (item: Item) => boolean): void {
+  deleteWhere(matches: (item: RecordOf<T>) => boolean): void {
     for (const item of this.all()) if (matches(item)) this.delete(item);
   }
 }
 
 export type Name = Readonly<Record<'tenant' | 'name', string>>;
 
-export class RecordsByName<Item extends Name> extends RecordsByKey<Name, Item> {
-  protected keyOf({ tenant, name }: Name): string {
-    return `${tenant}\n${name}`;
+export class RecordsByName<T extends Row['type']> extends RecordsByKey<T, Name> {
+  constructor(type: T, field: FieldOf<T>) {
+    super(type, field, ({ tenant, name }) => `${tenant}\n${name}`);
   }
-  named(name: Name): Item | undefined {
+  named(name: Name): RecordOf<T> | undefined {
     return this.get(name);
   }
 }
 
+type Identified<T extends Row['type']> = RecordOf<T> & { readonly id: string; readonly settings: Name };
+
 /** Records that have an id, and their name in their settings. */
-export class RecordsById<Item extends { id: string; settings: Name }> extends Records<Item> {
-  get(id: string): Item | undefined {
+export class RecordsById<T extends Row['type']> extends Records<T, Identified<T>> {
+  get(id: string): RecordOf<T> | undefined {
     return this.byKey.get(id);
   }
-  named({ tenant, name }: Name): Item | undefined {
+  named({ tenant, name }: Name): RecordOf<T> | undefined {
     return this.all().find(({ settings }) => settings.tenant === tenant && settings.name === name);
   }
-  put(item: Item): void {
+  put(item: Identified<T>): void {
     this.byKey.set(item.id, item);
   }
   delete(id: string): boolean {
     return this.byKey.delete(id);
   }
-  deleteWhere(matches: (settings: Item['settings']) => boolean): void {
+  deleteWhere(matches: (settings: Name) => boolean): void {
     for (const { id, settings } of this.all()) if (matches(settings)) this.delete(id);
   }
 }

@@ -5,18 +5,20 @@ import { isSuperseded } from '../../../protocols/schema/lambda.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { dependencyBlobs } from './blobs.ts';
-import type { RowOf } from './snapshot.ts';
-import { Records, type Table } from './table.ts';
+import { Records } from './table.ts';
 import { type FunctionKey, keyOfFunction, numbered, parseVersion } from './task-versions.ts';
 
-export class TaskTable extends Records<Task> implements Table {
-  readonly rowTypes = ['task'] as const;
+export class TaskTable extends Records<'task'> {
   readonly #newest = new Map<FunctionKey, Task>();
   /**
    * When the last task below feature level 4 was created. This is not replicated state: a node knows it only if it has
    * applied the step to level 4 since it last loaded a snapshot. No command may read it.
    */
   earlyUntilMs: number | undefined;
+
+  constructor() {
+    super('task', 'task');
+  }
 
   get(id: string): Task | undefined {
     return this.byKey.get(id);
@@ -49,7 +51,7 @@ export class TaskTable extends Records<Task> implements Table {
   }
 
   /** Adds a task. It replaces any staged task (a version that is still being deployed) with the same id. */
-  add(task: Task): void {
+  put(task: Task): void {
     const staged = this.byKey.get(task.id);
     if (staged?.staged) this.delete(staged);
     this.byKey.set(task.id, task);
@@ -70,14 +72,6 @@ export class TaskTable extends Records<Task> implements Table {
     const older = this.all().findLast((other) => keyOfFunction(other) === key && !isSuperseded(other));
     if (older) this.#newest.set(key, older);
     else this.#newest.delete(key);
-  }
-
-  rows(): RowOf<'task'>[] {
-    return this.all().map((task) => ({ type: 'task', task }));
-  }
-
-  restore({ task }: RowOf<'task'>): void {
-    this.add(task);
   }
 
   blobs(): Iterable<BlobRef> {

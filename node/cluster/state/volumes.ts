@@ -2,14 +2,11 @@
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Volume } from '../../../protocols/schema/volume.ts';
-import type { RowOf } from './snapshot.ts';
-import { type Name, RecordsByKey, type Table } from './table.ts';
+import { type Name, RecordsByKey } from './table.ts';
 
-export class VolumeTable extends RecordsByKey<Pick<Volume, 'id'>, Volume> implements Table {
-  readonly rowTypes = ['volume'] as const;
-
-  protected keyOf({ id }: Pick<Volume, 'id'>): string {
-    return id;
+export class VolumeTable extends RecordsByKey<'volume', Pick<Volume, 'id'>> {
+  constructor() {
+    super('volume', 'volume', ({ id }) => id);
   }
 
   ready(): Volume[] {
@@ -36,14 +33,6 @@ export class VolumeTable extends RecordsByKey<Pick<Volume, 'id'>, Volume> implem
       return `its volume ${name} ${volume ? `is on node ${volume.nodeName}` : 'was deleted'}`;
     });
     return places?.join(', and ') ?? null;
-  }
-
-  rows(): RowOf<'volume'>[] {
-    return this.all().map((volume) => ({ type: 'volume', volume }));
-  }
-
-  restore({ volume }: RowOf<'volume'>): void {
-    this.put(volume);
   }
 }
 

@@ -60,7 +60,7 @@ const HANDLERS: Handlers = {
 
   // The command that changes where blobs are stored.
   'blob-storage-set': (state, { storage }) => {
-    const isNext = storage.revision === state.blobStorage.value.revision + 1;
+    const isNext = storage.revision === (state.blobStorage.value?.revision ?? 0) + 1;
     if (!state.versions.supports('blobStores') || !isNext) return STALE;
     state.blobStorage.value = storage;
     return changed(state, 'members');
@@ -130,7 +130,7 @@ const HANDLERS: Handlers = {
 
   // Commands for cron schedules.
   'schedule-put': (state, command) =>
-    state.schedules.put(command.schedule) ? changed(state, 'tasks') : EXISTS,
+    state.schedules.create(command.schedule) ? changed(state, 'tasks') : EXISTS,
   'schedule-pause': (state, command) =>
     state.schedules.pause(command) ? changed(state, 'tasks') : NOT_FOUND,
   'schedule-skip': (state, command) => (state.schedules.skip(command) ? changed(state, 'tasks') : STALE),

@@ -63,10 +63,10 @@ export function addVersion({ tasks, aliases }: State, task: Task): void {
   const isPinned = (id: string): boolean =>
     aliases.ofFunction(task.name, tenantOf(task)).some((alias) => targetsOf(alias).includes(id));
   if (latest?.lambda?.state !== 'unpublished' || isPinned(latest.id)) {
-    tasks.add(task);
+    tasks.put(task);
     return;
   }
-  tasks.add({ ...task, version: latest.version });
+  tasks.put({ ...task, version: latest.version });
   tasks.replace({ ...latest, lambda: { ...latest.lambda, state: 'superseded' } });
 }
 

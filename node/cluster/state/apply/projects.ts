@@ -25,7 +25,7 @@ export const PROJECT_HANDLERS = {
       state.aliases.put(alias);
     }
     for (const id of droppedSchedules(previous, project)) state.schedules.delete(id);
-    for (const schedule of schedules) state.schedules.put(schedule);
+    for (const schedule of schedules) state.schedules.create(schedule);
     for (const { id, paused } of project.schedules)
       if (paused && schedules.some((schedule) => schedule.id === id))
         state.schedules.pause({ type: 'schedule-pause', id, paused, atMs: project.deployedAtMs });
