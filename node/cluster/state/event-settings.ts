@@ -1,9 +1,12 @@
 /** Finds the settings for a function's asynchronous events, which can come from a version or Lambda's API. Pure. */
 import {
+  DESTINATION_KEYS,
+  DESTINATION_KINDS,
   type DestinationKind,
   EVENT_CONFIG_KEYS,
   type EventConfig,
   type Outlet,
+  parseDestination,
 } from '../../../protocols/schema/async-event.ts';
 import type { LambdaResource, ResourceKey } from '../../../protocols/schema/lambda.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
@@ -15,6 +18,12 @@ export type EventSettings = EventConfig & { readonly deadLetterQueue?: string };
 interface Resources {
   get(key: ResourceKey): LambdaResource;
 }
+
+export const destinationsOf = (settings: EventSettings = {}) =>
+  DESTINATION_KINDS.flatMap((kind) => {
+    const text = settings[kind];
+    return text === undefined ? [] : [{ key: DESTINATION_KEYS[kind], target: parseDestination(text, kind) }];
+  });
 
 export const outletOf = (spec: RunSpec, kind: DestinationKind): Outlet => ({
   tenant: tenantOf(spec),

@@ -22,7 +22,7 @@ import { ModelTable } from './models.ts';
 import { ObservationTable } from './observations.ts';
 import { ProfileTable } from './profiles.ts';
 import { RunTimeTable } from './run-times.ts';
-import { type RunRetention, RunTable } from './runs.ts';
+import { RunTable } from './runs.ts';
 import { ScheduleTable } from './schedules.ts';
 import { type Name, RecordsById, RecordsByKey, RecordsByName, SingleRecord, type Table } from './table.ts';
 import { TaskTable } from './tasks.ts';
@@ -55,7 +55,7 @@ const keyOfLogin = ({ tenant, registry }: LoginKey): string => `${tenant}\n${reg
 const keyOfAccount = ({ directory }: Pick<AcmeAccount, 'directory'>): string => directory;
 
 /** Creates all tables. Their order is the order of the rows in a snapshot, so add new tables at the end. */
-export function createState(retention: RunRetention) {
+export function createState() {
   const versions = new VersionTable();
   const tenants = new TenantTable(versions);
   const tasks = new TaskTable();
@@ -69,7 +69,7 @@ export function createState(retention: RunRetention) {
     tasks,
     profiles: new ProfileTable(),
     runTimes: new RunTimeTable({ versions, tasks, tenants }),
-    runs: new RunTable(retention),
+    runs: new RunTable(),
     audit: new AuditTrail(),
     schedules: new ScheduleTable(),
     webhooks: new WebhookTable(),

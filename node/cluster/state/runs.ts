@@ -22,21 +22,13 @@ export class RunTable implements Table {
   readonly #runs = new Map<string, Run>();
   readonly #idByKey = new Map<string, string>();
   readonly #finished = new Set<string>();
-  readonly #retention: RunRetention;
+  retention: RunRetention = {};
   /**
    * An iterator over finished runs. It is reused between evictions, because a new iterator would first have to skip
    * every deleted entry.
    */
   #oldest: Iterator<string, undefined> | null = null;
   #finishedBytes = 0;
-
-  constructor(retention: RunRetention) {
-    this.#retention = retention;
-  }
-
-  get isEmpty(): boolean {
-    return this.#runs.size === 0;
-  }
 
   get finishedSize(): { readonly count: number; readonly bytes: number } {
     return { count: this.#finished.size, bytes: this.#finishedBytes };
@@ -87,7 +79,7 @@ export class RunTable implements Table {
 
   /** Removes the runs that finished first, until the retention limits are met. */
   evictOldest(): void {
-    const { keptFinishedRuns = MAX_KEPT_RUNS, keptFinishedBytes = KEPT_FINISHED_BYTES } = this.#retention;
+    const { keptFinishedRuns = MAX_KEPT_RUNS, keptFinishedBytes = KEPT_FINISHED_BYTES } = this.retention;
     while (
       this.#finished.size > keptFinishedRuns ||
       (this.#finishedBytes > keptFinishedBytes && this.#finished.size > 1)

@@ -12,7 +12,7 @@ import type { Member } from '../../../protocols/schema/member.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { defaultRevision } from '../../../protocols/schema/runtime-revision.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
-import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
+import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { AuditEntry } from '../../../protocols/schema/token.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { NodeId, Restoration, StateMachine } from '../consensus/types.ts';
@@ -21,6 +21,7 @@ import { decodeCommand } from './commands.ts';
 import { fingerprintOf } from './fingerprint.ts';
 import { aliasesUsing, aliasNamed, taskNamed } from './references.ts';
 import { createState, type State } from './registry.ts';
+import { type Callee, RELATIONS, type ReferenceKind, type SealedRecord } from './relations.ts';
 import type { RunRetention } from './runs.ts';
 import { decodeRows, encodeRows, ImageError, type Row } from './snapshot.ts';
 import type { Table } from './table.ts';
@@ -39,14 +40,58 @@ export interface Applied {
 export type AppliedListener = (command: Command, result: ApplyResult, applied: Applied) => void;
 
 export class StateStore implements StateMachine<ApplyResult> {
-  readonly #state: State;
-  readonly #tables: readonly Table[];
+  readonly #state: State = createState();
+  readonly #tables: readonly Table[] = Object.values(this.#state);
   readonly #listeners = new Set<AppliedListener>();
   readonly #replaced = new Set<(index: number) => void>();
 
+  // The read-only parts of tables. A restore fills the same objects.
+  readonly aliases: Pick<State['aliases'], 'get' | 'all' | 'ofFunction'> = this.#state.aliases;
+  readonly archive: Pick<State['archive'], 'segments' | 'runCount' | 'expiredIn'> = this.#state.archive;
+  readonly arrays: Pick<State['arrays'], 'get' | 'all' | 'withKey' | 'needsFile'> = this.#state.arrays;
+  readonly files: Pick<State['files'], 'get' | 'all'> = this.#state.files;
+  readonly models: Omit<State['models'], 'put' | 'drop' | 'select' | 'clear'> = this.#state.models;
+  readonly tokens: Pick<State['tokens'], 'join' | 'api' | 'joinTokens' | 'apiTokens' | 'removedAt'> =
+    this.#state.tokens;
+  readonly tenants: Pick<
+    State['tenants'],
+    | 'isEmpty'
+    | 'get'
+    | 'all'
+    | 'account'
+    | 'wayMsOn'
+    | 'areSeveral'
+    | 'weightOf'
+    | 'weightsOf'
+    | 'networkRulesOf'
+    | 'hasNetworkRules'
+    | 'accountsAfter'
+  > = this.#state.tenants;
+  readonly clusterKey: Pick<State['clusterKeys'], 'current' | 'removals' | 'isFresh'> =
+    this.#state.clusterKeys;
+  readonly schedules: Pick<State['schedules'], 'all' | 'named' | 'get'> = this.#state.schedules;
+  readonly blocks: Pick<State['blocks'], 'get' | 'all' | 'ofTask' | 'onNode' | 'nodes' | 'allocated'> =
+    this.#state.blocks;
+  readonly webhooks: Pick<State['webhooks'], 'get' | 'isPending' | 'all' | 'isEmpty' | 'forNotifications'> =
+    this.#state.webhooks;
+  readonly lambdaResources: Pick<State['lambdaResources'], 'get' | 'at'> = this.#state.lambdaResources;
+  readonly acmeAccounts: Pick<State['acmeAccounts'], 'all' | 'get'> = this.#state.acmeAccounts;
+  readonly certificates: Pick<State['certificates'], 'all' | 'get'> = this.#state.certificates;
+  readonly endedReferences: Pick<State['endedReferences'], 'of'> = this.#state.endedReferences;
+  readonly projects: Pick<State['projects'], 'all' | 'named'> = this.#state.projects;
+  readonly registryLogins: Pick<State['registryLogins'], 'all' | 'get'> = this.#state.registryLogins;
+  readonly routeSets: Pick<State['routeSets'], 'all' | 'named'> = this.#state.routeSets;
+  readonly triggers: Pick<State['triggers'], 'get' | 'all' | 'named'> = this.#state.triggers;
+  readonly eventSources: Pick<State['eventSources'], 'get' | 'all' | 'named' | 'ofProject' | 'isEmpty'> =
+    this.#state.eventSources;
+  readonly deliveries: Pick<State['deliveries'], 'isEmpty' | 'all' | 'isPending' | 'pendingSinceMs'> =
+    this.#state.deliveries;
+  readonly volumes: Pick<State['volumes'], 'get' | 'all' | 'ready' | 'named' | 'areOn' | 'describe'> =
+    this.#state.volumes;
+  readonly observations: Pick<State['observations'], 'of'> = this.#state.observations;
+
   constructor(retention: RunRetention = {}) {
-    this.#state = createState(retention);
-    this.#tables = Object.values(this.#state);
+    this.#state.runs.retention = retention;
   }
 
   apply(data: Uint8Array, index: number): ApplyResult {
@@ -80,6 +125,34 @@ export class StateStore implements StateMachine<ApplyResult> {
   /** The blobs that the tables refer to. */
   *blobs(): Generator<BlobRef> {
     for (const table of this.#tables) yield* table.blobs?.() ?? [];
+  }
+
+  /** The records that have secrets. Each table is read only when the iteration reaches it. */
+  *sealedRecords(): Generator<SealedRecord> {
+    for (const { records, secrets: sealing } of RELATIONS)
+      if (sealing !== 'none')
+        for (const record of records(this.#state))
+          if (record.secrets?.length) yield { record, secrets: record.secrets, sealing };
+  }
+
+  /** The names of the records of one kind that name a function. */
+  referencesTo(callee: Callee, kind: ReferenceKind): string[] {
+    const names = new Set<string>();
+    for (const { records, references } of RELATIONS)
+      if (typeof references === 'object' && references.kind === kind)
+        for (const record of records(this.#state))
+          if (tenantOf(record) === callee.tenant && references.names(record, callee, this.#state))
+            names.add(record.name ?? '');
+    return [...names];
+  }
+
+  /** The commands that remove the records which `tenant-delete` leaves. */
+  removalsOf(tenant: string, atMs: number): Command[] {
+    return RELATIONS.flatMap(({ records, ofTenant }) =>
+      typeof ofTenant === 'function'
+        ? records(this.#state).flatMap((record) => (record.tenant === tenant ? ofTenant(record, atMs) : []))
+        : [],
+    );
   }
 
   /** @param index the log index of the snapshot, for `onReplaced`; 0 if no listener needs it */
@@ -153,9 +226,6 @@ export class StateStore implements StateMachine<ApplyResult> {
   aliasesUsing(task: Task): readonly Alias[] {
     return aliasesUsing(this.#state, task);
   }
-  get aliases(): Pick<State['aliases'], 'get' | 'all' | 'ofFunction'> {
-    return this.#state.aliases;
-  }
   /** The versions of a tenant's function, oldest first. */
   versionsOf(name: string, tenant = DEFAULT_TENANT): ReturnType<typeof numbered> {
     return this.#state.tasks.versionsOf(name, tenant);
@@ -180,9 +250,6 @@ export class StateStore implements StateMachine<ApplyResult> {
   }
   get finishedSize(): { readonly count: number; readonly bytes: number } {
     return this.#state.runs.finishedSize;
-  }
-  get archive(): Pick<State['archive'], 'segments' | 'runCount' | 'expiredIn'> {
-    return this.#state.archive;
   }
   pinnedRuns(): Iterable<Run> {
     return this.#state.archive.pinned.values();
@@ -222,55 +289,9 @@ export class StateStore implements StateMachine<ApplyResult> {
       .findLast(({ calls }) => calls)
       ?.times.at(-1)?.atMs;
   }
-  get arrays(): Pick<State['arrays'], 'get' | 'all' | 'withKey' | 'needsFile'> {
-    return this.#state.arrays;
-  }
-  get files(): Pick<State['files'], 'get' | 'all'> {
-    return this.#state.files;
-  }
-  get models(): Omit<State['models'], 'put' | 'drop' | 'select' | 'clear'> {
-    return this.#state.models;
-  }
-  get tokens(): Pick<State['tokens'], 'join' | 'api' | 'joinTokens' | 'apiTokens' | 'removedAt'> {
-    return this.#state.tokens;
-  }
-  get tenants(): Pick<
-    State['tenants'],
-    | 'isEmpty'
-    | 'get'
-    | 'all'
-    | 'account'
-    | 'wayMsOn'
-    | 'areSeveral'
-    | 'weightOf'
-    | 'weightsOf'
-    | 'networkRulesOf'
-    | 'hasNetworkRules'
-    | 'accountsAfter'
-  > {
-    return this.#state.tenants;
-  }
   /** Oldest first. */
   audit(): readonly AuditEntry[] {
     return this.#state.audit.entries();
-  }
-  get clusterKey(): Pick<State['clusterKeys'], 'current' | 'removals' | 'isFresh'> {
-    return this.#state.clusterKeys;
-  }
-  get schedules(): Pick<State['schedules'], 'all' | 'named' | 'get'> {
-    return this.#state.schedules;
-  }
-  get blocks(): Pick<State['blocks'], 'get' | 'all' | 'ofTask' | 'onNode' | 'nodes' | 'allocated'> {
-    return this.#state.blocks;
-  }
-  get webhooks(): Pick<
-    State['webhooks'],
-    'get' | 'isPending' | 'all' | 'secrets' | 'isEmpty' | 'forNotifications'
-  > {
-    return this.#state.webhooks;
-  }
-  get lambdaResources(): Pick<State['lambdaResources'], 'get' | 'at'> {
-    return this.#state.lambdaResources;
   }
   get blobStorage(): BlobStorage {
     return this.#state.blobStorage.value ?? DEFAULT_STORAGE;
@@ -282,42 +303,9 @@ export class StateStore implements StateMachine<ApplyResult> {
   get backupPlan(): State['backupPlan']['value'] {
     return this.#state.backupPlan.value;
   }
-  get acmeAccounts(): Pick<State['acmeAccounts'], 'all' | 'get'> {
-    return this.#state.acmeAccounts;
-  }
-  get certificates(): Pick<State['certificates'], 'all' | 'get'> {
-    return this.#state.certificates;
-  }
-  get endedReferences(): Pick<State['endedReferences'], 'of'> {
-    return this.#state.endedReferences;
-  }
-  get projects(): Pick<State['projects'], 'all' | 'named'> {
-    return this.#state.projects;
-  }
-  get registryLogins(): Pick<State['registryLogins'], 'all' | 'get'> {
-    return this.#state.registryLogins;
-  }
 
-  get routeSets(): Pick<State['routeSets'], 'all' | 'named'> {
-    return this.#state.routeSets;
-  }
   get domains(): Omit<State['domains'], keyof Table | `put${string}` | `delete${string}`> {
     return this.#state.domains;
-  }
-  get triggers(): Pick<State['triggers'], 'get' | 'all' | 'named'> {
-    return this.#state.triggers;
-  }
-  get eventSources(): Pick<State['eventSources'], 'get' | 'all' | 'named' | 'ofProject' | 'isEmpty'> {
-    return this.#state.eventSources;
-  }
-  get deliveries(): Pick<State['deliveries'], 'isEmpty' | 'all' | 'isPending' | 'pendingSinceMs'> {
-    return this.#state.deliveries;
-  }
-  get volumes(): Pick<State['volumes'], 'get' | 'all' | 'ready' | 'named' | 'areOn' | 'describe'> {
-    return this.#state.volumes;
-  }
-  get observations(): Pick<State['observations'], 'of'> {
-    return this.#state.observations;
   }
   versions(): TableVersions {
     return { ...this.#state.versions.counters };
@@ -329,20 +317,9 @@ export class StateStore implements StateMachine<ApplyResult> {
   }
   /** Whether the cluster is still unused. Its first member and first join token do not count. */
   get isEmpty(): boolean {
-    const { members, tokens, tasks, runs, archive, schedules, webhooks, files, triggers } = this.#state;
-    const isUnused = [tasks, runs, archive, schedules, webhooks, files, triggers].every(
-      (table) => table.isEmpty,
-    );
-    return (
-      isUnused &&
-      this.registryLogins.all().length === 0 &&
-      this.backupPlan === null &&
-      this.#state.routeSets.isEmpty &&
-      this.#state.volumes.isEmpty &&
-      this.eventSources.isEmpty &&
-      this.domains.grants().length === 0 &&
-      tokens.hasOnlyFounding &&
-      members.all().length <= 1
+    const hasRows = (table: Table): boolean => Iterator.from(table.rows(this.featureLevel)).some(() => true);
+    return !RELATIONS.some(({ table, isUserData }) =>
+      typeof isUserData === 'function' ? isUserData(this.#state) : isUserData && hasRows(this.#state[table]),
     );
   }
 

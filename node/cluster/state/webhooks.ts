@@ -46,8 +46,8 @@ export class WebhookTable implements Table {
   isPending(id: string, runId: string): boolean {
     return this.#entries.get(id)?.pending.has(runId) === true;
   }
-  secrets(): readonly SealedSecret[] {
-    return [...this.#entries.values()].flatMap(({ webhook }) => webhook.secrets);
+  definitions(): readonly Webhook[] {
+    return Array.from(this.#entries.values(), ({ webhook }) => webhook);
   }
 
   /** Adds a webhook. Returns false if its id is taken, or if its name is taken in its tenant. */

@@ -4,23 +4,14 @@
  * used only once a majority of the voters has it on disk, so that any later master can open the secrets.
  */
 import { randomBytes } from 'node:crypto';
-import type { Command } from '../../../protocols/schema/command.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { KEY_BYTES, type SealedSecret, type Secret } from '../../../protocols/schema/secret.ts';
 import type { Cancel, Logger } from '../../base/lib/ports.ts';
 import type { KeyRing } from '../../base/secrets/key-ring.ts';
-import {
-  BACKUP_OWNER,
-  keyIdOf,
-  type Owner,
-  open,
-  ownerOfAccount,
-  ownerOfCertificate,
-  ownerOfLogin,
-  seal,
-} from '../../base/secrets/sealing.ts';
+import { keyIdOf, type Owner, open, seal } from '../../base/secrets/sealing.ts';
 import type { Configuration, NodeId } from '../../cluster/consensus/types.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
+import type { SealedRecord } from '../../cluster/state/relations.ts';
 import { storeOnMajority } from '../../cluster/store/majority.ts';
 import type { ProposerDependencies } from '../propose.ts';
 
@@ -124,62 +115,7 @@ export class SecretService {
     this.#isBusy = true;
     try {
       if (!clusterKey.isFresh) await this.#rotate();
-      for (const { id, secrets } of stateStore.tasks())
-        await this.#reseal(`task ${id}`, secrets, (resealed) => ({
-          type: 'task-secrets',
-          taskId: id,
-          secrets: resealed,
-        }));
-      for (const { id, secrets, revision } of stateStore.triggers.all())
-        await this.#reseal(`trigger ${id}`, secrets, (resealed) => ({
-          type: 'trigger-secrets',
-          id,
-          secrets: resealed,
-          revision,
-        }));
-      for (const source of stateStore.eventSources.all())
-        await this.#reseal(`trigger ${source.id}`, source.secrets, (secrets) => ({
-          type: 'event-source-put',
-          source: { ...source, secrets },
-          replaces: source.revision,
-        }));
-      for (const { tenant, registry, secrets, revision } of stateStore.registryLogins.all())
-        await this.#reseal(ownerOfLogin({ tenant, registry }), secrets, (resealed) => ({
-          type: 'registry-login-secrets',
-          tenant,
-          registry,
-          revision,
-          secrets: resealed,
-        }));
-      for (const { webhook } of stateStore.webhooks.all())
-        await this.#reseal(`webhook ${webhook.id}`, webhook.secrets, (resealed) => ({
-          type: 'webhook-secrets',
-          id: webhook.id,
-          secrets: resealed,
-        }));
-      for (const { id, secrets } of stateStore.arrays.all().map(({ header }) => header.spec))
-        await this.#reseal(`array ${id}`, secrets, (resealed) => ({
-          type: 'array-secrets',
-          arrayId: id,
-          secrets: resealed,
-          atMs: this.#deps.clock.nowMs(),
-        }));
-      for (const account of stateStore.acmeAccounts.all())
-        await this.#reseal(ownerOfAccount(account.directory), account.secrets, (secrets) => ({
-          type: 'acme-account-put',
-          account: { ...account, secrets, revision: account.revision + 1 },
-        }));
-      for (const certificate of stateStore.certificates.all())
-        await this.#reseal(ownerOfCertificate(certificate), certificate.secrets, (secrets) => ({
-          type: 'certificate-put',
-          certificate: { ...certificate, secrets, revision: certificate.revision + 1 },
-        }));
-      const plan = stateStore.backupPlan;
-      if (plan !== null)
-        await this.#reseal(BACKUP_OWNER, plan.secrets, (secrets) => ({
-          type: 'backup-plan-put',
-          plan: { ...plan, secrets, revision: plan.revision + 1 },
-        }));
+      for (const record of stateStore.sealedRecords()) await this.#reseal(record);
     } finally {
       this.#isBusy = false;
     }
@@ -228,20 +164,23 @@ export class SecretService {
     return answer.value.type === 'refused' ? answer.value.message : `${voter} answered ${answer.value.type}`;
   }
 
-  async #reseal(
-    owner: Owner,
-    sealed: readonly SealedSecret[],
-    toCommand: (resealed: readonly SealedSecret[]) => Command,
-  ): Promise<void> {
-    const { stateStore, propose, logger } = this.#deps;
+  async #reseal({ record, secrets, sealing }: SealedRecord): Promise<void> {
+    const { stateStore, propose, clock, logger } = this.#deps;
     const key = this.#currentKey();
     const { current } = stateStore.clusterKey;
-    if (key === null || sealed.every((secret) => secret.sealed?.keyId === current)) return;
-    const opened = this.open(owner, sealed);
+    if (
+      sealing.reseal === null ||
+      key === null ||
+      secrets.every((secret) => secret.sealed?.keyId === current)
+    )
+      return;
+    const owner = sealing.owner(record);
+    const opened = this.open(owner, secrets);
     if (!opened.ok) {
       logger.warn({ owner, reason: opened.error.message }, 'secrets stay under the old key');
       return;
     }
-    await propose(toCommand(opened.value.map((secret) => seal(key, owner, secret))));
+    const resealed = opened.value.map((secret) => seal(key, owner, secret));
+    await propose(sealing.reseal(record, resealed, clock.nowMs()));
   }
 }

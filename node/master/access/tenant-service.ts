@@ -130,19 +130,9 @@ export class TenantService {
   async #removeDependents(name: string): Promise<Answer<void>> {
     if (name === DEFAULT_TENANT) return succeed(undefined);
     const { stateStore, propose, clock } = this.#deps;
-    const idsOf = (all: readonly { readonly id: string; readonly tenant?: string }[]): string[] =>
-      all.filter(({ tenant }) => tenant === name).map(({ id }) => id);
-    const outcomes = await Promise.all([
-      ...idsOf(stateStore.tokens.apiTokens().filter(({ revokedAtMs }) => revokedAtMs === null)).map((id) =>
-        propose({ type: 'token-revoke', id, atMs: clock.nowMs() }),
-      ),
-      ...idsOf(stateStore.webhooks.all().map(({ webhook }) => webhook)).map((id) =>
-        propose({ type: 'webhook-delete', id }),
-      ),
-      ...idsOf(stateStore.schedules.all().map(({ schedule }) => schedule)).map((id) =>
-        propose({ type: 'schedule-delete', id }),
-      ),
-    ]);
+    const outcomes = await Promise.all(
+      stateStore.removalsOf(name, clock.nowMs()).map((each) => propose(each)),
+    );
     const failed = outcomes.find((outcome) => !outcome.ok);
     return failed === undefined ? succeed(undefined) : unavailable(failed.error);
   }

@@ -1,20 +1,9 @@
 /** Finds the mistakes in a function's destinations before an event needs them. Pure. */
-import {
-  DESTINATION_KEYS,
-  DESTINATION_KINDS,
-  parseDestination,
-} from '../../../protocols/schema/async-event.ts';
 import { variableOf } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import type { EventSettings } from '../../cluster/state/event-settings.ts';
+import { destinationsOf, type EventSettings } from '../../cluster/state/event-settings.ts';
 
 const NEEDED = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'];
-
-export const destinationsOf = (settings: EventSettings = {}) =>
-  DESTINATION_KINDS.flatMap((kind) => {
-    const text = settings[kind];
-    return text === undefined ? [] : [{ key: DESTINATION_KEYS[kind], target: parseDestination(text, kind) }];
-  });
 
 /** Why a destination can never work, or null. */
 export function destinationProblem(name: string, settings: EventSettings | undefined): string | null {

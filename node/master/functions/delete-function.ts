@@ -8,6 +8,7 @@ import type { Domain } from '../../../protocols/schema/domain.ts';
 import { isSuperseded } from '../../../protocols/schema/lambda.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { OwnedKind } from '../../cluster/state/relations.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type FunctionResources, resourcesOf } from './function-resources.ts';
 
@@ -45,16 +46,16 @@ export async function deleteFunction(
   if (owners.functions.service.isDeploying(wanted)) return beingDeployed(wanted);
   const resources = resourcesOf(stateStore, wanted);
   if (!resources.ok) return resources;
-  const { schedules, triggers, domains } = resources.value;
+  const ownerOfTrigger = (name: string) =>
+    stateStore.triggers.named({ tenant, name }) ? owners.triggers : owners.sources;
+  const remove: Record<OwnedKind, (name: string) => Deletion> = {
+    schedules: (name) => owners.schedules.delete({ tenant, name }),
+    triggers: (name) => ownerOfTrigger(name).remove({ tenant, name }),
+    domains: (name) => owners.domains.delete(name, (domain) => domain.tenant === tenant),
+  };
   // These go first, because they would start new runs while the old ones are cancelled.
-  const answers = await Promise.all([
-    ...schedules.map((name) => owners.schedules.delete({ tenant, name })),
-    ...triggers.map((name) => {
-      const owner = stateStore.triggers.named({ tenant, name }) ? owners.triggers : owners.sources;
-      return owner.remove({ tenant, name });
-    }),
-    ...domains.map((name) => owners.domains.delete(name, (domain) => domain.tenant === tenant)),
-  ]);
+  const kinds = Object.keys(remove) as OwnedKind[];
+  const answers = await Promise.all(kinds.flatMap((kind) => resources.value[kind].map(remove[kind])));
   const outcome = answers.find(hasFailed) ?? (await deleteVersions(wanted, stateStore, owners));
   return outcome.ok ? resources : outcome;
 }

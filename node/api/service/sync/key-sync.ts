@@ -155,18 +155,9 @@ const REFUSED: ControlResponse = {
 
 /** Returns the ids of the current key and of every key that still seals a secret. */
 function keysInUse(stateStore: StateStore): Set<KeyId> {
-  const sealed = [
-    ...stateStore.tasks().flatMap((task) => task.secrets),
-    ...stateStore.activeRuns().flatMap((run) => run.spec.secrets),
-    ...stateStore.webhooks.secrets(),
-    ...(stateStore.backupPlan?.secrets ?? []),
-    ...stateStore.registryLogins.all().flatMap(({ secrets }) => secrets),
-    ...stateStore.acmeAccounts.all().flatMap(({ secrets }) => secrets),
-    ...stateStore.certificates.all().flatMap(({ secrets }) => secrets),
-    ...stateStore.triggers.all().flatMap(({ secrets }) => secrets),
-    ...stateStore.eventSources.all().flatMap(({ secrets }) => secrets),
-    ...stateStore.arrays.all().flatMap(({ header }) => header.spec.secrets),
-  ].flatMap((secret) => secret.sealed?.keyId ?? []);
+  const sealed = stateStore
+    .sealedRecords()
+    .flatMap(({ secrets }) => secrets.flatMap((each) => each.sealed?.keyId ?? []));
   const { current } = stateStore.clusterKey;
   return new Set(current === null ? sealed : [...sealed, current]);
 }

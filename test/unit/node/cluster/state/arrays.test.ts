@@ -9,25 +9,13 @@ import { expiresAtMs, planEviction, releasable } from '../../../../../node/maste
 import type { ArrayCommand, ArraySpec } from '../../../../../protocols/schema/array.ts';
 import type { RunState } from '../../../../../protocols/schema/run.ts';
 import { specOf } from '../../../../support/builders/entities.ts';
+import { arraySpec } from './fixtures.ts';
 
 const digest = 'a'.repeat(64);
 const target = { arrayId: 'a', atMs: 10 };
 const create = (changes: Partial<ArraySpec> = {}): ArrayCommand => ({
   type: 'array-create',
-  array: {
-    id: 'a',
-    tenant: 'default',
-    functionName: 'f',
-    taskId: 't',
-    size: 2,
-    range: null,
-    template: { maxSlowdown: null },
-    secrets: [],
-    idempotencyKey: null,
-    digest,
-    createdAtMs: 0,
-    ...changes,
-  },
+  array: arraySpec(changes),
 });
 const append = (offset: number, items: string[], arrayId = 'a'): ArrayCommand => ({
   type: 'array-append',

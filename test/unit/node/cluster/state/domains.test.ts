@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import { labelOf } from '../../../../../node/master/functions/domain-targets.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { MAX_DOMAINS_PER_TENANT, MAX_GRANTS_PER_TENANT } from '../../../../../protocols/schema/domain.ts';
@@ -124,17 +123,6 @@ test('domains and grants survive a snapshot, which replaces the earlier ones', (
   assert.deepEqual(copy.names(), ['a.test', 'b.test detached']);
   assert.equal(copy.stateStore.fingerprint(), stateStore.fingerprint());
   assert.deepEqual(copy.stateStore.domains.grants(), stateStore.domains.grants());
-});
-
-test('a cluster with a grant is in use', () => {
-  const stateStore = new StateStore();
-  stateStore.applyDecoded({ type: 'feature-level', level: 5, members: [] }, 1);
-  const before = stateStore.isEmpty;
-  stateStore.applyDecoded(
-    { type: 'domain-grant-put', grant: { pattern: 'a.test', tenant: 'default', createdAtMs: 1 } },
-    2,
-  );
-  assert.deepEqual([before, stateStore.isEmpty], [true, false]);
 });
 
 test('each tenant has a limited number of domains and grants', () => {

@@ -1,5 +1,6 @@
 import { encodeCommand } from '../../../../../node/cluster/state/commands.ts';
 import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
+import type { ArraySpec } from '../../../../../protocols/schema/array.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import type { ModelVersion } from '../../../../../protocols/schema/model.ts';
 import type { Assignment, RunResult, RunSpec } from '../../../../../protocols/schema/run.ts';
@@ -19,6 +20,21 @@ export const TASK: Task = {
 
 export const spec = (id: string, changes: Partial<RunSpec> = {}): RunSpec =>
   specOf({ id, taskId: TASK.id, ...changes });
+
+export const arraySpec = (changes: Partial<ArraySpec> = {}): ArraySpec => ({
+  id: 'a',
+  tenant: 'default',
+  functionName: 'f',
+  taskId: 't',
+  size: 2,
+  range: null,
+  template: { maxSlowdown: null },
+  secrets: [],
+  idempotencyKey: null,
+  digest: 'a'.repeat(64),
+  createdAtMs: 0,
+  ...changes,
+});
 
 /** Expires a run that was queued for too long. */
 export const EXPIRE = { type: 'run-expire', state: 'timed_out', reason: 'too late' } as const;

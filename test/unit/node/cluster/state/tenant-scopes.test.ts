@@ -6,14 +6,13 @@ import { hasRoomForProject } from '../../../../../node/cluster/state/apply/proje
 import { hasRoomForRouteSet } from '../../../../../node/cluster/state/apply/route-sets.ts';
 import { ArrayTable } from '../../../../../node/cluster/state/arrays.ts';
 import { type Alias, MAX_ALIASES_PER_FUNCTION } from '../../../../../protocols/schema/alias.ts';
-import type { ArraySpec } from '../../../../../protocols/schema/array.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { MAX_PROJECTS_PER_TENANT } from '../../../../../protocols/schema/project.ts';
 import { MAX_ROUTE_SETS_PER_TENANT } from '../../../../../protocols/schema/route-set.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { aliasOf, scheduleOf, webhookOf } from '../../../../support/builders/entities.ts';
 import { SETTINGS } from '../../master/triggers/queue-fixture.ts';
-import { assignment, finish, spec, stateWithTask, TASK } from './fixtures.ts';
+import { arraySpec, assignment, finish, spec, stateWithTask, TASK } from './fixtures.ts';
 
 /** The tenants red, red.web and blue each have a function `sort`, whose id is the tenant's name. */
 function setUp() {
@@ -140,8 +139,8 @@ test("an array's idempotency key and input files belong to its tenant", () => {
   const sha256 = 'a'.repeat(64);
   const create = (id: string, tenant: string, idempotencyKey: string) => {
     const template = { maxSlowdown: null, inputs: [{ name: 'in', sha256, size: 1 }] };
-    const array = { id, tenant, idempotencyKey, template, size: 2, range: null, secrets: [], createdAtMs: 0 };
-    return table.apply({ type: 'array-create', array: array as unknown as ArraySpec }).ok;
+    const array = arraySpec({ id, tenant, idempotencyKey, template });
+    return table.apply({ type: 'array-create', array }).ok;
   };
   assert.deepEqual(
     [

@@ -15,12 +15,13 @@ import {
 } from '../../../../../node/base/secrets/sealing.ts';
 import { emptyStatus } from '../../../../../node/cluster/consensus/status-view.ts';
 import type { Mesh } from '../../../../../node/cluster/mesh/types.ts';
+import { RELATIONS } from '../../../../../node/cluster/state/relations.ts';
 import { SecretService } from '../../../../../node/master/access/secret-service.ts';
-import type { Certificate } from '../../../../../protocols/schema/certificate.ts';
+import type { Command } from '../../../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import type { ControlRequest } from '../../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
-import type { Secret } from '../../../../../protocols/schema/secret.ts';
+import type { SealedSecret, Secret } from '../../../../../protocols/schema/secret.ts';
 import { aPlan } from '../../../../support/builders/backups.ts';
 import { aCertificate } from '../../../../support/builders/certificates.ts';
 import { joinTokenOf, memberOf, peerId, webhookOf } from '../../../../support/builders/entities.ts';
@@ -28,7 +29,8 @@ import { eventually } from '../../../../support/eventually.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { aSource, settingsOf } from '../../calls/sources/fixtures.ts';
-import { spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
+import { arraySpec, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
+import { SETTINGS } from '../triggers/queue-fixture.ts';
 
 const NAMES = ['a', 'b', 'c', 'd', 'w'] as const;
 type Name = (typeof NAMES)[number];
@@ -248,62 +250,6 @@ describe('when a member is removed', () => {
     secretService.stop();
   });
 
-  test('webhook secrets are resealed after a rotation, and the old key is retained until then', async () => {
-    await using cluster = await setUp();
-    const { apply, secretService, ids, stateStore, keySync, until, current, holders } = cluster;
-    const owner = `webhook ${webhookOf('ci').id}` as const;
-    const sealed = await secretService.seal(owner, [SECRET]);
-    assert.ok(sealed.ok);
-    apply({ type: 'webhook-put', webhook: webhookOf('ci', { secrets: sealed.value }) });
-    const before = current();
-    for (const name of NAMES) keySync(name).start();
-    await until('all have it', () => holders() === 'abcd');
-    apply({ type: 'member-remove', id: ids.d, atMs: 1 });
-    await secretService.seal('run r', [SECRET]);
-    await until('all others have the new key', () => holders() === 'abc');
-    assert.equal(holders(before), 'abcd');
-    secretService.start();
-    await until('all have forgotten the old key', () => holders(before) === 'd');
-    assert.deepEqual(secretService.open(owner, stateStore.webhooks.secrets()), succeed([SECRET]));
-    secretService.stop();
-  });
-
-  test("a registry's password and an event source's credentials are resealed after a rotation", async () => {
-    await using cluster = await setUp();
-    const { apply, secretService, ids, stateStore, until, current } = cluster;
-    apply({ type: 'feature-level', level: 5, members: Object.values(ids) });
-    const login = {
-      tenant: 'default',
-      registry: 'registry.test',
-      username: 'ci',
-      revision: 'r',
-      updatedAtMs: 1,
-    };
-    const owners = [ownerOfLogin(login), 'trigger jobs'] as const;
-    const password = await secretService.seal(owners[0], [SECRET]);
-    const credentials = await secretService.seal(owners[1], [SECRET]);
-    assert.ok(password.ok && credentials.ok);
-    const source = aSource({
-      settings: settingsOf(undefined, { functionName: TASK.name }),
-      secrets: credentials.value,
-    });
-    assert.ok(apply({ type: 'registry-login-put', login: { ...login, secrets: password.value } }).ok);
-    assert.ok(apply({ type: 'event-source-put', source, replaces: null }).ok);
-    const stored = () =>
-      [...stateStore.registryLogins.all(), ...stateStore.eventSources.all()].map(({ secrets }) => secrets);
-    const before = current();
-    apply({ type: 'member-remove', id: ids.d, atMs: 1 });
-    secretService.start();
-    await until('both have the new key', () =>
-      stored()
-        .flat()
-        .every(({ sealed }) => sealed?.keyId !== before),
-    );
-    for (const [at, owner] of owners.entries())
-      assert.deepEqual(secretService.open(owner, stored()[at] ?? []), succeed([SECRET]));
-    secretService.stop();
-  });
-
   test('a removed voter that is still in the Raft configuration does not receive the new key', async () => {
     await using cluster = await setUp();
     const { upload, apply, secretService, ids, requests, ring, current } = cluster;
@@ -340,62 +286,62 @@ test('a secret that was copied to another task fails to open, and the error name
   );
 });
 
-test("a rotation seals the backups' password again, and its old key stays until then", async () => {
-  await using cluster = await setUp();
-  const { secretService, stateStore, apply, ids, current, ring, keySync, holders, until } = cluster;
-  apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: Object.values(ids) });
-  const sealed = await secretService.seal(BACKUP_OWNER, [SECRET]);
-  assert.ok(sealed.ok);
-  apply({ type: 'backup-plan-put', plan: aPlan({ secrets: sealed.value, failures: 2 }) });
-  const old = current();
-  const secrets = () => stateStore.backupPlan?.secrets ?? [];
-  apply({ type: 'member-remove', id: ids.c, atMs: 1 });
-  await secretService.seal(OWNER, [SECRET]);
-  keySync('d').start();
-  await until('a learner has both keys', () => ring('d').ids().length === 2);
-  secretService.start();
-  await until('the password is under the new key', () => secrets()[0]?.sealed?.keyId === current());
-  assert.deepEqual(secretService.open(BACKUP_OWNER, secrets()), succeed([SECRET]));
-  assert.equal(stateStore.backupPlan?.failures, 2);
-  await until('the learner forgets the old key', () => !holders(old).includes('d'));
-});
+const LOGIN = { tenant: 'default', registry: 'registry.test', username: 'ci', revision: 'r', updatedAtMs: 1 };
+const ACCOUNT = { directory: aCertificate().directory, url: 'u', thumbprint: 't', revision: 1 };
+const TRIGGER = { id: 't', settings: SETTINGS, revision: 1, createdAtMs: 1, createdBy: 'me' };
+const SOURCE = aSource({ settings: settingsOf(undefined, { functionName: TASK.name }) });
+/** For each table that reseals, the owner of one record, and the command that stores it. */
+const STORED: Record<string, [Owner, (secrets: readonly SealedSecret[]) => Command]> = {
+  tasks: [OWNER, (secrets) => ({ type: 'task-create', task: { ...TASK, id: 't2', secrets } })],
+  webhooks: [
+    'webhook w',
+    (secrets) => ({ type: 'webhook-put', webhook: webhookOf('ci', { id: 'w', secrets }) }),
+  ],
+  arrays: ['array a', (secrets) => ({ type: 'array-create', array: arraySpec({ secrets }) })],
+  triggers: ['trigger t', (secrets) => ({ type: 'trigger-put', trigger: { ...TRIGGER, secrets } })],
+  eventSources: [
+    'trigger jobs',
+    (secrets) => ({ type: 'event-source-put', source: { ...SOURCE, secrets }, replaces: null }),
+  ],
+  registryLogins: [
+    ownerOfLogin(LOGIN),
+    (secrets) => ({ type: 'registry-login-put', login: { ...LOGIN, secrets } }),
+  ],
+  backupPlan: [
+    BACKUP_OWNER,
+    (secrets) => ({ type: 'backup-plan-put', plan: aPlan({ secrets, failures: 2 }) }),
+  ],
+  acmeAccounts: [
+    ownerOfAccount(ACCOUNT.directory),
+    (secrets) => ({ type: 'acme-account-put', account: { ...ACCOUNT, secrets } }),
+  ],
+  certificates: [
+    ownerOfCertificate(aCertificate()),
+    (secrets) => ({ type: 'certificate-put', certificate: aCertificate({ secrets }) }),
+  ],
+};
 
-test('the keys of certificates and of ACME accounts are resealed under a new cluster key', async () => {
-  await using rig = await setUp();
-  const { apply, secretService, stateStore, ids, current, until, keySync, ring } = rig;
-  apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: Object.values(ids) });
-  const certificate = aCertificate();
-  const { directory } = certificate;
-  const sealedFor = async (owner: Owner) => {
+for (const { table } of RELATIONS.filter(({ secrets }) => secrets !== 'none' && secrets.reseal !== null))
+  test(`a rotation reseals the secrets of ${table}, and their old key stays until then`, async () => {
+    await using cluster = await setUp();
+    const { secretService, stateStore, apply, ids, current, ring, keySync, until } = cluster;
+    const [owner, put] = STORED[table] ?? assert.fail('add the table to STORED');
+    const stored = () => [...stateStore.sealedRecords()][0] ?? assert.fail();
+    const otherFields = () =>
+      JSON.stringify(stored().record, (key, value) =>
+        key === 'secrets' || key === 'revision' ? null : value,
+      );
+    apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: Object.values(ids) });
     const sealed = await secretService.seal(owner, [SECRET]);
-    return sealed.ok ? sealed.value : assert.fail();
-  };
-  const account = { directory, url: 'u', thumbprint: 't', revision: 1 };
-  const stored = [
-    {
-      owner: ownerOfCertificate(certificate),
-      put: (secrets: Certificate['secrets']) =>
-        apply({ type: 'certificate-put', certificate: { ...certificate, secrets } }),
-      read: () => stateStore.certificates.get(certificate)?.secrets ?? [],
-    },
-    {
-      owner: ownerOfAccount(directory),
-      put: (secrets: Certificate['secrets']) =>
-        apply({ type: 'acme-account-put', account: { ...account, secrets } }),
-      read: () => stateStore.acmeAccounts.get(account)?.secrets ?? [],
-    },
-  ];
-  // Each is the only secret under its key, so a learner must fetch that key for it.
-  for (const [index, { owner, put }] of stored.entries()) {
-    put(await sealedFor(owner));
-    apply({ type: 'member-remove', id: index === 0 ? ids.c : ids.w, atMs: 1 });
-  }
-  await sealedFor(OWNER);
-  keySync('d').start();
-  await until('a learner has all keys', () => ring('d').ids().length === 3);
-  secretService.start();
-  for (const { owner, read } of stored) {
-    await until(`${owner} is under the new key`, () => read()[0]?.sealed?.keyId === current());
-    assert.deepEqual(secretService.open(owner, read()), succeed([SECRET]));
-  }
-});
+    assert.ok(sealed.ok && apply(put(sealed.value)).ok);
+    const before = otherFields();
+    apply({ type: 'member-remove', id: ids.c, atMs: 1 });
+    await secretService.seal('run r', [SECRET]);
+    keySync('d').start();
+    await until('a learner has both keys', () => ring('d').ids().length === 2);
+    secretService.start();
+    await until('the secret is under the new key', () => stored().secrets[0]?.sealed?.keyId === current());
+    assert.deepEqual(secretService.open(owner, stored().secrets), succeed([SECRET]));
+    assert.equal(otherFields(), before);
+    await until('the learner forgets the old key', () => ring('d').ids().join() === current());
+  });
