@@ -3,8 +3,7 @@
 import { supports } from '../../../protocols/schema/features.ts';
 import type { AuditEntry } from '../../../protocols/schema/token.ts';
 import { NO_TENANT, TenantLru } from '../../base/lib/tenant-shares.ts';
-import type { RowOf } from './snapshot.ts';
-import type { Table } from './table.ts';
+import { RecordTable } from './table.ts';
 
 export const KEPT_AUDIT_ENTRIES = 10_000;
 
@@ -16,33 +15,24 @@ export function entryAtLevel(entry: AuditEntry, level: number): AuditEntry {
   return supports(level, 'clientAddresses') ? unowned : older;
 }
 
-export class AuditTrail implements Table {
-  readonly rowTypes = ['audit'] as const;
+export class AuditTrail extends RecordTable<'audit'> {
   #entries = new TenantLru<number, AuditEntry>(KEPT_AUDIT_ENTRIES);
   #appended = 0;
 
-  append(entry: AuditEntry): void {
+  constructor() {
+    super('audit', 'entry');
+  }
+
+  put(entry: AuditEntry): void {
     this.#entries.set(entry.tenant ?? NO_TENANT, this.#appended++, entry);
   }
 
   /** Oldest first. */
-  entries(): readonly AuditEntry[] {
+  all(): readonly AuditEntry[] {
     return this.#entries.values();
-  }
-
-  rows(): RowOf<'audit'>[] {
-    return this.entries().map((entry) => ({ type: 'audit', entry }));
-  }
-
-  restore({ entry }: RowOf<'audit'>): void {
-    this.append(entry);
   }
 
   clear(): void {
     this.#entries = new TenantLru(KEPT_AUDIT_ENTRIES);
-  }
-
-  toJSON(): unknown {
-    return this.entries();
   }
 }

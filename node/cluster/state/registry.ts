@@ -39,9 +39,6 @@ class FileTable extends RecordsByKey<'file', FileKey> {
   blobs(): Iterable<BlobRef> {
     return this.all();
   }
-  toJSON(): unknown {
-    return this.all();
-  }
 }
 
 /** The table of event sources. Their consumers and offsets are not recorded here. */

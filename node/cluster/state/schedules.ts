@@ -79,8 +79,4 @@ export class ScheduleTable extends Records<'schedule'> {
   delete(id: string): boolean {
     return this.byKey.delete(id);
   }
-
-  toJSON(): unknown {
-    return this.all();
-  }
 }

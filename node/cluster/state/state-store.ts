@@ -291,7 +291,7 @@ export class StateStore implements StateMachine<ApplyResult> {
   }
   /** Oldest first. */
   audit(): readonly AuditEntry[] {
-    return this.#state.audit.entries();
+    return this.#state.audit.all();
   }
   get blobStorage(): BlobStorage {
     return this.#state.blobStorage.value ?? DEFAULT_STORAGE;

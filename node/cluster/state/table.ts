@@ -36,11 +36,14 @@ export abstract class RecordTable<T extends Row['type'], Item = RecordOf<T>> imp
   abstract put(item: Item): void;
   abstract clear(): void;
 
-  rows(): Row[] {
-    return this.all().map((item) => ({ type: this.rowTypes[0], [this.#field]: item }) as Row);
+  rows(): RowOf<T>[] {
+    return this.all().map((item) => ({ type: this.rowTypes[0], [this.#field]: item }) as RowOf<T>);
   }
   restore(row: RowOf<T>): void {
     this.put(row[this.#field] as Item);
+  }
+  toJSON(): unknown {
+    return this.all();
   }
 }
 

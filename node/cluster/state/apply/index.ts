@@ -52,7 +52,7 @@ const HANDLERS: Handlers = {
   'token-revoke': (state, command) =>
     state.tokens.revoke(command.id, command.atMs) ? changed(state, 'members') : NOT_FOUND,
   audit: (state, command) => {
-    state.audit.append(command.entry);
+    state.audit.put(command.entry);
     return OK;
   },
   'cluster-key-put': (state, command) =>

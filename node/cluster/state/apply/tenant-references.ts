@@ -51,7 +51,7 @@ export function endReferencesTo(state: State, name: string): void {
 
 /** Catches up with the deletions before the feature. An entry that is newer than its tenant means that tenant. */
 export function endEarlierReferences(state: State): void {
-  const audit = state.audit.entries();
+  const audit = state.audit.all();
   const deleted = new Map<string, boolean>();
   endReferences(state, (tenant, atMs) => {
     const createdAtMs = state.tenants.get(tenant)?.createdAtMs ?? Infinity;
@@ -94,7 +94,7 @@ function endInTokens(state: State, hasEnded: HasEnded): void {
     const left = token.calls?.filter((entry) => !isEnded(entry, token, hasEnded));
     if (left === undefined || left.length === token.calls?.length || token.revokedAtMs !== null) continue;
     // The command has no time. The last audit entry is normally that of its request.
-    const atMs = Math.max(token.createdAtMs, state.audit.entries().at(-1)?.atMs ?? 0);
+    const atMs = Math.max(token.createdAtMs, state.audit.all().at(-1)?.atMs ?? 0);
     if (left.length === 0) state.tokens.revoke(token.id, atMs);
     else state.tokens.narrow(token, left);
     changed(state, 'members');

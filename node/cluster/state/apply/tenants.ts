@@ -17,7 +17,7 @@ export const TENANT_HANDLERS = {
     if (state.tenants.get(name) === undefined && losesHistory(state, name)) {
       if (isInUse(state, name, true)) return IN_USE;
       empty(state, name, true);
-      if (mayHaveBeenDeleted(state.audit.entries(), name)) endReferencesTo(state, name);
+      if (mayHaveBeenDeleted(state.audit.all(), name)) endReferencesTo(state, name);
     }
     state.tenants.put(tenant);
     return changed(state, 'members');
