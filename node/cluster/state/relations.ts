@@ -131,7 +131,8 @@ const DECLARATIONS: {
     secrets: 'none',
     ofTenant: 'blocks-then-history',
     references: 'none',
-    isUserData: false,
+    // Usage accounts do not count.
+    isUserData: ({ tenants }) => !tenants.isEmpty,
   }),
   tasks: over(({ tasks }) => tasks.all(), {
     secrets: {
@@ -170,7 +171,7 @@ const DECLARATIONS: {
     },
     ofTenant: 'emptied',
     references: 'kept',
-    isUserData: false,
+    isUserData: true,
   }),
   triggers: over(({ triggers }) => triggers.all().map((each) => ({ ...each.settings, ...each })), {
     secrets: {
@@ -207,7 +208,7 @@ const DECLARATIONS: {
       kind: 'projects',
       names: ({ functions }, { name }) => functions.some((each) => each.name === name),
     },
-    isUserData: false,
+    isUserData: true,
   }),
   domains: over(({ domains }) => domains.all().filter(({ target }) => target.type === 'function'), {
     secrets: 'none',

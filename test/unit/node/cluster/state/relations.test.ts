@@ -7,42 +7,35 @@ import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import type { Table } from '../../../../../node/cluster/state/table.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
+import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
+import { arraySpec } from './fixtures.ts';
 
 const TABLES: Record<string, Table> = createState();
 
-/** The tables that have a field in their row schemas, although they declare no such relation. */
-function undeclared(
-  field: string,
-  declaresNone: (relations: (typeof RELATIONS)[number]) => boolean,
-): string[] {
+/** The tables whose row schemas have the field, although their declaration denies the relation. */
+function denying(field: string, relation: 'secrets' | 'ofTenant' | 'references', denial: string): string[] {
   const rows = Row.anyOf.filter((row) => JSON.stringify(row).includes(`"${field}":{`));
   const hasField = (table: string): boolean =>
     rows.some((row) => TABLES[table]?.rowTypes.includes(row.properties.type.const));
-  return RELATIONS.filter(declaresNone)
-    .map(({ table }) => table)
-    .filter(hasField);
+  return RELATIONS.flatMap((each) => (each[relation] === denial && hasField(each.table) ? each.table : []));
 }
 
 test('a table declares the secrets, tenants and functions that its row schemas contain', () => {
   // A block has the spec of a typical call, without secrets. A run loses its secrets when it finishes.
-  assert.deepEqual(
-    undeclared('sealed', ({ secrets }) => secrets === 'none'),
-    ['blocks', 'archive'],
-  );
+  assert.deepEqual(denying('sealed', 'secrets', 'none'), ['blocks', 'archive']);
   // The audit trail outlives the tenants that it names.
-  assert.deepEqual(
-    undeclared('tenant', ({ ofTenant }) => ofTenant === 'cluster-wide'),
-    ['audit'],
-  );
-  assert.deepEqual(
-    undeclared('functionName', ({ references }) => references === 'none'),
-    [],
-  );
+  assert.deepEqual(denying('tenant', 'ofTenant', 'cluster-wide'), ['audit']);
+  assert.deepEqual(denying('functionName', 'references', 'none'), []);
 });
 
 test('a cluster is in use once a user has stored anything', () => {
+  const contents = { functions: [], schedules: [], hasRoutes: false };
+  const project = { tenant: 'default', name: 'mall', revision: 'r', deployedAtMs: 1, ...contents };
   const commands: Command[] = [
     { type: 'domain-grant-put', grant: { pattern: 'a.test', tenant: 'default', createdAtMs: 1 } },
+    { type: 'tenant-put', tenant: { name: 'acme', weight: 1, limits: NO_LIMITS, createdAtMs: 1 } },
+    { type: 'array-create', array: arraySpec() },
+    { type: 'project-put', project, replaces: null, tasks: [], schedules: [], aliases: [], routeSet: null },
   ];
   for (const command of commands) {
     const stateStore = new StateStore();
