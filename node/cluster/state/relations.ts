@@ -14,7 +14,8 @@ import {
   ownerOfCertificate,
   ownerOfLogin,
 } from '../../base/secrets/sealing.ts';
-import { destinationsOf, eventSettingsOf } from './event-settings.ts';
+import { destinationsOf, ownEventConfig } from './event-settings.ts';
+import { taskNamed } from './references.ts';
 import type { State } from './registry.ts';
 
 type Secrets = readonly SealedSecret[];
@@ -60,7 +61,7 @@ interface Relations<R, E> {
     | 'none'
     | 'ends-with-task'
     | 'kept'
-    | { readonly kind: ReferenceKind; names(record: R, callee: Callee, state: State): boolean };
+    | { readonly kind: ReferenceKind; names(record: R, callee: Callee): boolean };
   /** Whether a row shows that the cluster is in use. Otherwise a join or a restore may discard it. */
   readonly isUserData: boolean | ((state: State) => boolean);
 }
@@ -88,13 +89,26 @@ const subTenantsOf = ({ tenants }: State): Related[] =>
 const sourcesOf = ({ eventSources }: State) =>
   eventSources.all().map((source) => ({ ...source.settings, ...source, source }));
 
-function sendsTo(task: Task, { name, isTarget }: Callee, { lambdaResources }: State): boolean {
-  if (task.name === name) return false;
-  return destinationsOf(eventSettingsOf(lambdaResources, task, null)).some(
+/** The event configurations from Lambda's API, as far as they are in effect. */
+function eventConfigsOf(state: State) {
+  return state.lambdaResources.all().flatMap(({ tenant, functionName: name, alias, eventConfigs = [] }) =>
+    eventConfigs.flatMap(({ version, config }) => {
+      const task = taskNamed(
+        state,
+        (alias ?? version) === null ? name : `${name}@${alias ?? version}`,
+        tenant,
+      );
+      return task ? { tenant, name, settings: { ...config, ...ownEventConfig(task) } } : [];
+    }),
+  );
+}
+
+const sendsTo = (sender: Pick<Task, 'name' | 'settings'>, { name, isTarget }: Callee): boolean =>
+  sender.name !== name &&
+  destinationsOf(sender.settings).some(
     ({ target }) =>
       target.ok && target.value.type === 'function' && isTarget({ functionName: target.value.reference }),
   );
-}
 
 /** For tables that the cluster fills by itself. */
 const SYSTEM = { secrets: 'none', ofTenant: 'cluster-wide', references: 'none', isUserData: false } as const;
@@ -116,7 +130,6 @@ const DECLARATIONS: {
   observations: over(nothing, OF_TASK),
   blocks: over(nothing, OF_TASK),
   aliases: over(nothing, OF_TASK),
-  lambdaResources: over(nothing, OF_TASK),
   endedReferences: over(nothing, OF_TASK),
   files: over(nothing, { secrets: 'none', ofTenant: 'emptied', references: 'kept', isUserData: true }),
   deliveries: over(nothing, { secrets: 'none', ofTenant: 'emptied', references: 'kept', isUserData: true }),
@@ -143,6 +156,7 @@ const DECLARATIONS: {
     references: { kind: 'functions', names: sendsTo },
     isUserData: true,
   }),
+  lambdaResources: over(eventConfigsOf, { ...OF_TASK, references: { kind: 'functions', names: sendsTo } }),
   runs: over(({ runs }) => runs.active.all().map(({ spec }) => spec), {
     secrets: { owner: ({ id }) => `run ${id}`, reseal: null },
     ofTenant: 'blocks-then-history',

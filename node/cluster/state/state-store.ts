@@ -141,7 +141,7 @@ export class StateStore implements StateMachine<ApplyResult> {
     for (const { records, references } of RELATIONS)
       if (typeof references === 'object' && references.kind === kind)
         for (const record of records(this.#state))
-          if (tenantOf(record) === callee.tenant && references.names(record, callee, this.#state))
+          if (tenantOf(record) === callee.tenant && references.names(record, callee))
             names.add(record.name ?? '');
     return [...names];
   }

@@ -126,7 +126,7 @@ function setUp() {
     ...stateStore.activeRuns().map(({ spec }) => spec.id),
   ];
   const remove = (name = 'shop') => deleteFunction({ ...SHOP, name }, stateStore, owners);
-  return { stateStore, log, state, left, remove, deploy };
+  return { stateStore, run, log, state, left, remove, deploy };
 }
 
 const OTHERS = 'task-1 shop-acme other sender bystander other acme foreign routes.test sort.test foreign';
@@ -157,6 +157,26 @@ test('a function does not list the domains and projects of its namesake in anoth
   assert.ok(resources.ok);
   assert.deepEqual(resources.value.domains, []);
   assert.deepEqual(resources.value.namedBy, { routeSets: [], functions: [], projects: [] });
+});
+
+test("a destination from Lambda's API names a function, for any qualifier that exists", () => {
+  const sendersWith = (alias: string | null, version: number | null, functionName = 'sort') => {
+    const { stateStore, run } = setUp();
+    run({ type: 'alias-put', alias: aliasOf('sort', 'task-1'), replaces: null });
+    const empty = stateStore.lambdaResources.get({ tenant: 'default', functionName, alias });
+    const eventConfigs = [{ version, config: { onFailure: 'shop' }, updatedAtMs: 1 }];
+    assert.equal(
+      run({ type: 'lambda-resource-put', resource: { ...empty, eventConfigs }, revision: 'r' }),
+      'OK',
+    );
+    const resources = resourcesOf(stateStore, SHOP);
+    return resources.ok ? resources.value.namedBy.functions.join() : assert.fail();
+  };
+  assert.equal(sendersWith(null, null), 'sender,sort');
+  assert.equal(sendersWith('live', null), 'sender,sort');
+  assert.equal(sendersWith(null, 1), 'sender,sort');
+  assert.equal(sendersWith(null, 9), 'sender');
+  assert.equal(sendersWith(null, null, 'bystander'), 'sender', 'its own setting takes precedence');
 });
 
 test('a deletion removes the callers first and the newest version last, and nothing else', async () => {
