@@ -105,7 +105,7 @@ export interface BackupSummary extends BackupHead, MissingImages {
   readonly missingRuns?: number;
   /** Names of tasks whose file was not found on any member. */
   readonly withoutFile: readonly string[];
-  /** Names of tasks and triggers with secrets, which are sealed under a key that isn't in the backup. */
+  /** Names of the objects with secrets, which are sealed under a key that isn't in the backup. */
   readonly withSecrets: readonly string[];
 }
 
@@ -234,11 +234,7 @@ export function summaryOf({ head, stateStore, files, fileBytes }: Backup): Backu
     withoutFile: tasks.filter(({ sha256 }) => !files.has(sha256)).map((task) => task.name),
     ...missingImages(tasks, files),
     withSecrets: [
-      ...new Set(tasks.filter(({ secrets }) => secrets.length > 0).map((task) => task.name)),
-      ...[
-        ...stateStore.triggers.all(),
-        ...stateStore.eventSources.all().filter(({ secrets }) => secrets.length > 0),
-      ].map(({ settings }) => `trigger ${settings.name}`),
+      ...new Set([...stateStore.sealedRecords()].flatMap((each) => each.sealing.label?.(each.record) ?? [])),
     ],
   };
 }

@@ -24,6 +24,8 @@ type Related = { readonly tenant?: string; readonly name?: string; readonly secr
 
 interface Sealing<R> {
   owner(record: R): Owner;
+  /** Names a record whose secrets the user must enter again if the key is lost. */
+  label?(record: R): string;
   /** Returns the command that stores the secrets under a new key. With null, the old key outlasts the record. */
   readonly reseal: ((record: R, secrets: Secrets, atMs: number) => Command) | null;
 }
@@ -150,6 +152,7 @@ const DECLARATIONS: {
   tasks: over(({ tasks }) => tasks.all(), {
     secrets: {
       owner: ({ id }) => `task ${id}`,
+      label: ({ name }) => name,
       reseal: ({ id }, secrets) => ({ type: 'task-secrets', taskId: id, secrets }),
     },
     ofTenant: 'blocks',
@@ -172,6 +175,7 @@ const DECLARATIONS: {
   webhooks: over(({ webhooks }) => webhooks.definitions(), {
     secrets: {
       owner: ({ id }) => `webhook ${id}`,
+      label: ({ name }) => `webhook ${name}`,
       reseal: ({ id }, secrets) => ({ type: 'webhook-secrets', id, secrets }),
     },
     ofTenant: ({ id }) => ({ type: 'webhook-delete', id }),
@@ -190,6 +194,7 @@ const DECLARATIONS: {
   triggers: over(({ triggers }) => triggers.all().map((each) => ({ ...each.settings, ...each })), {
     secrets: {
       owner: ({ id }) => `trigger ${id}`,
+      label: ({ name }) => `trigger ${name}`,
       reseal: ({ id, revision }, secrets) => ({ type: 'trigger-secrets', id, secrets, revision }),
     },
     ofTenant: 'emptied',
@@ -199,6 +204,7 @@ const DECLARATIONS: {
   eventSources: over(sourcesOf, {
     secrets: {
       owner: ({ id }) => `trigger ${id}`,
+      label: ({ name }) => `trigger ${name}`,
       reseal: ({ source }, secrets) => ({
         type: 'event-source-put',
         source: { ...source, secrets },
@@ -233,6 +239,7 @@ const DECLARATIONS: {
   registryLogins: over(({ registryLogins }) => registryLogins.all(), {
     secrets: {
       owner: ownerOfLogin,
+      label: ({ registry }) => `registry ${registry}`,
       reseal: ({ tenant, registry, revision }, secrets) => ({
         type: 'registry-login-secrets',
         tenant,
@@ -255,6 +262,7 @@ const DECLARATIONS: {
     ...SYSTEM,
     secrets: {
       owner: () => BACKUP_OWNER,
+      label: () => 'scheduled backups',
       reseal: (plan, secrets) => ({ type: 'backup-plan-put', plan: revised(plan, secrets) }),
     },
     isUserData: true,

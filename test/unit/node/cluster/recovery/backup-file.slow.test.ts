@@ -7,7 +7,8 @@ import {
   readBackup,
   summaryOf,
 } from '../../../../../node/cluster/recovery/backup-file.ts';
-import { finish } from '../state/fixtures.ts';
+import { webhookOf } from '../../../../support/builders/entities.ts';
+import { finish, TASK } from '../state/fixtures.ts';
 import { backupOf, bytesOf, stateWithFile } from './fixtures.ts';
 
 /** Yields the bytes in chunks of `size`, as a disk or network might. */
@@ -45,10 +46,16 @@ test('a backup contains the state from the moment it began', async () => {
   assert.equal((await readBackup(content)).stateStore.fingerprint(), before);
 });
 
-test('the backup summary names tasks whose file is missing', async () => {
-  const { stateStore } = stateWithFile();
+test('the backup summary names tasks whose file is missing, and objects with secrets', async () => {
+  const { stateStore, apply } = stateWithFile();
+  const keyId = 'a'.repeat(32);
+  const secrets = [{ name: 'KEY', size: 1, sealed: { keyId, box: '' } }];
+  apply({ type: 'cluster-key-put', id: keyId, removals: 0 });
+  apply({ type: 'task-secrets', taskId: TASK.id, secrets });
+  apply({ type: 'webhook-put', webhook: webhookOf('ci', { secrets }) });
   const backup = await readBackup(backupOf(stateStore, []));
   assert.deepEqual(summaryOf(backup).withoutFile, ['sort']);
+  assert.deepEqual(summaryOf(backup).withSecrets, ['sort', 'webhook ci']);
 });
 
 describe('invalid backups', () => {
