@@ -682,7 +682,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/api/ui/shared/resource-text.ts',
       'node/master/functions/{delete-function,function-resources}.ts',
     ],
-    moreTests: ['cli/{chosen-objects.slow,function,program}', 'node/api/rest/function-summaries'],
+    moreTests: ['cli/{chosen-objects,function,program}', 'node/api/rest/function-summaries'],
   },
   dashboard: {
     sources: [

@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Command } from 'commander';
 import displayWidth from 'string-width';
-import { makeProgram } from '../../../../cli/program.ts';
-import { describeMode } from '../../../../node/api/ui/shared/mode-text.ts';
+import { makeProgram } from '../../../cli/program.ts';
+import { describeMode } from '../../../node/api/ui/shared/mode-text.ts';
 
-const SNAPSHOT = join(import.meta.dirname, 'help.txt');
+const SNAPSHOT = join(import.meta.dirname, '../../system/long/cli/help.txt');
 
 function helpOf(command: Command): string {
   const pieces: string[] = [];
