@@ -11,17 +11,22 @@ import { importsOf, PRODUCT, PRODUCT_FOLDERS, readSources } from './import-graph
 import { ROOT, testsOf } from './suites.ts';
 import { readArguments, refuse } from './support/arguments.ts';
 
-const isModule = (file: string): boolean => /\.(tsx?|mjs)$/.test(file);
-const isProduct = (file: string): boolean =>
+export const isModule = (file: string): boolean => /\.(tsx?|mjs)$/.test(file);
+export const isProduct = (file: string): boolean =>
   PRODUCT_FOLDERS.includes(file.split('/')[0] ?? '') && !file.endsWith('.md');
 /** Threads and child processes are started by name. Those of the sandbox get another extension when they are built. */
 const PROGRAM = /^(.+-(?:worker|program|host)\.)ts$/;
 /** Every test depends on these files without importing them. */
 const GLOBAL = ['package-lock.json', 'test/run.ts', 'test/support/test-module.ts'];
 
-/** Returns the changed files, and the modules that load or name one of them, directly or not. */
-export function affectedBy(changed: readonly string[], sources: ReadonlyMap<string, string>): Set<string> {
-  if (changed.some((file) => GLOBAL.includes(file))) return new Set(sources.keys());
+export const readModules = (): Map<string, string> =>
+  readSources(PRODUCT, 'test/**/*.{ts,mjs}', '{site,packaging}/*.{ts,mjs}');
+
+/** Returns a function that lists the modules which load or name a file directly. */
+export function findUsers(
+  changed: readonly string[],
+  sources: ReadonlyMap<string, string>,
+): (path: string) => string[] {
   const files = [...sources.keys()];
   const imports = [...sources].flatMap(([file, text]) =>
     importsOf(file, text).map((each) => ({ file, ...each })),
@@ -43,22 +48,43 @@ export function affectedBy(changed: readonly string[], sources: ReadonlyMap<stri
     if (program !== undefined) return naming(program);
     if (isModule(path)) return path.endsWith('.mjs') ? naming(name) : quoting(path);
     if (path.endsWith('.md')) return [...naming(path), ...naming('*.md')].filter((file) => !isProduct(file));
-    // Data and programs in other languages are often read by directory.
+    // Data and programs in other languages are often read by directory, unless a module beside them names them.
     const folder = path.split('/').slice(-3, -1).join('/');
-    return [...naming(name), ...nearest(path), ...(folder === '' ? [] : naming(`${folder}/'`))];
+    const readers = naming(name.includes('.') ? name : path);
+    const beside = readers.some((file) => dirname(file) === dirname(path)) ? [] : nearest(path);
+    return [...readers, ...beside, ...(folder === '' ? [] : naming(`${folder}/'`))];
   };
-  const affected = new Set(changed);
-  for (const path of affected) {
-    for (const { file } of importers.get(path) ?? []) affected.add(file);
-    for (const file of readersOf(path)) affected.add(file);
-  }
-  return affected;
+  const users = new Map<string, string[]>();
+  return (path) => {
+    if (!users.has(path))
+      users.set(path, [...(importers.get(path) ?? []).map(({ file }) => file), ...readersOf(path)]);
+    return users.get(path) ?? [];
+  };
 }
 
-function listFiles(...words: string[]): string[] {
-  const { status, stdout, stderr } = spawnSync('git', words, { cwd: ROOT, encoding: 'utf8' });
-  if (status === 0) return stdout.split('\0').filter(Boolean);
-  return refuse(`git cannot list the changes: ${stderr}`);
+/** Returns the files and their users, direct or not. */
+export function withUsers(files: readonly string[], usersOf: (path: string) => string[]): Set<string> {
+  const found = new Set(files);
+  for (const path of found) for (const user of usersOf(path)) found.add(user);
+  return found;
+}
+
+export const affectedBy = (changed: readonly string[], sources: ReadonlyMap<string, string>): Set<string> =>
+  changed.some((file) => GLOBAL.includes(file))
+    ? new Set(sources.keys())
+    : withUsers(changed, findUsers(changed, sources));
+
+/** Runs a git command that lists files, and returns null if it fails. */
+export function listFiles(words: readonly string[], cwd = ROOT): string[] | null {
+  const { status, stdout } = spawnSync('git', words, { cwd, encoding: 'utf8', maxBuffer: Infinity });
+  return status === 0 ? stdout.split('\0').filter(Boolean) : null;
+}
+
+/** Includes changes that are not committed. Returns null if git or the commit is missing. */
+export function changedSince(commit: string): string[] | null {
+  const tracked = listFiles(['diff', '-z', '--name-only', '--no-renames', commit, '--']);
+  const untracked = listFiles(['ls-files', '-z', '--others', '--exclude-standard']);
+  return tracked && untracked && [...tracked, ...untracked];
 }
 
 if (import.meta.main) {
@@ -66,18 +92,9 @@ if (import.meta.main) {
     system: { type: 'boolean' },
     list: { type: 'boolean' },
   });
-  const changed = [
-    ...listFiles(
-      'diff',
-      '-z',
-      '--name-only',
-      '--no-renames',
-      ...(positionals.length > 0 ? positionals : ['HEAD']),
-      '--',
-    ),
-    ...listFiles('ls-files', '-z', '--others', '--exclude-standard'),
-  ];
-  const sources = readSources(PRODUCT, 'test/**/*.{ts,mjs}', '{site,packaging}/*.{ts,mjs}');
+  const [commit = 'HEAD'] = positionals;
+  const changed = changedSince(commit) ?? refuse(`git cannot list the changes since ${commit}`);
+  const sources = readModules();
   const byAny = affectedBy(changed, sources);
   const byOthers = affectedBy(
     changed.filter((file) => !isProduct(file)),

@@ -12,7 +12,7 @@ const SOURCES = new Map(
     'test/middle.test.ts': "import { middle } from '../node/a/middle.ts';",
     'test/types.test.ts': "import type { Leaf } from '../node/a/leaf.ts';",
     'test/pool.test.ts': "await import('../node/b/pool.ts');",
-    'test/stale.test.ts': "import '../node/gone.ts';",
+    'test/stale.test.ts': "import '../node/gone.ts'; read('list.txt');",
     'test/page.test.ts': "read('docs/page.md');",
     'test/c/golden.test.ts': '',
   }),
@@ -27,6 +27,8 @@ for (const [title, changed, expected] of [
   ['the tests that read a page', 'docs/page.md', ['page']],
   ['a test itself', 'test/types.test.ts', ['types']],
   ['nothing for an unused file', 'LICENSE', []],
+  ['nothing for a script whose name is a common word', '.ci/import', []],
+  ['only the reader of data that a module beside it names', 'test/list.txt', ['stale']],
   [
     'everything for a new library',
     'package-lock.json',

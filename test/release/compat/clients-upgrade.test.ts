@@ -8,27 +8,8 @@ import { BUNDLE, TestCluster } from '../../support/daemon-process.ts';
 import { eventually, HANG_MS } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { ownPort } from '../../support/own-port.ts';
-import { FROM_EARLY, release } from './releases.ts';
+import { builtReleases, FROM_EARLY, release } from './releases.ts';
 
-const oldest = release('FSCHED_OLDEST');
-const older = release('FSCHED_OLDER');
-const previous = release('FSCHED_PREVIOUS');
-const v02 = release('FSCHED_0_2');
-const v03 = release('FSCHED_0_3');
-const v04 = release('FSCHED_0_4');
-const v05 = release('FSCHED_0_5');
-const v051 = release('FSCHED_0_5_1');
-const v06 = release('FSCHED_0_6');
-const v061 = release('FSCHED_0_6_1');
-const FEATURE_LEVELS = new Map([
-  [v02, 4],
-  [v03, 5],
-  [v04, 6],
-  [v05, 7],
-  [v051, 7],
-  [v06, 8],
-  [v061, 9],
-]);
 const FILES = {
   'hello.sh': 'echo "hello $1"',
   'echo.py': 'def handler(event):\n    return event\n',
@@ -57,19 +38,10 @@ test('the CLIs of earlier releases work with an upgraded cluster', async (t) => 
   // An alias adds a record that the earlier releases cannot decode.
   await user.ok('alias', 'set', 'current@live', '1');
 
-  for (const [name, program] of Object.entries({
-    oldest,
-    older,
-    previous,
-    v02,
-    v03,
-    v04,
-    v05,
-    v051,
-    v06,
-    v061,
-  }))
-    await t.test(name, async () => {
+  const releases = builtReleases();
+  for (const { name: title, commit, level, program } of releases)
+    await t.test(title, async () => {
+      const name = `v${commit}`;
       const ok = (line: string) => run(program, user, line);
       await ok(`task upload hello.sh --name ${name} --command sh`);
       await ok(`benchmark ${name} 7`);
@@ -80,7 +52,7 @@ test('the CLIs of earlier releases work with an upgraded cluster', async (t) => 
       assert.match(await ok('runs'), /succeeded/);
       assert.ok((await ok('status')).includes(cluster.first.name));
       for (const line of ['workers', 'capacity', 'model']) await ok(line);
-      if (program === oldest) return;
+      if (title === '83533c5') return;
       await ok(`schedule add ${name} ${name} --cron @daily`);
       assert.ok((await ok('schedule list')).includes(name));
       for (const line of ['members', 'tenants', 'token list', 'audit']) await ok(line);
@@ -92,8 +64,7 @@ test('the CLIs of earlier releases work with an upgraded cluster', async (t) => 
       const { files } = restored.files === before.files ? before : current;
       assert.deepEqual([restored.tasks, restored.files, restored.term], [current.tasks, files, current.term]);
       // From 0.2.0, a release verifies a backup of a later level without decoding it, and refuses to restore it.
-      const level = FEATURE_LEVELS.get(program);
-      if (level !== undefined) {
+      if (level >= 4) {
         assert.equal(saved.featureLevel, SUPPORTED_LEVEL);
         const restoring = ok(`restore ${name}.backup --data-dir ${name}-own --json`);
         if (level < SUPPORTED_LEVEL) return assert.rejects(restoring, /needs feature level/);
@@ -112,16 +83,18 @@ test('the CLIs of earlier releases work with an upgraded cluster', async (t) => 
       );
     });
 
+  const previous = releases.find(({ level }) => level > 0)?.program ?? assert.fail();
   await run(previous, user, 'deploy echo.py');
   assert.match(await run(previous, user, 'invoke echo {"n":41}'), /41/);
-  assert.equal((await user.json('backup', 'new.backup')).tasks, 12);
+  assert.equal((await user.json('backup', 'new.backup')).tasks, releases.length + 2);
 });
 
-for (const [name, program] of Object.entries({ older, previous }))
+for (const name of ['6155459', 'b2ef38a6'])
   test(
-    `an upgraded follower works with a master of the ${name} release, and refuses newer routes`,
+    `an upgraded follower works with a master of ${name}, and refuses newer routes`,
     FROM_EARLY,
     async () => {
+      const program = release(name);
       await using cluster = await TestCluster.of(1, [], program);
       const master = cluster.first;
       const follower = await cluster.join();
@@ -150,42 +123,39 @@ for (const [name, program] of Object.entries({ older, previous }))
       assert.ok(conflicts > 0);
 
       await run(program, user, 'task upload hello.sh --name hello --command sh');
-      for (const client of [previous, BUNDLE])
+      for (const client of [release('b2ef38a6'), BUNDLE])
         assert.match(await run(client, user, 'submit hello --batch sizes'), /^(?:[0-9a-f]{32}\n){2}/);
       await run(program, user, 'backup through-follower');
     },
   );
 
-test(
-  'the cluster stays on the embedded blob store while a member runs the previous release',
-  FROM_EARLY,
-  async () => {
-    await using cluster = await TestCluster.of(1, [], previous);
-    const { first } = cluster;
-    const old = await cluster.join();
-    await eventually('two members', async () => (await first.get('/cluster')).json.members.length === 2);
-    await first.kill('SIGKILL');
-    first.bundle = BUNDLE;
-    Object.assign(process.env, {
-      AWS_ACCESS_KEY_ID: 'a',
-      AWS_SECRET_ACCESS_KEY: 'b',
-      AWS_EC2_METADATA_DISABLED: 'true',
-    });
-    await first.start([
-      '--blob-store',
-      's3://files',
-      '--blob-store-endpoint',
-      `http://127.0.0.1:${await ownPort()}`,
-    ]);
-    const status = await eventually('an obstacle', async () => {
-      const { json } = await first.get('/cluster/blob-store');
-      return json.obstacle?.includes(`${old.name} (level 3)`) && json;
-    });
-    assert.equal(status.store, 'quorum');
-    using user = new FunctionUser(old);
-    user.write(FILES);
-    await eventually('a forwarded request', async () => (await old.get('/tasks')).status === 200);
-    await run(previous, user, 'task upload hello.sh --name hello --command sh');
-    await run(previous, user, 'benchmark hello 7');
-  },
-);
+test('the cluster stays on the embedded blob store while a member runs b2ef38a6', FROM_EARLY, async () => {
+  const previous = release('b2ef38a6');
+  await using cluster = await TestCluster.of(1, [], previous);
+  const { first } = cluster;
+  const old = await cluster.join();
+  await eventually('two members', async () => (await first.get('/cluster')).json.members.length === 2);
+  await first.kill('SIGKILL');
+  first.bundle = BUNDLE;
+  Object.assign(process.env, {
+    AWS_ACCESS_KEY_ID: 'a',
+    AWS_SECRET_ACCESS_KEY: 'b',
+    AWS_EC2_METADATA_DISABLED: 'true',
+  });
+  await first.start([
+    '--blob-store',
+    's3://files',
+    '--blob-store-endpoint',
+    `http://127.0.0.1:${await ownPort()}`,
+  ]);
+  const status = await eventually('an obstacle', async () => {
+    const { json } = await first.get('/cluster/blob-store');
+    return json.obstacle?.includes(`${old.name} (level 3)`) && json;
+  });
+  assert.equal(status.store, 'quorum');
+  using user = new FunctionUser(old);
+  user.write(FILES);
+  await eventually('a forwarded request', async () => (await old.get('/tasks')).status === 200);
+  await run(previous, user, 'task upload hello.sh --name hello --command sh');
+  await run(previous, user, 'benchmark hello 7');
+});

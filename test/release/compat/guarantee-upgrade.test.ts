@@ -8,6 +8,7 @@ import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
+import { release } from './releases.ts';
 import { HANDLER, stepsOf, Traffic } from './rolling.ts';
 
 /** Another `python3` on PATH may be a shim that starts hundreds of processes, each of which valgrind would follow. */
@@ -21,8 +22,7 @@ interface Member {
 }
 
 test('three nodes of 52570b05 are upgraded under guaranteed calls, and no call fails', async () => {
-  const latest = process.env.FSCHED_0_2;
-  assert.ok(latest, 'run this test with: npm run test:upgrade');
+  const latest = release('0.2.0');
   await using cluster = await TestCluster.of(3, ['--llc', 'emulated', '--drain-timeout', '1m'], latest);
   const [a, b, c] = cluster.nodes;
   assert.ok(a && b && c);

@@ -9,14 +9,13 @@ import { FunctionUser } from '../../support/function-user.ts';
 import { compileImageProgram } from '../../support/image-program.ts';
 import { executable, MockRegistry } from '../../support/oci-images.ts';
 import { NO_SERVER_SANDBOX } from '../../support/server-sandbox.ts';
-
-const latest = process.env.FSCHED_0_2 ?? assert.fail('run this test with: npm run test:upgrade');
+import { release } from './releases.ts';
 
 test('a mixed cluster deploys images, and stores them after the upgrade', {
   skip: NO_SERVER_SANDBOX,
 }, async () => {
   using registry = await MockRegistry.start();
-  await using cluster = await TestCluster.create(['--allow-registry', registry.host], latest);
+  await using cluster = await TestCluster.create(['--allow-registry', registry.host], release('0.2.0'));
   await cluster.add(['--label', 'node=node-1']);
   for (const name of ['node-2', 'node-3']) await cluster.join(['--label', `node=${name}`]);
   await cluster.untilVoters(3);

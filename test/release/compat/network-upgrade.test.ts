@@ -20,7 +20,7 @@ const options = {
 testOnLoopback('network rules on three nodes', options, async (t) => {
   using lab = await NetworkLab.open();
   const flags = ['--llc', 'emulated', '--allow-network'];
-  await using cluster = await TestCluster.create(flags, release('FSCHED_0_5'));
+  await using cluster = await TestCluster.create(flags, release('0.5.0'));
   await cluster.add([], undefined, lab.command);
   for (const _ of [2, 3]) await cluster.join([], undefined, lab.command);
   await cluster.untilVoters(3);

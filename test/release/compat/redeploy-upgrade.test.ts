@@ -7,15 +7,7 @@ import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { BUNDLE, TestCluster } from '../../support/daemon-process.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { DEPLOY_CASES, REFUSED, RELEASES, type Release } from './deploy-cases.ts';
-import { FROM_EARLY, release, restart, resultOf } from './releases.ts';
-
-const PROGRAMS = {
-  b2ef38a6: release('FSCHED_PREVIOUS'),
-  '0.2.0': release('FSCHED_0_2'),
-  '0.3.0': release('FSCHED_0_3'),
-  '0.4.0': release('FSCHED_0_4'),
-  '0.5.0': release('FSCHED_0_5'),
-};
+import { release, restart, resultOf } from './releases.ts';
 
 /** Deploys the cases that have an answer in `column`, and compares it. */
 async function deployAll(t: TestContext, user: FunctionUser, column: Release | 'new', phase: string) {
@@ -48,20 +40,16 @@ async function deployAll(t: TestContext, user: FunctionUser, column: Release | '
 }
 
 for (const name of RELEASES)
-  test(
-    `the deploy commands of ${name} give the same answers after the upgrade`,
-    name === 'b2ef38a6' ? FROM_EARLY : {},
-    async (t) => {
-      await using cluster = await TestCluster.of(1, [], PROGRAMS[name]);
-      using user = new FunctionUser(cluster.first);
-      user.program = PROGRAMS[name];
-      await deployAll(t, user, name, 'before the upgrade');
-      await restart(cluster.first, BUNDLE, SUPPORTED_LEVEL);
-      await deployAll(t, user, name, 'with the released CLI');
-      user.program = BUNDLE;
-      await deployAll(t, user, name, 'with this CLI');
-    },
-  );
+  test(`the deploy commands of ${name} give the same answers after the upgrade`, async (t) => {
+    await using cluster = await TestCluster.of(1, [], release(name));
+    using user = new FunctionUser(cluster.first);
+    user.program = release(name);
+    await deployAll(t, user, name, 'before the upgrade');
+    await restart(cluster.first, BUNDLE, SUPPORTED_LEVEL);
+    await deployAll(t, user, name, 'with the released CLI');
+    user.program = BUNDLE;
+    await deployAll(t, user, name, 'with this CLI');
+  });
 
 // The releases share most commands, so one cluster runs each command once.
 test('the deploy commands of all releases work on an empty cluster', async (t) => {

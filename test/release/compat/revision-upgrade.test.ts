@@ -5,10 +5,10 @@ import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { BUNDLE, type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { REVISION_CASES } from '../../support/revision-cases.ts';
-import { FROM_EARLY, release, restart, resultOf } from './releases.ts';
+import { release, restart, resultOf } from './releases.ts';
 
-const previous = release('FSCHED_PREVIOUS');
-const second = release('FSCHED_0_2');
+const previous = release('b2ef38a6');
+const second = release('0.2.0');
 const CASES = Object.entries(REVISION_CASES);
 
 async function deploy(user: FunctionUser, name: string, kind = name): Promise<void> {
@@ -21,26 +21,22 @@ async function assertResults(node: DaemonProcess, revision: 'first' | 'second'):
   for (const [name, expected] of CASES) assert.equal(await resultOf(node, name), expected[revision], name);
 }
 
-test(
-  'handlers of b2ef38a6 keep their results on an upgraded node under an old master, and afterwards',
-  FROM_EARLY,
-  async () => {
-    await using cluster = await TestCluster.of(2, [], previous);
-    const master = await cluster.master();
-    const host = await cluster.follower();
-    using user = new FunctionUser(master);
-    for (const [name] of CASES) await deploy(user, name);
-    await restart(host, BUNDLE, 3, ['--label', 'upgraded']);
-    const { json } = await master.post('/submit?wait=120', {
-      function_name: 'variables',
-      requires: ['upgraded'],
-    });
-    assert.deepEqual(json.result?.value, [false, false], JSON.stringify(json));
-    await restart(master, BUNDLE, SUPPORTED_LEVEL);
-    await assertResults(host, 'first');
-    await cluster.untilStatesAreEqual();
-  },
-);
+test('handlers of b2ef38a6 keep their results on an upgraded node under an old master, and afterwards', async () => {
+  await using cluster = await TestCluster.of(2, [], previous);
+  const master = await cluster.master();
+  const host = await cluster.follower();
+  using user = new FunctionUser(master);
+  for (const [name] of CASES) await deploy(user, name);
+  await restart(host, BUNDLE, 3, ['--label', 'upgraded']);
+  const { json } = await master.post('/submit?wait=120', {
+    function_name: 'variables',
+    requires: ['upgraded'],
+  });
+  assert.deepEqual(json.result?.value, [false, false], JSON.stringify(json));
+  await restart(master, BUNDLE, SUPPORTED_LEVEL);
+  await assertResults(host, 'first');
+  await cluster.untilStatesAreEqual();
+});
 
 test('handlers that 0.2.0 changed get their results back, and those deployed on 0.2.0 keep theirs', async () => {
   await using cluster = await TestCluster.of(1, [], previous);

@@ -8,23 +8,16 @@ import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
-import { FROM_EARLY, release } from './releases.ts';
+import { builtReleases } from './releases.ts';
 import { HANDLER, stepsOf, Traffic } from './rolling.ts';
 
 const MAX_RUNNING = 1;
 
-for (const [name, program, oldLevel, options] of [
-  ['b2ef38a6', release('FSCHED_PREVIOUS'), 3, FROM_EARLY],
-  ['0.3.0', release('FSCHED_0_3'), 5, {}],
-  ['0.4.0', release('FSCHED_0_4'), 6, {}],
-  ['0.5.0', release('FSCHED_0_5'), 7, {}],
-  ['0.5.1', release('FSCHED_0_5_1'), 7, {}],
-  ['0.6.0', release('FSCHED_0_6'), 8, {}],
-  ['0.6.1', release('FSCHED_0_6_1'), 9, {}],
-] as const)
-  test(`three nodes of ${name} are upgraded under direct calls, and no call fails`, options, () =>
-    roll(program, oldLevel),
-  );
+// guarantee-upgrade.test.ts rolls 0.2.0.
+for (const { name, program, level } of builtReleases())
+  if (level > 0 && name !== '0.2.0')
+    test(`three nodes of ${name} are upgraded under direct calls, and no call fails`, () =>
+      roll(program, level));
 
 async function roll(program: string, oldLevel: number): Promise<void> {
   await using cluster = await TestCluster.of(3, ['--drain-timeout', '1m'], program);

@@ -6,11 +6,10 @@ import { BUNDLE, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { TenantCaller } from '../../support/tenant-caller.ts';
 import { createTenant, deleteTenant, leaveTraces, routesWithTraces } from '../../support/tenant-traces.ts';
-
-const release = process.env.FSCHED_0_3 ?? assert.fail('run this test with: npm run test:upgrade');
+import { release } from './releases.ts';
 
 test('the upgrade deletes no run, and a tenant that is created afterwards gets none of a deleted namesake', async () => {
-  await using cluster = await TestCluster.of(1, ['--runs-in-memory', '1'], release);
+  await using cluster = await TestCluster.of(1, ['--runs-in-memory', '1'], release('0.3.0'));
   const { first: node } = cluster;
   const runsOf = async (actsFor: string): Promise<{ run_id: string }[]> =>
     (await new TenantCaller(node, { actsFor }).ok('GET', '/runs')).runs;

@@ -1,9 +1,9 @@
 /**
  * Builds the releases from git history, and upgrades real clusters from them:
  *
- *     npm run test:upgrade -- [--recent]
+ *     npm run test:upgrade -- [--last]
  *
- * `--recent` skips the upgrades from releases before 0.2.0. Their CLIs are still tested.
+ * `--last` builds only the last release, and runs the tests that take any release.
  */
 import { spawnSync } from 'node:child_process';
 import { chmod, mkdtempDisposable } from 'node:fs/promises';
@@ -11,31 +11,34 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import pMap from 'p-map';
+import { changedSince, isProduct } from '../../affected.ts';
 import { expand } from '../../suites.ts';
 import { buildRelease, ROOT } from './checkout.ts';
+import { LAST_RELEASE, RELEASES } from './releases.ts';
 
-const COMMITS = {
-  FSCHED_0_6: '92d7a418',
-  FSCHED_0_6_1: 'b9bed238',
-  FSCHED_0_5_1: '580e13bd',
-  FSCHED_0_5: '98d3eb2c',
-  FSCHED_0_4: '4082e716',
-  FSCHED_0_3: '617ceed5',
-  FSCHED_0_2: '52570b05',
-  FSCHED_PREVIOUS: 'b2ef38a6',
-  FSCHED_OLDER: '6155459',
-  FSCHED_OLDEST: '83533c5',
-};
+const { last } = parseArgs({ options: { last: { type: 'boolean' } } }).values;
+const changes = changedSince(LAST_RELEASE.commit);
+const isSame = changes?.every((file) => !isProduct(file) && !file.startsWith('package')) ?? false;
+if (isSame)
+  console.log(`Left out: the upgrade from ${LAST_RELEASE.name}, whose product is that of this tree`);
+const wanted = RELEASES.filter((each) => (each === LAST_RELEASE ? !isSame : !last));
+if (wanted.length === 0) process.exit(0);
 
-const { recent } = parseArgs({ options: { recent: { type: 'boolean' } } }).values;
 await using scratch = await mkdtempDisposable(join(tmpdir(), 'fsched-releases-'));
 await chmod(scratch.path, 0o755);
-const bundles = await pMap(
-  Object.entries(COMMITS),
-  async ([variable, commit]) => [variable, await buildRelease(commit, scratch.path)],
+const built = await pMap(
+  wanted,
+  async (each) => ({ ...each, program: await buildRelease(each.commit, scratch.path) }),
   { concurrency: 2 },
 );
-const env = { ...process.env, ...Object.fromEntries(bundles), TEST_RECENT_RELEASES: recent ? '1' : '0' };
-const tests = [...expand('release/compat/*-upgrade'), ...(recent ? [] : expand('system/cluster/update'))];
+const env = {
+  ...process.env,
+  TEST_RELEASES: JSON.stringify(built),
+  TEST_LAST_RELEASE: last ? '1' : '0',
+  FSCHED_OLDER: built.find(({ name }) => name === '6155459')?.program,
+};
+const tests = expand(
+  last ? 'release/compat/{rolling,clients}-upgrade' : '{release/compat/*-upgrade,system/cluster/update}',
+);
 const args = ['test/run.ts', '--concurrency', '4', ...tests];
 process.exitCode = spawnSync(process.execPath, args, { cwd: ROOT, env, stdio: 'inherit' }).status ?? 1;
