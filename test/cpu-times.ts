@@ -1,12 +1,12 @@
-/** Measures the CPU time of test processes, records it, and divides the processes into shards by it. */
-import { readFileSync, writeFileSync } from 'node:fs';
+/** Measures the CPU time of test processes, records it, and orders and divides the processes by it. */
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const RECORD = join(import.meta.dirname, 'cpu-times.json');
 /** The unit of the times in /proc, on x86-64 and arm64. */
 const TICKS_PER_SECOND = 100;
-/** The cost that is assumed for a process without a record. */
-const UNKNOWN_SECONDS = 10;
+/** The cost that is assumed for a process without a record: that of an average test of real daemons. */
+const UNKNOWN_SECONDS = 20;
 
 /** The time includes all descendants that were waited for. It lacks the children of a daemon that was killed. */
 export function writeCpuTimeAtExit(path: string): void {
@@ -24,14 +24,17 @@ export function writeCpuTimeAtExit(path: string): void {
 export const readCpuTimes = (): ReadonlyMap<string, number> =>
   new Map(Object.entries<number>(JSON.parse(readFileSync(RECORD, 'utf8'))));
 
-/** Replaces the record. */
-export function recordCpuTimes(seconds: ReadonlyMap<string, number>): void {
-  const rows = [...seconds.keys()].sort().map((name) => [name, Math.ceil(seconds.get(name) ?? 0)]);
+/** Keeps the times of the processes that did not run, if their tests still exist. */
+export function recordCpuTimes(measured: ReadonlyMap<string, number>): void {
+  const seconds = new Map([...readCpuTimes(), ...measured]);
+  const names = [...seconds.keys()].filter((name) => existsSync(join(import.meta.dirname, '..', name)));
+  const rows = names.sort().map((name) => [name, Math.ceil(seconds.get(name) ?? 0)]);
   writeFileSync(RECORD, `${JSON.stringify(Object.fromEntries(rows), null, 2)}\n`);
 }
 
 /**
- * Gives each process, from the most expensive down, to the shard with the least time so far.
+ * Gives each process, from the most expensive down, to the shard with the least time so far. That is also their
+ * start order, because an expensive process that starts late finishes alone while the other cores idle.
  * @param index from 1 to `count`
  */
 export function shardOf(

@@ -1,19 +1,25 @@
 /**
  * Runs tests with node:test: `node test/run.ts [OPTION]... SUITE|PATH...`. Unlike `node --test`, it
- * keeps the start order of `suites.ts`. Test processes inherit Node's options, such as `--import tsx`.
+ * starts the most expensive ones first. Test processes inherit Node's options, such as `--import tsx`.
  */
 
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, dirname, join, matchesGlob, relative } from 'node:path';
+import { basename, delimiter, dirname, join, matchesGlob, relative } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
+import manifest from '../package.json' with { type: 'json' };
 import { Admission } from './admission.ts';
+import { changedSince, readModules } from './affected.ts';
+import { AREAS } from './areas.ts';
 import { readCpuTimes, recordCpuTimes, shardOf } from './cpu-times.ts';
+import { LAST_RELEASE } from './release/compat/releases.ts';
+import { doubtOf, leftOut } from './selection.ts';
 import { processesOf, ROOT, SUITES, testsOf, WITH_ONE_PYTHON } from './suites.ts';
 import { readArguments, refuse } from './support/arguments.ts';
+import { blame, WorkRecord } from './work-record.ts';
 
 const COSTLIEST_SHOWN = 10;
 
@@ -55,25 +61,41 @@ async function runFiles(
   files: readonly string[],
   concurrency: number,
   mustRecord: boolean,
+  work: WorkRecord | null,
 ): Promise<boolean> {
   // This cache holds type-stripped sources and bytecode for tests and their child processes. Entries are validated by
   // content.
   process.env.NODE_COMPILE_CACHE ??= join(import.meta.dirname, '../node_modules/.cache/tests');
   bypassPythonShim();
   using scratch = mkdtempDisposableSync(join(tmpdir(), 'fsched-entries-'));
-  const names = new Map(
-    Array.from(processesOf(files), ([name, own]) => [entryOf(name, own, scratch.path), name]),
-  );
+  const processes = processesOf(files);
+  const names = new Map(Array.from(processes, ([name, own]) => [entryOf(name, own, scratch.path), name]));
+  /** The files that passed in a process that failed. */
+  const innocent: string[] = [];
   let totals = { passed: false, text: 'no totals' };
   using admission = new Admission([...names.keys()], concurrency);
   const events = run({ files: [...names.keys()], concurrency });
-  events.on('test:complete', ({ name }) => admission.ended(name));
+  const filesOf = (entry = ''): string[] => processes.get(names.get(entry) ?? '') ?? [];
+  events.on('test:complete', ({ name, details }) => {
+    admission.ended(name);
+    for (const file of filesOf(name)) work?.add(file, details.passed);
+  });
+  // These two events come in the order of the processes, and a process that crashes sends no summary.
+  const places: string[] = [];
+  events.on('test:fail', ({ name, file = '', details }) => {
+    if (names.has(name)) places.length = 0;
+    else if (Reflect.get(details.error, 'failureType') !== 'subtestsFailed')
+      places.push(relative(ROOT, file));
+  });
   events.on('test:summary', ({ file, duration_ms: ms, success, counts }) => {
+    const blamed = blame(filesOf(file), places.splice(0));
+    if (!success) for (const each of filesOf(file)) if (!blamed.includes(each)) innocent.push(each);
     const failed = counts.tests - counts.passed - counts.skipped - counts.todo;
     const text = `${counts.passed} passed, ${failed} failed, ${counts.skipped} skipped, in ${Math.round(ms / 1000)} s`;
     if (file === undefined) totals = { passed: success, text };
   });
   await pipeline(events, new spec(), process.stdout, { end: false });
+  for (const file of innocent) work?.add(file, true);
   const costs = Array.from(names, ([entry, name]) => ({
     name,
     cpu: existsSync(`${entry}.cpu`) ? Number(readFileSync(`${entry}.cpu`, 'utf8')) : 0,
@@ -103,10 +125,32 @@ function select(name: string): string[] {
       );
 }
 
+/** Returns the tests whose area is unchanged since the last release, and a text that lists them. */
+function findUnchanged(): { files: string[]; text: string } {
+  const tree = {
+    version: manifest.version,
+    releasedVersion: LAST_RELEASE.name,
+    changed: changedSince(LAST_RELEASE.commit),
+    modules: readModules(),
+    tests: testsOf(['quick', 'slow', 'daemons', 'tools']),
+  };
+  const areas = leftOut(AREAS, tree);
+  const doubt = doubtOf(tree);
+  const lines = [
+    doubt ? `Nothing is left out, because ${doubt}` : `Left out, as unchanged since ${LAST_RELEASE.name}:`,
+    ...Array.from(
+      areas,
+      ([name, files]) => `  ${name}: ${files.map((file) => basename(file).split('.')[0]).join(' ')}`,
+    ),
+  ];
+  return { files: [...areas.values()].flat(), text: `${lines.join('\n')}\n` };
+}
+
 const { values, positionals } = readArguments(
-  'npm test -- [--list] [--thorough] [--concurrency N] [--shard I/N] [--record] [SUITE|PATH]...',
+  'npm test -- [--list] [--select] [--thorough] [--concurrency N] [--shard I/N] [--record] [SUITE|PATH]...',
   {
     list: { type: 'boolean' },
+    select: { type: 'boolean' },
     thorough: { type: 'boolean' },
     shard: { type: 'string', default: '1/1' },
     record: { type: 'boolean', default: false },
@@ -119,9 +163,20 @@ if (positionals.length === 0) positionals.push('quick');
 if (values.thorough) process.env.TEST_THOROUGH = '1';
 const [index = 0, count = 0] = /^\d+\/\d+$/.test(values.shard) ? values.shard.split('/').map(Number) : [];
 if (index < 1 || index > count) refuse('--shard must be I/N, with I from 1 to N');
-const processes = processesOf([...new Set(positionals.flatMap(select))].sort());
+const unchanged = values.select ? findUnchanged() : { files: [], text: '' };
+const processes = processesOf(
+  [...new Set(positionals.flatMap(select))].filter((file) => !unchanged.files.includes(file)).sort(),
+);
+// `.ci/run` names the record of its step, which is not meant for a runner that a test starts.
+const work = process.env.TEST_WORK_RECORD ? new WorkRecord(process.env.TEST_WORK_RECORD) : null;
+delete process.env.TEST_WORK_RECORD;
+const passed = work?.passed() ?? [];
 const files = shardOf([...processes.keys()], index, count, readCpuTimes())
   .flatMap((name) => processes.get(name) ?? [])
-  .sort();
+  .filter((file) => !passed.includes(file));
 if (values.list) for (const file of files) process.stdout.write(`${file}\n`);
-else process.exitCode = (await runFiles(files, Number(values.concurrency), values.record)) ? 0 : 1;
+else if (files.length > 0)
+  process.exitCode = (await runFiles(files, Number(values.concurrency), values.record, work)) ? 0 : 1;
+if (passed.length > 0)
+  console.error(`Not repeated: ${passed.length} test files that have passed on this tree`);
+process.stderr.write(unchanged.text);

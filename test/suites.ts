@@ -1,4 +1,4 @@
-/** Derives from a test file's path its suite, the process in which it runs, and how early that starts. */
+/** Derives from a test file's path its suite, and the process in which it runs. */
 import { globSync } from 'node:fs';
 import { dirname, join, matchesGlob } from 'node:path';
 
@@ -8,7 +8,7 @@ export const ROOT = join(import.meta.dirname, '..');
 export const RULES: readonly (readonly [pattern: string, suite: string | null])[] = [
   // `test:install` and `test:upgrade` run these.
   ['release/{install/routes,compat/*-upgrade}', null],
-  ['{**/*.slow,model/{brokers,simulation}/*}', 'slow'],
+  ['{**/*.slow,model/**/*}', 'slow'],
   ['{unit/**/*,system/cluster/three-nodes}', 'quick'],
   ['system/long/{python-builds,valgrind/*}', 'toolchains'],
   ['system/long/**/*', 'tools'],
@@ -24,17 +24,6 @@ const ALONE = 'test/{*,{system,release,model}/*}/*.test.ts';
 /** These tests name no Python version, so their daemons need not examine every version that pyenv has installed. */
 export const WITH_ONE_PYTHON = 'test/system/{cluster,hostile,ui}/!(async-events|projects).test.ts';
 
-/** The slowest files start first; otherwise one of them finishes alone while the other cores idle. */
-export const START_FIRST: readonly string[] = [
-  'release/compat/{redeploy,rolling,guarantee}-upgrade',
-  'system/long/cli/*',
-  'system/cluster/{conformance,lambda,examples,membership,model,join-tokens,api-tokens,triggers}',
-  'system/cluster/{failover,recover,arrays,clients,full-disk,sick-node}',
-  'system/{hostile,ui}/*',
-  '{system/cluster/three-nodes,unit/{node/{api/rest,worker/**}/*,without-launcher.slow}}',
-  '{model/simulation,unit/{node/{cluster/{mesh,store},llc},predictor/**,cli/projects}}/*',
-];
-
 /** Returns the test files that match a pattern, relative to the repository. */
 export const expand = (pattern: string): string[] =>
   globSync(`test/${pattern}.test.ts`, { cwd: ROOT }).sort();
@@ -46,10 +35,6 @@ export function testsOf(suites: readonly (string | null)[]): string[] {
   return [...suiteOf].flatMap(([file, suite]) => (suites.includes(suite) ? file : [])).sort();
 }
 
-/** Groups files by process, in start order. A key is the directory of the files, or a file that runs alone. */
-export function processesOf(files: readonly string[]): Map<string, string[]> {
-  const first = START_FIRST.flatMap(expand).filter((file) => files.includes(file));
-  return Map.groupBy(new Set([...first, ...files]), (file) =>
-    matchesGlob(file, ALONE) ? file : dirname(file),
-  );
-}
+/** Groups files by process. A key is the directory of the files, or a file that runs alone. */
+export const processesOf = (files: readonly string[]): Map<string, string[]> =>
+  Map.groupBy(files, (file) => (matchesGlob(file, ALONE) ? file : dirname(file)));

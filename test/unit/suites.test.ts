@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { expand, processesOf, ROOT, RULES, START_FIRST, SUITES, testsOf } from '../suites.ts';
+import { expand, processesOf, ROOT, RULES, SUITES, testsOf } from '../suites.ts';
 
 const files = expand('**/*');
 
@@ -20,7 +20,7 @@ test('every test file runs once, alone or with its directory', () => {
 });
 
 test('every pattern matches a file', () => {
-  const patterns = [...RULES.map(([pattern]) => pattern), ...START_FIRST];
+  const patterns = RULES.map(([pattern]) => pattern);
   assert.deepEqual(
     patterns.filter((pattern) => expand(pattern).length === 0),
     [],
@@ -42,10 +42,4 @@ test('the first rule that matches a file decides its suite', () => {
     ['release/install/routes', null],
   ] as const)
     assert.ok(testsOf([suite]).includes(`test/${name}.test.ts`), name);
-});
-
-test('only the given files run, and the slow ones start first', () => {
-  const fast = 'test/unit/suites.test.ts';
-  const slow = 'test/system/cluster/conformance.test.ts';
-  assert.deepEqual([...processesOf([fast, slow]).values()], [[slow], [fast]]);
 });

@@ -38,7 +38,7 @@ test('a missing or unknown name lists the names', () => {
 });
 
 test('the scripts and tasks that documents and CI name exist', () => {
-  const texts = readSources('{README,CONTRIBUTING}.md', '{docs,predictor}/**/*.md', '.ci/run');
+  const texts = readSources('{README,CONTRIBUTING}.md', '{docs,predictor}/**/*.md', '.ci/run', 'test/ci.ts');
   for (const [file, text] of texts)
     for (const [command, script = '', name] of text.matchAll(/npm run ([\w:]*\w)(?: -- ([a-z][\w-]*))?/g)) {
       assert.ok(script in manifest.scripts, `${file}: ${command}`);
