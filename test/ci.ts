@@ -37,6 +37,7 @@ const EXTENDED = [
   step(2400, 'npm test -- thorough'),
   step(3600, 'npm run test:external'),
   step(600, 'npm run simulate -- --seeds 500'),
+  step(3600, 'npm run simulate -- swarm --new 300'),
   step(600, 'npm run simulate -- bugs'),
   step(5400, 'npm test -- mutation'),
   step(900, 'npm run simulate -- spec', INSTALL_TLC),
