@@ -24,6 +24,8 @@ export interface Identity {
   readonly token?: string | null;
   /** Sent as the Fsched-Tenant header. */
   readonly actsFor?: string | undefined;
+  /** After this long, the client disconnects. @default it waits */
+  readonly patienceMs?: number | undefined;
 }
 
 export interface Target {
@@ -62,7 +64,7 @@ export class Caller {
   open(method: string, target: string, body?: Body, more: Headers = {}): Promise<IncomingMessage> {
     const { address, apiToken, time } = this.#node;
     const url = URL.parse(target);
-    const { token = url ? null : apiToken, actsFor } = this.#identity;
+    const { token = url ? null : apiToken, actsFor, patienceMs } = this.#identity;
     const content = typeof body === 'object' && !Buffer.isBuffer(body) ? JSON.stringify(body) : body;
     const headers = {
       host: url?.host ?? `${address}:${API_PORT}`,
@@ -74,7 +76,9 @@ export class Caller {
       }),
       ...more,
     };
-    const createConnection = () => this.#node.connect(url ? URL_PORT : API_PORT);
+    const socket = this.#node.connect(url ? URL_PORT : API_PORT);
+    const createConnection = () => socket;
+    if (patienceMs !== undefined) time.after(patienceMs, () => socket.resetAndDestroy());
     const path = url ? url.pathname + url.search : target;
     const response = new Promise<IncomingMessage>((resolve, reject) =>
       request({ method, path, headers, createConnection }, resolve).on('error', reject).end(content),

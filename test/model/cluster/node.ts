@@ -1,6 +1,6 @@
 /** A simulated machine. It runs the product's daemon on simulated ports, and keeps its disk across crashes. */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Logger } from '../../../node/base/lib/ports.ts';
 import { loadConfig } from '../../../node/daemon/config/load.ts';
@@ -89,6 +89,13 @@ export class SimulatedNode {
 
   as(identity: Identity): Caller {
     return new Caller(this, identity);
+  }
+
+  /** Stores the token with which the node joins. */
+  giveToken(token: string): this {
+    mkdirSync(this.dataDir, { recursive: true });
+    writeFileSync(this.tokenFile, token, { mode: 0o600 });
+    return this;
   }
 
   async start(): Promise<this> {

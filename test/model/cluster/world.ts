@@ -39,7 +39,7 @@ export class World implements Surroundings, Disposable {
   constructor(seed: number) {
     this.random = prng(seed);
     current.entropy = this.random.fork();
-    current.uptimeMs = () => this.time.monotonicMs();
+    current.uptimeMs = () => this.time.uptimeMs();
     this.network = new Network(this.time, this.random.fork());
     this.outside = new Outside();
     this.number = Math.max(0, ...living.values().map(({ number }) => number)) + 1;

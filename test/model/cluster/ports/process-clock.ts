@@ -6,8 +6,9 @@ export class ProcessClock implements Clock {
   readonly #world: TimerScope;
   /** How far the machine's wall clock is ahead of the true time. */
   readonly #aheadMs: number;
-  /** The tasks that became due during a pause, without duplicates. Null while the process is running. */
-  #due: Set<() => void> | null = null;
+  /** The tasks that became due during a pause, without duplicates. */
+  readonly #due = new Set<() => void>();
+  #isPaused = false;
   #isStopped = false;
 
   constructor(world: Clock, aheadMs: number) {
@@ -38,22 +39,29 @@ export class ProcessClock implements Clock {
   /** Runs the task now, or after the process resumes, or never if the process has ended. */
   run(task: () => void): void {
     if (this.#isStopped) return;
-    if (this.#due === null) task();
+    if (!this.#isPaused && this.#due.size === 0) task();
     else this.#due.add(task);
   }
 
   get isPaused(): boolean {
-    return this.#due !== null;
+    return this.#isPaused;
   }
 
   pause(): void {
-    this.#due ??= new Set();
+    this.#isPaused = true;
   }
 
+  /** Promises settle between the tasks that were held, as between any others. */
   resume(): void {
-    const due = this.#due ?? [];
-    this.#due = null;
-    for (const task of due) this.run(task);
+    const runNext = (): void => {
+      const [task] = this.#due;
+      if (task === undefined || this.#isPaused) return;
+      this.#due.delete(task);
+      this.#world.soon(runNext);
+      task();
+    };
+    this.#isPaused = false;
+    this.#world.soon(runNext);
   }
 
   end(): void {

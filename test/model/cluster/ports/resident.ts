@@ -117,7 +117,8 @@ export class SimulatedResident extends SimulatedProcess implements ResidentProce
       if (next > this.#input.length) return;
       const event = this.#input.toString('utf8', end + 1, next);
       this.#input = this.#input.subarray(next);
-      if (kind !== 'ack' && kind !== 'cancel')
+      if (id === 'stop') this.terminate();
+      else if (kind !== 'ack' && kind !== 'cancel')
         void this.#answer(id, event, JSON.parse(rest.join(' ') || '{}'));
     }
   }

@@ -13,6 +13,7 @@ const REAL_WORK = /^(Immediate|FSReq|CloseReq)/;
 export class Timeline implements Clock {
   readonly #events = new Scheduler();
   readonly #onThrow: (error: unknown) => void;
+  #suspendedMs = 0;
   #waiting = 0;
   #isRunning = false;
 
@@ -21,7 +22,16 @@ export class Timeline implements Clock {
   }
 
   nowMs(): number {
-    return START_MS + Math.floor(this.#events.now);
+    return START_MS + this.#suspendedMs + Math.floor(this.#events.now);
+  }
+
+  uptimeMs(): number {
+    return this.monotonicMs() + this.#suspendedMs;
+  }
+
+  /** Suspends all machines, which lets days pass at no cost. Their monotonic clocks and timers stand still. */
+  suspend(ms: number): void {
+    this.#suspendedMs += ms;
   }
 
   monotonicMs(): number {

@@ -1,0 +1,136 @@
+/** The steps that are more than one request: faults, and what operators do in several steps. */
+import type { BackupChecks } from './backups.ts';
+import type { Draw } from './draw.ts';
+import { rowsOf, tenantOfRow } from './rows.ts';
+import type { Session } from './session.ts';
+import { checkSettled, settle } from './settled.ts';
+
+type Action = (session: Session, draw: Draw, backups: BackupChecks) => unknown;
+
+const HOUR_MS = 3_600_000;
+
+/** Requests cannot be told apart from their late effects until the fault has ended. */
+const fault =
+  (inject: Action): Action =>
+  async (session, ...rest) => {
+    if (session.cluster.up.length === 0) return;
+    session.isUnsettled = true;
+    await inject(session, ...rest);
+  };
+const anyNode = ({ cluster }: Session, { random }: Draw) =>
+  (random.chance(0.4) && cluster.up.find(({ parts }) => parts.master())) || random.pick(cluster.up);
+/** Ends a fault after a while, unless the swarm settles first. */
+const later = ({ cluster }: Session, { random }: Draw, end: () => void) =>
+  cluster.time.after(random.between(500, 20_000), end);
+
+/** Removes a node, and adds a machine with the same name. The cluster key then rotates. */
+async function replaceNode(session: Session, { of }: Draw): Promise<void> {
+  await settle(session);
+  const { cluster } = session;
+  const { token } = await cluster.first.api.ok('POST', '/tokens', { kind: 'join' });
+  const old = of(...cluster.nodes);
+  const node = cluster.add({ name: old.name, join: cluster.nodes.map(({ meshTarget }) => meshTarget) });
+  session.isUnsettled = true;
+  await node.giveToken(token).start();
+  await session.operate('default', 'DELETE /cluster/workers/{id}', [old.id]);
+}
+
+/** Deletes what the refusal of `DELETE /tenants/{name}` asks for, and then the tenant. */
+async function removeTenant(session: Session, { tenant, rows }: Draw): Promise<void> {
+  const own = rows.filter((row) => tenantOfRow(row) === tenant);
+  for (const name of new Set(rowsOf(own, 'task').map(({ task }) => task.name)))
+    await session.operate(tenant, 'DELETE /functions/{name}', [name]);
+  for (const { volume } of rowsOf(own, 'volume'))
+    await session.operate(tenant, 'DELETE /volumes/{name}', [volume.name]);
+  await session.operate('default', 'DELETE /tenants/{name}', [tenant]);
+}
+
+async function awaitBackup(session: Session): Promise<void> {
+  const { status } = await session.operate('default', 'POST /backups');
+  const isOver = () =>
+    rowsOf(session.state.rows, 'backup-plan').every(({ plan }) => (plan.dueAtMs ?? Infinity) > time.nowMs());
+  const { time } = session.cluster;
+  if (status === 202) await time.until('the backup', isOver, 20_000).catch(() => undefined);
+}
+
+/** Creates objects of one kind until the limit refuses one. */
+async function fill(session: Session, draw: Draw): Promise<void> {
+  const name = draw.function();
+  const [url, queue] = [draw.url(), 'amqp://user:password@broker.test'];
+  const create = draw.of<(own: string) => Parameters<Session['operate']>>(
+    (own) => [draw.tenant, 'PUT /functions/{name}/aliases/{alias}', [name, own], { version: 'latest' }],
+    (own) => [draw.tenant, 'POST /webhooks', [], { name: own, url, events: 'heartbeat' }],
+    (own) => [draw.tenant, 'POST /triggers', [], { name: own, function_name: name, url: queue, queue: own }],
+    (own) => [draw.tenant, 'PUT /registries/{registry}', [own], { username: 'user', password: 'password' }],
+  );
+  for (let count = 0; count <= 100; count++)
+    if ((await session.operate(...create(`n${count}`.padEnd(63, 'n')))).status >= 300) return;
+}
+
+/** By the feature that turns them on. */
+export const ACTIONS: Readonly<Record<string, Readonly<Record<string, Action>>>> = {
+  functions: {
+    wait: ({ cluster }, { of }) => cluster.time.pass(of(100, 3000, 12_000)),
+    settle: (session) => checkSettled(session, false),
+  },
+  tenants: { 'remove a tenant': removeTenant },
+  limits: { 'fill a table': fill },
+  secrets: { 'replace a node': replaceNode },
+  backups: {
+    'await a backup': awaitBackup,
+    'await backups': async (session, { random }) => {
+      for (let left = random.between(2, 4); left > 0; left--) await awaitBackup(session);
+    },
+  },
+  disasters: {
+    async 'lose all machines, and restore'(session, _draw, backups) {
+      await settle(session);
+      if (backups.hasBackup) await backups.restore();
+    },
+  },
+  time: {
+    'suspend all machines': fault(({ cluster }, { of }) =>
+      cluster.time.suspend(of(2, 48, 24 * 45) * HOUR_MS),
+    ),
+  },
+  crashes: {
+    'crash a node': fault((session, draw) => anyNode(session, draw).crash()),
+    'restart a node': fault(async (session, draw) => {
+      const node = anyNode(session, draw);
+      if (draw.random.chance(0.5)) await node.stop();
+      node.crash();
+      await node.start();
+    }),
+    'pause a node': fault((session, draw) => {
+      const { clock } = anyNode(session, draw);
+      clock.pause();
+      later(session, draw, () => clock.resume());
+    }),
+  },
+  network: {
+    'cut a node off': fault((session, draw) => {
+      const { nodes, world } = session.cluster;
+      const node = anyNode(session, draw);
+      for (const other of nodes.filter(() => draw.random.chance(0.8))) world.network.cut(node, other);
+      later(session, draw, () => world.network.heal());
+    }),
+    'slow the network': fault(({ cluster }, { of }) => {
+      cluster.world.network.weather = { loss: of(0, 0.05), doubles: of(0, 0.05), slowestMs: of(20, 200) };
+    }),
+  },
+  outages: {
+    'fail the receivers': ({ cluster }, { text }) => {
+      const message = text();
+      cluster.world.outside.fault = () => message;
+    },
+    'fail the tools of volumes': ({ cluster }, { text }) => {
+      for (const { faults } of cluster.nodes) faults.toolError = text();
+    },
+    'fail a command of restic': (session, { of, text }) => {
+      session.resticFault = { command: of('backup', 'dump', 'check', 'prune', 'snapshots'), text: text() };
+    },
+    'fill a disk': fault((session, draw) => {
+      anyNode(session, draw).freeDiskBytes = 2 ** 20;
+    }),
+  },
+};

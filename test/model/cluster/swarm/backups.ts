@@ -1,0 +1,128 @@
+/** Checks which backups are removed, and what a restore gives. */
+import { globSync, readFileSync } from 'node:fs';
+import { catalogOf, MIN_KEPT } from '../../../../node/cluster/recovery/repository/catalog.ts';
+import { DEFAULT_KEEP_SECONDS } from '../../../../protocols/schema/backup-plan.ts';
+import { REPOSITORY } from './draw.ts';
+import { expect } from './expect.ts';
+import { rowsOf } from './rows.ts';
+import type { Exchange, Session } from './session.ts';
+
+const KEPT = 'backups stay for as long as the operator has asked';
+const RESTORED = 'a restore gives what the last complete backup had';
+/** A restored cluster has its own machines and plan. */
+const OWN = /^(member|drained|join-token|backup-plan|restoration) /;
+
+interface Moment {
+  readonly atMs: number;
+  readonly content: ReadonlyMap<string, string>;
+  readonly keepSeconds: number;
+}
+
+export class BackupChecks {
+  readonly #session: Session;
+  #moments: Moment[] = [];
+  /** The shortest retention that may be in force. */
+  #keepSeconds = DEFAULT_KEEP_SECONDS;
+  #removed: string | null = null;
+
+  constructor(session: Session) {
+    this.#session = session;
+  }
+
+  /** Whether a restore has something to give. */
+  get hasBackup(): boolean {
+    return rowsOf(this.#session.state.rows, 'backup-plan').some(({ plan }) => plan.complete !== null);
+  }
+
+  onExchange({ request: { route, body }, reply: { status } }: Exchange): void {
+    const wanted = route === 'PUT /backups/plan' ? Object(body).keep_seconds : undefined;
+    if (wanted !== undefined && status === 200) this.#keepSeconds = wanted;
+    else if (wanted !== undefined && (status === 0 || status >= 500))
+      this.#keepSeconds = Math.min(wanted, this.#keepSeconds);
+    this.observe();
+  }
+
+  /** Call this before restic executes a command. */
+  onCommand(words: readonly string[]): void {
+    const { world, time } = this.#session.cluster;
+    if (words[0] !== 'forget') return;
+    const { backups = [] } =
+      catalogOf(world.outside.repositories.stored.get(REPOSITORY.address)?.snapshots ?? []) ?? {};
+    const last = backups.filter(({ isComplete }) => isComplete).slice(0, MIN_KEPT);
+    for (const each of backups.filter(({ state }) => words.includes(state))) {
+      if (!backups[0]?.isComplete) this.#removed ??= `number ${each.number} was removed for a failed backup`;
+      if (last.includes(each)) this.#removed ??= `number ${each.number} was one of the last complete ones`;
+      if (time.nowMs() - each.atMs < 1000 * Math.min(...this.#moments.slice(-3).map((at) => at.keepSeconds)))
+        this.#removed ??= `number ${each.number} was younger than the retention`;
+    }
+  }
+
+  /** Records what a backup that is taken now would have. */
+  observe(): void {
+    const { state, cluster } = this.#session;
+    expect(this.#removed === null, KEPT, String(this.#removed));
+    for (const { plan } of rowsOf(state.rows, 'backup-plan'))
+      expect(
+        plan.keepSeconds >= this.#keepSeconds,
+        KEPT,
+        `${this.#keepSeconds} s have become ${plan.keepSeconds} s`,
+      );
+    this.#moments.push({
+      atMs: cluster.time.nowMs(),
+      content: this.#content(),
+      keepSeconds: this.#keepSeconds,
+    });
+  }
+
+  /** Loses all machines, and continues with a cluster that is restored from the repository. */
+  async restore(): Promise<void> {
+    const session = this.#session;
+    const { time, nodes } = session.cluster;
+    const completeMs = rowsOf(session.state.rows, 'backup-plan')[0]?.plan.complete?.startedAtMs ?? 0;
+    this.observe();
+    for (const node of nodes) node.crash();
+    const [copy, restored] = await session.cluster.restore({ ...REPOSITORY, atMs: time.nowMs() });
+    const { takenAtMs, isComplete, volumes } = restored;
+    session.continueWith(copy);
+    expect(
+      isComplete && takenAtMs >= completeMs,
+      RESTORED,
+      `it chose that of ${takenAtMs}, and not ${completeMs}`,
+    );
+    const { stateStore } = copy.first.parts;
+    await time.until('the restored volumes', () => stateStore.backupPlan?.restoring === null, 300_000);
+
+    const endMs = Math.max(takenAtMs, ...volumes.map(({ savedAtMs }) => savedAtMs ?? 0));
+    const first = Math.max(
+      0,
+      this.#moments.findLastIndex(({ atMs }) => atMs < takenAtMs),
+    );
+    const end = this.#moments.findIndex(({ atMs }) => atMs > endMs);
+    const during = this.#moments.slice(first, end < 0 ? undefined : end + 1);
+    const content = this.#content();
+    for (const key of new Set(
+      [content, ...during.map((each) => each.content)].flatMap((each) => [...each.keys()]),
+    ))
+      expect(
+        during.some((each) => each.content.get(key) === content.get(key)),
+        RESTORED,
+        `${key} is ${content.get(key)}, and was ${during.at(-1)?.content.get(key)}`,
+      );
+    this.#keepSeconds = Math.min(...this.#moments.slice(first).map(({ keepSeconds }) => keepSeconds));
+    this.observe();
+  }
+
+  /** The settings, and the file that handlers write to each volume. */
+  #content(): Map<string, string> {
+    const { state, cluster } = this.#session;
+    const content = new Map(
+      [...state.settings].flatMap(([key, { value }]) => (OWN.test(key) ? [] : [[key, value]])),
+    );
+    for (const { volume } of rowsOf(state.rows, 'volume').filter((each) => each.volume.state === 'ready')) {
+      const { dataDir } = cluster.nodes.find(({ id }) => id === volume.node) ?? {};
+      for (const path of globSync(`${dataDir}/volumes/${volume.id}/data/note`))
+        content.set(`the file in ${volume.tenant}/${volume.name}`, readFileSync(path, 'utf8'));
+    }
+    return content;
+  }
+}

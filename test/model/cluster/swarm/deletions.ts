@@ -1,0 +1,66 @@
+/** Checks that nothing of a deleted function or tenant remains, or refers to it. Pure. */
+import type { Row } from '../../../../node/cluster/state/snapshot.ts';
+import { expect } from './expect.ts';
+import { fieldsOf, isLive, rowsOf, tenantOfRow } from './rows.ts';
+
+const GONE = 'what is deleted is gone';
+/** docs/deploy/versions.md says that these outlive a function. Its runs and instances end soon after it. */
+const REMAINING: readonly Row['type'][] = [
+  'route-set',
+  'project',
+  'webhook',
+  'deliveries',
+  'run',
+  'instance',
+  'array',
+];
+
+export function checkFunctionIsGone(rows: readonly Row[], tenant: string, name: string): void {
+  const isNamed = (row: Row): boolean => {
+    if (row.type === 'task') return row.task.name === name;
+    if (row.type === 'domain')
+      return row.domain.target.type === 'function' && row.domain.target.name === name;
+    if (row.type === 'ended-references') return row.references.name === name;
+    return fieldsOf(row).some(
+      ([key, value]) => key === 'functionName' && String(value).split('@')[0] === name,
+    );
+  };
+  for (const row of rows.filter((each) => isLive(each) && !REMAINING.includes(each.type)))
+    expect(
+      tenantOfRow(row) !== tenant || !isNamed(row),
+      GONE,
+      `${tenant}/${name} is in ${JSON.stringify(row)}`,
+    );
+}
+
+/** A version is immutable, so its entries that name the tenant must be on record as ended. */
+export function checkTenantIsGone(rows: readonly Row[], tenant: string): void {
+  const ended = rowsOf(rows, 'ended-references').map(({ references }) => references);
+  for (const row of rows.filter((each) => isLive(each) && each.type !== 'ended-references')) {
+    const own = ended.find(
+      (each) => row.type === 'task' && each.name === row.task.name && each.tenant === tenantOfRow(row),
+    );
+    const excused = [...(own?.callers ?? []), ...(own?.calls ?? [])];
+    for (const [key, value] of fieldsOf(row)) {
+      const isNamed = value === tenant || (typeof value === 'string' && value.startsWith(`${tenant}/`));
+      expect(
+        !isNamed || excused.includes(String(value)),
+        GONE,
+        `${key} names ${tenant} in ${JSON.stringify(row)}`,
+      );
+    }
+  }
+}
+
+/** In a settled cluster, each row's tenant and version exist. */
+export function checkNoOrphans(rows: readonly Row[]): void {
+  const tenants = ['default', null, ...rowsOf(rows, 'tenant').map(({ tenant }) => tenant.name)];
+  const tasks = rowsOf(rows, 'task').map(({ task }) => task.id);
+  for (const row of rows.filter(isLive)) {
+    expect(tenants.includes(tenantOfRow(row)), GONE, `its tenant is gone: ${JSON.stringify(row)}`);
+    if (row.type === 'project' || row.type === 'array') continue;
+    for (const [key, value] of fieldsOf(row))
+      if (key === 'taskId' && typeof value === 'string')
+        expect(tasks.includes(value), GONE, `its version is gone: ${JSON.stringify(row)}`);
+  }
+}

@@ -1,0 +1,132 @@
+/** The values of one step. Pools are small, so that names collide and return, and each has its longest valid member. */
+import { hash } from 'node:crypto';
+import type { Row } from '../../../../node/cluster/state/snapshot.ts';
+import type { Prng } from '../../simulation/prng.ts';
+import { rowsOf, stringsAt, tenantOfRow } from './rows.ts';
+
+export const TENANTS = ['default', 'red', 'red.sub', 'blue', 'z'.repeat(128)] as const;
+export const REPOSITORY = { address: 's3:https://s3.test/backups', password: 'password' };
+/** Matches the names that only one tenant uses. Group 1 identifies that tenant. */
+export const PRIVATE = /own-([0-9a-f]{6})/g;
+
+const TEXTS = [
+  'it is down',
+  `${'a long cause, '.repeat(1500)}the end`,
+  '😀'.repeat(3000),
+  'a "b"\n\u001b[31m<c>\0 \ud800',
+];
+
+/** A tenant that is created again under the same name has another mark. */
+export const markOf = (tenant: string, generation: number): string =>
+  hash('sha256', `${tenant} ${generation}`).slice(0, 6);
+
+export class Draw {
+  readonly random: Prng;
+  /** The tenant that the step acts for. */
+  readonly tenant: string;
+  readonly rows: readonly Row[];
+  readonly #own: string;
+
+  constructor(random: Prng, tenant: string, mark: string, rows: readonly Row[]) {
+    this.random = random;
+    this.tenant = tenant;
+    this.rows = rows;
+    this.#own = `own-${mark}`;
+  }
+
+  of = <const T>(...choices: readonly T[]): T => this.random.pick(choices);
+
+  /** Includes each of the fields with the given probability. */
+  some = (probability: number, fields: object): object =>
+    Object.fromEntries(Object.entries(fields).filter(() => this.random.chance(probability)));
+
+  text = (): string => this.of(...TEXTS);
+
+  name = (longest = 63): string => this.of('a', 'a', 'b', this.#own, 'n'.repeat(longest));
+
+  /** Mostly picks one of `found`. */
+  among = (found: readonly string[], otherwise: string): string =>
+    found.length > 0 && this.random.chance(0.9) ? this.random.pick(found) : otherwise;
+
+  /** Mostly picks a value at `path` from the tenant's rows of this type. */
+  existing = (type: Row['type'], path: string, otherwise = this.name()): string =>
+    this.among(
+      this.rows
+        .filter((row) => row.type === type && (tenantOfRow(row) ?? this.tenant) === this.tenant)
+        .flatMap((row) => stringsAt(row, path)),
+      otherwise,
+    );
+
+  /** Ids may be those of any tenant. */
+  id = (type: Row['type'], path: string): string =>
+    this.random.chance(0.8)
+      ? this.existing(type, path, '0'.repeat(16))
+      : this.among(
+          rowsOf(this.rows, type).flatMap((row) => stringsAt(row, path)),
+          '0'.repeat(16),
+        );
+
+  newFunction = (): string => (this.random.chance(0.1) ? this.of('f'.repeat(255), 'Größe 😀') : this.name());
+  function = (): string => this.existing('task', 'task.name');
+  alias = (): string => this.of('live', 'live', 'A'.repeat(128));
+  reference = (): string => this.function() + this.of('', '', '', '', '@1', `@${this.alias()}`);
+  anyTenant = (): string =>
+    this.among(
+      rowsOf(this.rows, 'tenant').map(({ tenant }) => tenant.name),
+      this.of(...TENANTS),
+    );
+  domain = (): string =>
+    `${this.of('www', this.#own, `${'d'.repeat(63)}.`.repeat(3).slice(0, -1))}.example.org`;
+  url = (): string => `https://hooks.test/${this.of(this.#own, 'u'.repeat(2000))}`;
+  event = (): object =>
+    this.of({}, {}, { fail: this.text().slice(0, 5000) }, { sleepMs: 3000 }, { write: this.#write() });
+
+  /** What runs as a handler, a server, a worker or a command. It reveals its secret variable. */
+  code(): string {
+    const failure = `throw new Error(${JSON.stringify(`${this.#own}: ${this.text()}`)});`;
+    const flaw = this.random.chance(0.25) ? this.of('throws', 'exits', 'does not load') : null;
+    return `// ${this.of(1, 2)}
+      ${flaw === 'does not load' ? failure : ''}
+      exports.handler = async (event) => {
+        ${flaw === 'throws' ? failure : flaw === 'exits' ? 'process.exit(3);' : ''}
+        if (event?.fail) throw new Error(event.fail);
+        if (event?.write) try { require('node:fs').writeFileSync('/data/note', event.write); } catch {}
+        if (event?.sleepMs) await new Promise((resolve) => setTimeout(resolve, event.sleepMs));
+        return { body: process.env.KEY ?? '' };
+      };`;
+  }
+
+  /** The settings of a function, grouped by the feature that they belong to. */
+  settings(): Readonly<Record<string, object>> {
+    const { of, some } = this;
+    const other = this.anyTenant();
+    const destination = of(this.function(), `https://sqs.eu-west-1.amazonaws.com/123456789012/${this.#own}`);
+    return {
+      functions: some(0.2, {
+        url: of('public', 'token'),
+        environment: { NOTE: of(this.#own, 'e'.repeat(8192)) },
+        max_running: of(1, 5),
+        min_instances: 1,
+        idle_timeout_seconds: of(0, 2),
+        release: 'node main.js',
+      }),
+      secrets: some(0.6, {
+        secret_environment: { KEY: `secret of ${this.#own}` },
+        secrets: { file: btoa(this.#own) },
+      }),
+      tenants: some(0.5, { callers: [`${other}/${of('a', '*')}`], calls: [`${other}/a`] }),
+      volumes: some(0.7, { volumes: [`${this.name()}:/data:16M`, ...of([], [], ['second:/more:16M'])] }),
+      'failed-events': some(0.4, { on_failure: destination, on_success: destination, event_retries: 0 }),
+      domains: some(0.7, { url: 'public' }),
+      servers: this.random.chance(0.4)
+        ? {
+            serve: 'node main.js',
+            url: 'public',
+            ...of({}, { processes: { jobs: 'node main.js' }, scale: { jobs: 1 } }),
+          }
+        : {},
+    };
+  }
+
+  #write = (): string => `${this.#own} ${this.random.between(0, 1e9)}`;
+}

@@ -1,0 +1,202 @@
+/** The cluster of one seed, and the checks that follow each request to it. */
+import { Check, Errors } from 'typebox/schema';
+import { includes } from '../../../../node/calls/http/principal.ts';
+import { decodeRows, type Row } from '../../../../node/cluster/state/snapshot.ts';
+import { isWithin } from '../../../../protocols/schema/tenant.ts';
+import type { Scope } from '../../../../protocols/schema/token.ts';
+import { SCOPE_OF } from '../../../unit/node/api/rest/routes.ts';
+import type { Prng } from '../../simulation/prng.ts';
+import type { Reply } from '../caller.ts';
+import type { SimulatedCluster } from '../cluster.ts';
+import type { LogLine, SimulatedNode } from '../node.ts';
+import { checkFunctionIsGone, checkTenantIsGone } from './deletions.ts';
+import { Draw, markOf, PRIVATE, TENANTS } from './draw.ts';
+import { expect } from './expect.ts';
+import type { Request } from './routes.ts';
+import { changesOf, rowsOf, type Settings, settingsOf } from './rows.ts';
+
+export interface Actor {
+  readonly scope: Scope;
+  /** The tenant that the token is bound to. */
+  readonly bound: string | null;
+  readonly actsFor: string;
+}
+
+export interface Exchange {
+  readonly request: Request;
+  readonly reply: Reply;
+}
+
+/** These ask a person to act, after a fault that the swarm has injected. Any other error is a fault of a node. */
+const EXPECTED_ERRORS =
+  /^(backup failed|volumes are not restored|run given up|the disk of|this node was removed)/;
+
+/** These may wait for as long as no node takes their run. Any other request must be answered. */
+const WAITS_FOR_RUN = /^(POST|PATCH|PUT) \/(functions|projects|controller)/;
+const PATIENCE_MS = 20_000;
+
+export const operatorFor = (actsFor = 'default'): Actor => ({ scope: 'admin', bound: null, actsFor });
+
+export class Session {
+  cluster: SimulatedCluster;
+  /** Whether an injected fault lasts, or a request may still take effect. Changes are then not attributed. */
+  isUnsettled = false;
+  hasGoneBack = false;
+  resticFault: { readonly command: string; readonly text: string } | null = null;
+  onExchange: (exchange: Exchange) => void = () => {};
+  readonly trace: (line: string) => void;
+  readonly #tokens = new Map<string, string>();
+  /** How often each tenant was deleted. */
+  readonly #generations = new Map<string, number>();
+  #seen: { readonly at: string; readonly rows: readonly Row[]; readonly settings: Settings } | null = null;
+  #error: LogLine | null = null;
+  #openApi: Reply['json'];
+
+  constructor(cluster: SimulatedCluster, trace: (line: string) => void) {
+    this.cluster = cluster;
+    this.trace = trace;
+    cluster.world.onLog = (line) => {
+      if (line.level === 'error' && !EXPECTED_ERRORS.test(line.message)) this.#error ??= line;
+    };
+  }
+
+  /** The most advanced state of any node, after its way through a snapshot. */
+  get state(): { readonly rows: readonly Row[]; readonly settings: Settings } {
+    const appliedBy = (node: SimulatedNode): number => node.parts.consensus.status().appliedIndex;
+    const [node] = this.cluster.up.sort((a, b) => appliedBy(b) - appliedBy(a));
+    const at = node && `${node.id} ${appliedBy(node)}`;
+    if (node && at && this.#seen?.at !== at) {
+      const rows = [...node.parts.stateStore.snapshot()].flatMap(decodeRows);
+      this.#seen = { at, rows, settings: settingsOf(rows) };
+    }
+    return this.#seen ?? { rows: [], settings: new Map() };
+  }
+
+  drawFor(random: Prng): Draw {
+    const { rows } = this.state;
+    const tenant = random.pick([
+      ...new Set(['default', ...rowsOf(rows, 'tenant').map((row) => row.tenant.name)]),
+    ]);
+    return new Draw(random, tenant, this.markOf(tenant), rows);
+  }
+
+  markOf(tenant: string): string {
+    return markOf(tenant, this.#generations.get(tenant) ?? 0);
+  }
+
+  /** A restored cluster may have earlier tokens, and tenants of earlier generations. */
+  continueWith(cluster: SimulatedCluster): void {
+    this.cluster = cluster;
+    this.#tokens.clear();
+    this.#generations.clear();
+    this.hasGoneBack = true;
+  }
+
+  checkNodes(): void {
+    const [failure] = this.cluster.world.failures;
+    expect(failure === undefined, 'no node throws', String(Object(failure).stack ?? failure));
+    const { node, message, fields } = this.#error ?? {};
+    const cause = Object(fields?.err ?? fields?.error).stack ?? JSON.stringify(fields);
+    expect(this.#error === null, 'no node throws', `${node}: ${message}: ${cause}`);
+  }
+
+  /** Sends a request for `route` as an operator, with the path's parameters in their order. */
+  operate(tenant: string, route: string, words: readonly string[] = [], body?: object): Promise<Reply> {
+    const left = [...words];
+    const path = route.replace(/^\w+ /, '').replace(/\{\w+\}/g, () => encodeURIComponent(left.shift() ?? ''));
+    return this.send(operatorFor(tenant), { route, path, body });
+  }
+
+  async send(actor: Actor, request: Request, via = this.#reachable()): Promise<Reply> {
+    const { route, path, body, headers } = request;
+    const [method = ''] = route.split(' ');
+    const token = await this.#tokenOf(actor, via);
+    const before = this.state.settings;
+    const patienceMs = WAITS_FOR_RUN.test(route) ? PATIENCE_MS : undefined;
+    const reply = await via
+      .as({ token, actsFor: actor.actsFor, patienceMs })
+      .request(method, path, body, headers);
+    const { status, text } = reply;
+    const who = `${actor.scope}${actor.bound ? ` of ${actor.bound}` : ''} for ${actor.actsFor}`;
+    const sent = typeof body === 'object' ? JSON.stringify(body) : '';
+    const what = `${method} ${path} ${sent} as ${who}: ${status}${status >= 300 ? ` ${text}` : ''}`;
+    this.trace(what);
+    if (status === 401) this.#tokens.delete(`${actor.scope} ${actor.bound}`);
+    if (status === 0 || status >= 500) this.isUnsettled = true;
+    this.checkNodes();
+    expect(reply.json?.code !== 'INTERNAL', 'no node throws', what);
+    await this.#checkSchema(route, reply, via);
+    this.#checkNames(actor, `${path} ${sent}`, text, what);
+    const needed = SCOPE_OF[route] ?? 'admin';
+    const isAllowed = needed === 'anyone' || needed === 'probe' || includes(actor.scope, needed);
+    const isDone = status >= 200 && status < 300;
+    expect(isAllowed || !isDone, 'a request stays within its scope', what);
+    if (!this.isUnsettled) this.#checkChanges(actor, before, isDone && method !== 'GET', what);
+    const name = decodeURIComponent(path.split('/')[2] ?? '');
+    if (isDone && route === 'DELETE /functions/{name}')
+      checkFunctionIsGone(this.state.rows, actor.actsFor, name);
+    if (isDone && route === 'DELETE /tenants/{name}' && name !== 'default') {
+      this.#generations.set(name, (this.#generations.get(name) ?? 0) + 1);
+      checkTenantIsGone(this.state.rows, name);
+    }
+    this.onExchange({ request, reply });
+    return reply;
+  }
+
+  #reachable(): SimulatedNode {
+    const { up, first, world } = this.cluster;
+    const running = up.filter(({ clock }) => !clock.isPaused);
+    return running.length > 0 ? world.random.pick(running) : first;
+  }
+
+  /** Creates a token when it is first needed. Without one, the request is anonymous. */
+  async #tokenOf({ scope, bound }: Actor, via: SimulatedNode): Promise<string | null> {
+    if (scope === 'admin' && bound === null) return via.apiToken;
+    const key = `${scope} ${bound}`;
+    if (!this.#tokens.has(key)) {
+      const wanted = { kind: 'api', scope, name: 'swarm', ...(bound && { tenant: bound }) };
+      const { json, status } = await via.api.request('POST', '/tokens', wanted);
+      if (status === 201) this.#tokens.set(key, json.token);
+      else if (status === 0 || status >= 500) this.isUnsettled = true;
+    }
+    return this.#tokens.get(key) ?? null;
+  }
+
+  async #checkSchema(route: string, { status, json, headers }: Reply, via: SimulatedNode): Promise<void> {
+    if (!headers['content-type']?.startsWith('application/json')) return;
+    this.#openApi ??= (await via.api.request('GET', '/openapi.json')).json;
+    const { paths, components } = this.#openApi ?? {};
+    const [method = '', path = ''] = route.split(' ');
+    const responses = paths?.[path]?.[method.toLowerCase()]?.responses;
+    const schema = (responses?.[status] ?? responses?.default)?.content?.['application/json']?.schema;
+    const whole = { ...schema, components };
+    if (schema === undefined || Check(whole, json)) return;
+    expect(
+      false,
+      'every message fits its schema',
+      `${route} ${status}: ${JSON.stringify(Errors(whole, json)[1])}`,
+    );
+  }
+
+  #checkNames({ bound }: Actor, sent: string, text: string, what: string): void {
+    if (bound === null || this.hasGoneBack) return;
+    const allowed = TENANTS.filter((each) => isWithin(each, bound)).map((each) => this.markOf(each));
+    for (const { 0: name, 1: mark = '', index } of text.matchAll(PRIVATE))
+      expect(
+        allowed.includes(mark) || sent.includes(name),
+        "no tenant sees another's names",
+        `${what} has …${text.slice(Math.max(0, index - 200), index + 100)}…`,
+      );
+  }
+
+  #checkChanges({ scope, bound }: Actor, before: Settings, mayChange: boolean, what: string): void {
+    for (const change of changesOf(before, this.state.settings)) {
+      const detail = `${change.key} was changed by ${what}`;
+      // A release command may have written to it, so a deploy that fails keeps its new volume, and says so.
+      const isAnnounced = change.key.startsWith('volume ') && what.includes('created the volume');
+      expect(mayChange || isAnnounced, 'a refused request changes nothing', detail);
+      const isOwn = bound === null || (change.tenant !== null && isWithin(change.tenant, bound));
+      expect(isOwn && includes(scope, change.scope), 'a request stays within its scope', detail);
+    }
+  }
+}

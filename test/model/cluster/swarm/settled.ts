@@ -1,0 +1,134 @@
+/** Ends all faults, and checks what must hold in a cluster that has recovered. */
+import { CALM } from '../ports/network.ts';
+import { checkNoOrphans } from './deletions.ts';
+import { expect } from './expect.ts';
+import { fieldsOf, rowsOf } from './rows.ts';
+import type { Session } from './session.ts';
+
+export const MONITOR = 'https://hooks.test/monitor';
+/** The properties that the design of health and notifications does not yet guarantee. */
+export const OF_HEALTH = ['a function that fails has a problem', 'webhooks are told the problems'] as const;
+/** Enough for a request that was under way to take effect. */
+const SETTLE_MS = 12_000;
+const RECOVERY_MS = 180_000;
+const CALLS = 6;
+
+async function recovers(session: Session, what: string, probe: () => unknown): Promise<void> {
+  const failure = await session.cluster.time.until(what, probe, RECOVERY_MS).then(() => null, Object);
+  session.checkNodes();
+  if (failure?.cause?.property) throw failure.cause;
+  expect(failure === null, 'the cluster recovers', `${failure?.message}: ${failure?.cause ?? ''}`);
+}
+
+export async function settle(session: Session): Promise<void> {
+  const { cluster } = session;
+  const { network, outside } = cluster.world;
+  network.heal();
+  network.weather = CALM;
+  outside.fault = () => null;
+  for (const node of cluster.nodes) {
+    node.clock.resume();
+    node.faults.toolError = null;
+    node.freeDiskBytes = 80 * 2 ** 30;
+    if (!node.isUp) await node.start();
+  }
+  session.resticFault = null;
+  await recovers(session, 'a master', () => cluster.up.some(({ parts }) => parts.master()));
+  if (session.isUnsettled) await cluster.time.pass(SETTLE_MS);
+  const members = rowsOf(session.state.rows, 'member').map(({ member }) => member.id);
+  for (const node of cluster.nodes.filter(({ id }) => !members.includes(id)))
+    cluster.nodes.splice(cluster.nodes.indexOf(node), 1)[0]?.crash();
+  const isStaging = () => rowsOf(session.state.rows, 'task').some(({ task }) => task.staged);
+  await recovers(session, 'the end of all deploys', () => !isStaging());
+  await recovers(
+    session,
+    'equal states',
+    () => new Set(cluster.up.map(({ parts }) => parts.stateStore.fingerprint())).size === 1,
+  );
+  session.isUnsettled = false;
+}
+
+/** Each voter can open every secret, and none is still sealed with a key that a removed member knows. */
+function checkSecrets(session: Session): true {
+  const { rows } = session.state;
+  for (const { parts, id, name } of session.cluster.up) {
+    if (!parts.consensus.status().configuration.voters.includes(id)) continue;
+    for (const row of rows)
+      for (const [key, keyId] of fieldsOf(row)) {
+        if (key !== 'keyId') continue;
+        const { current, isFresh } = parts.stateStore.clusterKey;
+        expect(
+          parts.keys.key(String(keyId)),
+          'every secret opens',
+          `${name} lacks the key of ${JSON.stringify(row)}`,
+        );
+        expect(keyId === current && isFresh, 'every secret opens', `an old key seals ${JSON.stringify(row)}`);
+      }
+  }
+  return true;
+}
+
+/** Returns the functions that have failed all their calls. */
+async function checkFunctions(session: Session): Promise<string[]> {
+  const failing: string[] = [];
+  const list = async () => (await session.cluster.first.api.ok('GET', '/functions')).functions;
+  for (const { tenant, name, kind, url, task_id: id } of await list()) {
+    if (kind !== 'handler' && !(kind === 'server' && url)) continue;
+    const api = session.cluster.first.as({ actsFor: tenant, token: session.cluster.first.apiToken });
+    const call = () =>
+      kind === 'server'
+        ? api.request('GET', url)
+        : api.request('POST', `/functions/${encodeURIComponent(name)}/invoke`, {});
+    let reply = await call();
+    for (let calls = 1; calls < CALLS && reply.status !== 200; calls++) reply = await call();
+    const what = `${tenant}/${name} answers ${reply.status} ${reply.text}`;
+    if (reply.status === 200) {
+      const { secrets = [] } = session.cluster.first.parts.stateStore.task(id) ?? {};
+      const hasVariable = secrets.some((secret) => secret.name.endsWith('KEY'));
+      expect(!hasVariable || reply.text.includes('secret of'), 'every secret opens', what);
+      continue;
+    }
+    await session.cluster.time.pass(2000);
+    const { health, problems } = (await list()).find((each: { task_id: string }) => each.task_id === id);
+    expect(problems.length > 0 && !/healthy|idle/.test(health), OF_HEALTH[0], `${what}, and is ${health}`);
+    if (health === 'failing') failing.push(`function ${tenant}/${name}`);
+  }
+  return failing;
+}
+
+/** Each problem that `status` shows, and each function in `failing`, has started at the monitor, and has not ended there. */
+async function checkMonitor(
+  { cluster: { first, world } }: Session,
+  failing: readonly string[],
+): Promise<true> {
+  const open = new Map<string, string>();
+  for (const { type, data } of world.outside.posts
+    .filter(({ url }) => url === MONITOR)
+    .map(({ body }) => JSON.parse(body))) {
+    const key = `${data.kind} ${data.tenant}/${data.name}`;
+    if (type === 'problem.started') open.set(key, `${open.get(key) ?? ''} ${data.message}`);
+    else open.delete(key);
+  }
+  const wordsOf = (text: string): string[] => text.match(/[a-z]{3,}/g) ?? [];
+  const told = [...open].map((entry) => new Set(wordsOf(entry.join(' '))));
+  for (const key of failing) expect(open.has(key), OF_HEALTH[1], key);
+  for (const reason of (await first.api.ok('GET', '/cluster')).health.reasons) {
+    const words = wordsOf(reason).slice(0, 12);
+    const isTold = told.some((each) => words.filter((word) => each.has(word)).length >= 0.6 * words.length);
+    expect(isTold, OF_HEALTH[1], reason);
+  }
+  return true;
+}
+
+export async function checkSettled(session: Session, withHealth: boolean): Promise<void> {
+  await settle(session);
+  await recovers(session, 'the end of what was deleted', () => checkNoOrphans(session.state.rows) ?? true);
+  await recovers(session, 'the rotation of the key', () => checkSecrets(session));
+  if (!withHealth) return;
+  const failing = await checkFunctions(session);
+  const { rows } = session.state;
+  const isSilent = rowsOf(rows, 'restoration').some(({ restoration }) => restoration.role === 'copy');
+  if (!isSilent && rowsOf(rows, 'webhook').some(({ state }) => state.webhook.url === MONITOR))
+    await recovers(session, 'the notifications', () => checkMonitor(session, failing));
+  session.checkNodes();
+}
