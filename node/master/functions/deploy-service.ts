@@ -209,7 +209,6 @@ export class DeployService {
     const attached = (await this.#deps.attachVolumes?.(task, cleanup)) ?? succeed([]);
     if (!attached.ok) return attached;
     const files = await readHerokuFiles(task, this.#deps);
-    // A new volume outlives a failed deploy, so errors name it too.
     const hints = [
       ...attached.value,
       ...hidden,
@@ -243,6 +242,7 @@ export class DeployService {
     return succeed({
       task: withStartStatus(task, standing, verdict.value),
       isNew: same === undefined,
+      volumeNotes: attached.value,
       pending,
       build,
       commandRuns,
@@ -275,7 +275,7 @@ export class DeployService {
       await using version = prepared.value;
       const committed = await this.commit([version], write);
       if (committed.ok) return succeed(withUrlWarning(committed.value[0] as Deployed, version.pending));
-      if (committed.error !== OUTDATED) return committed;
+      if (committed.error !== OUTDATED) return withHeadline(committed.error, version.volumeNotes);
     }
     return fail(OUTDATED);
   }

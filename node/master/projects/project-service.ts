@@ -19,6 +19,7 @@ import { accessRefusal, isAccessWarning } from '../../code/runtimes/static/forei
 import type { Authorize } from '../access/effects.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { routeChanges, urlChanges } from '../functions/access-changes.ts';
+import { withHeadline } from '../functions/deploy-attempts.ts';
 import type { DeployService } from '../functions/deploy-service.ts';
 import type { OnProgress, Prepared } from '../functions/deploy-types.ts';
 import { prepareCall } from '../inputs/function-call.ts';
@@ -65,17 +66,18 @@ export class ProjectService {
     const previous = stateStore.projects.named(request);
     const previousSources = stateStore.eventSources.ofProject(request);
     await using uncommitted = new AsyncDisposableStack();
-    const prepared = await this.#prepare(request, uncommitted, onProgress);
-    if (!prepared.ok) return prepared;
+    const { prepared, failure } = await this.#prepare(request, uncommitted, onProgress);
+    const volumeNotes = prepared.flatMap((each) => each.volumeNotes);
+    if (failure !== undefined) return withHeadline(failure, volumeNotes);
     let project: Project | undefined;
     let changes: readonly string[] = [];
-    const committed = await deploys.commit(prepared.value, async (tasks) => {
-      changes = accessChanges(request, prepared.value, stateStore);
-      const written = await this.#write(request, prepared.value, tasks);
+    const committed = await deploys.commit(prepared, async (tasks) => {
+      changes = accessChanges(request, prepared, stateStore);
+      const written = await this.#write(request, prepared, tasks);
       if (written.ok) project = written.value;
       return written;
     });
-    if (!committed.ok) return committed;
+    if (!committed.ok) return withHeadline(committed.error, volumeNotes);
     if (project === undefined) throw new Error('the versions were committed without the project');
     return succeed({
       project,
@@ -118,7 +120,7 @@ export class ProjectService {
     request: ProjectRequest,
     uncommitted: AsyncDisposableStack,
     onProgress?: OnProgress,
-  ): Promise<Answer<readonly Prepared[]>> {
+  ): Promise<{ readonly prepared: readonly Prepared[]; readonly failure: ApiFailure | undefined }> {
     const { tenant, upgrade, verify, jobId } = request;
     const failures: ApiFailure[] = [];
     const prepared = await pMap(
@@ -140,8 +142,7 @@ export class ProjectService {
       // once.
       { concurrency: verify === false ? Infinity : PREPARED_AT_ONCE, stopOnError: false },
     );
-    const [failure] = failures;
-    return failure === undefined ? succeed(prepared.flat()) : fail(failure);
+    return { prepared: prepared.flat(), failure: failures[0] };
   }
 
   async #write(

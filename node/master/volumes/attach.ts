@@ -7,6 +7,7 @@ import { VOLUME_BYTES, type Volume } from '../../../protocols/schema/volume.ts';
 import { formatBytes } from '../../base/lib/format.ts';
 import { KeyedMutex } from '../../base/lib/mutex.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { withHeadline } from '../functions/deploy-attempts.ts';
 import { canRun } from '../scheduler/filters/platform.ts';
 import { nodeAway } from './volume-job.ts';
 import type { VolumeService, VolumeServiceDependencies } from './volume-service.ts';
@@ -72,13 +73,13 @@ async function attach(task: Task, dependencies: AttachDependencies): ReturnType<
         { tenant, name, sizeBytes: sizeBytes ?? VOLUME_BYTES.usual },
         { hosts },
       );
-      if (!created.ok) return created;
+      if (!created.ok) return withHeadline(created.error, notes);
       notes.push(
         `created the volume ${name} (${formatBytes(created.value.sizeBytes)}) on node ${created.value.nodeName}; it is not replicated, so it needs backups: see "fsched backups"`,
       );
     } else if (sizeBytes !== undefined && sizeBytes > volume.sizeBytes) {
       const grown = await service.grow(volume, sizeBytes);
-      if (!grown.ok) return grown;
+      if (!grown.ok) return withHeadline(grown.error, notes);
     } else if (sizeBytes !== undefined && sizeBytes < volume.sizeBytes)
       notes.push(
         `the volume ${name} keeps its size of ${formatBytes(volume.sizeBytes)}; only an import can shrink it`,

@@ -56,7 +56,8 @@ async function awaitBackup(session: Session): Promise<void> {
 /** Creates objects of one kind until the limit refuses one. */
 async function fill(session: Session, draw: Draw): Promise<void> {
   const name = draw.function();
-  const [url, queue] = [draw.url(), 'amqp://user:password@broker.test'];
+  const url = draw.url();
+  const queue = 'amqp://user:password@broker.test';
   const create = draw.of<(own: string) => Parameters<Session['operate']>>(
     (own) => [draw.tenant, 'PUT /functions/{name}/aliases/{alias}', [name, own], { version: 'latest' }],
     (own) => [draw.tenant, 'POST /webhooks', [], { name: own, url, events: 'heartbeat' }],

@@ -162,7 +162,7 @@ export async function play(plan: Plan, onLine: (line: string) => void = () => {}
   const served = new Set<string>();
   const cluster = await SimulatedCluster.of(plan.size, plan.flags, plan.seed);
   const note = (line: string): void => {
-    trace.push(`${(cluster.time.monotonicMs() / 1000).toFixed(1)} s: ${brief(line, 700)}`);
+    trace.push(`${(cluster.time.monotonicMs() / 1000).toFixed(1)} s: ${brief(line, 900)}`);
     onLine(trace.at(-1) ?? '');
   };
   // A real daemon would exit.

@@ -11,7 +11,7 @@ import type { SimulatedCluster } from '../cluster.ts';
 import type { LogLine, SimulatedNode } from '../node.ts';
 import { checkFunctionIsGone, checkTenantIsGone } from './deletions.ts';
 import { Draw, markOf, PRIVATE, TENANTS } from './draw.ts';
-import { expect } from './expect.ts';
+import { brief, expect } from './expect.ts';
 import type { Request } from './routes.ts';
 import { changesOf, rowsOf, type Settings, settingsOf } from './rows.ts';
 
@@ -119,7 +119,7 @@ export class Session {
     const { status, text } = reply;
     const who = `${actor.scope}${actor.bound ? ` of ${actor.bound}` : ''} for ${actor.actsFor}`;
     const sent = typeof body === 'object' ? JSON.stringify(body) : '';
-    const what = `${method} ${path} ${sent} as ${who}: ${status}${status >= 300 ? ` ${text}` : ''}`;
+    const what = `${method} ${path} ${brief(sent, 500)} as ${who}: ${status}${status >= 300 ? ` ${text}` : ''}`;
     this.trace(what);
     if (status === 401) this.#tokens.delete(`${actor.scope} ${actor.bound}`);
     if (status === 0 || status >= 500) this.isUnsettled = true;

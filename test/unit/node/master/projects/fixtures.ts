@@ -97,6 +97,7 @@ export function setUp(level = 4, replaced: Partial<ProjectServiceDependencies> =
           warnings: task.id === 'a-protected' ? await accessWarnings() : [],
           build: 'none',
           commandRuns: [],
+          volumeNotes: [],
           verification: 'skipped',
           [Symbol.asyncDispose]: dispose,
         });

@@ -1,0 +1,22 @@
+/** Faults that need two features, in their shortest form. The swarm finds such faults only by chance. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { RAW } from '../caller.ts';
+import { SimulatedCluster } from '../cluster.ts';
+
+const HANDLER = 'exports.handler = () => 1';
+
+test('a deploy that fails names the volumes that it has created', async () => {
+  using cluster = await SimulatedCluster.of(1);
+  const { api } = cluster.first;
+  const code = { sha256: (await api.ok('POST', '/files', HANDLER, RAW)).sha256, file_name: 'main.js' };
+  const functions = ['a', 'b'].map((name) => ({ ...code, name, volumes: ['shared:/data'] }));
+  const project = await api.request('PUT', '/projects/shop', { functions });
+  assert.match(project.json.message, /^nothing was deployed .* created the volume shared /);
+  const single = await api.request('POST', '/functions', {
+    ...code,
+    name: 'c',
+    volumes: ['small:/a', 'huge:/b:1T'],
+  });
+  assert.match(single.json.message, /^no node can hold .* created the volume small /);
+});
