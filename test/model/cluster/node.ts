@@ -150,7 +150,7 @@ export class SimulatedNode {
     const [near, far] = MemorySocket.pair(there, (deliver) => time.soon(deliver));
     this.#clients.add(near.once('close', () => this.#clients.delete(near)));
     if (this.isUp) there(() => accept(far, this.address, port, CLIENT_ADDRESS));
-    else time.after(1, () => near.resetAndDestroy());
+    else time.after(1, () => far.on('error', () => undefined).resetAndDestroy());
     return near;
   }
 
