@@ -60,7 +60,8 @@ export class SimulatedExecutor implements NodeExecutor {
   readonly processes = new Map<number, SimulatedProcess>();
   readonly #node: { readonly name: string; readonly faults: ProcessFaults };
   readonly #deps: ProcessExecutorDependencies;
-  #lastPid = 100;
+  /** Linux has no higher pid, so the emulated resctrl finds no real process for a simulated one. */
+  #lastPid = 2 ** 22;
 
   constructor(
     node: { readonly name: string; readonly faults: ProcessFaults },
