@@ -62,7 +62,7 @@ export function provisionalSize(
 
 export class UsableBlocks {
   readonly #deps: UsableBlocksDependencies;
-  /** By task id. A block never shrinks during an outage, so that a flapping peer causes no cold starts. */
+  /** By task id. No peer's return shrinks a block during an outage, so that flapping causes no cold starts. */
   readonly #provisional = new Map<string, BudgetBlock>();
   /** Why this node cannot start a function, by task id. */
   readonly #unfit = new Map<string, { readonly reason: string; readonly untilMs: number }>();
@@ -180,7 +180,8 @@ export class UsableBlocks {
     const { lease, clock } = this.#deps;
     const policy = this.#policyOf(taskId);
     if (policy === null || policy.isLimited) return 0;
-    if (lease.isOutage) return policy.maxInstances;
+    // A new master can place blocks here before the lease's next review ends the outage.
+    if (lease.isOutage) return policy.maxInstances - this.#loggedHere(taskId);
     const sinceOutageMs = clock.monotonicMs() - this.#outageAtMs;
     const held = this.#held(taskId, responsive);
     const isOver = sinceOutageMs >= (held > 0 ? HANDOVER.shortestMs : HANDOVER.longestMs);
@@ -188,17 +189,14 @@ export class UsableBlocks {
   }
 
   #grant(taskId: string): void {
-    const { self, stateStore, localStarts, onChange, logger } = this.#deps;
+    const { stateStore, localStarts, onChange, logger } = this.#deps;
     const task = stateStore.task(taskId);
     if (task === undefined || this.#unfit.has(taskId)) return;
     const policy = policyOf(stateStore, task);
     if (policy.isLimited) return;
     const responsive = this.#responsive();
-    const here = stateStore.blocks
-      .ofTask(taskId)
-      .filter((each) => isOpen(each) && each.assignment.node === self);
     const size = provisionalSize(policy, this.#held(taskId, responsive), responsive.size);
-    const processes = Math.min(size, policy.maxInstances - sumProcesses(here));
+    const processes = Math.min(size, policy.maxInstances - this.#loggedHere(taskId));
     const known = this.#provisional.get(taskId);
     if (processes <= (known?.processes ?? 0)) return;
     const placed = localStarts.place(task);
@@ -215,6 +213,13 @@ export class UsableBlocks {
     });
     logger.info({ function: task.name, task: taskId, processes }, 'instances allowed without a master');
     onChange(taskId);
+  }
+
+  /** The number of processes in a version's open blocks of the log on this node. */
+  #loggedHere(taskId: string): number {
+    const { stateStore, self } = this.#deps;
+    const blocks = stateStore.blocks.ofTask(taskId);
+    return sumProcesses(blocks.filter((each) => isOpen(each) && each.assignment.node === self));
   }
 
   /** The number of processes in a version's blocks of the log that can serve this node's calls. */

@@ -6,15 +6,18 @@ import { EXCLUSIVE_MS, OUTAGE_MS } from '../../../../../node/calls/routing/lease
 import { TICK_MS } from '../../../../../node/calls/routing/policy.ts';
 import {
   HANDOVER,
+  type LocalStarts,
   provisionalSize,
   UNFIT_MS,
   UsableBlocks,
 } from '../../../../../node/calls/routing/usable-blocks.ts';
 import { keyOfFunction } from '../../../../../node/cluster/state/task-versions.ts';
 import { NO_INSTANCE } from '../../../../../protocols/schema/invocation.ts';
+import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
+import { assignment, spec } from '../../cluster/state/fixtures.ts';
 import { NODE_A, NODE_B } from '../../master/runs/scheduling-fixture.ts';
 import { cluster } from './fixture.ts';
 
@@ -84,18 +87,33 @@ test('a function at its maximum stays on a host that is only busy, or that refus
   }
 });
 
-test('a host that refuses its own calls does not grant itself more than the maximum', async () => {
-  const { stateStore, statusCache, clock } = await withoutMaster([f], [f]);
-  const blocks = new UsableBlocks({
+/** The blocks of the first node, whose lease reports an outage whether or not there is a master. */
+const inOutage = (world: ReturnType<typeof cluster>, place: LocalStarts['place']): UsableBlocks =>
+  new UsableBlocks({
+    ...world,
     self: NODE_A,
-    stateStore,
-    statusCache,
-    clock,
     lease: { isOutage: true, wasCurrent: true, holds: () => true, refusal: () => null },
-    localStarts: { place: () => assert.fail('a block was placed'), order: () => assert.fail() },
+    localStarts: { place, order: () => assert.fail() },
     onChange: () => undefined,
     logger: silentLogger,
   });
+
+test('a provisional block gives way to a logged block on its node before the lease notices the master', async () => {
+  const world = await withoutMaster([f]);
+  const blocks = inOutage(world, () =>
+    succeed({ spec: spec('provisional', { taskId: f.id }), assignment: assignment({ node: NODE_A }) }),
+  );
+  assert.equal(sumProcesses(blocks.ofTask(f.id)), 1);
+  world.restore();
+  assert.equal(await world.within(100, world.call(f)), 'value');
+  blocks.review();
+  assert.deepEqual(blocks.hosted(), world.stateStore.blocks.ofTask(f.id));
+});
+
+test('a host that refuses its own calls does not grant itself more than the maximum', async () => {
+  const world = await withoutMaster([f], [f]);
+  const { stateStore, clock } = world;
+  const blocks = inOutage(world, () => assert.fail('a block was placed'));
   blocks.noteResult(NODE_A, f.id, NO_INSTANCE);
   await clock.pass(2_000);
   assert.deepEqual(blocks.ofTask(f.id), stateStore.blocks.ofTask(f.id));
