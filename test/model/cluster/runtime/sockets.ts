@@ -70,7 +70,7 @@ export class MemorySocket extends Duplex {
 /** The TCP ports that are bound, by HOST:PORT. */
 const ports = new Map<string, BoundPort>();
 /** The Unix sockets, by the inode of the plain file that stands for each. */
-const locals = new Map<number, MemoryServer>();
+const locals = new Map<number, WeakRef<MemoryServer>>();
 
 class BoundPort {
   readonly #address: { readonly address: string; readonly port: number };
@@ -102,7 +102,7 @@ class MemoryServer extends EventEmitter {
     if (at instanceof BoundPort) at.server = this;
     else {
       writeFileSync(at.path, '');
-      locals.set(statSync(at.path).ino, this);
+      locals.set(statSync(at.path).ino, new WeakRef(this));
     }
     this.listening = true;
     process.nextTick(() => this.emit('listening'));
@@ -132,7 +132,7 @@ export function accept(far: MemorySocket, host: string, port: number, from: stri
 function connect(target: string | object): MemorySocket {
   const [near, far] = MemorySocket.pair(queueMicrotask, queueMicrotask);
   const inode = typeof target === 'string' ? statSync(target, { throwIfNoEntry: false })?.ino : undefined;
-  const server = locals.get(inode ?? 0);
+  const server = locals.get(inode ?? 0)?.deref();
   process.nextTick(() => {
     if (!server?.listening) return void near.destroy(errorOf('ECONNREFUSED'));
     server.emit('connection', far);
