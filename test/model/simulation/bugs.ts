@@ -9,16 +9,17 @@ import { MUTANTS } from './mutants.ts';
 import { MutantWorkspace } from './plant.ts';
 
 /** Each bug must be found within this many seeds. */
-const SEEDS = 1000;
+const SEEDS = { swarm: 200, others: 1000 };
 
 const words = process.argv.slice(2).join(' ');
 await using workspace = await MutantWorkspace.open();
 for (const mutant of MUTANTS.filter(({ name }) => name.includes(words))) {
   const begun = performance.now();
-  const found = await workspace.hunt(mutant, SEEDS);
+  const seeds = mutant.isSwarm ? SEEDS.swarm : SEEDS.others;
+  const found = await workspace.hunt(mutant, seeds);
   const isFound = found?.includes('FAILED') === true;
   const seconds = ((performance.now() - begun) / 1000).toFixed(1);
   console.log(`${isFound ? 'found' : 'NOT FOUND'} (${seconds} s): ${mutant.name}`);
-  console.log(`  ${found?.split('\n', 1)[0] ?? `${SEEDS} seeds held`}`);
+  console.log(`  ${found?.split('\n', 1)[0] ?? `${seeds} seeds held`}`);
   if (!isFound) process.exitCode = 1;
 }

@@ -19,6 +19,10 @@ export interface Mutant {
    * @default false
    */
   readonly isWhole?: boolean;
+  /** Whether the swarm test must find it. */
+  readonly isSwarm?: boolean;
+  /** Further changes, if several lines guard against the bug. */
+  readonly also?: readonly Pick<Mutant, 'file' | 'find' | 'replace'>[];
   /**
    * The first seed to try, so that a rare fault is found quickly. If the simulator changes, the search only takes
    * longer.
@@ -28,6 +32,42 @@ export interface Mutant {
 }
 
 export const MUTANTS: readonly Mutant[] = [
+  {
+    name: 'a long warning makes the status too long to encode',
+    isSwarm: true,
+    file: 'node/daemon/health.ts',
+    find: 'shortened(warning, MAX_TROUBLE_LENGTH)',
+    replace: 'warning',
+    also: [{ file: 'protocols/wire/codec.ts', find: 'fit(schema, value)', replace: 'check(schema, value)' }],
+  },
+  {
+    name: 'the next tenant of a name inherits its consent',
+    isSwarm: true,
+    file: 'node/cluster/state/apply/tenant-references.ts',
+    find: "if (state.versions.supports('tenantReferences')) endReferences(state, (tenant) => tenant === name);",
+    replace: '',
+  },
+  {
+    name: "a project's deploy deletes a trigger without the scope for that",
+    isSwarm: true,
+    file: 'node/master/projects/project-effects.ts',
+    find: '(kept.has(name) ? []',
+    replace: '(true ? []',
+  },
+  {
+    name: 'a repeated setup of backups resets their retention',
+    isSwarm: true,
+    file: 'node/master/backups/plan.ts',
+    find: 'Math.max(old?.keepSeconds ?? DEFAULT_KEEP_SECONDS, foundKeepSeconds)',
+    replace: 'DEFAULT_KEEP_SECONDS',
+  },
+  {
+    name: 'a failed backup prunes',
+    isSwarm: true,
+    file: 'node/master/backups/upkeep.ts',
+    find: 'isComplete ? await repository.catalog() : null',
+    replace: 'await repository.catalog()',
+  },
   {
     name: 'placements that are proposed but not yet applied reserve no ways',
     file: 'node/master/scheduler/capacity/pending-placements.ts',

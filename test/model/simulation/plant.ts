@@ -8,7 +8,7 @@ import type { Mutant } from './mutants.ts';
 
 const run = promisify(execFile);
 const ROOT = join(import.meta.dirname, '../../..');
-const COPIED = ['node', 'predictor', 'protocols', 'test', 'package.json'];
+const COPIED = ['client', 'node', 'predictor', 'protocols', 'test', 'package.json'];
 
 /** A temporary copy of the sources, in which one mutant at a time is planted. */
 export class MutantWorkspace implements AsyncDisposable {
@@ -30,24 +30,22 @@ export class MutantWorkspace implements AsyncDisposable {
     const hostile = mutant.hostility === undefined ? [] : ['--hostile', mutant.hostility];
     const from = ['--from', String(mutant.from ?? 1)];
     const world = mutant.isWhole === true ? ['--nodes'] : [];
-    const path = join(this.#directory, mutant.file);
-    const source = await readFile(path, 'utf8');
-    if (source.split(mutant.find).length !== 2) {
-      throw new Error(`${mutant.file} doesn't hold exactly once: ${mutant.find}`);
+    const main = mutant.isSwarm ? 'test/model/cluster/swarm/main.ts' : 'test/model/simulation/main.ts';
+    await using planted = new AsyncDisposableStack();
+    for (const { file, find, replace } of [mutant, ...(mutant.also ?? [])]) {
+      const path = join(this.#directory, file);
+      const source = await readFile(path, 'utf8');
+      if (source.split(find).length !== 2) throw new Error(`${file} doesn't hold exactly once: ${find}`);
+      await writeFile(path, source.split(find).join(replace));
+      planted.defer(() => writeFile(path, source));
     }
-    await writeFile(
-      path,
-      source.replace(mutant.find, () => mutant.replace),
-    );
     try {
       // Node runs TypeScript natively here, because tsx would double the start-up time.
-      const hunt = ['test/model/simulation/main.ts', '--seeds', String(seeds), ...from, ...hostile, ...world];
+      const hunt = [main, '--seeds', String(seeds), ...from, ...hostile, ...world];
       await run(process.execPath, hunt, { cwd: this.#directory });
       return null;
     } catch (error) {
       return String((error as { stderr?: unknown }).stderr ?? error);
-    } finally {
-      await writeFile(path, source);
     }
   }
 
