@@ -15,6 +15,7 @@ import type { Surroundings } from './ports/system.ts';
 import { Timeline } from './ports/timeline.ts';
 import { removeDisks } from './runtime/files.ts';
 import { current } from './runtime/install.ts';
+import { releaseParsers } from './runtime/sockets.ts';
 
 const living = new Set<World>();
 
@@ -71,6 +72,7 @@ export class World implements Surroundings, Disposable {
   [Symbol.dispose](): void {
     for (const node of this.nodes) node.crash();
     living.delete(this);
+    if (living.size === 0) releaseParsers();
     removeDisks(this.root);
     if (this.failures.length > 0) throw new Error('a node has thrown', { cause: this.failures[0] });
   }

@@ -1,4 +1,5 @@
 /** Sockets in memory, in place of those of `node:net`. Nothing in the process can open a real connection. */
+import { subscribe } from 'node:diagnostics_channel';
 import { EventEmitter } from 'node:events';
 import { statSync, writeFileSync } from 'node:fs';
 import net from 'node:net';
@@ -142,7 +143,17 @@ function connect(target: string | object): MemorySocket {
   return near;
 }
 
+const parsing = new Set<{ parser?: { close(): void } | null }>();
+
+/** Node holds the HTTP parser of each open connection, and through it a whole simulation that has ended. */
+export function releaseParsers(): void {
+  for (const parser of new Set(parsing.values().map((each) => each.parser))) parser?.close();
+  parsing.clear();
+}
+
 export function installSockets(): void {
+  subscribe('http.server.request.start', (message) => parsing.add(Object(message).socket));
+  subscribe('http.client.request.created', (message) => parsing.add(Object(message).request));
   net.Socket.prototype.connect = () => {
     throw new Error('a simulation must not open a real connection');
   };
