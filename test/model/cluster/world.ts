@@ -73,6 +73,7 @@ export class World implements Surroundings, Disposable {
     for (const node of this.nodes) node.crash();
     living.delete(this);
     if (living.size === 0) releaseParsers();
+    this.time.end();
     removeDisks(this.root);
     if (this.failures.length > 0) throw new Error('a node has thrown', { cause: this.failures[0] });
   }

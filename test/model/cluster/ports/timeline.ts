@@ -99,6 +99,11 @@ export class Timeline implements Clock {
     }
   }
 
+  /** Abandons all waits, whose polling would stop the time of every later timeline. */
+  end(): void {
+    this.#waiting = Number.NEGATIVE_INFINITY;
+  }
+
   readonly #step = (): void => {
     this.#isRunning = this.#waiting > 0;
     if (!this.#isRunning) return;
