@@ -1,7 +1,7 @@
 /** AWS's own clients, installed from the machine's registries. They only ever get a loopback endpoint. */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, renameSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -31,7 +31,9 @@ export async function installPackages(packages: readonly string[]): Promise<stri
   if (existsSync(directory)) return directory;
   const draft = `${directory}.${process.pid}`;
   await run('python3', ['-m', 'pip', 'install', '--quiet', '--no-compile', '--target', draft, ...packages]);
-  renameSync(draft, directory);
+  // Another test process may have finished the same installation meanwhile.
+  if (existsSync(directory)) rmSync(draft, { recursive: true });
+  else renameSync(draft, directory);
   return directory;
 }
 
