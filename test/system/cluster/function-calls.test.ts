@@ -109,8 +109,8 @@ test(
     assert.equal((await relay({ to: 'callee' })).caller, 'acme/caller');
     assert.equal((await relay({ to: 'callee', query: '?durable=true' })).caller, 'acme/caller');
     const { run_id: id } = await relay({ to: 'callee', headers: { prefer: 'respond-async' } });
-    const run = await acme.ok('GET', `/runs/${id}?wait=300`);
-    assert.equal(run.result.value.caller, 'acme/caller');
+    const result = await eventually('the result', async () => (await acme.ok('GET', `/runs/${id}`)).result);
+    assert.equal(result.value.caller, 'acme/caller');
     assert.equal((await invoke('callee', {})).caller, null);
   },
 );
