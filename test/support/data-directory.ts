@@ -5,9 +5,7 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import { encode as encodeCbor } from 'cborg';
 import type { Configuration, Entry } from '../../node/cluster/consensus/types.ts';
 import { loadKey } from '../../node/cluster/mesh/key-file.ts';
-import { encodeCommand } from '../../node/cluster/state/commands.ts';
-import { openLevelLogStore } from '../../node/cluster/store/level-log-store.ts';
-import type { Command } from '../../protocols/schema/command.ts';
+import type { System } from '../../node/daemon/system.ts';
 
 /** Creates the key in `dataDir` if necessary, and returns the peer id of a node that starts there. */
 export async function peerIdIn(dataDir: string): Promise<string> {
@@ -20,15 +18,19 @@ export interface StoredNode {
   /** The peers that the node knew. */
   readonly peers: readonly { readonly id: string; readonly addresses: readonly string[] }[];
   readonly configuration: Configuration;
-  /** Encoded log entries. See `format1` and `encodeCommand`. */
+  /** Encoded log entries. See `format1`. */
   readonly commands: readonly Uint8Array[];
   readonly tokenFile: string;
 }
 
 /** Writes a node's data directory. The identity is in format 1, which every version reads. */
-export async function writeDataDirectory(dataDir: string, left: StoredNode): Promise<void> {
+export async function writeDataDirectory(
+  dataDir: string,
+  left: StoredNode,
+  open: System['openLogStore'],
+): Promise<void> {
   const { founder, peers, configuration, commands, tokenFile } = left;
-  await using store = await openLevelLogStore({ directory: join(dataDir, 'log') });
+  await using store = await open({ directory: join(dataDir, 'log') });
   const term = 1;
   const entries: Entry[] = [
     { kind: 'configuration', term, index: 1, configuration },
@@ -42,4 +44,3 @@ export async function writeDataDirectory(dataDir: string, left: StoredNode): Pro
 
 /** Encodes a command in format 1. */
 export const format1 = (command: object): Uint8Array => Uint8Array.from([1, ...encodeCbor(command)]);
-export const asEntry = (command: Command): Uint8Array => encodeCommand(command);

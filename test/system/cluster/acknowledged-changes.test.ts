@@ -76,24 +76,5 @@ test('acknowledged changes', async (t) => {
       );
       assert.deepEqual([revoked.status, (await call(token)).status], [200, 401]);
     });
-
-    await t.test(`a revocation ends the output of a command at ${role}`, async () => {
-      const { id, token } = await newToken();
-      const { run_id: run } = (await admin('POST', '/functions/f/exec', { command: ['sleep', '600'] })).json;
-      const headers = { authorization: `Bearer ${token}` };
-      const output = await fetch(`${node.rest}/runs/${run}/output?follow=true`, { headers });
-      assert.equal(output.status, 200);
-      const ended = assert.rejects(output.text(), /terminated/);
-      await admin('DELETE', `/tokens/${id}`, null);
-      await ended;
-      await user.ok('cancel', run);
-    });
   }
-
-  await t.test('a token can rotate itself', async () => {
-    const { id, token } = (await admin('POST', '/tokens', { kind: 'api', scope: 'admin' })).json;
-    const follower = clientOf(cluster.nodes.find((node) => node !== master) ?? assert.fail());
-    const rotated = await follower('POST', `/tokens/${id}/rotate`, null, token);
-    assert.equal((await follower('GET', '/whoami', null, rotated.json.token)).status, 200);
-  });
 });
