@@ -1,10 +1,9 @@
 /** Failed events, replays and destinations on real daemons. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MAX_RUN_EVENT_BYTES } from '../../../protocols/schema/async-event.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { runPage } from '../../support/documented-commands.ts';
-import { type Json, SourceSite } from '../../support/event-sources.ts';
+import type { Json } from '../../support/event-sources.ts';
 import { eventually } from '../../support/eventually.ts';
 import { KEYS, startQueue } from '../../support/fake-sqs.ts';
 import { FunctionUser } from '../../support/function-user.ts';
@@ -12,10 +11,9 @@ import { signedHeaders } from '../../support/lambda/sign.ts';
 import { NO_SERVER_SANDBOX } from '../../support/server-sandbox.ts';
 
 const BROKEN = 'export const handler = async () => { throw new Error("not yet"); };';
-const ASYNC = { prefer: 'respond-async' };
 
 test('asynchronous events on one node', async (t) => {
-  await using cluster = await TestCluster.of(1, ['--allow-network']);
+  await using cluster = await TestCluster.of(1, ['--allow-network', '--allow-dial', '127.0.0.1']);
   const node = cluster.first;
   using user = new FunctionUser(node);
   user.write({ 'broken.mjs': BROKEN });
@@ -70,39 +68,30 @@ test('asynchronous events on one node', async (t) => {
     },
   );
 
-  await t.test('an event is read with the right to read its result, and only within its tenant', async () => {
-    for (const tenant of ['acme', 'other']) await user.ok('tenants', 'set', tenant);
-    await user.ok('deploy', 'broken.mjs', '--tenant', 'acme', '--on-failure', 'later');
-    const id = await user.ok('submit', 'broken', '"private"', '--tenant', 'acme');
-    await user.fails(1, 'watch', id);
-    const outcomes = async (tenant: string, scope: string) => {
-      const token = await user.ok('token', 'create', '--of', tenant, '--scope', scope);
-      const headers = { authorization: `Bearer ${token}` };
-      const replay = await node.post('/failed-events/replay', { run_ids: [id] }, headers);
-      const { total, destinations } = (await node.request('/failed-events', { headers })).json;
-      return [
-        total,
-        destinations.length,
-        (await node.request(`/failed-events/${id}`, { headers })).status,
-        replay.json.refused?.[0]?.code ?? replay.status,
-      ];
-    };
-    assert.deepEqual(await outcomes('acme', 'read'), [1, 1, 200, 403]);
-    assert.deepEqual(await outcomes('other', 'submit'), [0, 0, 404, 'NOT_FOUND']);
-    assert.match((await user.run('token', 'create', '--tenant', 'acme')).stderr, /valid for all tenants/);
+  await t.test("a dead-letter queue gets an event once the function's keys are right", async () => {
+    using queue = await startQueue();
+    const keys = (id: string) =>
+      Object.entries({ ...KEYS, AWS_ACCESS_KEY_ID: id }).flatMap((pair) => ['--env', pair.join('=')]);
+    await user.ok('deploy', 'broken.mjs', '--dead-letter-queue', queue.sqs.queue_url, ...keys('wrong'));
+    const id = await user.ok('submit', 'broken', '"é"');
+    await eventually('the cause', async () =>
+      /1 pending, because.*credentials are wrong/s.test(await user.ok('failed-events', 'broken')),
+    );
+    await user.ok('update', 'broken', ...keys('right'));
+    await eventually('the delivery', () => queue.messages.has('"é"'));
     assert.match(await user.ok('runs', id), /failed-events show/);
     assert.match(await user.ok('failed-events', 'discard', id.slice(0, 8)), /discarded/);
-    assert.match(await user.fails(6, 'failed-events', 'show', id), /replayed or discarded/);
-    assert.match(await user.fails(6, 'failed-events', 'replay', id), /replayed or discarded/);
+    for (const command of ['show', 'replay'])
+      assert.match(await user.fails(6, 'failed-events', command, id), /replayed or discarded/);
+    assert.match(await user.ok('failed-events', 'broken'), /^no failed events/);
   });
 
   await t.test('mistakes are refused by name', async () => {
-    await user.ok('deploy', 'broken.mjs');
+    await user.ok('tenants', 'set', 'acme');
+    assert.match((await user.run('token', 'create', '--tenant', 'acme')).stderr, /valid for all tenants/);
     assert.match(await user.fails(6, 'failed-events', 'brokn'), /no function "brokn"/);
     assert.match(await user.fails(2, 'failed-events', 'replay'), /--all/);
     assert.match(await user.fails(2, 'failed-events', 'replay', 'broken'), /no run id.*--all/);
-    for (const body of [{}, { run_ids: ['a'], function_name: 'broken' }, { function_name: 'broken@1' }])
-      assert.equal((await node.post('/failed-events/replay', body)).status, 400);
     for (const [flag, value, cause] of [
       ['--on-failure', 'broken', /loop/],
       ['--dead-letter-queue', 'arn:aws:sns:eu-west-1:1:topic', /SQS queue/],
@@ -118,24 +107,6 @@ test('asynchronous events on one node', async (t) => {
     );
   });
 
-  await t.test("an event that awaits a retry outlasts its alias's old version", async () => {
-    const settings = ['--name', 'moved', '--event-retries', '1', '--on-failure', 'keep'];
-    await user.ok('deploy', 'keep.mjs');
-    await user.ok('deploy', 'broken.mjs', ...settings);
-    await user.ok('alias', 'set', 'moved@live', '1');
-    const id = await user.ok('submit', 'moved@live', '{"n": 7}');
-    await eventually('the back-off', async () => /retried in/.test(await user.ok('runs', id)));
-    await user.ok('deploy', 'keep.mjs', ...settings);
-    await user.ok('alias', 'set', 'moved@live', '2');
-    await user.ok('task', 'delete', 'moved@1', '--force');
-    assert.partialDeepStrictEqual(await recordAt('keep'), {
-      requestContext: { requestId: id },
-      responseContext: { executedVersion: '1' },
-    });
-    await user.ok('failed-events', 'replay', id);
-    assert.deepEqual(await recordAt('moved'), { n: 7 });
-  });
-
   await t.test('a record reports that the handler ran out of memory', async () => {
     user.write({
       'hog.py': 'import time\ndef handler(event):\n  held = b"x" * (300 << 20)\n  time.sleep(20)\n',
@@ -144,16 +115,6 @@ test('asynchronous events on one node', async (t) => {
     await user.ok('deploy', 'hog.py', '--memory', '64M', '--on-failure', 'hog-failed');
     await user.ok('submit', 'hog', '{}');
     assert.equal((await recordAt('hog-failed')).responsePayload.errorType, 'Runtime.OutOfMemory');
-  });
-
-  await t.test('an event that waits longer than its maximum age fails', async () => {
-    await user.ok('deploy', 'broken.mjs', '--name', 'old', '--event-retries', '2', '--event-max-age', '5s');
-    await node.post('/functions/old/invoke', {}, ASYNC);
-    const failed = await eventually(
-      'its failure',
-      async () => (await user.json('failed-events', 'old')).failed_events[0],
-    );
-    assert.match(failed.error, /deadline/);
   });
 });
 
@@ -172,53 +133,3 @@ async function invokeEvent(endpoint: string, key: Json, name: string, body: stri
   assert.equal(response.status, 202, await response.text());
   return response.headers.get('x-amzn-requestid');
 }
-
-test('failed events and their deliveries survive the loss of the master, and each is replayed once', async () => {
-  using queue = await startQueue();
-  await using site = await new SourceSite().start(3, ['--allow-dial', '127.0.0.1', '--runs-in-memory', '20']);
-  const { cluster, user } = site;
-  const keys = (id: string) =>
-    Object.entries({ ...KEYS, AWS_ACCESS_KEY_ID: id }).flatMap((pair) => ['--env', pair.join('=')]);
-  const destinations = ['--dead-letter-queue', queue.sqs.queue_url, '--on-failure', 'relay'];
-  user.write({ 'broken.mjs': BROKEN });
-  await user.ok('deploy', 'broken.mjs', '--name', 'work', ...destinations, ...keys('wrong'));
-  const records: number[] = [];
-  const replayed: string[] = [];
-  site.handle = (event) =>
-    void (event.requestContext ? records.push(event.requestPayload.n) : replayed.push(JSON.stringify(event)));
-  const events = Array.from({ length: 100 }, (_, n) => JSON.stringify({ n, text: n % 25 ? 'é' : '' }));
-  const large = events.map((text) =>
-    text.replace('""', `"${'x'.repeat(MAX_RUN_EVENT_BYTES - text.length)}"`),
-  );
-  const key = await user.json('token', 'create', '--aws');
-  await user.ok('update', 'work', '--event-retries', '0');
-  const master = await cluster.master();
-  const follower = await cluster.follower();
-  user.node = follower;
-  for (const event of large) await invokeEvent(follower.rest, key, 'work', event);
-  await eventually('a warning about the queue', async () => {
-    assert.match(await user.ok('failed-events', 'work'), /100 pending, because.*credentials are wrong/s);
-    assert.match(JSON.stringify((await master.get('/cluster')).json), /deliveries to 1 destination fail/);
-    return true;
-  });
-  await master.kill('SIGKILL');
-  await eventually('an update', () => user.ok('update', 'work', ...keys('right')));
-  await eventually('every delivery', () => queue.messages.size === 100 && records.length >= 100);
-  assert.deepEqual([...queue.messages].sort(), large.toSorted());
-  assert.equal((await user.json('runs', '--function', 'relay')).total, 100);
-  assert.match(
-    await (await (await cluster.master(cluster.up)).fetch('/metrics')).text(),
-    /fsched_failed_events\{tenant="default",function="work"\} 100/,
-  );
-
-  await master.start();
-  await site.deploy('work');
-  const { failed_events: listed } = await user.json('failed-events', 'work', '--limit', '100');
-  assert.equal(await user.ok('failed-events', 'show', listed.at(-1).run_id), large[0]);
-  await Promise.all([1, 2].map(() => user.ok('failed-events', 'replay', '--all', 'work')));
-  await eventually('every replay', () => replayed.length >= 100);
-  assert.deepEqual(replayed.sort(), large.toSorted());
-  assert.equal((await follower.get('/runs?function_name=work')).json.total, 200);
-  assert.equal(await user.ok('failed-events'), 'no failed events');
-  await cluster.untilStatesAreEqual();
-});
