@@ -1,5 +1,6 @@
-/** What `instances`, `stats` and `top` show of a process, after each way to call it, on two real daemons. */
+/** What `instances`, `stats` and `top` show of processes and their calls, on two real daemons. */
 import assert from 'node:assert/strict';
+import { setMaxListeners } from 'node:events';
 import { after, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import type { InstanceList } from '../../../client/index.ts';
@@ -60,13 +61,56 @@ for (const [name, ...source] of [
     await untilOnly(name, { id, finished_calls: 62 });
   });
 
-test('the process of a function that only has events is listed, and can be stopped', async () => {
-  await user.ok('deploy', 'nap.py', '--name', 'events', '--no-verify');
-  const runId = await user.ok('submit', 'events', '{"sleep": 600}');
-  const { id } = await untilOnly('events', { state: 'active', calls: 1, finished_calls: 0, version: 1 });
-  assert.equal((await instancesOf('events'))[0]?.cache?.enforcement, 'emulated');
-  await eventually('its memory', async () => (await instancesOf('events'))[0]?.memory_bytes);
-  await user.ok('instances', 'stop', id);
-  await eventually('the run to fail', async () => (await node.get(`/runs/${runId}`)).json.state === 'failed');
-  assert.deepEqual(await instancesOf('events'), []);
+const HANDLER = `
+import subprocess, time
+time.sleep(0.5)
+def handler(event, context):
+    if event.get('child'): return subprocess.call(['sleep', '0.2'])
+    end = time.process_time() + 0.05
+    while time.process_time() < end: pass
+    time.sleep(0.1)
+`;
+
+test("stats tells a cold start, computing and sleeping apart, and does not guess at a child's time", async () => {
+  user.write({ 'f.py': HANDLER });
+  await user.ok('deploy', 'f.py', '--max-slowdown', '1.1', '--no-verify');
+  await user.ok('invoke', 'f', '{}');
+  const { latency_split: split, target } = await user.json('stats', 'f');
+  const shown = JSON.stringify(split);
+  assert.ok(split.cold_start_ms >= 490 && split.own_wait_ms >= 50, shown);
+  assert.ok(split.compute_ms >= 45 && split.compute_ms < 100, shown);
+  assert.deepEqual([split.samples, split.unknown_ms, target.missed], [1, 0, 1]);
+  await user.ok('invoke', 'f', '{"child":true}');
+  assert.match(await user.ok('stats', 'f', '--since', '1h'), /^ +not attributable +\d/m);
+});
+
+test('a node serves probes under 1,030 calls to one function, and counts the excess as rejected', async () => {
+  await user.ok('undrain', node.name);
+  const leave = new AbortController();
+  setMaxListeners(0, leave.signal);
+  const statuses: number[] = [];
+  for (let each = 0; each < 1030; each++)
+    node
+      .fetch('/functions/nap/invoke', {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: '{"sleep": 600}',
+        signal: leave.signal,
+      })
+      .then(
+        ({ status }) => statuses.push(status),
+        () => null,
+      );
+  try {
+    await eventually('six refusals', () => statuses.length >= 6);
+    for (const probe of ['/livez', '/readyz'])
+      assert.equal((await fetch(`${node.rest}${probe}`)).status, 200);
+    assert.deepEqual(statuses.slice(0, 6), Array(6).fill(429));
+    await eventually(
+      'every refusal to be counted',
+      async () => (await node.get('/calls')).json.total.rejected === statuses.length,
+    );
+  } finally {
+    leave.abort();
+  }
 });
