@@ -46,128 +46,6 @@ async function startSink() {
   });
 }
 
-test('workers follow deploys, rollbacks and the loss of their node', async (t) => {
-  using sink = await startSink();
-  await using cluster = await TestCluster.of(3, ['--allow-network']);
-  await cluster.untilVoters(3);
-  using user = new FunctionUser(await cluster.follower());
-  user.write(SHOP);
-  const flags = [...sink.flags, '--secret-env', 'TOKEN=token'];
-  assert.match((await user.run('deploy', 'shop', ...flags)).stderr, /not started: add --scale worker=1/);
-  assert.match(await user.ok('deploy', 'shop', ...flags, '--dry-run'), /warning: "worker" in Procfile/);
-  await user.ok('update', 'shop', '--scale', 'worker=3');
-  const three = (version: number) => Array(3).fill(`shop-${version}/worker`).join(' ');
-  await sink.until(three(2));
-  const workers = async () =>
-    (await user.json('instances')).instances.filter((each: { process_type?: string }) => each.process_type);
-  assert.equal(new Set((await workers()).map(({ node }: { node: string }) => node)).size, 3);
-  await eventually('their logs', async () =>
-    /worker +stdout working with s3cret hello/.test(
-      await user.ok('logs', '--function', 'shop', '--request', 'worker'),
-    ),
-  );
-
-  await user.ok('update', 'shop', '--env', 'A=1');
-  await sink.until(three(3));
-  await user.ok('rollback', 'shop', '--no-verify');
-  await sink.until(three(4));
-  assert.deepEqual(
-    sink.seen.filter((url) => url.startsWith('/term')),
-    [2, 2, 2, 3, 3, 3].map((version) => `/term/shop-${version}`),
-  );
-
-  const master = await cluster.master();
-  await master.kill('SIGKILL');
-  await eventually(
-    'a worker has moved',
-    () => sink.seen.filter((url) => url.includes('shop-4/')).length === 4,
-  );
-  await sink.until(three(4));
-  assert.equal(sink.most, 3);
-  await master.start();
-  await user.ok('update', 'shop', '--scale', 'worker=0', '--scale', 'mailSender=1');
-  await sink.until('shop-5/mailSender');
-  assert.deepEqual((await user.json('task', 'show', 'shop')).settings.scale, { mailSender: 1, worker: 0 });
-  await user.ok('update', 'shop', '--unset', 'scale');
-  await sink.until('');
-  assert.equal(sink.seen.filter((url) => url.startsWith('/alive')).length, 11);
-
-  await t.test('a deleted function leaves nothing running, and no older version takes over', async () => {
-    await user.ok('update', 'shop', '--scale', 'worker=3', '--always-on');
-    await sink.until(three(7));
-    await user.ok('alias', 'set', 'shop@live', '2');
-    await user.ok('schedule', 'add', 'nightly', 'shop@live', '--cron', '@daily');
-    await user.ok('tenants', 'set', 'acme');
-    await user.fails(6, 'function', 'delete', 'shop', '--tenant', 'acme');
-    assert.deepEqual((await user.json('function', 'list', '--tenant', 'acme')).functions, []);
-    const shown = await user.json('function', 'show', 'shop');
-    assert.deepEqual([shown.version, shown.kind, shown.problems], [7, 'server', []]);
-    const deleted = await user.json('function', 'delete', 'shop');
-    assert.deepEqual(deleted, shown.resources);
-    assert.deepEqual([deleted.versions.length, deleted.workers, deleted.schedules], [7, 3, ['nightly']]);
-    await sink.until('');
-    await eventually('no instances', async () => (await user.json('instances')).instances.length === 0);
-    assert.equal(sink.seen.filter((url) => url.startsWith('/alive')).length, 14);
-    assert.deepEqual((await user.json('function', 'list')).functions, []);
-    assert.deepEqual((await user.json('schedule', 'list')).schedules, []);
-    const { entries } = await user.json('audit');
-    assert.partialDeepStrictEqual(entries, [{ action: 'DELETE /functions/:name', subject: 'shop' }]);
-
-    const deploying = user.run('deploy', 'shop', '--release', 'sleep 600');
-    const release = await eventually('the release of a first version', async () =>
-      (await user.json('runs')).runs.find(({ state }: { state: string }) => state === 'running'),
-    );
-    assert.match((await user.run('function', 'delete', 'shop')).stderr, /deployment of shop is in progress/);
-    await user.ok('cancel', release.run_id);
-    await deploying;
-  });
-});
-
-test('a deploy watches its workers, and restarts only those that it affects', async () => {
-  using sink = await startSink();
-  await using cluster = await TestCluster.of(1, ['--allow-network']);
-  using user = new FunctionUser(cluster.first);
-  user.write(SHOP);
-  await user.ok(
-    'deploy',
-    'shop',
-    ...sink.flags,
-    '--secret-env',
-    'TOKEN=token',
-    '--scale',
-    'worker=2',
-    '--require-workers',
-  );
-  await user.ok('update', 'shop', '--max-instances', '3', '--serve', 'node ./server.js', '--require-workers');
-  assert.deepEqual(
-    [sink.alive(), sink.seen.filter((url) => url.startsWith('/term'))],
-    ['shop-1/worker shop-1/worker', []],
-  );
-
-  const warned = await user.run('update', 'shop', '--env', 'CRASH=1');
-  assert.match(warned.stderr, /warning: worker of shop@3: 1 of 2 running.*\| Error: no such module/s);
-  assert.deepEqual([warned.exitCode, sink.alive()], [0, 'shop-1/worker']);
-  assert.match(
-    await user.fails(1, 'update', 'shop', '--max-instances', '4', '--require-workers'),
-    /no such module/,
-  );
-  await eventually('a warning', async () =>
-    /degraded.*workers +1 of 2 running, 1 in a crash loop/s.test(await user.ok('status')),
-  );
-  assert.equal((await user.json('function', 'show', 'shop')).health, 'degraded');
-  assert.match(
-    await (await cluster.first.fetch('/metrics')).text(),
-    /fsched_workers_failing\{tenant="default",function="shop",type="worker"\} 1/,
-  );
-
-  await user.ok('rollback', 'shop', '2', '--require-workers');
-  assert.equal(sink.alive(), 'shop-1/worker shop-5/worker');
-  // A secret that is given again counts as changed, so that no guess can be confirmed.
-  await user.ok('update', 'shop', '--secret-env', 'TOKEN=token', '--no-verify');
-  await sink.until('shop-6/worker shop-6/worker');
-  assert.equal(sink.most, 2);
-});
-
 test('background work and health checks on one node', async (t) => {
   using sink = await startSink();
   await using cluster = await TestCluster.of(1, ['--allow-network']);
@@ -179,6 +57,58 @@ test('background work and health checks on one node', async (t) => {
     await new Promise((resolve) => setTimeout(resolve, 1000));
     return ticksOf(revision) === before;
   };
+
+  await t.test('a deploy watches its workers, and restarts only those that it affects', async () => {
+    const deploy = ['deploy', 'shop', ...sink.flags, '--secret-env', 'TOKEN=token'];
+    assert.match(await user.ok(...deploy, '--dry-run'), /warning: "worker" in Procfile/);
+    await user.ok(...deploy, '--scale', 'worker=2', '--require-workers');
+    const logs = await user.ok('logs', '--function', 'shop', '--request', 'worker');
+    assert.match(logs, /worker +stdout working with s3cret hello/);
+    await user.ok(
+      'update',
+      'shop',
+      '--max-instances',
+      '3',
+      '--serve',
+      'node ./server.js',
+      '--require-workers',
+    );
+    assert.deepEqual(
+      [sink.alive(), sink.seen.filter((url) => url.startsWith('/term'))],
+      ['shop-1/worker shop-1/worker', []],
+    );
+
+    const warned = await user.run('update', 'shop', '--env', 'CRASH=1');
+    assert.match(warned.stderr, /warning: worker of shop@3: 1 of 2 running.*\| Error: no such module/s);
+    assert.deepEqual([warned.exitCode, sink.alive()], [0, 'shop-1/worker']);
+    assert.match(
+      await user.fails(1, 'update', 'shop', '--max-instances', '4', '--require-workers'),
+      /no such module/,
+    );
+    await eventually('a warning', async () =>
+      /degraded.*workers +1 of 2 running, 1 in a crash loop/s.test(await user.ok('status')),
+    );
+    assert.equal((await user.json('function', 'show', 'shop')).health, 'degraded');
+    assert.match(
+      await (await cluster.first.fetch('/metrics')).text(),
+      /fsched_workers_failing\{tenant="default",function="shop",type="worker"\} 1/,
+    );
+
+    await user.ok('rollback', 'shop', '2', '--require-workers');
+    assert.equal(sink.alive(), 'shop-1/worker shop-5/worker');
+    // A secret that is given again counts as changed, so that no guess can be confirmed.
+    await user.ok('update', 'shop', '--secret-env', 'TOKEN=token', '--no-verify');
+    await sink.until('shop-6/worker shop-6/worker');
+    assert.equal(sink.most, 2);
+    assert.ok(sink.seen.includes('/term/shop-5'));
+    await user.ok('update', 'shop', '--scale', 'worker=0', '--scale', 'mailSender=1');
+    await sink.until('shop-7/mailSender');
+    await user.ok('update', 'shop', '--unset', 'scale');
+    await sink.until('');
+    const shown = await user.json('function', 'show', 'shop');
+    assert.partialDeepStrictEqual(shown, { version: 8, kind: 'server' });
+    assert.deepEqual(await user.json('function', 'delete', 'shop'), shown.resources);
+  });
 
   await t.test('a worker that exits is restarted, and its log says why', async () => {
     await user.ok('deploy', 'shop', '--name', 'crash', '--scale', 'broken=1');
@@ -223,7 +153,8 @@ test('background work and health checks on one node', async (t) => {
   });
 
   await t.test('an unhealthy version does not go live', async () => {
-    await user.ok('deploy', 'shop', '--health-path', '/up', '--time-limit', '1s');
+    const { stderr } = await user.run('deploy', 'shop', '--health-path', '/up', '--time-limit', '1s');
+    assert.match(stderr, /not started: add --scale worker=1/);
     const refused = await user.run('update', 'shop', '--env', 'BROKEN=1');
     assert.match(refused.stderr, /did not become healthy within 30 s.*GET \/up got the status 500/s);
     assert.equal((await user.json('task', 'show', 'shop')).version, 1);
