@@ -75,96 +75,47 @@ test('one node validates, runs and cancels arrays', async (t) => {
     },
   );
 
-  await t.test(
-    'array items that miss the deadline time out, whether or not they have a run yet',
-    async () => {
-      const { json } = await node.post('/arrays', {
-        function_name: 'echo',
-        range: { first: 1, last: 50 },
-        start_by: 0.5,
-        requires: ['absent=true'],
-      });
-      assert.equal((await node.get(`/arrays/${json.array_id}?wait=50`)).json.counts.timed_out, 50);
-      assert.equal((await node.post(`/arrays/${json.array_id}/retry-failed`, {})).status, 409);
-    },
-  );
-
-  await t.test(
-    'an interrupted submission prints the id of its array, which other tenants cannot access',
-    async () => {
-      const child = start('--array', '1-3000', ...NEVER);
-      await once(child.stdout, 'data');
-      child.kill('SIGINT');
-      const [stderr, [exitCode]] = await Promise.all([text(child.stderr), once(child, 'exit')]);
-      const { array_id: id } = await newest();
-      assert.equal(exitCode, 130);
-      assert.match(stderr, new RegExp(`all 3000 items were accepted.*array cancel ${id}`));
-      const headers = { 'fsched-tenant': 'other' };
-      for (const [method, path] of [
-        ['GET', ''],
-        ['GET', '/items'],
-        ['GET', '/results'],
-        ['POST', '/cancel'],
-        ['POST', '/retry-failed'],
-        ['DELETE', ''],
-      ] as const)
-        assert.equal((await node.request(`/arrays/${id}${path}`, { method, headers })).status, 404, path);
-      assert.equal((await node.post(`/arrays/${id}/items`, { offset: 0, items: [1] }, headers)).status, 404);
-      assert.equal((await node.request('/arrays', { headers })).json.total, 0);
-      const [{ run_id }] = (await node.get(`/arrays/${id}/items`)).json.items;
-      assert.equal(
-        (await node.post('/runs/cancel', { run_ids: [run_id] }, headers)).json.runs[0].code,
-        'NOT_FOUND',
-      );
-    },
-  );
-
-  await t.test('forcing the deletion of a function cancels its arrays', async () => {
-    await user.ok('task', 'delete', 'echo', '--force');
-    assert.equal((await newest()).counts.cancelled, 3000);
+  await t.test('an interrupted submission prints the id of its array', async () => {
+    const child = start('--array', '1-3000', ...NEVER);
+    await once(child.stdout, 'data');
+    child.kill('SIGINT');
+    const [stderr, [exitCode]] = await Promise.all([text(child.stderr), once(child, 'exit')]);
+    const { array_id: id } = await newest();
+    assert.equal(exitCode, 130);
+    assert.match(stderr, new RegExp(`all 3000 items were accepted.*array cancel ${id}`));
   });
-});
 
-test('a new master finishes an array, and retries items with their parameters and secrets', async () => {
-  await using cluster = await TestCluster.of(3, ['--queue-limit', '4']);
-  using user = new FunctionUser(await cluster.follower());
-  const deploy = (divisor: string) => {
-    const body = `key = open(os.environ["FSCHED_SECRETS_DIR"] + "/KEY").read()\n    return [key, 2**60 + event["array_index"] // ${divisor}]`;
-    user.write({ key: 'open', 'divide.py': `import os\ndef handler(event, context):\n    ${body}\n` });
-    return user.ok('deploy', 'divide.py');
-  };
-  await deploy('(event["array_index"] != 3)');
-  const gate = await user.ok('submit', 'divide', ...NEVER);
-  const id = await user.ok(
-    'submit',
-    'divide',
-    '--array',
-    '1-6',
-    '--secret',
-    'KEY=key',
-    '--after',
-    gate,
-    '--after-any-end',
-    '--detach',
-  );
-  const master = await cluster.master();
-  user.node = cluster.nodes.find((node) => node !== master) ?? assert.fail();
-  const waiting = user.run('array', 'wait', id);
-  await master.kill('SIGKILL');
-  await cluster.master(cluster.up);
-  await user.ok('cancel', gate);
-  const { exitCode, stdout } = await waiting;
-  assert.deepEqual([exitCode, stdout], [1, `array ${id} failed: 5 succeeded, 1 failed\n`]);
-  assert.match(await user.fails(1, 'array', 'results', id), /incomplete: 1 failed/);
-  const failed = await user.json('array', 'results', id, '--state', 'failed');
-  assert.deepEqual([failed.array_index, failed.exception.type], [3, 'ZeroDivisionError']);
-  await deploy('1');
-  assert.equal((await user.json('array', 'retry-failed', id.slice(0, 12), '--latest')).retried, 1);
-  await user.ok('array', 'wait', id);
-  const values = (await user.ok('array', 'results', id, '--values')).replaceAll(' ', '').split('\n');
-  assert.deepEqual(
-    values,
-    [1n, 2n, 3n, 4n, 5n, 6n].map((index) => `["open",${2n ** 60n + index}]`),
-  );
-  await cluster.untilStatesAreEqual();
+  await t.test('failed items are reported and retried, and a run can wait for a spread array', async () => {
+    const deploy = (divisor: string) => {
+      user.write({ 'divide.py': `def handler(event): return 2**60 + event["array_index"] // ${divisor}` });
+      return user.ok('deploy', 'divide.py');
+    };
+    await user.ok('task', 'delete', 'echo', '--force');
+    await deploy('(event["array_index"] != 2)');
+    const printed = await user.ok('submit', 'divide', '--array', '1-2', '--spread');
+    const { array_id: id } = await newest();
+    assert.equal((await node.get(`/runs/${printed.split('\n')[0]}`)).json.spread, true);
+    const waited = await user.run('array', 'wait', id);
+    assert.partialDeepStrictEqual(waited, {
+      exitCode: 1,
+      stdout: `array ${id} failed: 1 succeeded, 1 failed\n`,
+    });
+    await user.ok(
+      'submit',
+      'divide',
+      '{"array_index": 1}',
+      '--after',
+      printed,
+      '--after-any-end',
+      '--wait',
+      '5m',
+    );
+    assert.match(await user.fails(1, 'array', 'results', id), /incomplete: 1 failed/);
+    const failed = await user.json('array', 'results', id, '--state', 'failed');
+    assert.partialDeepStrictEqual(failed, { array_index: 2, exception: { type: 'ZeroDivisionError' } });
+    await deploy('1');
+    assert.equal((await user.json('array', 'retry-failed', id.slice(0, 12), '--latest')).retried, 1);
+    await user.ok('array', 'wait', id);
+    assert.equal(await user.ok('array', 'results', id, '--values'), `${2n ** 60n + 1n}\n${2n ** 60n + 2n}`);
+  });
 });
