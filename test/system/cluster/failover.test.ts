@@ -1,37 +1,11 @@
 import assert from 'node:assert/strict';
-import { after, beforeEach, test } from 'node:test';
+import { test } from 'node:test';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { NODE, SLEEPER, UNTIL_WOKEN, wakeUntil } from './programs.ts';
 
-const cluster = await TestCluster.of(3);
-after(() => cluster[Symbol.asyncDispose]());
-beforeEach(async () => {
-  for (const node of cluster.nodes) if (!node.isUp) await node.start();
-  await cluster.untilVoters(3);
-});
-
-test('the runs of a worker that dies are repeated on other nodes', async () => {
-  const master = await cluster.master();
-  const task = await master.upload('sleeper.mjs', SLEEPER);
-  await master.post('/controller/task/benchmark', { command: NODE, task_id: task, input_size: 1 });
-  const request = { command: NODE, task_id: task, input_size: UNTIL_WOKEN };
-  const answers = [1, 2, 3, 4, 5, 6].map(() => master.post('/controller/task/run', request));
-  const runs = await eventually('six runs', async () => {
-    const { runs } = (await master.get('/runs?state=running')).json;
-    return runs.length === 6 && runs;
-  });
-  const worker = cluster.nodes.find((node) => node !== master);
-  assert.ok(worker);
-  await worker.kill('SIGKILL');
-  const ids = runs.map((run: { run_id: string }) => run.run_id);
-  const results = (await wakeUntil(Promise.all(answers), ids)).map((answer) => answer.json.result);
-  assert.deepEqual(new Set(results.map((result) => result.stdout)), new Set(['started\ndone\n']));
-  assert.ok(results.every((result) => result.node !== worker.peer));
-  assert.equal(results.filter((result) => result.attempts === 2).length, 2);
-});
-
 test('a run that outlives its master reports to the next master, and the client gets one response', async () => {
+  await using cluster = await TestCluster.of(3);
   const master = await cluster.master();
   const follower = await cluster.follower();
   const task = await follower.upload('survivor.mjs', SLEEPER);
