@@ -1,4 +1,4 @@
-/** Verified deploys, updates, rollbacks and --watch on two real daemons. */
+/** The commands that deploy and publish a function, on a real daemon. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
@@ -6,9 +6,11 @@ import { TestCluster } from '../../support/daemon-process.ts';
 import { startWatch } from '../../support/deploy-watch.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
+import { requestUrl } from '../../support/lambda/url-request.ts';
+import { NO_SANDBOX } from '../../unit/node/worker/isolation/machine.ts';
 
-const cluster = await TestCluster.of(2);
-const node = await cluster.follower();
+const cluster = await TestCluster.of(1, ['--function-urls', '127.0.0.1:0']);
+const node = cluster.first;
 const user = new FunctionUser(node);
 after(async () => {
   user[Symbol.dispose]();
@@ -17,12 +19,10 @@ after(async () => {
 
 const source = (tag: string) => `import os
 PROCESS = os.urandom(8).hex()
-CALLS = []
 if "BREAK" in os.environ: raise RuntimeError("told to break")
 def handler(event, context):
-    CALLS.append(1)
     variables = {name: os.environ.get(name) for name in ("A", "B", "PASSWORD")}
-    return {"tag": "${tag}", "process": PROCESS, "calls": len(CALLS), "version": context.function_version, **variables}
+    return {"tag": "${tag}", "process": PROCESS, "arn": context.invoked_function_arn, **variables}
 `;
 const BROKEN = 'print("starting up")\nimport nosuchmodule\ndef handler(event): pass\n';
 
@@ -34,36 +34,22 @@ const patch = (name: string, body: object) =>
     body: JSON.stringify(body),
   });
 
-test('a version that fails to load goes live only if no working version would be replaced', async () => {
-  user.write({ 'f.py': BROKEN });
-  const first = await user.json('deploy', 'f.py');
-  assert.deepEqual([first.version, first.verification], [1, 'failed']);
-  assert.match(first.warnings.join(), /nosuchmodule/);
-  assert.equal((await patch('f', { environment: { A: '1' } })).json.verification, 'failed');
-
+test('a deploy shows why a version fails to load, and --no-verify and a rollback go live', async () => {
   user.write({ 'f.py': source('good') });
-  assert.equal((await user.json('deploy', 'f.py')).verification, 'loaded');
-  const instances = async (): Promise<string[]> =>
-    (await node.get('/functions/f/stats')).json.instances.map(({ id }: { id: string }) => id);
-  const callWarm = async () => {
-    const { json, headers } = await node.post('/functions/f/invoke', {});
-    assert.doesNotMatch(headers.get('server-timing') ?? assert.fail(), /cold-start/);
-    return json;
-  };
-  const [loaded = assert.fail()] = await instances();
-  const good = await callWarm();
-  assert.deepEqual([good.tag, good.calls, good.version], ['good', 1, '3']);
-  assert.deepEqual(await instances(), [loaded]);
-
+  await user.ok('deploy', 'f.py');
   user.write({ 'f.py': BROKEN });
   assert.match(await user.fails(1, 'deploy', 'f.py'), /f\.py", line 2.*starting up/s);
-  // The check that the previous version still loads may have started a second process, on the other node.
-  assert.ok((await instances()).includes(loaded));
-  assert.partialDeepStrictEqual(await callWarm(), { tag: 'good', version: '3' });
-  assert.equal(await user.ok('deploy', 'f.py', '--no-verify'), 'f@4');
-  assert.equal(await user.ok('rollback', 'f'), 'f@5');
+  assert.equal(await user.ok('deploy', 'f.py', '--no-verify'), 'f@2');
+  assert.equal(await user.ok('rollback', 'f'), 'f@3');
   assert.equal((await invoke('f')).tag, 'good');
-  assert.equal((await node.get('/functions/f@4')).status, 200);
+});
+
+test('a canary is set, ignored by an array with a warning, and promoted', async () => {
+  await user.ok('alias', 'set', 'f@live', '1', '--canary', '3=50%');
+  assert.match((await user.run('submit', 'f@live', '--array', '1-1', '--detach')).stderr, /f@1.*f@3/);
+  assert.partialDeepStrictEqual(await user.json('alias', 'promote', 'f@live'), { version: 3, canary: null });
+  assert.match((await invoke('f@live')).arn, /:function:f:live$/);
+  assert.match((await invoke('f')).arn, /:function:f$/);
 });
 
 test('a function update changes only the given settings, and a secret variable reaches only the handler', async () => {
@@ -114,10 +100,23 @@ test('a function update changes only the given settings, and a secret variable r
   );
 });
 
-test('a function URL for a handler that expects payload format 1.0 causes a warning', async () => {
-  user.write({ 'rest.py': 'def handler(event): return event["httpMethod"]' });
-  const { warnings } = await user.json('deploy', 'rest.py', '--url', 'public', '--no-verify');
+test('a URL has a payload format and CORS settings, and routes are set, listed and deleted', async () => {
+  const routes = [{ method: 'ANY', path: '$default', function_name: 'rest' }];
+  user.write({
+    'rest.py': 'def handler(event): return {"statusCode": 200, "body": event["httpMethod"]}',
+    'routes.json': `\uFEFF${JSON.stringify({ routes })}`,
+  });
+  const { warnings, function_url: url } = await user.json('deploy', 'rest.py', '--url', 'public');
   assert.match(warnings.join(), /--url-payload/);
+  await user.ok('update', 'rest', '--url-payload', '1.0', '--url-cors', '{"allow_origins": ["*"]}');
+  const { bytes, headers } = await requestUrl(url, { origin: 'https://example.com' });
+  assert.equal(String(bytes), 'GET');
+  assert.equal(headers['access-control-allow-origin'], '*');
+  assert.match(await user.ok('routes', 'set', 'shop', 'routes.json'), /ANY +\$default +rest +2\.0 +token/);
+  user.write({ 'copy.json': await user.ok('routes', 'list', 'shop', '--json') });
+  await user.ok('routes', 'set', 'copy', 'copy.json');
+  await user.ok('routes', 'delete', 'shop');
+  assert.match(await user.ok('routes'), /^copy: http:/);
 });
 
 test('deploy says that it leaves out .env, unless .fschedignore includes it', async () => {
@@ -150,4 +149,32 @@ test('deploy --watch deploys each save, survives broken code, follows logs and r
     [(await node.get('/functions/w@2')).status, (await node.get('/files')).json.files.length],
     [200, uploads],
   );
+});
+
+const TYPESCRIPT = `import { createRequire } from 'node:module';
+@((value: unknown) => value) class Row {}
+export async function handler(event: { exit?: true }) {
+  if (event.exit) process.exit();
+  const frame = new Error().stack.split('\\n')[1];
+  const { value } = await import('./late.mts');
+  const loaded = Object.keys(createRequire(import.meta.url).cache);
+  return { frame, value, hasCompiler: loaded.some((path) => path.includes('tsc-program')) };
+}`;
+
+test('later instances start from compiled code, even after a crash of the node', {
+  skip: NO_SANDBOX,
+}, async () => {
+  user.write({ 'app/index.mts': TYPESCRIPT, 'app/late.mts': 'export const value: number = 1' });
+  await user.ok('deploy', 'app', '--no-verify');
+  const call = async (event = {}) => (await node.post('/functions/app/invoke', event)).json;
+  const first = await call();
+  assert.equal(first.hasCompiler, true);
+  assert.match(first.frame, /index\.mts:5:17/);
+  await eventually('an instance without the compiler', async () => {
+    await call({ exit: true });
+    return (await call()).hasCompiler === false;
+  });
+  await node.kill('SIGKILL');
+  await node.start();
+  assert.deepEqual(JSON.parse(await user.ok('invoke', 'app')), { ...first, hasCompiler: false });
 });

@@ -65,30 +65,3 @@ test('logs and statistics are exported, survive a restart, and are deleted with 
   assert.equal(await texts(''), '');
   assert.equal((await node.get('/functions/shop/stats')).json.total.calls, 0);
 });
-
-const SLOW_PRINTER = `import time
-def handler(event, context):
-    print("order", end=" ")
-    time.sleep(0.005)
-    print(event, "is", "ready")
-    print("done", end="")
-`;
-
-test('a line that is written in pieces is one entry, with and without concurrency', async () => {
-  await using cluster = await TestCluster.of(1);
-  const node = cluster.first;
-  using user = new FunctionUser(node);
-  user.write({ 'shop.py': SLOW_PRINTER });
-  const ids = [1, 2, 3, 4];
-  for (const concurrency of ['1', '4']) {
-    const name = `shop${concurrency}`;
-    await user.ok('deploy', 'shop.py', '--name', name, '--concurrency', concurrency);
-    await Promise.all(ids.map((id) => node.post(`/functions/${name}/invoke`, id)));
-    const texts = await eventually('the last line of every call', async () => {
-      const { entries } = (await node.get(`/functions/${name}/logs`)).json;
-      const all: string[] = entries.map(({ text }: { text: string }) => text);
-      return all.filter((text) => text.endsWith('done')).length === ids.length && all;
-    });
-    assert.deepEqual(texts.sort(), ids.flatMap((id) => [`order ${id} is ready\n`, 'done']).sort());
-  }
-});

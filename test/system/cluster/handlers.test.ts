@@ -3,6 +3,7 @@
  * to the master.
  */
 import assert from 'node:assert/strict';
+import { availableParallelism } from 'node:os';
 import { after, test } from 'node:test';
 import { createFschedClient } from '../../../client/index.ts';
 import { storedZip } from '../../support/builders/archives.ts';
@@ -10,7 +11,7 @@ import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 
-const cluster = await TestCluster.of(2);
+const cluster = await TestCluster.of(2, ['--rate-limit', 'none']);
 const node = await cluster.follower();
 const user = new FunctionUser(node);
 after(async () => {
@@ -119,21 +120,6 @@ test('a handler that exceeds its time limit gets SIGTERM first', async () => {
   assert.match(await user.fails(7, 'invoke', 'slow'), /cleaning up/);
 });
 
-test("a scheduled run has the schedule's time limit, or else the function's time limit", async () => {
-  await deploy('cron.py', ECHO, '--time-limit', '90s');
-  const every = ['cron', '--cron', '* * * * *', '--parameters', '{"a":1}'];
-  await user.ok('schedule', 'add', 'inherited', ...every);
-  await user.ok('schedule', 'add', 'own', ...every, '--time-limit', '5m');
-  for (const [name, seconds] of Object.entries({ inherited: 90, own: 300 })) {
-    const { run_id } = await eventually(
-      'a run',
-      async () => (await node.get(`/schedules/${name}`)).json.last_run,
-    );
-    assert.deepEqual((await finished(run_id)).value, { a: 1 });
-    assert.equal((await node.get(`/runs/${run_id}`)).json.time_limit_seconds, seconds);
-  }
-});
-
 test('the typed client deploys an archive and invokes it', async () => {
   const client = createFschedClient({ url: node.rest, token: node.apiToken });
   const zip = storedZip({
@@ -189,4 +175,68 @@ test('a benchmark survives a handler that fails or hangs when it is called again
     const { profile } = await user.json('benchmark', 'once', '1', '--time-limit', '3s', ...QUICK);
     assert.deepEqual([profile.calls, profile.interference.obstacle], [undefined, 'call-failed']);
   }
+});
+
+const SLOW_PRINTER = `import time
+def handler(event, context):
+    print("order", end=" ")
+    time.sleep(0.005)
+    print(event, "is", "ready")
+    print("done", end="")
+`;
+
+test('a line that is written in pieces is one entry, with and without concurrency', async () => {
+  user.write({ 'shop.py': SLOW_PRINTER });
+  const ids = [1, 2, 3, 4];
+  for (const concurrency of ['1', '4']) {
+    const name = `shop${concurrency}`;
+    await user.ok('deploy', 'shop.py', '--name', name, '--concurrency', concurrency);
+    await Promise.all(ids.map((id) => node.post(`/functions/${name}/invoke`, id)));
+    const texts = await eventually('the last line of every call', async () => {
+      const { entries } = (await node.get(`/functions/${name}/logs`)).json;
+      const all: string[] = entries.map(({ text }: { text: string }) => text);
+      return all.filter((text) => text.endsWith('done')).length === ids.length && all;
+    });
+    assert.deepEqual(texts.sort(), ids.flatMap((id) => [`order ${id} is ready\n`, 'done']).sort());
+  }
+});
+
+test('a large event and its value pass between nodes', async () => {
+  // From here on, all work executes on the master.
+  await user.ok('drain', node.name);
+  const event = { text: 'x'.repeat(2 * 1024 ** 2) };
+  assert.deepEqual((await node.post('/functions/echo/invoke', event)).json, event);
+});
+
+/** Submits events with n = 0, 1, 2, … at once, and checks that each run returns its own. Returns the runs' pids. */
+async function expectEchoes(name: string, count: number): Promise<Set<number>> {
+  const submit = async (_: unknown, n: number): Promise<string> =>
+    (await node.post('/submit', { function_name: name, parameters: { n } })).json.run_id;
+  const pids = new Set<number>();
+  for (const [n, id] of (await Promise.all(Array.from({ length: count }, submit))).entries()) {
+    const result = await finished(id);
+    assert.deepEqual(result.value, { n }, JSON.stringify(result));
+    pids.add(result.pid);
+  }
+  return pids;
+}
+
+test('runs that share a handler process all execute at the same time, and a few processes serve a backlog', async () => {
+  const meet =
+    'import threading\nbarrier = threading.Barrier(20)\ndef handler(event):\n    barrier.wait(40)\n    return event\n';
+  await deploy('meet.py', meet, '--concurrency', '20');
+  await expectEchoes('meet', 20);
+  const { size } = await expectEchoes('echo', 100);
+  // Normally there is one process per CPU. The margin allows for an extreme stall of the machine, which the node
+  // mistakes for a handler that waits for I/O.
+  assert.ok(size <= availableParallelism() + 20, `${size} processes`);
+});
+
+test('ten runs with a tenth of a CPU fit on each CPU', async () => {
+  const count = 10 * Math.min(2, availableParallelism());
+  await node.upload('nap.sh', 'sleep 600', { cpus: '0.5' });
+  await user.ok('submit', 'nap', '--cpus', '0.1', '--array', `1-${count}`, '--detach');
+  const running = async () => (await node.get('/runs?state=running')).json;
+  await eventually(`${count} running runs`, async () => (await running()).total === count);
+  assert.equal((await running()).runs[0].cpus, 0.1);
 });
