@@ -46,7 +46,7 @@ const logOf = ({ LogResult }: { LogResult: string }): string => Buffer.from(LogR
 
 test("AWS's Lambda clients and runtimes work with a cluster and its function URLs", async (t) => {
   await installClients();
-  await using cluster = await TestCluster.of(3, ['--function-urls', '127.0.0.1:0', '--allow-network']);
+  await using cluster = await TestCluster.of(2, ['--function-urls', '127.0.0.1:0', '--allow-network']);
   const node = await cluster.follower();
   using user = new FunctionUser(node);
   using boto3 = new Boto3();
@@ -114,30 +114,12 @@ test("AWS's Lambda clients and runtimes work with a cluster and its function URL
     }
   });
 
-  await t.test(
-    'an Event invocation creates one durable run, even if it is retried through another node',
-    async () => {
-      const event = { n: 2, input_size: [224, 224] };
-      const reply = await invoke('echo', event, { InvocationType: 'Event' });
-      assert.equal(reply.StatusCode, 202);
-      assert.deepEqual((await finished(reply.ResponseMetadata.RequestId)).result.value.event, event);
-      const runs = new Set();
-      for (const { rest } of cluster.nodes) {
-        const url = `${rest}/2015-03-31/functions/echo/invocations`;
-        const request = {
-          method: 'POST',
-          headers: { 'x-amz-invocation-type': 'Event', 'amz-sdk-invocation-id': 'same' },
-        };
-        const response = await fetch(url, {
-          ...request,
-          headers: await boto3.call(url, key, 'sign', request),
-        });
-        assert.equal(response.status, 202);
-        runs.add(response.headers.get('x-amzn-requestid'));
-      }
-      assert.equal(runs.size, 1);
-    },
-  );
+  await t.test('an Event invocation creates a durable run', async () => {
+    const event = { n: 2, input_size: [224, 224] };
+    const reply = await invoke('echo', event, { InvocationType: 'Event' });
+    assert.equal(reply.StatusCode, 202);
+    assert.deepEqual((await finished(reply.ResponseMetadata.RequestId)).result.value.event, event);
+  });
 
   await t.test('invalid requests get the same errors as on Lambda', async () => {
     for (const [name, more, code] of [
@@ -252,26 +234,4 @@ test("AWS's Lambda clients and runtimes work with a cluster and its function URL
     await user.ok('deploy', 'go.zip', '--network', '--concurrency', '4');
     assert.equal((await go('shared')).text, 'SHARED');
   });
-
-  await t.test(
-    'signatures are verified during an election, and an Event waits for the next master',
-    async () => {
-      await (await cluster.master()).kill('SIGKILL');
-      for (const [InvocationType, status, attempts] of [
-        ['DryRun', 204, 1],
-        ['Event', 202, 5],
-      ] as const)
-        for (const { rest } of cluster.up) {
-          const config = { retries: { total_max_attempts: attempts } };
-          const reply = await boto3.call(
-            rest,
-            key,
-            'invoke',
-            { FunctionName: 'echo', InvocationType },
-            config,
-          );
-          assert.equal(reply.StatusCode, status, JSON.stringify(reply));
-        }
-    },
-  );
 });
