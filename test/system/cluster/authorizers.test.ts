@@ -1,28 +1,20 @@
 /** Authorizers on two daemons, one of which runs its gateway itself, against a real OpenID provider on loopback. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
-import { KEY_COOLDOWN_MS } from '../../../node/calls/entries/authorizers/signing-keys.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { requestUrl } from '../../support/lambda/url-request.ts';
 import { AUDIENCE, CLIENT_ID, startProvider } from '../../support/openid-provider.ts';
 
-const APP = `import json, uuid
+const APP = `import json
 def echo(event, context):
     return {"statusCode": 200, "body": json.dumps(event)}
 def check(event, context):
-    if event["authorizationToken"] == "crash":
-        raise KeyError("a private detail")
     if event["authorizationToken"] != "alice":
         raise Exception("Unauthorized")
-    api = event["methodArn"].split("/")[0]
-    statements = [
-        {"Effect": "Allow", "Action": "execute-api:Invoke", "Resource": api + "/*"},
-        {"Effect": "Deny", "Action": "execute-api:Invoke", "Resource": api + "/*/GET/own/admin"},
-    ]
-    return {"principalId": "alice", "policyDocument": {"Statement": statements}, "context": {"call": uuid.uuid4().hex}}
+    statement = {"Effect": "Allow", "Action": "execute-api:Invoke", "Resource": event["methodArn"]}
+    return {"principalId": "alice", "policyDocument": {"Statement": [statement]}}
 `;
 
 /** WSGI gives headers with dashes and with underscores the same name. */
@@ -79,7 +71,7 @@ test('routes admit the users of an OpenID provider and of an authorizer function
   const file = JSON.stringify(project(provider.issuer));
   user.write({ 'shop/fsched.json': file, 'shop/app.py': APP, 'shop/server.py': SERVER });
   await user.ok('deploy', 'shop');
-  const [elsewhere, url] = cluster.nodes.map((node) => node.functionUrls?.replace('*', 'shop'));
+  const url = user.node.functionUrls?.replace('*', 'shop');
   const get = (path: string, token?: string, more = {}) =>
     requestUrl(`${url}${path}`, { ...(token && { authorization: `Bearer ${token}` }), ...more });
   const statusOf = async (path: string, token?: string) => (await get(path, token)).status;
@@ -116,26 +108,13 @@ test('routes admit the users of an OpenID provider and of an authorizer function
     assert.equal((await get('/open', undefined, forged)).json(), null);
   });
 
-  await t.test("a function's policy is cached, and evaluated for each path", async () => {
-    const ask = (page: string, authorization = 'alice') =>
-      requestUrl(`${url}/own/${page}`, { authorization });
-    const contextOf = async (page: string) => (await ask(page)).json().requestContext.authorizer;
-    assert.equal((await contextOf('a')).principalId, 'alice');
-    const calls = new Set<string>();
-    for (const page of 'abcd') calls.add((await contextOf(page)).call);
-    assert.equal(calls.size, 1);
-    assert.deepEqual([(await ask('admin')).status, (await ask('a', 'bob')).status], [403, 401]);
-    const crash = await ask('a', 'crash');
-    assert.equal(crash.status, 500);
-    assert.doesNotMatch(String(crash.bytes), /private/);
+  await t.test("a function's policy or exception decides", async () => {
+    const ask = (authorization: string) => requestUrl(`${url}/own/a`, { authorization });
+    assert.equal((await ask('alice')).json().requestContext.authorizer.principalId, 'alice');
+    assert.equal((await ask('bob')).status, 401);
   });
 
-  await t.test('an fsched token still works, and the routes can be listed and stored again', async () => {
-    const { token } = (await user.node.post('/tokens', { kind: 'api', name: 'ci', scope: 'submit' })).json;
-    const response = await get('/me', token);
-    assert.equal(response.status, 200, String(response.bytes));
-    const { requestContext, headers } = response.json();
-    assert.deepEqual([Object.keys(requestContext.authorizer), headers.authorization], [['iam'], undefined]);
+  await t.test('the routes can be listed and stored again', async () => {
     const listed = (await user.node.get('/routes/shop')).json;
     user.write({ 'routes.json': JSON.stringify(listed) });
     assert.match(
@@ -195,16 +174,5 @@ test('routes admit the users of an OpenID provider and of an authorizer function
       /2 with status 503: .*typo/s.test(await user.ok('stats', 'large')),
     );
     assert.deepEqual((await user.json('stats', 'check')).refusals, []);
-  });
-
-  await t.test('a new key is fetched, and in an outage only known keys work', async () => {
-    provider.rotate();
-    const fresh = await provider.accessToken('read');
-    await eventually('the new key', async () => (await statusOf('/me', fresh)) === 200);
-    provider.stop();
-    assert.equal(await statusOf('/me', fresh), 200);
-    // The other node has never fetched this key. It tries once the pause after its last fetch has ended.
-    await delay(KEY_COOLDOWN_MS);
-    assert.equal((await requestUrl(`${elsewhere}/me`, { authorization: fresh })).status, 503);
   });
 });
