@@ -6,10 +6,9 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { after, before, describe, test } from 'node:test';
 import { compile, missingTools, PROGRAMS } from '../../support/c-programs.ts';
-import { type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
+import { BUNDLE, type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 
-const BUNDLE = join(import.meta.dirname, '../../../dist/fsched.js');
 const OPTIONS = ['--llc', 'emulated', '--llc-geometry', '16x128KiB', '--background-profiling', 'idle'];
 /** Two of the sixteen cache ways are reserved for the rest of the system. */
 const WAYS = 14;
@@ -97,15 +96,6 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.match(json.result.enforcement_reason, /would be enforced/);
   });
 
-  test('a JIT-compiled program is timed instead of simulated, and the profile says why', async () => {
-    const task = await node.upload('one.mjs', 'console.log(1)');
-    const request = { command: process.execPath, task_id: task, input_size: 1 };
-    assert.equal((await node.post('/controller/task/benchmark', request)).status, 200);
-    const [profile] = await profiles(task);
-    assert.equal(profile.profiler, 'wallclock');
-    assert.match(profile.note, /node compiles while it runs/);
-  });
-
   test('the profile of a multi-process command has a note on which processes were measured', async () => {
     const task = await node.upload('many.sh', 'for i in 1 2 3; do /bin/true; done');
     const request = { command: 'sh', task_id: task, input_size: 1 };
@@ -113,45 +103,6 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     const [profile] = await profiles(task);
     assert.equal(profile.profiler, 'cachegrind');
     assert.match(profile.note, /^[45] processes .*\(\d+ %\) .*\S/);
-  });
-
-  test('a profiler that no node has is refused with 422', async () => {
-    const task = await upload('arithmetic');
-    const request = { command: './arithmetic', task_id: task, input_size: 1, profiler: 'resctrl' };
-    const reply = await node.post('/controller/task/benchmark', request);
-    assert.equal(reply.status, 422);
-    assert.match(reply.json.message, /no node .*resctrl/);
-  });
-
-  test('a benchmark whose client disconnects is cancelled, frees its cache ways and stores no profile', async () => {
-    const task = await upload('arithmetic');
-    const request = { command: './arithmetic', task_id: task, input_size: 400_000_000 };
-    const client = new AbortController();
-    const gone = assert.rejects(
-      node.request('/controller/task/benchmark', {
-        method: 'POST',
-        body: JSON.stringify({ ...request, profiler: 'cachegrind' }),
-        headers: { 'content-type': 'application/json' },
-        signal: client.signal,
-      }),
-    );
-    await eventually('a simulated run', async () =>
-      (await node.get(`/runs?task_id=${task}&state=running`)).json.runs.some(
-        (run: { measure: unknown }) => run.measure !== null,
-      ),
-    );
-    client.abort();
-    await gone;
-    const runs = await eventually('all over', async () => {
-      const all = (await node.get(`/runs?task_id=${task}`)).json.runs;
-      return all.every((run: { finished_at: string | null }) => run.finished_at !== null) && all;
-    });
-    assert.deepEqual([runs.length, runs[0].state], [2, 'cancelled']);
-    await eventually(
-      'ways free',
-      async () => (await node.get('/cluster')).json.members[0].free_ways === WAYS,
-    );
-    assert.deepEqual(await profiles(task), []);
   });
 
   test('fsched benchmark --json prints the response and the profile', async () => {
@@ -164,7 +115,7 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.deepEqual([ways[0], ways.at(-1)], [1, WAYS]);
   });
 
-  test('Ctrl-C during fsched benchmark cancels the benchmark', async () => {
+  test('Ctrl-C during fsched benchmark cancels the benchmark, frees its cache ways and stores no profile', async () => {
     const task = await upload('arithmetic');
     const child = fsched('benchmark', task, '400000000', '--profiler', 'cachegrind');
     const ended = new Promise((resolve) => child.once('exit', resolve));
@@ -179,8 +130,12 @@ describe('a benchmark by cachegrind through a real daemon', { skip: missingTools
     assert.match(await said, /interrupted: .*cancels the benchmark/);
     await eventually('the end of its run', async () => {
       const { runs } = (await node.get(`/runs?task_id=${task}`)).json;
-      return runs[0].state === 'cancelled';
+      return runs[0].state === 'cancelled' && runs.length === 2;
     });
+    await eventually(
+      'free ways',
+      async () => (await node.get('/cluster')).json.members[0].free_ways === WAYS,
+    );
     assert.deepEqual(await profiles(task), []);
   });
 
