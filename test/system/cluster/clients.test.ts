@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
+import type { DaemonProcess } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { sharedCluster } from '../../support/shared-cluster.ts';
 
@@ -126,7 +126,7 @@ class OriginalClient {
 }
 
 test('a client of the original API gets the original responses', async () => {
-  await using cluster = await TestCluster.of(1);
+  const cluster = await oneNode();
   const worker = await cluster.add(['--token-file', cluster.tokenFile]);
   const client = new OriginalClient(cluster.first);
   assert.equal(await client.registerWorker(worker.meshTarget), 'worker node successfully added');

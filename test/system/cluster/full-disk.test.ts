@@ -159,9 +159,9 @@ test('a node whose disk was filled by another program reports it, refuses work, 
   assert.equal((await uploadStatus(node, 1000)).status, 200);
 });
 
-test("a node with no ballast file starts on a disk that a crashed run filled, and deletes that run's files", {
+test('a node starts without a ballast file on a disk that a crashed run filled, with its standard error full too', {
   skip: NO_SMALL_DISK,
-}, async () => {
+}, async (t) => {
   using disk = new SmallDisk(128 * MIB);
   await using cluster = await TestCluster.create();
   const node = await cluster.add(flagsOf(disk), disk.path);
@@ -171,21 +171,10 @@ test("a node with no ballast file starts on a disk that a crashed run filled, an
   const left = join(node.dataDir, 'work', 'gone-1');
   await mkdir(left, { recursive: true });
   await fill(join(left, 'hog'));
-  await node.start();
-  assert.equal((await health(node)).status, 'ok');
-  assert.ok(!existsSync(left));
-});
-
-test('a node whose standard error is on a full disk starts, serves and stops', async () => {
-  await using cluster = await TestCluster.create();
-  const node = await cluster.add();
-  await node.kill('SIGTERM');
   const full = openSync('/dev/full', 'w');
-  try {
-    await node.start([], full);
-    assert.equal((await health(node)).status, 'ok');
-    assert.equal(await node.kill('SIGTERM'), 0);
-  } finally {
-    closeSync(full);
-  }
+  t.after(() => closeSync(full));
+  await node.start([], full);
+  assert.equal((await health(node)).status, 'ok');
+  assert.ok(!existsSync(left), "the run's files are deleted");
+  assert.equal(await node.kill('SIGTERM'), 0);
 });

@@ -1,10 +1,12 @@
 /** The request that a detected server gets before it goes live, on a real daemon. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { getPath } from '../../support/get-path.ts';
+import { sharedCluster } from '../../support/shared-cluster.ts';
+
+const oneNode = sharedCluster(1, ['--function-urls', '127.0.0.1:0']);
 
 const SERVER = `require('node:http').createServer((request, response) => {
   const fails = request.url === '/' && process.env.DATABASE === undefined;
@@ -13,7 +15,7 @@ const SERVER = `require('node:http').createServer((request, response) => {
 }).listen(process.env.PORT, '127.0.0.1');`;
 
 test('a detected server', async (t) => {
-  await using cluster = await TestCluster.of(1, ['--function-urls', '127.0.0.1:0']);
+  const cluster = await oneNode();
   using user = new FunctionUser(cluster.first);
   user.write({ 'shop/package.json': '{"scripts": {"start": "node main.js"}}', 'shop/main.js': SERVER });
   const volume = process.getuid?.() === 0 ? ['--volume', 'data:data:32M'] : [];
@@ -60,7 +62,7 @@ test('a detected server', async (t) => {
 });
 
 test('a server whose front page lacks a script says so last', async () => {
-  await using cluster = await TestCluster.of(1, ['--function-urls', '127.0.0.1:0']);
+  const cluster = await oneNode();
   using user = new FunctionUser(cluster.first);
   const server = `require('node:http').createServer(({ url }, response) => {
     if (url === '/') return response.writeHead(302, { location: '/login' }).end();
@@ -69,13 +71,13 @@ test('a server whose front page lacks a script says so last', async () => {
     response.end('<link rel=stylesheet href=app.css><script src=app.js></script>');
   }).listen(process.env.PORT, '127.0.0.1');`;
   user.write({ 'shop/package.json': '{"scripts": {"start": "node main.js"}}', 'shop/main.js': server });
-  const { exitCode, stderr } = await user.run('deploy', 'shop', '--url', 'public');
+  const { exitCode, stderr } = await user.run('deploy', 'shop', '--name', 'bare', '--url', 'public');
   assert.equal(exitCode, 0, stderr);
-  assert.match(stderr, /warning: shop is live, but .* lacks 1 of its 2 .*\n.*\/app\.js \(404\)\n$/);
+  assert.match(stderr, /warning: bare is live, but .* lacks 1 of its 2 .*\n.*\/app\.js \(404\)\n$/);
 });
 
 test('a site with scripts that look like handlers is a site, and stays one', async () => {
-  await using cluster = await TestCluster.of(1, ['--function-urls', '127.0.0.1:0']);
+  const cluster = await oneNode();
   using user = new FunctionUser(cluster.first);
   user.write({ 'www/index.html': 'home', 'www/js/library.min.js': 'module.exports=make(window.document)' });
   const { stdout } = await user.run('deploy', 'www', '--dry-run');
