@@ -57,11 +57,11 @@ export interface InvocationsDependencies
   readonly handOver: (taskId: string, call: Call) => Promise<CallResult>;
   /** The number of CPUs on which this node runs handlers. */
   readonly cpus: number;
-  /** The stored logs and statistics of calls. Absent in simulations, which keep no logs. */
+  /** The stored logs and statistics of calls. Absent in unit tests. */
   readonly history?: CallHistory;
   /** Called for each version whose processes have worked in a period. */
   readonly onUse?: (taskId: string) => void;
-  /** Absent in simulations. */
+  /** Absent in unit tests. */
   readonly usage?: NodeActivityDependencies['usage'] & { takeCharges(): CallUsage[] };
   readonly tracing?: Tracing | undefined;
   readonly clock: Clock;

@@ -19,7 +19,7 @@ import { mainVariant } from './image-keeper.ts';
 import { explainProbe } from './probe-report.ts';
 
 export interface ProbeStepDependencies extends VerificationDependencies {
-  /** Absent in simulations, which have no web servers. */
+  /** Absent in unit tests. */
   readonly probe?: (task: Task, signal: AbortSignal) => Promise<Probe>;
   /** The versions that have passed neither the check of their deploy nor any call. */
   readonly unanswered?: Pick<UnansweredVersions, 'has' | 'record'>;

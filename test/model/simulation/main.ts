@@ -4,9 +4,10 @@
  *     npm run simulate -- --seeds N [--from S]   runs N seeds, and exits with 1 at the first failure
  *     npm run simulate -- --seed S               runs one seed and prints its trace
  *     --hostile KIND                             adds a hostile member of a kind that hostile.ts lists
- *     --nodes                                    simulates whole nodes and clients, about ten times slower
+ *     --nodes                                    plays the storms of ../cluster/storms/, a few seconds for each seed
  */
-import { parseArgs } from 'node:util';
+import { inspect, parseArgs } from 'node:util';
+import { Violation } from './checker.ts';
 import { HOSTILITIES } from './hostile.ts';
 import { type SimulationResult, simulate } from './simulation.ts';
 
@@ -81,37 +82,29 @@ function runMany(from: number, count: number): boolean {
 
 /** Runs the simulations of whole nodes. */
 async function runStorms(from: number, count: number, trace?: (line: string) => void): Promise<boolean> {
-  const { lostQuorum, sickNodes, storm, stormWithEvents, stormWithInstances } = await import(
-    './cluster/storm.ts'
-  );
-  let accepted = 0;
-  let raced = 0;
-  let overtaken = 0;
-  let invoked = 0;
-  let moves = 0;
-  for (let seed = from; seed < from + count; seed++) {
-    try {
-      const special = { 5: lostQuorum, 7: sickNodes, 9: stormWithEvents }[seed % 10];
-      const result = await (special ?? (seed % 2 === 0 ? stormWithInstances : storm))(seed, trace);
-      invoked += result.invoked;
-      moves += result.moves;
-      accepted += result.accepted;
-      raced += result.raced;
-      overtaken += result.overtaken;
-      trace?.(`seed ${seed}: held (${JSON.stringify(result)})`);
-    } catch (error) {
-      console.error(`seed ${seed}: FAILED: ${error instanceof Error ? error.message : error}`);
-      console.error(`repeat it with: npm run simulate -- --nodes --seed ${seed}`);
-      return false;
-    }
+  const { play, scenarioOf } = await import('../cluster/storms/scenarios.ts');
+  const sums = { accepted: 0, raced: 0, overtaken: 0, invoked: 0, moves: 0 };
+  let seed = from;
+  const fail = (error: unknown): never => {
+    console.error(`seed ${seed}: FAILED: ${error instanceof Violation ? error.message : inspect(error)}`);
+    console.error(`repeat it with: npm run simulate -- --nodes --seed ${seed}`);
+    process.exit(1);
+  };
+  // What a node throws outside a timer ends a real daemon too.
+  process.on('uncaughtException', fail);
+  for (; seed < from + count; seed++) {
+    const result = await play(scenarioOf(seed), seed, trace).catch(fail);
+    for (const key of Object.keys(sums) as (keyof typeof sums)[]) sums[key] += result[key];
+    trace?.(`seed ${seed}: ${scenarioOf(seed)} held (${JSON.stringify(result)})`);
   }
+  const { accepted, raced, overtaken, invoked, moves } = sums;
   console.log(
     `${count} seeds from ${from} held: ${accepted} runs accepted (${raced} raced, ${overtaken} overtaken), and each ended well, once; ${invoked} direct calls returned, and budgets moved ${moves} times`,
   );
   return true;
 }
 
-function play(): boolean | Promise<boolean> {
+function run(): boolean | Promise<boolean> {
   if (values.nodes) {
     if (values.seed !== undefined) return runStorms(number('seed', values.seed), 1, console.log);
     return runStorms(number('from', values.from), number('seeds', values.seeds));
@@ -121,4 +114,4 @@ function play(): boolean | Promise<boolean> {
 }
 
 // Exit explicitly, because the simulated nodes may have left pending work.
-process.exit((await play()) ? 0 : 1);
+process.exit((await run()) ? 0 : 1);

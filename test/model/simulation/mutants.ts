@@ -338,6 +338,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'node/master/runs/reconciler.ts',
     find: '!predatesBoot(run))\n        await this.#deps.dispatcher.send(run);',
     replace: '!predatesBoot(run))\n        continue;',
+    from: 121,
   },
   {
     name: 'the deletion of a version drops its accepted events',
@@ -345,7 +346,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'node/master/functions/delete-task.ts',
     find: ', forDeletion: true',
     replace: '',
-    from: 29,
+    from: 9,
   },
   {
     name: 'accepted events lose their destination with their alias or version',
@@ -353,6 +354,6 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'node/cluster/state/event-settings.ts',
     find: 'functions.taskNamed(outlet.functionName, outlet.tenant)',
     replace: 'undefined',
-    from: 29,
+    from: 9,
   },
 ];
