@@ -12,6 +12,7 @@ import type { NodeCandidate } from './candidates.ts';
 import type { FunctionBudget, FunctionScalerDependencies } from './function-budget.ts';
 
 export const MOVE_BEGINS = 'a replacement is loaded before a function leaves a node';
+export const NODE_AVOIDED = 'a function avoids a node that its entry nodes cannot reach';
 const UNREACHABLE = NODE_UNREACHABLE.message;
 /** A move ends after this time even without a report from its destination, which may have been lost. */
 export const MOVE_WAIT_MS = 60_000;
@@ -59,6 +60,7 @@ export class FunctionEjector {
     // The instances there may still run, which a strict limit does not allow beside their replacements.
     if (budget.policy.isLimited || budget.places([]).every(({ node }) => unreachable.includes(node))) return;
     for (const node of unreachable) {
+      this.#deps.logger.debug({ function: budget.task.name, peer: node }, NODE_AVOIDED);
       budget.avoid(node, UNREACHABLE);
       this.#leave(node, UNREACHABLE);
     }

@@ -2,7 +2,7 @@
 import { sumProcesses } from '../../../../node/calls/host/budget.ts';
 import { OUTAGE_MS } from '../../../../node/calls/routing/lease.ts';
 import { HANDOVER } from '../../../../node/calls/routing/usable-blocks.ts';
-import { MOVE_BEGINS } from '../../../../node/master/budgets/function-ejector.ts';
+import { MOVE_BEGINS, NODE_AVOIDED } from '../../../../node/master/budgets/function-ejector.ts';
 import { BUDGET_MOVES } from '../../../../node/master/budgets/function-spreader.ts';
 import { NODE_EJECTED } from '../../../../node/master/scheduler/ejections.ts';
 import { type BudgetBlock, fenceOf } from '../../../../protocols/schema/budget.ts';
@@ -18,7 +18,7 @@ const LONGEST_HANDOVER_MS = HANDOVER.longestMs + 5_000;
 export class Budgets {
   /** How often a function's budget moved to a less busy node. */
   moves = 0;
-  /** The functions and nodes, as `NAME NODE`, for which a master has ever ejected the node. */
+  /** The functions and nodes, as `NAME NODE`, for which a master has ever ejected or avoided the node. */
   readonly #ejections = new Set<string>();
   /** By the id of a block, the node whose blocks it is to replace. */
   readonly #replacements = new Map<unknown, unknown>();
@@ -30,7 +30,7 @@ export class Budgets {
     stage.world.onLog = ({ message, fields }) => {
       if (message === BUDGET_MOVES) this.moves += 1;
       if (message === MOVE_BEGINS) this.#replacements.set(fields.block, fields.peer);
-      if (message === MOVE_BEGINS || message === NODE_EJECTED)
+      if ([MOVE_BEGINS, NODE_AVOIDED, NODE_EJECTED].includes(message))
         this.#ejections.add(`${fields.function} ${fields.peer}`);
     };
     stage.every(100, () => {
@@ -61,7 +61,7 @@ export class Budgets {
     const where = `${name} on ${node.name}`;
     const isOwn = ({ spec }: BudgetBlock): boolean => spec.taskId === taskId;
     const records = stateStore.blocks.ofTask(taskId);
-    // Draining blocks count too, except on an ejected node, whose replacements do not wait for it.
+    // Draining blocks count too, except on an ejected or unreachable node, whose replacements do not wait for it.
     const staying = records.filter(
       ({ state, assignment }) => state !== 'draining' || !this.#ejections.has(`${name} ${assignment.node}`),
     );
