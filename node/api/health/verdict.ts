@@ -25,7 +25,8 @@ export interface HealthSources {
   };
   /** The finished runs, newest first. */
   readonly runs: readonly Pick<Run, 'state'>[];
-  readonly workers: readonly WorkerGroup[];
+  /** `reason` says what keeps a type from its scale. */
+  readonly workers: readonly (WorkerGroup & { readonly reason?: string | null })[];
   /** Why aliases of the function get no calls. */
   readonly aliases?: readonly string[];
   /** Why calls from or to other tenants are refused. */
@@ -64,7 +65,7 @@ export function alarmOf({ stats, events, runs: [lastRun], workers }: HealthSourc
   const isRaised =
     stats?.unanswered !== undefined ||
     (areMostlyFailing && failures >= REPEATED_FAILURES) ||
-    workers.some(({ failing }) => failing > 0) ||
+    workers.some(({ failing, reason }) => failing > 0 || reason != null) ||
     (events.total > 0 && lastRun !== undefined && isBad(lastRun.state));
   if (isRaised) return 'raised';
   const hasWorked = calls > 0 || lastRun?.state === 'succeeded' || workers.some(({ running }) => running > 0);

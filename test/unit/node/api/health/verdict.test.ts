@@ -98,6 +98,7 @@ test('the alarm needs repeated failures, and ends only with a sign that the func
   assert.equal(alarm(called(0, 0, { unanswered: 'status 500' })), 'raised');
   assert.equal(alarm({ workers: workers(1) }), 'raised');
   assert.equal(alarm({ workers: workers(0) }), 'clear');
+  assert.equal(alarm({ workers: workers(0).map((each) => ({ ...each, reason: 'a quota' })) }), 'raised');
   assert.equal(alarm({ events, runs: [{ state: 'failed' }] }), 'raised');
   assert.equal(alarm({ runs: [{ state: 'failed' }] }), 'unknown');
   assert.equal(alarm({ events, runs: [{ state: 'succeeded' }] }), 'clear');
