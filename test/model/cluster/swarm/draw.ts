@@ -44,9 +44,9 @@ export class Draw {
 
   name = (longest = 63): string => this.of('a', 'a', 'b', this.#own, 'n'.repeat(longest));
 
-  /** Mostly picks one of `found`. */
+  /** Mostly picks one of `found`, and prefers the newest. */
   among = (found: readonly string[], otherwise: string): string =>
-    found.length > 0 && this.random.chance(0.9) ? this.random.pick(found) : otherwise;
+    found.length > 0 && this.random.chance(0.9) ? this.random.pick(found.slice(this.of(0, -1))) : otherwise;
 
   /** Mostly picks a value at `path` from the tenant's rows of this type. */
   existing = (type: Row['type'], path: string, otherwise = this.name()): string =>

@@ -67,7 +67,7 @@ const featureOf = (route: string): string => {
 };
 const WRITES = DRAWN.filter((route) => !route.startsWith('GET'));
 const READS = DRAWN.filter((route) => route.startsWith('GET'));
-const FEATURES = [...new Set([...WRITES.map(featureOf), ...Object.keys(ACTIONS), 'servers'])];
+const FEATURES = [...new Set([...WRITES.map(featureOf), ...Object.keys(ACTIONS), 'servers', 'races'])];
 
 export function planOf(seed: number): Plan {
   const random = prng(seed);
@@ -77,7 +77,13 @@ export function planOf(seed: number): Plan {
   // Creations outweigh deletions, so that there is something to combine.
   const menus = [...features].flatMap((feature) => {
     const routes = WRITES.filter((route) => featureOf(route) === feature);
-    const menu = [...routes, ...routes.filter((route) => !route.startsWith('DELETE'))];
+    const creations = routes.filter((route) => !route.startsWith('DELETE'));
+    const menu = [
+      ...routes,
+      ...creations,
+      ...creations,
+      ...READS.filter((route) => featureOf(route) === feature),
+    ];
     const actions = Object.keys(ACTIONS[feature] ?? {});
     return [menu, actions].filter(({ length }) => length > 0);
   });
@@ -149,7 +155,13 @@ async function playSteps(
     };
     const settings = () => Object.assign({}, ...features.map((feature) => draw.settings()[feature]));
     if (action) await action(session, draw, backups);
-    else await session.send(actorOf(name, draw), await drawRequest(name, draw, { code, settings }));
+    else {
+      const sent = session.send(actorOf(name, draw), await drawRequest(name, draw, { code, settings }));
+      // The checks of backups need to know the order of their settings.
+      const overlaps = features.includes('races') && name !== 'PUT /backups/plan' && draw.random.chance(0.4);
+      if (overlaps) session.overlap(sent);
+      await (overlaps ? session.cluster.time.pass(draw.of(1, 10, 40)) : sent);
+    }
     session.checkNodes();
     backups.observe();
   }

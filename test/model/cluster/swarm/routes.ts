@@ -210,7 +210,7 @@ const parameters = (d: Draw): Readonly<Record<string, () => string>> => ({
   'runs name': () => 'out.txt',
   'runs attempt': () => '1',
   'failed-events run_id': () => d.id('run', 'run.spec.id'),
-  'arrays array_id': () => d.id('array', 'header.id'),
+  'arrays array_id': () => d.id('array', 'header.spec.id'),
   'files sha256': () => d.existing('file', 'file.sha256', '0'.repeat(64)),
   'schedules name': () => d.existing('schedule', 'state.schedule.name'),
   'webhooks name': () => d.existing('webhook', 'state.webhook.name').replace('monitor', 'a'),

@@ -5,6 +5,7 @@ import { decodeRows, type Row } from '../../../../node/cluster/state/snapshot.ts
 import { isWithin } from '../../../../protocols/schema/tenant.ts';
 import type { Scope } from '../../../../protocols/schema/token.ts';
 import { SCOPE_OF } from '../../../unit/node/api/rest/routes.ts';
+import { Violation } from '../../simulation/checker.ts';
 import type { Prng } from '../../simulation/prng.ts';
 import type { Reply } from '../caller.ts';
 import type { SimulatedCluster } from '../cluster.ts';
@@ -41,6 +42,8 @@ export class Session {
   cluster: SimulatedCluster;
   /** Whether an injected fault lasts, or a request may still take effect. Changes are then not attributed. */
   isUnsettled = false;
+  /** The requests that were left to race since the cluster last settled. */
+  readonly overlapping: Promise<unknown>[] = [];
   hasGoneBack = false;
   resticFault: { readonly command: string; readonly text: string } | null = null;
   onExchange: (exchange: Exchange) => void = () => {};
@@ -49,6 +52,7 @@ export class Session {
   /** How often each tenant was deleted. */
   readonly #generations = new Map<string, number>();
   #seen: { readonly at: string; readonly rows: readonly Row[]; readonly settings: Settings } | null = null;
+  #tenant = '';
   #error: LogLine | null = null;
   #openApi: Reply['json'];
 
@@ -74,9 +78,10 @@ export class Session {
 
   drawFor(random: Prng): Draw {
     const { rows } = this.state;
-    const tenant = random.pick([
-      ...new Set(['default', ...rowsOf(rows, 'tenant').map((row) => row.tenant.name)]),
-    ]);
+    const tenants = [...new Set(['default', ...rowsOf(rows, 'tenant').map((row) => row.tenant.name)])];
+    // Most steps act for the previous step's tenant, whose objects they then meet.
+    if (!tenants.includes(this.#tenant) || random.chance(0.25)) this.#tenant = random.pick(tenants);
+    const tenant = this.#tenant;
     return new Draw(random, tenant, this.markOf(tenant), rows);
   }
 
@@ -94,10 +99,17 @@ export class Session {
 
   checkNodes(): void {
     const [failure] = this.cluster.world.failures;
+    if (failure instanceof Violation) throw failure;
     expect(failure === undefined, 'no node throws', String(Object(failure).stack ?? failure));
     const { node, message, fields } = this.#error ?? {};
     const cause = Object(fields?.err ?? fields?.error).stack ?? JSON.stringify(fields);
     expect(this.#error === null, 'no node throws', `${node}: ${message}: ${cause}`);
+  }
+
+  /** Lets the following steps, and their faults, race with `request`. */
+  overlap(request: Promise<unknown>): void {
+    this.isUnsettled = true;
+    this.overlapping.push(request.catch((error) => this.cluster.world.fail(error)));
   }
 
   /** Sends a request for `route` as an operator, with the path's parameters in their order. */
@@ -133,11 +145,11 @@ export class Session {
     expect(isAllowed || !isDone, 'a request stays within its scope', what);
     if (!this.isUnsettled) this.#checkChanges(actor, before, isDone && method !== 'GET', what);
     const name = decodeURIComponent(path.split('/')[2] ?? '');
-    if (isDone && route === 'DELETE /functions/{name}')
+    if (isDone && route === 'DELETE /functions/{name}' && this.overlapping.length === 0)
       checkFunctionIsGone(this.state.rows, actor.actsFor, name);
     if (isDone && route === 'DELETE /tenants/{name}' && name !== 'default') {
       this.#generations.set(name, (this.#generations.get(name) ?? 0) + 1);
-      checkTenantIsGone(this.state.rows, name);
+      if (this.overlapping.length === 0) checkTenantIsGone(this.state.rows, name);
     }
     this.onExchange({ request, reply });
     return reply;

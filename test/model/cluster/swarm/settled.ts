@@ -34,11 +34,15 @@ export async function settle(session: Session): Promise<void> {
   }
   session.resticFault = null;
   await recovers(session, 'a master', () => cluster.up.some(({ parts }) => parts.master()));
+  await Promise.all(session.overlapping.splice(0));
   if (session.isUnsettled) await cluster.time.pass(SETTLE_MS);
   const members = rowsOf(session.state.rows, 'member').map(({ member }) => member.id);
   for (const node of cluster.nodes.filter(({ id }) => !members.includes(id)))
     cluster.nodes.splice(cluster.nodes.indexOf(node), 1)[0]?.crash();
   const isStaging = () => rowsOf(session.state.rows, 'task').some(({ task }) => task.staged);
+  // A release command waits for a node that takes runs.
+  for (const { id } of isStaging() ? rowsOf(session.state.rows, 'drained') : [])
+    await session.operate('default', 'POST /cluster/workers/{id}/drain', [id], { drained: false });
   await recovers(session, 'the end of all deploys', () => !isStaging());
   await recovers(
     session,
