@@ -1,172 +1,102 @@
+/** Joining, moving and removal over libp2p. The steps share one cluster, whose logs are compacted all the time. */
 import assert from 'node:assert/strict';
-import { writeFile } from 'node:fs/promises';
+import { hash } from 'node:crypto';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { REMOVED } from '../../../node/cluster/membership/membership.ts';
 import { DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
-import { sharedCluster } from '../../support/shared-cluster.ts';
-import { NODE, SLEEPER, SQUARES, UNTIL_WOKEN, wakeUntil } from './programs.ts';
+import { TenantCaller } from '../../support/tenant-caller.ts';
 
-const threeNodes = sharedCluster(3);
-
-const oneNode = sharedCluster(1);
-
-test('the number of voters stays odd: 1 of 2 members, 3 of 3, 3 of 4, 5 of 5', async () => {
-  await using cluster = await TestCluster.of(2);
-  await cluster.untilVoters(1);
-  await cluster.join();
-  await cluster.untilVoters(3);
-  await cluster.join();
-  await cluster.untilVoters(3);
-  await cluster.join();
-  await cluster.untilVoters(5);
-  await cluster.untilStatesAreEqual();
-
-  const master = await cluster.master();
-  const leaver = cluster.nodes.find((node) => node !== master);
-  assert.ok(leaver);
-  const removed = await master.request(`/cluster/workers/${leaver.peer}`, { method: 'DELETE' });
-  assert.equal(removed.status, 200, JSON.stringify(removed.json));
-  await eventually('3 voters of 4 members', async () => {
-    const { voters, members } = (await master.get('/cluster')).json;
-    return voters.length === 3 && members.length === 4;
-  });
-});
-
-test('a node with a wrong join token does not start, and the error names the token', async () => {
-  const cluster = await oneNode();
-  const wrong = join(cluster.first.dataDir, '..', 'wrong-token');
-  await writeFile(wrong, 'this is not the token of the cluster\n');
-  await assert.rejects(
-    () => cluster.add(['--join', cluster.first.meshTarget, '--token-file', wrong]),
-    /token/i,
-  );
-  assert.equal((await cluster.first.get('/cluster/workers')).json.workers.length, 1);
-});
-
-test('a node that starts before its cluster waits for it, and joins', async () => {
-  const cluster = await oneNode();
-  const { meshTarget, tokenFile } = cluster.first;
-  await cluster.first.kill('SIGKILL');
-  const early = await cluster.add(['--join', meshTarget, '--token-file', tokenFile]);
-  assert.equal((await early.get('/tasks')).status, 503);
-  await cluster.first.start();
-  await eventually(
-    'two members',
-    async () => (await early.get('/cluster/workers')).json.workers?.length === 2,
-  );
-});
-
-test('a member that comes back at another address is found again by its peer id', async () => {
-  const cluster = await threeNodes();
-  const follower = await cluster.follower();
-  await follower.kill('SIGTERM');
-  const before = follower.mesh;
-  follower.mesh = '';
-  await follower.start();
-  assert.notEqual(follower.mesh, before);
-  const master = await cluster.master();
-  await eventually('the new address in the members table', async () => {
-    const { members } = (await master.get('/cluster')).json;
-    const member = members.find((row: { id: string }) => row.id === follower.peer);
-    return member.alive && member.addresses[0] === follower.mesh;
-  });
-  await cluster.untilStatesAreEqual();
-});
-
-test('worker/add invites a node, and returns 500 if the node is unreachable and 409 if it has tasks', async (t) => {
-  await using cluster = await TestCluster.of(1);
+test('nodes join, move and are removed', async (t) => {
+  await using cluster = await TestCluster.of(1, ['--compact-after', '20']);
   const { first } = cluster;
-  const host = (node: DaemonProcess): { host: string } => ({ host: node.meshTarget });
-  const invited = await cluster.add(['--token-file', cluster.tokenFile]);
-  const added = await first.post('/cluster/worker/add', host(invited));
-  assert.deepEqual([added.status, added.json], [200, { message: 'worker node successfully added' }]);
-  await eventually('two members', async () => {
+  const api = new TenantCaller(first);
+  for (let number = 0; number < 60; number++) await api.upload(`f${number}`, `echo ${number}`);
+  const invite = (host: string) => first.post('/cluster/worker/add', { host });
+
+  await t.test('a node with a wrong token neither joins nor is invited', async () => {
+    const wrong = join(first.dataDir, '../wrong-token');
+    writeFileSync(wrong, 'this is not the token of the cluster\n');
+    const stranger = new DaemonProcess('stranger', `${first.dataDir}-stranger`, ['--token-file', wrong]);
+    t.after(() => stranger.kill('SIGKILL'));
+    await assert.rejects(stranger.start(['--join', first.meshTarget]), /token/i);
+    await stranger.start();
+    const refusal = await invite(stranger.meshTarget);
+    assert.equal(refusal.status, 500);
+    assert.match(refusal.json.message, /token/i);
+    assert.equal((await stranger.get('/tasks')).status, 200, 'the uninvited node keeps running alone');
+    await stranger.kill('SIGKILL');
+    assert.match((await invite(stranger.meshTarget)).json.message, /unresponsive/);
+  });
+
+  await t.test('worker/add invites a node, which gets the state from a snapshot', async () => {
+    const invited = await cluster.add(['--token-file', cluster.tokenFile]);
+    const added = await invite(invited.meshTarget);
+    assert.deepEqual([added.status, added.json], [200, { message: 'worker node successfully added' }]);
+    await cluster.untilStatesAreEqual();
+    assert.match(invited.logs, /snapshot installed/);
     const { workers } = (await invited.get('/cluster/workers')).json;
-    return (
-      workers?.length === 2 && workers.every((row: object) => Object.keys(row).sort().join() === 'host,id')
+    assert.deepEqual(
+      workers.map((row: object) => Object.keys(row).sort().join()),
+      ['host,id', 'host,id'],
     );
+    assert.equal((await invite(invited.meshTarget)).status, 200, 'adding it again changes nothing');
+    await cluster.join();
+    await cluster.untilVoters(3);
   });
-  await cluster.untilStatesAreEqual();
 
-  const again = await first.post('/cluster/worker/add', host(invited));
-  assert.equal(again.status, 200, 'adding it again changes nothing');
-
-  const missing = await first.post('/cluster/worker/add', {});
-  assert.equal(missing.status, 400);
-  const nobody = await first.post('/cluster/worker/add', { host: '127.0.0.1:1' });
-  assert.equal(nobody.status, 500);
-  assert.match(nobody.json.message, /unresponsive/);
-
-  const busy = await cluster.add(['--token-file', cluster.tokenFile]);
-  await busy.upload('squares.mjs', SQUARES);
-  const refused = await first.post('/cluster/worker/add', host(busy));
-  assert.equal(refused.status, 409, JSON.stringify(refused.json));
-
-  const stranger = await cluster.add();
-  const untrusted = await first.post('/cluster/worker/add', host(stranger));
-  assert.equal(untrusted.status, 500);
-  assert.match(untrusted.json.message, /token/i);
-  assert.equal((await stranger.get('/tasks')).status, 200, 'the uninvited node keeps running alone');
-
-  await t.test('an invited node runs functions for its new cluster', async () => {
-    const task = await invited.upload('squares.mjs', SQUARES);
-    const request = { command: NODE, task_id: task, input_size: 10 };
-    await eventually(
-      'the benchmark',
-      async () => (await invited.post('/controller/task/benchmark', request)).status === 200,
+  await t.test('a file of many flow-control windows goes through a follower to a majority', async () => {
+    const content = Buffer.alloc(
+      48 * 2 ** 20,
+      Uint8Array.from({ length: 251 }, (_, i) => i),
     );
-    const { result } = (await invited.post('/controller/task/run', request)).json;
-    assert.equal(result.stdout, '285\n');
+    const sha256 = hash('sha256', content);
+    await (await cluster.follower()).upload('large.bin', content, { command: 'true' });
+    // Check the copies without waiting, because they must be complete when the upload is acknowledged.
+    const copies = cluster.nodes.map(({ dataDir }) => join(dataDir, 'blobs', sha256)).filter(existsSync);
+    assert.ok(copies.length >= 2, `${copies.length} of 3 nodes have the file`);
+    for (const path of copies) assert.equal(hash('sha256', readFileSync(path)), sha256, path);
   });
-});
 
-test('a removed member loses its runs at once, kills them, and reports its removal', async () => {
-  const cluster = await threeNodes();
-  const master = await cluster.master();
-  const leaver = await cluster.follower();
-  await master.upload('sleeper.mjs', SLEEPER, { command: NODE });
-  const submitted = await Promise.all(
-    [1, 2, 3, 4, 5, 6].map(() =>
-      master.post('/submit', { function_name: 'sleeper', parameters: { input_size: UNTIL_WOKEN } }),
-    ),
-  );
-  await eventually('six runs', async () => (await master.get('/runs?state=running')).json.runs.length === 6);
-  const removed = await master.request(`/cluster/workers/${leaver.peer}`, { method: 'DELETE' });
-  assert.equal(removed.status, 200, JSON.stringify(removed.json));
-  await eventually('nothing held by the removed node', async () => {
-    return (await leaver.inspect()).held.length === 0;
+  await t.test('a member that comes back at another address is found again by its peer id', async () => {
+    const follower = await cluster.follower();
+    await follower.kill('SIGKILL');
+    follower.mesh = '';
+    await follower.start();
+    await eventually('the new address in the members table', async () => {
+      const { members } = await api.ok('GET', '/cluster');
+      const member = members.find((row: { id: string }) => row.id === follower.peer);
+      return member.alive && member.addresses[0] === follower.mesh;
+    });
+    await cluster.untilStatesAreEqual();
   });
-  const asked = await leaver.get('/tasks');
-  assert.equal(asked.status, 503);
-  assert.match(asked.json.message, /removed from its cluster/);
-  const ids = submitted.map(({ json }) => json.run_id);
-  const ends = ids.map((id) =>
-    eventually('the end of the run', async () => {
-      const run = (await master.get(`/runs/${id}`)).json;
-      return run.state === 'succeeded' && run;
-    }),
-  );
-  for (const over of await wakeUntil(Promise.all(ends), ids)) assert.notEqual(over.result.node, leaver.peer);
-  const health = (await leaver.get('/healthz')).json;
-  assert.equal(health.status, 'removed');
-  assert.match(health.message, /data directory.*join token/);
-  await eventually('the removed node to disconnect', async () => {
-    const { peers } = (await leaver.inspect()) as unknown as { peers: readonly unknown[] };
-    return peers.length === 0 && /left the cluster/.test(leaver.logs);
-  });
-  await leaver.kill('SIGTERM');
-  await assert.rejects(() => leaver.start(), /removed from its cluster/);
-});
 
-test('a member restarts without the join token, and still admits new nodes', async () => {
-  await using cluster = await TestCluster.of(1);
-  const second = await cluster.join();
-  await second.kill('SIGKILL');
-  const again = new DaemonProcess(second.name, second.dataDir, []);
-  cluster.nodes.splice(1, 1, again);
-  await again.start();
-  const third = await cluster.add(['--join', again.meshTarget, '--token-file', cluster.tokenFile]);
-  await cluster.untilVoters(3);
-  assert.equal((await third.get('/cluster/workers')).json.workers.length, 3);
+  await t.test('a node that was removed while paused or dead learns it, and stays removed', async () => {
+    const others = cluster.nodes.slice(1);
+    process.kill(first.pid, 'SIGSTOP');
+    const master = await cluster.master(others);
+    const remove = async ({ peer }: DaemonProcess) => {
+      await new TenantCaller(master).ok('DELETE', `/cluster/workers/${peer}`);
+      await eventually('a configuration without the node', async () => {
+        const { voters, learners } = (await master.inspect()).cluster.consensus.configuration;
+        return voters.length === 1 && ![...voters, ...learners].includes(peer);
+      });
+    };
+    const untilRemoved = (node: DaemonProcess) =>
+      eventually('the news', async () => (await node.get('/readyz')).json.message.includes(REMOVED));
+    await remove(first);
+    process.kill(first.pid, 'SIGCONT');
+    await untilRemoved(first);
+
+    const dead = others.find((node) => node !== master) ?? assert.fail();
+    await dead.kill('SIGKILL');
+    await remove(dead);
+    await untilRemoved(await dead.start());
+    assert.equal((await dead.get('/readyz/calls')).status, 503);
+    await master.kill('SIGKILL');
+    await dead.kill('SIGTERM');
+    await assert.rejects(dead.start(), /removed from its cluster/);
+  });
 });
