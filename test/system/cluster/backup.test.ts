@@ -1,70 +1,90 @@
-/** Restores the backup of a busy cluster as a second cluster, while the first keeps running. */
+/** A backup file of a busy cluster is restored as a second cluster, while the first keeps running. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
-import { copyFile, writeFile } from 'node:fs/promises';
+import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { promisify } from 'node:util';
-import { BUNDLE, type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
+import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
-import { NODE, SLEEPER, UNTIL_WOKEN } from './programs.ts';
+import { FunctionUser } from '../../support/function-user.ts';
+import { TenantCaller } from '../../support/tenant-caller.ts';
+import { backedUpState } from '../../support/tenant-traces.ts';
 
-const run = promisify(execFile);
-
-/** A program that prints its secret, and more output than a run record stores inline. */
-const REPORTER = `
-import { readFileSync } from 'node:fs';
-console.log(readFileSync(process.env.FSCHED_SECRETS_DIR + '/WORD', 'utf8') + 'x'.repeat(100_000));
+/** Writes its secret to a file, prints more than a run record stores inline, and fails its first attempt. */
+const TELLER = `yes "attempt $FSCHED_ATTEMPT" | head -n 2000
+echo "note $FSCHED_ATTEMPT" >&2
+cat "$FSCHED_SECRETS_DIR/WORD" > out
+[ "$FSCHED_ATTEMPT" = 2 ] || exit 3
 `;
+const TELL = { function_name: 'teller', retries: 1 };
 
-test('a backup of a busy cluster is restored elsewhere, and new nodes join the restored cluster', async () => {
-  await using cluster = await TestCluster.of(2);
+test('a backup file', async (t) => {
+  await using cluster = await TestCluster.of(2, ['--runs-in-memory', '1']);
   const { first } = cluster;
-  const [, second] = cluster.nodes as [DaemonProcess, DaemonProcess];
-  const secrets = JSON.stringify({ WORD: Buffer.from('abracadabra').toString('base64') });
-  await first.upload('teller.mjs', REPORTER, { command: NODE, secrets });
-  await first.upload('sleeper.mjs', SLEEPER, { command: NODE });
-  const submit = async (node: DaemonProcess, name: string, size: number, query = '') => {
-    const body = { function_name: name, parameters: { input_size: size } };
-    const reply = await node.post(`/submit${query}`, body);
-    assert.ok(reply.status < 300, JSON.stringify(reply.json));
-    return reply.json;
-  };
-  const over = await submit(first, 'teller', 1, '?wait=300');
-  assert.match(over.result.stdout, /^abracadabrax{100000}\n$/);
-  const waiting = await submit(first, 'sleeper', UNTIL_WOKEN);
+  using user = new FunctionUser(await cluster.follower());
+  const api = () => new TenantCaller(user.node);
+  const submit = (body: object) => api().ok('POST', '/submit?wait=300', body);
+  const fileOf = async (id: string) => (await user.node.fetch(`/runs/${id}/files/out`)).text();
+  user.write({ 'teller.sh': TELLER, word: 'abracadabra' });
+  await user.ok('task', 'upload', 'teller.sh', '--output', 'out', '--secret', 'WORD=word');
+  await first.upload('child.sh', 'cat after/0/out');
+  await first.upload('sleeper.sh', 'sleep 3600');
+  const { run_id: id } = await submit(TELL);
+  await submit({ function_name: 'child' });
+  await eventually('the archive', async () => (await backedUpState(first)).run(id) === undefined);
+  const waiting = await api().ok('POST', '/submit', { function_name: 'sleeper' });
 
-  // Take the backup through a follower.
-  const file = join(first.dataDir, 'cluster.backup');
-  const { stdout } = await run(process.execPath, [BUNDLE, 'backup', file], { env: second.environment });
-  assert.match(
-    stdout,
-    /cluster\.backup .*: 2 tasks and 2 runs\nincludes {2}3 stored files .*\nencrypted secrets of teller; /,
+  await t.test(
+    'is taken through a follower, and restored elsewhere with its secrets and unfinished runs',
+    async () => {
+      assert.match(
+        await user.ok('backup', 'file'),
+        /: 3 tasks and 3 runs\nincludes {2}\d+ stored files .*\nencrypted secrets of teller; /,
+      );
+      await first.upload('later.sh', 'echo later\n');
+      assert.match(
+        await user.ok('restore', 'file', '--data-dir', cluster.nextDataDir),
+        /3 tasks and 3 runs.*single-node cluster/s,
+      );
+      await copyFile(join(first.dataDir, 'cluster-key'), join(cluster.nextDataDir, 'cluster-key'));
+      user.node = await cluster.add();
+      assert.equal((await api().ok('GET', '/tasks')).tasks.length, 3);
+      assert.equal(await fileOf((await submit(TELL)).run_id), 'abracadabra');
+      await eventually('the unfinished run to execute again', async () => {
+        const { state, node } = await api().ok('GET', `/runs/${waiting.run_id}`);
+        return state === 'running' && node === user.node.peer;
+      });
+      const { entries } = await api().ok('GET', '/audit');
+      assert.partialDeepStrictEqual(entries, [{ action: 'restore' }, { action: 'POST /cluster/backup' }]);
+    },
   );
-  await first.upload('later.sh', 'echo later\n');
 
-  const dataDir = cluster.nextDataDir;
-  const restored = await run(process.execPath, [BUNDLE, 'restore', file, '--data-dir', dataDir]);
-  assert.match(restored.stdout, /2 tasks and 2 runs.*single-node cluster/s);
-  await copyFile(join(first.dataDir, 'cluster-key'), join(dataDir, 'cluster-key'));
-  const founder = await cluster.add();
-  const health = (await founder.get('/healthz')).json;
-  assert.deepEqual([health.master, health.role], [founder.peer, 'master']);
-  const { json } = await founder.get('/tasks');
-  assert.deepEqual(json.tasks.map(({ name }: { name: string }) => name).sort(), ['sleeper', 'teller']);
-  assert.equal((await founder.get(`/runs/${over.run_id}`)).json.result.stdout, over.result.stdout);
-  assert.equal((await submit(founder, 'teller', 1, '?wait=300')).result.stdout, over.result.stdout);
-  await eventually('the unfinished run to execute again', async () => {
-    const { state, node } = (await founder.get(`/runs/${waiting.run_id}`)).json;
-    return state === 'running' && node === founder.peer;
+  await t.test('has the attempts and files of archived runs, until they expire', async () => {
+    assert.match(await user.ok('runs', id), /attempt 1 +failed, exit status 3/);
+    assert.equal(await user.ok('logs', id, '--attempt', '1', '--stderr'), 'note 1');
+    assert.match(await user.fails(6, 'logs', id, '--attempt', '3'), /it has had 2/);
+    assert.equal((await api().ok('GET', `/runs/${id}`)).result.stdout, 'attempt 2\n'.repeat(2000));
+    assert.equal(
+      (await submit({ function_name: 'child', after: id, after_outputs: true })).result.stdout,
+      'abracadabra',
+    );
+    assert.equal(await fileOf(id), 'abracadabra');
+    await api().ok('DELETE', `/runs/${id}/files`);
+    assert.match(await fileOf(id), /were deleted/);
+    assert.match(await user.fails(2, 'tenants', 'set', 'default', '--keep-runs', '5.000'), /5\.000/);
+    await user.ok('tenants', 'set', 'default', '--keep-runs', '1');
+    await eventually('expiry', async () => (await user.node.get(`/runs/${id}`)).status === 404);
+    assert.match(await user.fails(6, 'logs', id), /has expired/);
   });
-  const trail = (await founder.get('/audit')).json.entries.map(({ action }: { action: string }) => action);
-  assert.deepEqual(trail, ['restore', 'POST /cluster/backup']);
 
-  const { token } = (await founder.post('/tokens', { kind: 'join' })).json;
-  const tokenFile = join(dataDir, 'new-token');
-  await writeFile(tokenFile, token, { mode: 0o600 });
-  const joined = await cluster.add(['--join', founder.meshTarget, '--token-file', tokenFile]);
-  await eventually('all tables', async () => (await joined.get('/tasks')).json.tasks.length === 2);
-  assert.equal((await first.get('/cluster')).json.members.length, 2);
+  await t.test('gives a cluster that new nodes join', async () => {
+    user.write({ token: (await api().ok('POST', '/tokens', { kind: 'join' })).token });
+    const joined = await cluster.add([
+      '--join',
+      user.node.meshTarget,
+      '--token-file',
+      join(user.directory, 'token'),
+    ]);
+    await eventually('all tables', async () => (await joined.get('/tasks')).json.tasks.length === 3);
+    assert.equal((await first.get('/cluster')).json.members.length, 2);
+  });
 });

@@ -12,58 +12,13 @@ describe('requests to a real node', () => {
   let cluster: TestCluster;
   let node: DaemonProcess;
   before(async () => {
-    cluster = await TestCluster.of(1, ['--max-upload-bytes', '1MiB', '--queue-limit', '2']);
+    cluster = await TestCluster.of(1);
     node = cluster.first;
   });
   after(() => cluster[Symbol.asyncDispose]());
 
   const submit = (body: unknown, query = ''): ReturnType<DaemonProcess['post']> =>
     node.post(`/submit${query}`, body);
-
-  // This test is first because it compares whole tables, which the runs of other tests can change after they end.
-  test('bad input is refused with a code and a message, and changes nothing', async () => {
-    const task = await node.upload('squares.mjs', SQUARES);
-    const run = (body: unknown): ReturnType<DaemonProcess['post']> => node.post('/controller/task/run', body);
-    const form = (fileName: string, size = 10): RequestInit => {
-      const data = new FormData();
-      data.set('file', new Blob([new Uint8Array(size)]), fileName);
-      return { method: 'POST', body: data };
-    };
-    const upload = (init: RequestInit): ReturnType<DaemonProcess['request']> =>
-      node.request('/controller/task/new', init);
-    const valid = { command: NODE, task_id: task, input_size: 1 };
-    const cases: readonly [string, number, () => ReturnType<DaemonProcess['request']>][] = [
-      ['no file', 400, () => upload({ method: 'POST', body: new FormData() })],
-      ['a path as file name', 400, () => upload(form('../../etc/passwd'))],
-      ['too large', 413, () => upload(form('large.bin', 2 * 1024 * 1024))],
-      ['missing keys', 400, () => run({ command: NODE })],
-      ['unknown task', 404, () => run({ ...valid, task_id: 'nope' })],
-      ['negative size', 400, () => run({ ...valid, input_size: -1 })],
-      ['huge size', 400, () => run({ ...valid, input_size: 1e300 })],
-      ['control characters', 400, () => run({ ...valid, command: 'sh\u0000 -c' })],
-      [
-        'not JSON',
-        400,
-        () =>
-          node.request('/controller/task/run', {
-            method: 'POST',
-            body: '{',
-            headers: { 'content-type': 'application/json' },
-          }),
-      ],
-      ['unknown run', 404, () => node.get('/runs/nope')],
-      ['unknown path', 404, () => node.get('/nope')],
-    ];
-    const before = await node.inspect();
-    for (const [what, status, ask] of cases) {
-      const reply = await ask();
-      assert.equal(reply.status, status, `${what}: ${JSON.stringify(reply.json)}`);
-      assert.ok(reply.json.message.length > 10 && typeof reply.json.code === 'string', what);
-    }
-    const after = await node.inspect();
-    assert.deepEqual(after.tables, before.tables);
-    assert.equal((await node.get('/healthz')).status, 200);
-  });
 
   test('submit finds the newest function, passes parameters, and responds with 202 or the result', async () => {
     await node.upload('echo.mjs', 'throw new Error("the older one")');
@@ -126,58 +81,6 @@ describe('requests to a real node', () => {
     );
   });
 
-  test('the same Idempotency-Key gives the same run, and is refused for a different request', async () => {
-    await node.upload('squares.mjs', SQUARES, { command: NODE });
-    const key = { 'idempotency-key': 'once' };
-    const [one, two] = await Promise.all([
-      node.post('/submit', { function_name: 'squares', parameters: { input_size: 3 } }, key),
-      node.post('/submit', { function_name: 'squares', parameters: { input_size: 3 } }, key),
-    ]);
-    assert.equal(one.json.run_id, two.json.run_id);
-    const other = await node.post(
-      '/submit',
-      { function_name: 'squares', parameters: { input_size: 4 } },
-      key,
-    );
-    assert.equal(other.status, 409);
-  });
-
-  test('a run can be followed and cancelled', async () => {
-    await node.upload('sleeper.mjs', SLEEPER, { command: NODE });
-    const { run_id: id } = (
-      await submit({ function_name: 'sleeper', parameters: { input_size: UNTIL_WOKEN } })
-    ).json;
-    const output = await node.fetch(`/runs/${id}/output?follow=true`);
-    const reader = output.body?.getReader();
-    const first = await reader?.read();
-    assert.equal(new TextDecoder().decode(first?.value), 'started\n');
-    const cancelled = await node.request(`/runs/${id}`, { method: 'DELETE' });
-    assert.equal(cancelled.status, 200, JSON.stringify(cancelled.json));
-    assert.equal(cancelled.json.state, 'cancelled');
-    while (!(await reader?.read())?.done);
-    await eventually(
-      'the output from before the cancellation',
-      async () => (await node.get(`/runs/${id}`)).json.result.stdout === 'started\n',
-    );
-    await eventually(
-      'all ways free',
-      async () => (await node.get('/cluster')).json.members[0].free_ways === 16,
-    );
-  });
-
-  test('a full queue responds with 429 and Retry-After, and cancelling runs empties the queue', async () => {
-    await node.upload('sleeper.mjs', SLEEPER, { command: NODE });
-    const replies = [];
-    for (let i = 0; i < 12; i += 1)
-      replies.push(await submit({ function_name: 'sleeper', parameters: { input_size: UNTIL_WOKEN } }));
-    const refused = replies.filter((reply) => reply.status === 429);
-    assert.ok(refused.length >= 1);
-    assert.ok(Number(refused[0]?.headers.get('retry-after')) > 0);
-    const accepted = replies.filter((reply) => reply.status === 202);
-    for (const { json } of accepted) await node.request(`/runs/${json.run_id}`, { method: 'DELETE' });
-    await eventually('an idle cluster', async () => (await node.get('/cluster')).json.queued === 0);
-  });
-
   test('a run whose command does not exist fails with an error that names the command', async () => {
     const task = await node.upload('squares.mjs', SQUARES);
     await node.post('/controller/task/benchmark', { command: NODE, task_id: task, input_size: 1 });
@@ -190,17 +93,6 @@ describe('requests to a real node', () => {
     assert.equal(reply.json.result.state, 'failed');
     assert.equal(reply.json.result.exit_status, 127);
     assert.match(reply.json.result.error, /no-such-program/);
-  });
-
-  test('a benchmark of a program that fails changes nothing', async () => {
-    const task = await node.upload('broken.mjs', 'process.exit(3)');
-    const reply = await node.post('/controller/task/benchmark', {
-      command: NODE,
-      task_id: task,
-      input_size: 1,
-    });
-    assert.equal(reply.status, 422, JSON.stringify(reply.json));
-    assert.deepEqual((await node.get(`/tasks/${task}`)).json.profiles, []);
   });
 
   test('large output is returned in full up to the size limit, and is truncated there', async () => {

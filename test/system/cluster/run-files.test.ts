@@ -4,11 +4,14 @@ import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { storedZip } from '../../support/builders/archives.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 
-const cluster = await TestCluster.of(3, ['--max-upload-bytes', '1MiB', '--max-file-bytes', '4MiB']);
+const cluster = await TestCluster.of(2, ['--max-upload-bytes', '1MiB', '--max-file-bytes', '4MiB']);
 const node = await cluster.follower();
+// Each file then travels between the nodes.
+await node.post(`/cluster/workers/${cluster.first.peer}/drain`, { drained: true });
 const user = new FunctionUser(node);
 after(async () => {
   user[Symbol.dispose]();
@@ -25,15 +28,12 @@ const TWICE = [
   '{size} {input.data} {output.out/größe.bin}',
 ];
 
-test('a run reads an input file, and its output is stored on a quorum when it succeeds', async () => {
+test('a run reads an input file, and its output is stored on the voter when it succeeds', async () => {
   await user.ok(...TWICE);
   const data = randomBytes(2 * 1024 ** 2);
   user.write({ data, huge: Buffer.alloc(4 * 1024 ** 2 + 1) });
   const { result } = await user.json('invoke', 'twice', '--input', 'data', '--output-dir', 'got');
-  const holders = cluster.nodes.filter(({ dataDir }) =>
-    existsSync(join(dataDir, 'blobs', result.files[0].sha256)),
-  );
-  assert.ok(holders.length >= 2);
+  assert.ok(existsSync(join(cluster.first.dataDir, 'blobs', result.files[0].sha256)));
   assert.ok(user.read('got/out/größe.bin').equals(Buffer.concat([data, data])));
   assert.match(await user.fails(5, 'invoke', 'twice', '--input', 'data=huge'), /4194304/);
   assert.match(await user.fails(5, 'invoke', 'twice'), /input\.data/);
@@ -96,4 +96,15 @@ test('files belong to one tenant and count against its quota', async () => {
   await user.ok('files', 'delete', id, ...red);
   await user.ok('invoke', 'twice', '--input', 'data=y', ...red);
   await cluster.untilStatesAreEqual();
+});
+
+test('an archive is unpacked for its runs', async () => {
+  const archive = storedZip({ 'src/main.sh': 'cat src/word; echo " $MODE"', 'src/word': 'unpacked' });
+  const fields = { command: 'sh', entry: 'src/main.sh', environment: '{"MODE": "fast"}' };
+  const task = await node.upload('words.zip', archive, fields);
+  assert.equal((await node.get(`/tasks/${task}`)).json.entry, 'src/main.sh');
+  assert.equal(
+    (await node.post('/submit?wait=300', { function_name: 'words' })).json.result.stdout,
+    'unpacked fast\n',
+  );
 });
