@@ -16,22 +16,19 @@ import {
 } from '../../support/tenant-traces.ts';
 
 test("no route shows a tenant's data to a neighbour or to a later tenant with its name", async (t) => {
-  await using cluster = await TestCluster.of(3, ['--runs-in-memory', '1']);
-  await cluster.untilVoters(3);
-  const founder = await createTenant(cluster.first, 'acme');
-  await deployWeb(cluster.first, 'acme');
-  for (const node of cluster.nodes)
-    await eventually(
-      'a call',
-      async () => (await node.post('/functions/web/invoke', { MARK }, founder.headers)).status === 200,
-    );
-  // The node that will miss the deletion has logs and statistics on its disk.
-  const absent = await eventually('a log entry', async () => {
-    const [entry] = (await founder.ok('GET', '/functions/web/logs')).entries;
-    return cluster.nodes.find(({ name }) => name === entry?.node);
-  });
-  const first = cluster.nodes.find((node) => node !== absent) ?? assert.fail();
+  await using cluster = await TestCluster.of(2, ['--runs-in-memory', '1']);
+  const { first } = cluster;
+  const absent = await cluster.follower();
+  // The node that will miss the deletion gets logs and statistics on its disk.
+  await first.post(`/cluster/workers/${first.peer}/drain`, { drained: true });
   const old = await createTenant(first, 'acme');
+  await deployWeb(first, 'acme');
+  await old.ok('POST', '/functions/web/invoke', { MARK });
+  await eventually(
+    'a log entry',
+    async () => (await old.ok('GET', '/functions/web/logs')).entries[0].node === absent.name,
+  );
+  await first.post(`/cluster/workers/${first.peer}/drain`, { drained: false });
   const neighbour = await createTenant(first, 'acme-2');
   const traces = await leaveTraces(first, 'acme');
   await old.upload('sleeper', 'sleep 300');
@@ -52,7 +49,6 @@ test("no route shows a tenant's data to a neighbour or to a later tenant with it
   await t.test('a new tenant starts empty, also on a node that missed the deletion', async () => {
     await old.ok('DELETE', `/runs/${run_id}`);
     await absent.kill('SIGTERM');
-    await cluster.master(cluster.up);
     await deleteTenant(first, 'acme');
     const next = await createTenant(first, 'acme');
     await deployWeb(first, 'acme');
