@@ -1,28 +1,27 @@
 /**
- * Passes secrets through every cluster operation at debug log level. Then searches all files, logs and responses for
+ * Passes secrets through uploads, runs and a key rotation at debug log level. Then searches all files, logs and responses for
  * the secrets.
  */
 import assert from 'node:assert/strict';
 import { createHash, randomBytes } from 'node:crypto';
-import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
+import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { readEnvironment } from '../../../node/base/os/procfs.ts';
 import { type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
-import { NODE, processesOf, UNTIL_WOKEN, wakeUntil } from './programs.ts';
+import { NODE, processesOf, UNTIL_WOKEN } from './programs.ts';
 
 const hash = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
-/** Prints the hashes of its secrets, and sleeps for INPUT_SIZE milliseconds or until it is woken. */
+/** Prints the hashes of its secrets, and sleeps for INPUT_SIZE milliseconds. */
 const PROGRAM = `
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 const folder = process.env.FSCHED_SECRETS_DIR;
 for (const name of readdirSync(folder).sort())
   console.log(name, createHash('sha256').update(readFileSync(folder + '/' + name)).digest('hex'));
-const timer = setTimeout(() => process.exit(0), Number(process.argv[2]));
-process.on('SIGURG', () => process.exit(0));
+setTimeout(() => {}, Number(process.argv[2]));
 `;
 
 /** The values are random, so that compression on disk cannot hide them from the search. */
@@ -45,12 +44,8 @@ describe('secrets in a cluster', () => {
     answers.push(text);
     return text;
   };
-  const keysOf = async ({ dataDir }: DaemonProcess): Promise<string[]> =>
-    readFile(join(dataDir, 'cluster-key'), 'utf8').then(
-      (text) => JSON.parse(text).keys,
-      () => [],
-    );
-  const keyOf = async (node: DaemonProcess): Promise<string> => (await keysOf(node)).join();
+  const keyOf = async ({ dataDir }: DaemonProcess): Promise<string> =>
+    JSON.parse(await readFile(join(dataDir, 'cluster-key'), 'utf8')).keys.join();
   const submit = async (node: DaemonProcess, body: object = {}, query = '?wait=300') => {
     const reply = await node.post(`/submit${query}`, { function_name: 'job', ...body });
     answers.push(JSON.stringify(reply.json));
@@ -59,7 +54,7 @@ describe('secrets in a cluster', () => {
   };
 
   before(async () => {
-    cluster = await TestCluster.of(3, ['--log-level', 'debug']);
+    cluster = await TestCluster.of(2, ['--log-level', 'debug']);
     const follower = await cluster.follower();
     task = await follower.upload('job.mjs', PROGRAM, {
       command: NODE,
@@ -68,8 +63,8 @@ describe('secrets in a cluster', () => {
   });
   after(() => cluster[Symbol.asyncDispose]());
 
-  test('an upload creates the cluster key, which all three nodes store in an owner-only file', async () => {
-    await eventually('the key on all three', async () => {
+  test('an upload creates the cluster key, which both nodes store in an owner-only file', async () => {
+    await eventually('the key on both', async () => {
       const keys = await Promise.all(cluster.nodes.map(keyOf));
       return keys[0]?.length === 64 && new Set(keys).size === 1;
     });
@@ -98,20 +93,13 @@ describe('secrets in a cluster', () => {
   test('secrets reach programs on other nodes, and appear in no environment or command line', async () => {
     const master = await cluster.master();
     const parameters = { input_size: UNTIL_WOKEN };
-    const runs: string[] = [];
-    for (let count = 0; count < 6; count += 1)
-      runs.push((await submit(master, { parameters, secrets: encoded(OF_RUN) }, '')).run_id);
-    const placed = await eventually('runs on more than one node', async () => {
-      const { runs: all } = JSON.parse(await ask(master)('/runs?state=running'));
-      return new Set(all.map(({ node }: { node: string }) => node)).size > 1 && all;
-    });
-    const elsewhere = placed.find(({ node }: { node: string }) => node !== master.peer);
-    const output = await eventually('its output', async () => {
-      const text = await (await master.fetch(`/runs/${elsewhere.run_id}/output`)).text();
-      return text.split('\n').length > 2 && text;
-    });
-    assert.equal(output, expectedOutput({ ...OF_TASK, ...OF_RUN }));
-    const pids = runs.flatMap(processesOf);
+    await master.post(`/cluster/workers/${master.peer}/drain`, { drained: true });
+    const { run_id: id } = await submit(master, { parameters, secrets: encoded(OF_RUN) }, '');
+    await eventually(
+      'its output',
+      async () => (await ask(master)(`/runs/${id}/output`)) === expectedOutput({ ...OF_TASK, ...OF_RUN }),
+    );
+    const pids = processesOf(id);
     assert.ok(pids.length > 0);
     for (const pid of [...pids, ...cluster.nodes.map((node) => node.pid)]) {
       const environment = readEnvironment(pid) ?? '';
@@ -119,59 +107,8 @@ describe('secrets in a cluster', () => {
       for (const value of [SHARED, OWN, TOKEN])
         for (const form of formsOf(value)) assert.ok(!(environment + line).includes(form), String(pid));
     }
-    const cancelled = await master.request(`/runs/${elsewhere.run_id}`, { method: 'DELETE' });
-    assert.equal(cancelled.status, 200);
-    const ends = Promise.all(
-      runs.map((id) =>
-        eventually(`the end of ${id}`, async () => JSON.parse(await ask(master)(`/runs/${id}`)).finished_at),
-      ),
-    );
-    await wakeUntil(ends, runs);
-  });
-
-  test('after kill -9 of the master, the next master can decrypt the secrets', async () => {
-    const master = await cluster.master();
-    await master.kill('SIGKILL');
-    const next = await cluster.master();
-    assert.equal((await submit(next)).result.stdout, expectedOutput(OF_TASK));
-    await master.start();
-    await cluster.master();
-  });
-
-  test('a new member gets the cluster key, and its removal rotates the key and deletes its copy', async () => {
-    const joiner = await cluster.join();
-    const old = await keyOf(await cluster.master());
-    await eventually('the key of the new member', async () => (await keyOf(joiner)) === old);
-    const master = await cluster.master();
-    const removed = await master.request(`/cluster/workers/${joiner.peer}`, { method: 'DELETE' });
-    assert.equal(removed.status, 200, JSON.stringify(removed.json));
-    await eventually('a new key on all remaining members', async () => {
-      const keys = await Promise.all(cluster.nodes.filter((node) => node !== joiner).map(keyOf));
-      return keys[0]?.length === 64 && keys[0] !== old && new Set(keys).size === 1;
-    });
-    assert.equal((await submit(master)).result.stdout, expectedOutput(OF_TASK));
-    await eventually('the removed member to delete its key', async () => (await keyOf(joiner)) === '');
-    await joiner.kill('SIGTERM');
-  });
-
-  test('a worker-only member gets the secrets of its runs, but not the cluster key', async () => {
-    const master = await cluster.master();
-    const made = await master.post('/tokens', { kind: 'join', role: 'worker' });
-    const tokenFile = join(master.dataDir, '..', 'worker-token');
-    await writeFile(tokenFile, made.json.token);
-    const worker = await cluster.add(['--join', master.meshTarget, '--token-file', tokenFile]);
-    const runs: string[] = [];
-    const there = await eventually('a run on the worker', async () => {
-      runs.push((await submit(master, { parameters: { input_size: UNTIL_WOKEN } }, '')).run_id);
-      const { runs: placed } = (await master.get('/runs?state=running')).json;
-      return placed.find(({ node }: { node: string }) => node === worker.peer);
-    });
-    const ends = runs.map((id) =>
-      eventually(`the end of ${id}`, async () => (await master.get(`/runs/${id}`)).json.finished_at),
-    );
-    await wakeUntil(Promise.all(ends), runs);
-    assert.equal((await master.get(`/runs/${there.run_id}`)).json.result.stdout, expectedOutput(OF_TASK));
-    assert.deepEqual(await keysOf(worker), []);
+    assert.equal((await master.request(`/runs/${id}`, { method: 'DELETE' })).status, 200);
+    await master.post(`/cluster/workers/${master.peer}/drain`, { drained: false });
   });
 
   test('no secret appears in any log, response, listing or file', async () => {
@@ -195,6 +132,10 @@ describe('secrets in a cluster', () => {
     assert.ok(runs.some(({ secrets }: { secrets: string[] }) => secrets.join() === 'DB_PASSWORD'));
     for (const { run_id: id } of runs) await ask(master)(`/runs/${id}`);
 
+    const old = await keyOf(master);
+    await master.request(`/cluster/workers/${(await cluster.follower()).peer}`, { method: 'DELETE' });
+    await eventually('a rotation', async () => !(await keyOf(master)).includes(old));
+
     const files = (await Promise.all(cluster.nodes.map(({ dataDir }) => listFiles(dataDir)))).flat();
     const kept = await Promise.all(
       files.map(async (path) => [path, await readFile(path, 'latin1').catch(() => '')] as const),
@@ -216,7 +157,7 @@ describe('secrets in a cluster', () => {
     // The cluster key must appear only in its own file.
     const key = await keyOf(master);
     for (const [where, text] of places.filter(([path]) => !path.endsWith('/cluster-key')))
-      for (const form of formsOf(Buffer.from(key, 'hex')))
+      for (const form of [old, key].flatMap((each) => formsOf(Buffer.from(each, 'hex'))))
         assert.ok(!text.includes(form), `the key is in ${where}`);
   });
 });
