@@ -110,3 +110,30 @@ test('a release command outlives a change of master, and runs once', async (t) =
 test('an empty setting is refused with the way to remove it', async () => {
   assert.match(await user.fails(2, 'update', 'app', '--release', ''), /--unset release/);
 });
+
+test('schedule add takes a command', async () => {
+  const add = ['schedule', 'add', 'tidy', 'app', '--cron', '@yearly', '--'];
+  assert.match(await user.fails(2, ...add), /is missing/);
+  await user.ok(...add, 'sh', '-c', 'exit 3');
+  assert.deepEqual((await node.get('/schedules/tidy')).json.command, ['sh', '-c', 'exit 3']);
+});
+
+test('--timeout ends the wait for a queued run, and the run continues', async () => {
+  const drain = (drained: boolean) =>
+    Promise.all(cluster.nodes.map(({ peer }) => node.post(`/cluster/workers/${peer}/drain`, { drained })));
+  await drain(true);
+  const timeout = ['--timeout', '5s'];
+  const asJson = user.run('invoke', 'app', '--durable', '--json', ...timeout);
+  const errors = await Promise.all([
+    user.fails(7, 'invoke', 'app', '--durable', ...timeout),
+    user.fails(7, 'exec', 'app', 'true', ...timeout),
+  ]);
+  await drain(false);
+  for (const error of errors) {
+    assert.match(error, /waits: .*within --timeout/s);
+    await user.ok('watch', /fsched watch (\w+)/.exec(error)?.[1] ?? '');
+  }
+  const { exitCode, stderr } = await asJson;
+  assert.equal(exitCode, 0);
+  assert.match(stderr, /--timeout/);
+});
