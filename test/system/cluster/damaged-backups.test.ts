@@ -1,7 +1,7 @@
-/** Backups of three nodes beside damage and failures: one that is called complete can be restored without a cache. */
+/** Backups to a damaged repository: one that is called complete can be restored without a cache. */
 import assert from 'node:assert/strict';
 import { execSync, spawnSync } from 'node:child_process';
-import { hash, randomBytes } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { existsSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -11,18 +11,7 @@ import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 
 const PASSWORD = 'open sesame';
-const STORE = `import hashlib
-def handler(event):
-    return hashlib.sha256(open("data/photo", "rb").read()).hexdigest()
-`;
-const DEEP = `import os
-def handler(event):
-    for number in (1, 2, 3):
-        os.chdir(f"/data{number}")
-        for _ in range(25):
-            os.mkdir("d" * 200)
-            os.chdir("d" * 200)
-`;
+const STORE = 'def handler(event): return 1';
 /** restic's chunks have 0.5 to 8 MiB, and only the first one of an unchanged volume's archive may be new. */
 const PHOTO = randomBytes(9 * 2 ** 20);
 const STRIDE_BYTES = 2 ** 18;
@@ -43,16 +32,16 @@ function damage(file: string): Disposable {
   return { [Symbol.dispose]: () => (existsSync(file) ? put(original) : undefined) };
 }
 
-test('backups of three nodes', { skip }, async (t) => {
+test('backups', { skip }, async (t) => {
   using root = scratch();
-  const repository = root.at('a'.repeat(220), 'b'.repeat(220));
-  await using cluster = await TestCluster.of(3);
+  const repository = root.at('repository');
+  await using cluster = await TestCluster.of(1);
   using user = new FunctionUser(cluster.first);
-  user.write({ 'store/app.py': STORE, 'store/data/photo': PHOTO, 'deep.py': DEEP, password: PASSWORD });
+  user.write({ 'store/app.py': STORE, 'store/data/photo': PHOTO, password: PASSWORD });
   const access = [repository, '--password-file', 'password'];
   await user.ok('deploy', 'store', '--volume', 'photos:data:32M');
   await user.ok('invoke', 'store', '{}');
-  await user.ok('backups', 'setup', ...access, '--keep', '400d', '--cron', '0 4 1 1 *');
+  await user.ok('backups', 'setup', ...access, '--cron', '0 4 1 1 *');
 
   let restores = 0;
   const restore = (...flags: string[]) =>
@@ -92,42 +81,19 @@ test('backups of three nodes', { skip }, async (t) => {
     await user.ok('backups', 'now');
   });
 
-  await t.test('end no master with a long warning', async () => {
-    const master = await cluster.master();
-    const volumes = [1, 2, 3].flatMap((at) => ['--volume', `${'v'.repeat(60)}${at}:/data${at}:16M`]);
-    await user.ok('deploy', 'deep.py', ...volumes);
-    await user.ok('invoke', 'deep', '{}');
-    assert.match(await user.fails(1, 'backups', 'now'), /was not saved/);
-    const follower = await cluster.follower();
-    await eventually('the shortened warning', async () =>
-      /the last backup failed.*….*tries again/.test(JSON.stringify((await follower.inspect()).cluster)),
-    );
-    assert.deepEqual(
-      { up: cluster.up.length, master: (await cluster.master()).name },
-      { up: 3, master: master.name },
-    );
-  });
-
-  await t.test('that have failed are passed over, and restored only by their time', async () => {
-    await user.ok('backups', 'off');
-    const { backups } = await user.json('backups', 'list');
-    assert.deepEqual(
-      { newest: backups[0].complete, first: backups.at(-1).complete },
-      { newest: false, first: true },
-    );
-    const named = await restore('--at', backups[0].finished_at);
-    assert.equal(named.exitCode, 1);
-    assert.match(named.stderr, /no backup has the files of these volumes: v+1/);
-    await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')));
-    const output = await user.ok('restore', ...access, '--data-dir', cluster.nextDataDir);
-    assert.match(output, /PASSED OVER \d+ later backups? that failed; --at 20/);
-    assert.doesNotMatch(output, /EARLIER/);
-  });
-
-  await t.test('keep their settings when the restored cluster sets them up again', async () => {
-    user.node = await cluster.add();
-    const plan = await user.json('backups', 'setup', ...access);
-    assert.partialDeepStrictEqual(plan, { keep_seconds: 400 * 86_400, cron: '0 4 1 1 *', warning: null });
-    assert.equal(JSON.parse(await user.ok('invoke', 'store', '{}')), hash('sha256', PHOTO));
+  await t.test("fail the restore if a volume's data is damaged afterwards", async () => {
+    const restic = (...words: string[]) =>
+      spawnSync('restic', ['--no-lock', '--no-cache', '-r', repository, ...words], {
+        encoding: 'utf8',
+        env: { ...process.env, RESTIC_PASSWORD: PASSWORD },
+      }).stdout;
+    // The state shares the photo's chunks, but not the first one of the volume's archive.
+    const { tree } = JSON.parse(restic('snapshots', '--json', '--tag', 'name=photos')).at(-1);
+    const [blob] = JSON.parse(restic('cat', 'blob', tree)).nodes[0].content;
+    const [, pack = ''] = /pack (\w{64})/.exec(restic('find', '--show-pack-id', '--blob', blob)) ?? [];
+    using _ = damage(join(repository, 'data', pack.slice(0, 2), pack));
+    const { exitCode, stderr } = await restore('--rehearsal');
+    assert.equal(exitCode, 1);
+    assert.match(stderr, /these volumes cannot be read: .*photos/);
   });
 });

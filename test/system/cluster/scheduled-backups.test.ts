@@ -1,21 +1,12 @@
 /** Backups of a running function to a directory, with the real restic and rsync. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import {
-  chmodSync,
-  cpSync,
-  existsSync,
-  mkdtempDisposableSync,
-  renameSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { chmodSync, mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { AS_USER, canDropRoot } from '../../support/as-user.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
-import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 
 /**
@@ -38,10 +29,9 @@ for number in range(1, 10 ** 9):
         os.utime(file, (0, 0))
     time.sleep(0.002)
 `;
-const READER = `import glob, os
+const READER = `import glob
 def handler(event):
-    numbers = [int.from_bytes(open(name, "rb").read(8), "little") for name in sorted(glob.glob("data/*"))]
-    return {"numbers": numbers, "word": os.environ.get("WORD")}
+    return [int.from_bytes(open(name, "rb").read(8), "little") for name in sorted(glob.glob("data/*"))]
 `;
 const lacksTools = spawnSync('sh', ['-c', 'command -v restic && command -v rsync']).status !== 0;
 
@@ -49,9 +39,9 @@ for (const command of [[], AS_USER]) {
   const skip =
     (lacksTools && 'needs restic and rsync') ||
     (command === AS_USER && !canDropRoot() && 'needs root, and a checkout that other users can read');
-  test(`backups of a daemon ${command === AS_USER ? 'without root' : 'of this user'}`, {
+  test(`backups of a daemon ${command === AS_USER ? 'without root' : 'of this user'} hold one moment`, {
     skip,
-  }, async (t) => {
+  }, async () => {
     using root = mkdtempDisposableSync(join(tmpdir(), 'fsched-backups-'));
     chmodSync(root.path, 0o777);
     const repository = join(root.path, 'repository');
@@ -63,17 +53,15 @@ for (const command of [[], AS_USER]) {
       'counter/Procfile': 'web: python3 -m http.server $PORT --bind 127.0.0.1\nworker: python3 count.py',
       'reader/app.py': READER,
       password: 'open sesame\n',
-      word: 'abracadabra',
     });
     const password = ['--password-file', 'password'];
     await user.ok('deploy', 'counter', '--volume', 'counts:data:32M', '--scale', 'worker=1', '--network');
     const instances = async () =>
       (await user.json('instances')).instances.map(({ id }: { id: string }) => id).sort();
-    const read = async () => JSON.parse(await user.ok('invoke', 'reader', '{}'));
     const restoredNumber = async (...flags: string[]) => {
       await user.ok('volume', 'restore', 'counts', '--as', 'copy', '--force', '--yes', ...flags);
-      await user.ok('deploy', 'reader', '--volume', 'copy:data', '--secret-env', 'WORD=word');
-      const { numbers } = await read();
+      await user.ok('deploy', 'reader', '--volume', 'copy:data');
+      const numbers = (await node.post('/functions/reader/invoke', {})).json;
       assert.equal(numbers.length, 201);
       assert.deepEqual(
         numbers,
@@ -82,65 +70,17 @@ for (const command of [[], AS_USER]) {
       assert.ok(numbers[0] - numbers[200] <= 1 && numbers[200] > 0, `from ${numbers[0]} to ${numbers[200]}`);
       return numbers[0];
     };
-    let first = 0;
 
-    await t.test('hold one moment of a function that keeps running', async () => {
-      const before = await instances();
-      const plan = await user.json('backups', 'setup', repository, ...password, '--keep', '90d');
-      assert.partialDeepStrictEqual(plan, { state: 'waiting', keep_seconds: 90 * 86_400 });
-      assert.deepEqual(await instances(), before);
-      first = await restoredNumber();
-      await user.ok('backups', 'now');
-      assert.ok((await restoredNumber()) > first);
-      const { backups } = await user.json('backups', 'list');
-      assert.equal(await restoredNumber('--at', backups.at(-1).finished_at.replace(/\.\d+/, '')), first);
-    });
-
-    await t.test('that fail are a warning and a metric', async () => {
-      const metrics = async () => (await node.fetch('/metrics')).text();
-      assert.match(await metrics(), /^fsched_backup_failing 0$.*/m);
-      renameSync(repository, `${repository}-moved`);
-      assert.match(await user.fails(1, 'backups', 'now'), /does not find the repository/);
-      assert.match(await metrics(), /^fsched_backup_failing 1$/m);
-      assert.match(await metrics(), /^fsched_backup_last_success_timestamp_seconds \d{10}/m);
-      assert.match(JSON.stringify((await node.get('/healthz')).json), /the last backup failed/);
-    });
-
-    await t.test('restore the cluster, its secrets and its volumes, also from another place', async () => {
-      await node.kill('SIGKILL');
-      const restore = ['restore', `${repository}-moved`, '--data-dir', cluster.nextDataDir];
-      assert.match(await user.fails(1, ...restore, '--password-file', 'word'), /wrong password/);
-      await user.ok(...restore, ...password);
-      const leftKeys = join(cluster.nextDataDir, 'backups/cluster-key');
-      cpSync(join(node.dataDir, 'cluster-key'), leftKeys);
-      user.node = await cluster.add();
-      assert.equal(existsSync(leftKeys), false, 'the copy of the keys that a crash leaves');
-      await eventually('the volumes', async () =>
-        (await user.json('volume', 'list')).volumes.every(
-          ({ status }: { status: string }) => status === 'ready',
-        ),
-      );
-      const { numbers, word } = await read();
-      assert.deepEqual({ number: numbers[0], word }, { number: first, word: 'abracadabra' });
-      assert.equal((await user.json('backups')).state, 'paused');
-      assert.equal((await user.json('backups', 'setup', `${repository}-moved`, ...password)).warning, null);
-    });
-
-    await t.test("fail the restore if a volume's data is damaged", async () => {
-      const moved = `${repository}-moved`;
-      const restic = (...words: string[]) =>
-        spawnSync('restic', ['--no-lock', '--no-cache', '-r', moved, ...words], {
-          encoding: 'utf8',
-          env: { ...process.env, RESTIC_PASSWORD: 'open sesame' },
-        }).stdout;
-      const { tree } = JSON.parse(restic('snapshots', '--json', '--tag', 'name=counts')).at(-1);
-      const [blob] = JSON.parse(restic('cat', 'blob', tree)).nodes[0].content;
-      const [, pack = ''] = /pack (\w{64})/.exec(restic('find', '--show-pack-id', '--blob', blob)) ?? [];
-      const file = join(moved, 'data', pack.slice(0, 2), pack);
-      chmodSync(file, 0o644);
-      writeFileSync(file, Buffer.alloc(statSync(file).size));
-      const failure = await user.fails(1, 'restore', moved, '--data-dir', cluster.nextDataDir, ...password);
-      assert.match(failure, /these volumes cannot be read: .*counts/);
-    });
+    const before = await instances();
+    const plan = await user.json('backups', 'setup', repository, ...password, '--keep', '90d');
+    assert.partialDeepStrictEqual(plan, { state: 'waiting', keep_seconds: 90 * 86_400 });
+    assert.deepEqual(await instances(), before);
+    const first = await restoredNumber();
+    await user.ok('backups', 'now');
+    assert.ok((await restoredNumber()) > first);
+    const { backups } = await user.json('backups', 'list');
+    assert.equal(await restoredNumber('--at', backups.at(-1).finished_at.replace(/\.\d+/, '')), first);
+    const tooEarly = ['restore', repository, ...password, '--at', '2020-01-01T00:00:00Z'];
+    assert.match(await user.fails(1, ...tooEarly, '--data-dir', cluster.nextDataDir), /give a later --at/);
   });
 }

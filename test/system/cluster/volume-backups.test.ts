@@ -1,6 +1,7 @@
 /** What a backup and an export keep of volumes besides their files: one moment for a function, and a pending seed. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, existsSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { TestCluster } from '../../support/daemon-process.ts';
@@ -32,15 +33,27 @@ test('backups of volumes', { skip }, async (t) => {
     'shell/app.py': SHELL,
     'shell/data/seed': '',
     password: 'open sesame\n',
+    word: 'abracadabra',
   });
   const repository = join(user.directory, 'repository');
   const password = ['--password-file', 'password'];
   const sh = async (name: string, script: string) =>
-    JSON.parse(await user.ok('invoke', name, JSON.stringify({ sh: script })));
+    (await user.node.post(`/functions/${name}/invoke`, { sh: script })).json;
   const mounts = ['--volume', 'db:db:16M', '--volume', 'uploads:uploads:16M'];
   await user.ok('deploy', 'shop', ...mounts, '--scale', 'worker=1', '--network');
   for (const name of ['unused', 'emptied'])
-    await user.ok('deploy', 'shell', '--name', name, '--volume', `${name}:data:16M`, '--no-verify');
+    await user.ok(
+      'deploy',
+      'shell',
+      '--name',
+      name,
+      '--volume',
+      `${name}:data:16M`,
+      '--no-verify',
+      '--network',
+      '--secret-env',
+      'WORD=word',
+    );
   assert.equal(await sh('emptied', 'ls data; rm data/seed'), 'seed\n');
   for (const name of ['unused', 'emptied']) await user.ok('volume', 'export', name, `${name}.tar`);
   await user.ok('backups', 'setup', repository, ...password);
@@ -77,15 +90,25 @@ test('backups of volumes', { skip }, async (t) => {
     await assertSeeds();
   });
 
-  await t.test("and after the cluster's restore", async () => {
+  await t.test("and after the cluster's restore from another place, which has the secrets too", async () => {
     await user.node.kill('SIGKILL');
-    await user.ok('restore', repository, '--data-dir', cluster.nextDataDir, ...password);
+    renameSync(repository, `${repository}-moved`);
+    const restore = ['restore', `${repository}-moved`, '--data-dir', cluster.nextDataDir];
+    assert.match(await user.fails(1, ...restore, '--password-file', 'word'), /wrong password/);
+    assert.match(await user.ok(...restore, ...password), /fsched start --data-dir \S+ --allow-network on\n/);
+    const leftKeys = join(cluster.nextDataDir, 'backups/cluster-key');
+    cpSync(join(user.node.dataDir, 'cluster-key'), leftKeys);
     user.node = await cluster.add();
+    assert.equal(existsSync(leftKeys), false, 'the copy of the keys that a crash leaves');
     await eventually('the volumes', async () =>
       (await user.json('volume', 'list')).volumes.every(
         ({ status }: { status: string }) => status === 'ready',
       ),
     );
     await assertSeeds();
+    assert.equal(await sh('unused', 'echo $WORD'), 'abracadabra\n');
+    assert.equal((await user.json('backups')).state, 'paused');
+    await user.ok('promote');
+    assert.equal((await user.json('backups', 'off')).warning, null);
   });
 });
