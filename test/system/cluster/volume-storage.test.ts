@@ -4,7 +4,8 @@ import { chmodSync, existsSync, mkdtempDisposableSync, readdirSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { BUNDLE, TestCluster } from '../../support/daemon-process.ts';
+import { AS_USER, canDropRoot } from '../../support/as-user.ts';
+import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 
@@ -29,16 +30,6 @@ open("cut.tar", "r+").truncate(1024)
 open("text.tar", "w").write("no archive")
 open("empty.tar", "w")
 `;
-const AS_USER = ['setpriv', '--reuid=54399', '--regid=54399', '--clear-groups', 'env', 'PATH=/usr/bin:/bin'];
-const canDropRoot = (): boolean => {
-  try {
-    return (
-      execFileSync('env', [...AS_USER, process.execPath, BUNDLE, '--version'], { stdio: 'pipe' }).length > 0
-    );
-  } catch {
-    return false;
-  }
-};
 
 for (const command of [[], AS_USER]) {
   const skip =

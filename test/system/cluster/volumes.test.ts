@@ -13,17 +13,17 @@ const stored = ({ dataDir }: DaemonProcess) =>
     ? readdirSync(join(dataDir, 'volumes')).filter((name) => name !== 'tmp')
     : [];
 
-test('a SQLite application keeps its rows on three nodes', async (t) => {
-  await using cluster = await TestCluster.of(3);
-  await cluster.untilVoters(3);
-  using user = new FunctionUser(cluster.first);
+test('a SQLite application keeps its rows on two nodes', async (t) => {
+  await using cluster = await TestCluster.of(2);
+  const other = cluster.first;
+  const home = await cluster.follower();
+  using user = new FunctionUser(other);
+  const drain = (drained: boolean) => other.post(`/cluster/workers/${other.peer}/drain`, { drained });
+  await drain(true);
   user.write({ ...LEDGER_FILES, 'ledger/data/seed.txt': 'from the code' });
   await user.ok('deploy', 'ledger', '--volume', 'books:data:32M', '--env', 'V=1');
   const volume = async () => (await user.node.get('/volumes')).json.volumes[0];
-  const { node_name } = await volume();
-  const home = cluster.nodes.find(({ name }) => name === node_name) ?? assert.fail();
-  const other = cluster.nodes.find((each) => each !== home) ?? assert.fail();
-  user.node = other;
+  await drain(false);
   const call = (event: object, suffix = '/invoke') => other.post(`/functions/ledger${suffix}`, event);
   const versionsOf = async (note: string) =>
     (await call({ sql: `select version from rows where note = '${note}'` })).json.rows.flat();
@@ -106,7 +106,6 @@ test('a SQLite application keeps its rows on three nodes', async (t) => {
   await t.test('while its node or its files are away, no empty volume is made', async () => {
     await call({ note: 'last' });
     await home.kill('SIGKILL');
-    await cluster.master();
     const refused = await eventually('a refusal', async () => {
       const reply = await call({});
       return reply.status === 503 && reply.json.message;
