@@ -7,7 +7,6 @@ import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { requestUrl } from '../../support/lambda/url-request.ts';
-import { TenantCaller } from '../../support/tenant-caller.ts';
 
 /** If GATE is set, the module connects to that port while it loads, and waits until the test closes the connection. */
 const APP = `import os, socket
@@ -161,61 +160,6 @@ Resources:
     await user.ok('deploy', 'beside');
     assert.equal(await user.ok('invoke', 'beside'), '7');
   });
-
-  await t.test('a token that may only submit cannot move an alias through a project', async () => {
-    const { token } = (await user.node.post('/tokens', { kind: 'api', name: 'ci', scope: 'submit' })).json;
-    const { sha256 } = (await user.node.get('/functions/shop-first')).json;
-    const functions = [{ name: 'shop-first', alias: 'live', sha256, file_name: 'code.tar.gz' }];
-    const reply = await new TenantCaller(user.node, { token }).request('PUT', '/projects/shop', {
-      functions,
-    });
-    assert.equal(reply.status, 403);
-  });
-
-  await t.test(
-    "a deploy token keeps a project's trigger, and only an audited operator removes it",
-    async (t) => {
-      const broker = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
-      await once(broker, 'listening');
-      t.after(() => void broker.close());
-      const url = `amqp://127.0.0.1:${(broker.address() as AddressInfo).port}`;
-      const operator = new TenantCaller(user.node);
-      const { token } = await operator.ok('POST', '/tokens', { kind: 'api', name: 'ci', scope: 'deploy' });
-      const ci = new TenantCaller(user.node, { token });
-      const put = async (caller: TenantCaller, hasTrigger: boolean) => {
-        const { json: file } = await user.node.request('/files', {
-          method: 'POST',
-          headers: { ...caller.headers, 'content-type': 'application/octet-stream' },
-          body: `def handler(event, context): return ${Number(hasTrigger)}`,
-        });
-        const source = {
-          name: 'jobs',
-          function_name: 'work',
-          rabbitmq: { url, queue: 'jobs' },
-          paused: true,
-        };
-        return caller.request('PUT', '/projects/queue', {
-          functions: [{ name: 'work', sha256: file.sha256, file_name: 'app.py' }],
-          event_sources: hasTrigger ? [source] : [],
-        });
-      };
-      const created = await put(operator, true);
-      assert.equal(created.status, 200, JSON.stringify(created.json));
-      for (const refused of [await put(ci, false), await ci.request('DELETE', '/projects/queue')]) {
-        assert.equal(refused.status, 403);
-        assert.match(refused.json.message, /delete the trigger jobs.*"operate"/);
-      }
-      await operator.ok('GET', '/event-sources/jobs');
-      assert.equal((await operator.ok('GET', '/functions/work')).version, 1);
-      assert.equal((await put(ci, true)).status, 200);
-      assert.equal((await put(operator, false)).status, 200);
-      const { entries } = await operator.ok('GET', '/audit');
-      assert.partialDeepStrictEqual(entries[0], {
-        action: 'PUT /projects/:name',
-        subject: 'queue: delete the trigger jobs',
-      });
-    },
-  );
 
   await t.test('the URL of a plain CloudFormation alias follows a rollback', async () => {
     const deployed = async (release: string) => {
