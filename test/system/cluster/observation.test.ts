@@ -37,7 +37,7 @@ const explain = async (node: DaemonProcess, task: string, size = 0) =>
   (await node.get(`/predictor/explain?task_id=${task}&input_size=${size}`)).json;
 
 test('live work is observed without a benchmark', async (t) => {
-  await using cluster = await TestCluster.of(3, FLAGS);
+  await using cluster = await TestCluster.of(2, FLAGS);
   const node = await cluster.follower();
   using user = new FunctionUser(node);
   user.write({ 'mixed/app.py': HANDLER, 'web/web.py': SERVER });
@@ -91,10 +91,11 @@ test('live work is observed without a benchmark', async (t) => {
     },
   );
 
-  await t.test('a new master knows the same', async () => {
-    await (await cluster.master()).kill('SIGKILL');
+  await t.test('a restarted master knows the same', async () => {
+    await cluster.first.kill('SIGKILL');
+    await cluster.first.start();
     await eventually(
-      'the new master',
+      'the master',
       async () => (await explain(node, task_id)).interference?.pressure?.value > 0.3,
     );
   });

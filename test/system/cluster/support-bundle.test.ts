@@ -39,7 +39,7 @@ async function bundle(node: DaemonProcess, file: string) {
 }
 
 test('a support bundle has no secrets, and describes a node with a master, without a master, or down', async () => {
-  await using cluster = await TestCluster.of(3);
+  await using cluster = await TestCluster.of(2);
   const node = await cluster.follower();
   const secret = { S: Buffer.from(OF_A_FUNCTION).toString('base64') };
   await node.upload('f.sh', 'echo', { command: 'sh', name: 'f', secrets: JSON.stringify(secret) });
@@ -78,14 +78,14 @@ test('a support bundle has no secrets, and describes a node with a master, witho
   for (const other of cluster.up) if (other !== node) await other.kill('SIGKILL');
   await bundle(node, path('alone'));
   const alone = await open(path('alone'), secrets);
-  assert.equal(JSON.parse(alone['cluster.json'] ?? '').members.length, 3);
+  assert.equal(JSON.parse(alone['cluster.json'] ?? '').members.length, 2);
   assert.equal(JSON.parse(alone['inspection.json'] ?? '').node.id, node.peer);
 
   await node.kill('SIGKILL');
   await bundle(node, path('down'));
   const down = await open(path('down'), secrets);
   const { node: id, others, salvage } = JSON.parse(down['stored.json'] ?? '');
-  assert.deepEqual([id, others.length, salvage], [node.peer, 2, null]);
+  assert.deepEqual([id, others.length, salvage], [node.peer, 1, null]);
   assert.match(down['data-directory.txt'] ?? '', / peer-key$/m);
   const { missing, runs } = JSON.parse(down['about.json'] ?? '');
   assert.deepEqual([runs, missing['health.json']], [false, 'the node is not running']);

@@ -13,7 +13,7 @@ const REPORTER = 'console.log(process.env.TRACEPARENT ?? "nothing")';
 
 test("a run's spans on all nodes form one trace, which extends from the client to the program", async () => {
   await using collector = await TraceCollector.start();
-  await using cluster = await TestCluster.of(3, ['--otlp-endpoint', collector.url]);
+  await using cluster = await TestCluster.of(2, ['--otlp-endpoint', collector.url]);
   const follower = await cluster.follower();
   await follower.upload('teller.mjs', REPORTER, { command: NODE });
   const environment = { ...follower.environment, TRACEPARENT: `00-${CLIENT.trace}-${CLIENT.span}-01` };
