@@ -65,6 +65,15 @@ export class Outside {
           };
         }),
     };
+    const sessionAt = (address: string, signal: AbortSignal): AbortSignal => {
+      const lost = new AbortController();
+      const stop = clock.every(1000, () => {
+        const message = this.fault('broker', address);
+        if (message !== null) lost.abort(new Error(message));
+        if (message !== null || signal.aborted) stop();
+      });
+      return AbortSignal.any([signal, lost.signal]);
+    };
     const sourceAt = (address: string): Source => ({
       check: () => reaching('broker', address, () => undefined),
       backlog: () => reaching('broker', address, () => ({ messages: 0, partitions: null })),
@@ -87,7 +96,7 @@ export class Outside {
         async ({ url }, _credentials, signal): Promise<Broker> => ({
           blocked: null,
           check: () => reaching('broker', url, () => undefined),
-          consume: () => reaching('broker', url, () => signal),
+          consume: () => reaching('broker', url, () => sessionAt(url, signal)),
         }),
       hostSpawner: () => (onMessage) => {
         const links = new LocalLinks(clock);

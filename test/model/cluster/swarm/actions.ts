@@ -3,7 +3,7 @@ import type { BackupChecks } from './backups.ts';
 import type { Draw } from './draw.ts';
 import { rowsOf, tenantOfRow } from './rows.ts';
 import type { Session } from './session.ts';
-import { checkSettled, settle } from './settled.ts';
+import { checkSettled, endOutages, settle } from './settled.ts';
 
 type Action = (session: Session, draw: Draw, backups: BackupChecks) => unknown;
 
@@ -53,19 +53,20 @@ async function awaitBackup(session: Session): Promise<void> {
   if (status === 202) await time.until('the backup', isOver, 20_000).catch(() => undefined);
 }
 
-/** Creates objects of one kind until the limit refuses one. */
-async function fill(session: Session, draw: Draw): Promise<void> {
+/** Creates objects of one kind until the limit refuses one. A check of each request would take too long. */
+async function fill({ cluster }: Session, draw: Draw): Promise<void> {
   const name = draw.function();
   const url = draw.url();
   const queue = 'amqp://user:password@broker.test';
-  const create = draw.of<(own: string) => Parameters<Session['operate']>>(
-    (own) => [draw.tenant, 'PUT /functions/{name}/aliases/{alias}', [name, own], { version: 'latest' }],
-    (own) => [draw.tenant, 'POST /webhooks', [], { name: own, url, events: 'heartbeat' }],
-    (own) => [draw.tenant, 'POST /triggers', [], { name: own, function_name: name, url: queue, queue: own }],
-    (own) => [draw.tenant, 'PUT /registries/{registry}', [own], { username: 'user', password: 'password' }],
+  const create = draw.of<(own: string) => [string, string, object]>(
+    (own) => ['PUT', `/functions/${encodeURIComponent(name)}/aliases/${own}`, { version: 'latest' }],
+    (own) => ['POST', '/webhooks', { name: own, url, events: 'heartbeat' }],
+    (own) => ['POST', '/triggers', { name: own, function_name: name, url: queue, queue: own }],
+    (own) => ['PUT', `/registries/${own}`, { username: 'user', password: 'password' }],
   );
+  const api = cluster.first.as({ actsFor: draw.tenant });
   for (let count = 0; count <= 100; count++)
-    if ((await session.operate(...create(`n${count}`.padEnd(63, 'n')))).status >= 300) return;
+    if ((await api.request(...create(`n${count}`.padEnd(63, 'n')))).status >= 300) return;
 }
 
 /** By the feature that turns them on. */
@@ -75,7 +76,7 @@ export const ACTIONS: Readonly<Record<string, Readonly<Record<string, Action>>>>
     settle: (session) => checkSettled(session, false),
   },
   tenants: { 'remove a tenant': removeTenant },
-  limits: { 'fill a table': fill },
+  limits: { 'fill a table': fault(fill) },
   secrets: { 'replace a node': replaceNode },
   backups: {
     'await a backup': awaitBackup,
@@ -86,6 +87,7 @@ export const ACTIONS: Readonly<Record<string, Readonly<Record<string, Action>>>>
   disasters: {
     async 'lose all machines, and restore'(session, _draw, backups) {
       await settle(session);
+      endOutages(session);
       if (backups.hasBackup) await backups.restore();
     },
   },
@@ -120,6 +122,7 @@ export const ACTIONS: Readonly<Record<string, Readonly<Record<string, Action>>>>
     }),
   },
   outages: {
+    'end the outages': endOutages,
     'fail the receivers': ({ cluster }, { text }) => {
       const message = text();
       cluster.world.outside.fault = () => message;

@@ -57,7 +57,7 @@ const FEATURE_OF: Readonly<Record<string, string>> = {
 /** What a feature needs, to reach its own code. */
 const NEEDS: Readonly<Record<string, readonly string[]>> = {
   disasters: ['backups'],
-  backups: ['volumes', 'time'],
+  backups: ['volumes', 'time', 'outages'],
 };
 const ACTION = Object.assign({}, ...Object.values(ACTIONS)) as (typeof ACTIONS)[string];
 

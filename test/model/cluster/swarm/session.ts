@@ -1,5 +1,3 @@
-/** The cluster of one seed, and the checks that follow each request to it. */
-import { Check, Errors } from 'typebox/schema';
 import { includes } from '../../../../node/calls/http/principal.ts';
 import { decodeRows, type Row } from '../../../../node/cluster/state/snapshot.ts';
 import { isWithin } from '../../../../protocols/schema/tenant.ts';
@@ -15,6 +13,7 @@ import { Draw, markOf, PRIVATE, TENANTS } from './draw.ts';
 import { brief, expect } from './expect.ts';
 import type { Request } from './routes.ts';
 import { changesOf, rowsOf, type Settings, settingsOf } from './rows.ts';
+import { checkSchema } from './schemas.ts';
 
 export interface Actor {
   readonly scope: Scope;
@@ -54,7 +53,6 @@ export class Session {
   #seen: { readonly at: string; readonly rows: readonly Row[]; readonly settings: Settings } | null = null;
   #tenant = '';
   #error: LogLine | null = null;
-  #openApi: Reply['json'];
 
   constructor(cluster: SimulatedCluster, trace: (line: string) => void) {
     this.cluster = cluster;
@@ -137,7 +135,7 @@ export class Session {
     if (status === 0 || status >= 500) this.isUnsettled = true;
     this.checkNodes();
     expect(reply.json?.code !== 'INTERNAL', 'no node throws', what);
-    await this.#checkSchema(route, reply, via);
+    checkSchema(route, reply);
     this.#checkNames(actor, `${path} ${sent}`, text, what);
     const needed = SCOPE_OF[route] ?? 'admin';
     const isAllowed = needed === 'anyone' || needed === 'probe' || includes(actor.scope, needed);
@@ -172,22 +170,6 @@ export class Session {
       else if (status === 0 || status >= 500) this.isUnsettled = true;
     }
     return this.#tokens.get(key) ?? null;
-  }
-
-  async #checkSchema(route: string, { status, json, headers }: Reply, via: SimulatedNode): Promise<void> {
-    if (!headers['content-type']?.startsWith('application/json')) return;
-    this.#openApi ??= (await via.api.request('GET', '/openapi.json')).json;
-    const { paths, components } = this.#openApi ?? {};
-    const [method = '', path = ''] = route.split(' ');
-    const responses = paths?.[path]?.[method.toLowerCase()]?.responses;
-    const schema = (responses?.[status] ?? responses?.default)?.content?.['application/json']?.schema;
-    const whole = { ...schema, components };
-    if (schema === undefined || Check(whole, json)) return;
-    expect(
-      false,
-      'every message fits its schema',
-      `${route} ${status}: ${JSON.stringify(Errors(whole, json)[1])}`,
-    );
   }
 
   #checkNames({ bound }: Actor, sent: string, text: string, what: string): void {

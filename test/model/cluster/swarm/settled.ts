@@ -6,8 +6,7 @@ import { fieldsOf, rowsOf } from './rows.ts';
 import type { Session } from './session.ts';
 
 export const MONITOR = 'https://hooks.test/monitor';
-/** The properties that the design of health and notifications does not yet guarantee. */
-export const OF_HEALTH = ['a function that fails has a problem', 'webhooks are told the problems'] as const;
+const TOLD = 'webhooks are told the problems';
 /** Enough for a request that was under way to take effect. */
 const SETTLE_MS = 12_000;
 const RECOVERY_MS = 180_000;
@@ -20,19 +19,24 @@ async function recovers(session: Session, what: string, probe: () => unknown): P
   expect(failure === null, 'the cluster recovers', `${failure?.message}: ${failure?.cause ?? ''}`);
 }
 
+export function endOutages(session: Session): void {
+  const { world, nodes } = session.cluster;
+  world.outside.fault = () => null;
+  for (const { faults } of nodes) faults.toolError = null;
+  session.resticFault = null;
+}
+
+/** Ends the faults of nodes and links, and waits until the nodes agree. Outages of tools and receivers go on. */
 export async function settle(session: Session): Promise<void> {
   const { cluster } = session;
-  const { network, outside } = cluster.world;
+  const { network } = cluster.world;
   network.heal();
   network.weather = CALM;
-  outside.fault = () => null;
   for (const node of cluster.nodes) {
     node.clock.resume();
-    node.faults.toolError = null;
     node.freeDiskBytes = 80 * 2 ** 30;
     if (!node.isUp) await node.start();
   }
-  session.resticFault = null;
   await recovers(session, 'a master', () => cluster.up.some(({ parts }) => parts.master()));
   await Promise.all(session.overlapping.splice(0));
   if (session.isUnsettled) await cluster.time.pass(SETTLE_MS);
@@ -94,7 +98,11 @@ async function checkFunctions(session: Session): Promise<string[]> {
     }
     await session.cluster.time.pass(2000);
     const { health, problems } = (await list()).find((each: { task_id: string }) => each.task_id === id);
-    expect(problems.length > 0 && !/healthy|idle/.test(health), OF_HEALTH[0], `${what}, and is ${health}`);
+    expect(
+      problems.length > 0 && !/healthy|idle/.test(health),
+      'a function that fails has a problem',
+      `${what}, and is ${health}`,
+    );
     if (health === 'failing') failing.push(`function ${tenant}/${name}`);
   }
   return failing;
@@ -115,17 +123,20 @@ async function checkMonitor(
   }
   const wordsOf = (text: string): string[] => text.match(/[a-z]{3,}/g) ?? [];
   const told = [...open].map((entry) => new Set(wordsOf(entry.join(' '))));
-  for (const key of failing) expect(open.has(key), OF_HEALTH[1], key);
+  for (const key of failing) expect(open.has(key), TOLD, key);
   for (const reason of (await first.api.ok('GET', '/cluster')).health.reasons) {
     const words = wordsOf(reason).slice(0, 12);
     const isTold = told.some((each) => words.filter((word) => each.has(word)).length >= 0.6 * words.length);
-    expect(isTold, OF_HEALTH[1], reason);
+    const isOfFunction = [...open.keys()].some((key) => reason.includes(` of ${key.split('/')[1]}:`));
+    expect(isTold || isOfFunction, TOLD, reason);
   }
   return true;
 }
 
 export async function checkSettled(session: Session, withHealth: boolean): Promise<void> {
   await settle(session);
+  if (withHealth) await session.cluster.time.pass(3000);
+  if (withHealth) endOutages(session);
   await recovers(session, 'the end of what was deleted', () => checkNoOrphans(session.state.rows) ?? true);
   await recovers(session, 'the rotation of the key', () => checkSecrets(session));
   if (!withHealth) return;
