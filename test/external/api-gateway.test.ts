@@ -4,15 +4,14 @@
  */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
-import { mkdtempDisposableSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import type { Invoker } from '../../node/calls/routing/types.ts';
 import { succeed } from '../../protocols/schema/outcome.ts';
+import { scratch } from '../support/builders/directories.ts';
 import { aRoute, aRouteSet } from '../support/builders/routes.ts';
 import { requestUrl } from '../support/lambda/url-request.ts';
 import { FakeBackend } from '../unit/node/api/rest/fake-backend.ts';
@@ -56,7 +55,7 @@ function expressHandler(directory: string): Handler {
 }
 
 test('HTTP events and responses are compatible with tools written for API Gateway', async (t) => {
-  using directory = mkdtempDisposableSync(join(tmpdir(), 'fsched-gateway-'));
+  using directory = scratch();
   await install(directory.path);
   const env = { PATH: process.env.PATH, PYTHONPATH: directory.path, AWS_EC2_METADATA_DISABLED: 'true' };
   using child = spawn('python3', [CONSUMERS], { env, stdio: ['pipe', 'pipe', 'inherit'] });

@@ -1,14 +1,14 @@
 /** The real tfjs-node beside WebAssembly, in training threads and in a cluster. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { before, describe, test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import { shippedFamilies, shippedWeights } from '../../predictor/model/shipped.ts';
 import type { TrainingOrder } from '../../predictor/model/training-thread.ts';
 import type { TrainingResult } from '../../predictor/types.ts';
+import { sharedDirectory } from '../support/builders/directories.ts';
 import { compile, missingTools, PROGRAMS } from '../support/c-programs.ts';
 import { NO_CONDA } from '../support/conda.ts';
 import { BUNDLE, type DaemonProcess, TestCluster } from '../support/daemon-process.ts';
@@ -18,18 +18,16 @@ import { installTfjsNode } from '../support/tfjs-node.ts';
 const ROOT = join(import.meta.dirname, '../..');
 
 describe('tfjs-node', { skip: NO_CONDA || missingTools() }, () => {
-  let folder = '';
+  const folder = sharedDirectory();
   let modules = '';
   before(async () => {
     modules = await installTfjsNode();
     // A copy of the build finds tfjs-node only through NODE_PATH, even if the checkout has it.
-    folder = mkdtempSync(join(tmpdir(), 'fsched-tfjs-'));
     cpSync(dirname(BUNDLE), join(folder, 'dist'), { recursive: true });
     cpSync(join(ROOT, 'package.json'), join(folder, 'package.json'));
     mkdirSync(join(folder, 'node_modules'));
     symlinkSync(join(ROOT, 'node_modules/classic-level'), join(folder, 'node_modules/classic-level'));
   });
-  after(() => rmSync(folder, { recursive: true, force: true }));
 
   test('it reaches the loss of WebAssembly from the same seed, also in a second thread', async (t) => {
     const tasks = (await shippedFamilies()).slice(0, 8).map(({ name, curves }) => ({ taskId: name, curves }));

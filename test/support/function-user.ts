@@ -1,9 +1,10 @@
 /** Acts as a user of a test cluster, who runs the CLI in a scratch directory. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
+import { writeFiles } from './builders/directories.ts';
 import { BUNDLE, type DaemonProcess } from './daemon-process.ts';
 
 export const EXAMPLES = join(import.meta.dirname, '../../examples');
@@ -19,10 +20,7 @@ export class FunctionUser implements Disposable {
   }
 
   write(files: Record<string, string | Uint8Array>) {
-    for (const [path, content] of Object.entries(files)) {
-      mkdirSync(dirname(join(this.directory, path)), { recursive: true });
-      writeFileSync(join(this.directory, path), content);
-    }
+    writeFiles(this.directory, files);
   }
 
   read(path: string) {

@@ -4,9 +4,10 @@
  */
 import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
+import { writeFiles } from './builders/directories.ts';
 
 const PAGES = {
   'www/report': 'private',
@@ -106,10 +107,7 @@ export function archiveOf(server: PageServer): string {
   const cwd = join(cache, 'fsched', 'page-servers', hash('sha256', JSON.stringify([server, PAGES])));
   const archive = `${cwd}.tar.gz`;
   if (existsSync(archive)) return archive;
-  for (const [path, content] of Object.entries({ ...PAGES, ...server.files })) {
-    mkdirSync(dirname(join(cwd, path)), { recursive: true });
-    writeFileSync(join(cwd, path), content);
-  }
+  writeFiles(cwd, { ...PAGES, ...server.files });
   const script = `${server.build ?? 'true'} && tar czf "$0.part" . && mv "$0.part" "$0"`;
   execFileSync('sh', ['-c', script, archive], { cwd, encoding: 'utf8' });
   return archive;

@@ -1,7 +1,6 @@
 /** Tests the code that generates the documentation site, without VitePress. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { STATUS_OF } from '../../node/calls/http/errors.ts';
@@ -11,6 +10,7 @@ import { DOCUMENTS } from '../../site/navigation.ts';
 import { redirectsOf } from '../../site/redirects.ts';
 import { readOpenApi } from '../../site/rest/document.ts';
 import { restPages } from '../../site/rest/pages.ts';
+import { directoryWith } from '../support/builders/directories.ts';
 import { SCOPE_OF } from './node/api/rest/routes.ts';
 
 /**
@@ -66,8 +66,7 @@ test('the former address of a page redirects to exactly one page in a section', 
 });
 
 test('dead links to pages, files and headings are found in the built site', (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'fsched-site-'));
-  t.after(() => rmSync(folder, { recursive: true }));
+  const folder = directoryWith(t);
   const linksTo = (...links: readonly string[]) => links.map((link) => `<a href="${link}">x</a>`).join('');
   const there = linksTo('/docs/', '/docs/b.html#here', 'b.html', '#top', 'https://example.com/x#y');
   const gone = ['/docs/c.html', 'b.html#gone', '#gone', '/b.html'];

@@ -11,8 +11,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { homedir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { USUAL_PATH } from '../../../node/base/os/search-path.ts';
+import { writeFiles } from '../../support/builders/directories.ts';
 
 const SUITE = 'bookworm';
 const SYSTEM = ['systemd-sysv', 'udev', 'dbus', 'linux-image-amd64', 'libgc1'];
@@ -82,10 +83,7 @@ function build(directory: string, packages: readonly string[]): void {
   const mirror = process.env.DEBIAN_MIRROR;
   mkdirSync(root, { recursive: true });
   run('debootstrap', '--variant=minbase', SUITE, root, ...(mirror ? [mirror] : []));
-  for (const [name, text] of Object.entries(FILES)) {
-    mkdirSync(dirname(join(root, name)), { recursive: true });
-    writeFileSync(join(root, name), text);
-  }
+  writeFiles(root, FILES);
   // The mirror's name must resolve in the chroot as it does outside.
   copyFileSync('/etc/hosts', join(root, 'etc/hosts'));
   run('chroot', root, 'apt-get', 'install', '--yes', '--no-install-recommends', ...packages);

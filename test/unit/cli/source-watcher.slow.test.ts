@@ -1,14 +1,13 @@
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { SourceWatcher } from '../../../cli/deploy/source-watcher.ts';
+import { directoryWith } from '../../support/builders/directories.ts';
 
 function setUp(t: TestContext) {
-  const root = mkdtempSync(join(tmpdir(), 'fsched-watch-test-'));
-  t.after(() => rmSync(root, { recursive: true }));
+  const root = directoryWith(t);
   const at = (path: string) => join(root, path);
   writeFileSync(at('app.py'), '1');
   writeFileSync(at('.fschedignore'), '*.log\n');

@@ -1,21 +1,11 @@
 import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { join } from 'node:path';
+import { before, describe, test } from 'node:test';
+import { sharedDirectory, writeFiles } from '../../support/builders/directories.ts';
 
 const root = join(import.meta.dirname, '../../..');
 const SCRIPT = join(root, 'packaging/install.sh');
@@ -24,14 +14,10 @@ const TOOLS =
   'basename cat chmod cp curl dirname env grep gzip id mkdir mktemp mv rm sed sha512sum sh tar uname';
 
 describe('install.sh', () => {
-  let folder: string;
+  const folder = sharedDirectory();
   before(() => {
-    folder = mkdtempSync(join(tmpdir(), 'fsched-install-'));
     const program = join(folder, 'package');
-    const put = (name: string, text: string): void => {
-      mkdirSync(dirname(join(program, name)), { recursive: true });
-      writeFileSync(join(program, name), text);
-    };
+    const put = (name: string, text: string) => writeFiles(program, { [name]: text });
     cpSync(join(root, 'cli/bin'), join(program, 'cli/bin'), { recursive: true });
     put('package.json', '{"type": "module"}');
     put('dist/fsched.js', 'console.log(process.argv.slice(2).join());');
@@ -48,7 +34,6 @@ describe('install.sh', () => {
       }
     }
   });
-  after(() => rmSync(folder, { recursive: true }));
 
   const install = (tools: 'with-node' | 'without-node', args: readonly string[], registry = '') =>
     new Promise<{ readonly code: unknown; readonly said: string }>((resolve) => {

@@ -2,26 +2,19 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
-import { after, test } from 'node:test';
+import { delimiter, join } from 'node:path';
+import { test } from 'node:test';
 import { hasNativeLibrary } from '../../../predictor/model/tensor-backend.ts';
 import { ROOT } from '../../../site/navigation.ts';
+import { type FileContents, sharedDirectory, writeFiles } from '../../support/builders/directories.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'fsched-npm-start-'));
-after(() => rmSync(folder, { recursive: true }));
+const folder = sharedDirectory();
 const skip = spawnSync('script', ['-qec', 'true', '/dev/null']).status !== 0 && 'needs script';
 
-function directoryOf(files: Readonly<Record<string, string>>): string {
-  const directory = mkdtempSync(join(folder, 'clone-'));
-  for (const [name, text] of Object.entries(files)) {
-    mkdirSync(dirname(join(directory, name)), { recursive: true });
-    writeFileSync(join(directory, name), text, { mode: 0o755 });
-  }
-  return directory;
-}
+const directoryOf = (files: FileContents): string =>
+  writeFiles(mkdtempSync(join(folder, 'clone-')), files, 0o755);
 
 /** Runs a shell command at a terminal, and returns its output. The fake npm fails if it is given `failing`. */
 function atTerminal(args: string, failing = 'tfjs-node'): string {

@@ -1,14 +1,13 @@
 /** Supply-chain checks: which packages may run install scripts, and the bill of materials. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { after, describe, test } from 'node:test';
+import { describe, test } from 'node:test';
+import { sharedDirectory } from '../../support/builders/directories.ts';
 
 const root = join(import.meta.dirname, '../../..');
-const folder = mkdtempSync(join(tmpdir(), 'fsched-packages-'));
-after(() => rmSync(folder, { recursive: true }));
+const folder = sharedDirectory();
 
 interface LockEntry {
   readonly name?: string;

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import fc from 'fast-check';
@@ -10,6 +9,7 @@ import type { CurveSet } from '../../../predictor/curves/types.ts';
 import { readCatalogue, sourceName } from '../../../predictor/research/dataset/catalogue.ts';
 import { curveOf } from '../../../predictor/research/dataset/curve-of.ts';
 import { parseOptions } from '../../../predictor/research/dataset/options.ts';
+import { directoryWith } from '../../support/builders/directories.ts';
 
 const FUNCTIONS = resolve(import.meta.dirname, '../../../predictor/research/functions');
 const DATA = resolve(import.meta.dirname, '../../../predictor/data');
@@ -182,8 +182,8 @@ describe('the catalogue', () => {
     }
   });
 
-  test('readCatalogue refuses an invalid or duplicate entry, and identifies the entry in the error', async () => {
-    const folder = await mkdtemp(join(tmpdir(), 'fsched-catalogue-'));
+  test('readCatalogue refuses an invalid or duplicate entry, and identifies the entry in the error', async (t) => {
+    const folder = directoryWith(t);
     const entry = { name: 'a', language: 'c', kind: 'k', sizes: [1, 2] };
     const refused: readonly (readonly [unknown, RegExp])[] = [
       [{}, /JSON array/],
@@ -192,13 +192,9 @@ describe('the catalogue', () => {
       [[{ ...entry, sizes: [2, 2] }], /entry 1\b/],
       [[entry, entry], /"a".*twice/],
     ];
-    try {
-      for (const [text, error] of refused) {
-        await writeFile(join(folder, 'catalogue.json'), JSON.stringify(text));
-        await assert.rejects(readCatalogue(folder), error);
-      }
-    } finally {
-      await rm(folder, { recursive: true });
+    for (const [text, error] of refused) {
+      await writeFile(join(folder, 'catalogue.json'), JSON.stringify(text));
+      await assert.rejects(readCatalogue(folder), error);
     }
   });
 });

@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import type { CurveSet, FunctionCurve } from '../../../predictor/curves/types.ts';
 import { shippedWeights } from '../../../predictor/model/shipped.ts';
@@ -25,6 +24,7 @@ import { formatReport } from '../../../predictor/research/eval/table.ts';
 import { tradeOffSvg } from '../../../predictor/research/eval/trade-off-svg.ts';
 import { truthOf } from '../../../predictor/research/eval/truth.ts';
 import type { MeasuredCurve } from '../../../predictor/types.ts';
+import { sharedDirectory } from '../../support/builders/directories.ts';
 import {
   answering,
   BENCHMARKED_ALL,
@@ -283,11 +283,7 @@ test('onMachine gives each function its own cache miss cost, and prefetched miss
 });
 
 describe('npm run research -- eval', () => {
-  let folder: string;
-  before(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'fsched-eval-'));
-  });
-  after(() => rm(folder, { recursive: true, force: true }));
+  const folder = sharedDirectory();
 
   function run(...args: string[]) {
     const main = join(import.meta.dirname, '../../../predictor/research/eval/main.ts');

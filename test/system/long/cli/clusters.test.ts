@@ -1,12 +1,11 @@
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { test } from 'node:test';
 import { knownCluster } from '../../../../cli/clusters.ts';
+import { sharedDirectory } from '../../../support/builders/directories.ts';
 
-const home = mkdtempSync(join(tmpdir(), 'fsched-home-'));
-after(() => rmSync(home, { recursive: true }));
+const home = sharedDirectory();
 const environment = { XDG_CONFIG_HOME: home };
 const folder = join(home, 'fsched');
 const write = (text: string): void => writeFileSync(join(folder, 'clusters.json'), text);

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { describe, test } from 'node:test';
+import { directoryWith } from '../../../support/builders/directories.ts';
 import { HANG_MS } from '../../../support/eventually.ts';
 import type { FakeAnswer } from '../../../support/fake-node.ts';
 import { bundle, folder, fsched, serving, tasks } from './command-fixture.ts';
@@ -265,76 +265,68 @@ describe('other commands', () => {
     assert.equal((await fsched(['submit', 'sort', '{'], {})).exitCode, 2);
   });
 
-  test('if the node lacks arrays, --batch submits one run per line and waits if the queue is full', async () => {
-    const folder = await mkdtemp(join(tmpdir(), 'fsched-batch-'));
-    try {
-      const file = join(folder, 'sizes.ndjson');
-      await writeFile(file, '{"input_size": 1}\n\n {"input_size": 2.0}\r\n');
-      let asked = 0;
-      const answer = () => {
-        asked += 1;
-        if (asked === 2) return [503, { code: 'NO_MASTER', message: 'none' }] as const;
-        const full = { code: 'QUEUE_FULL', message: 'full' };
-        return [
-          202,
-          {
-            runs:
-              asked === 1 ? [{ run_id: 'r1', state: 'queued' }, full] : [{ run_id: 'r2', state: 'queued' }],
-          },
-        ] as const;
-      };
-      const noArrays = () => [404, { code: 'NOT_FOUND', message: 'there is nothing at /arrays' }] as const;
-      const {
-        exitCode,
-        stdout,
-        seen: [, ...seen],
-      } = await fsched(['submit', 'sort', '--batch', file], {
+  test('if the node lacks arrays, --batch submits one run per line and waits if the queue is full', async (t) => {
+    const folder = directoryWith(t);
+    const file = join(folder, 'sizes.ndjson');
+    await writeFile(file, '{"input_size": 1}\n\n {"input_size": 2.0}\r\n');
+    let asked = 0;
+    const answer = () => {
+      asked += 1;
+      if (asked === 2) return [503, { code: 'NO_MASTER', message: 'none' }] as const;
+      const full = { code: 'QUEUE_FULL', message: 'full' };
+      return [
+        202,
+        {
+          runs: asked === 1 ? [{ run_id: 'r1', state: 'queued' }, full] : [{ run_id: 'r2', state: 'queued' }],
+        },
+      ] as const;
+    };
+    const noArrays = () => [404, { code: 'NOT_FOUND', message: 'there is nothing at /arrays' }] as const;
+    const {
+      exitCode,
+      stdout,
+      seen: [, ...seen],
+    } = await fsched(['submit', 'sort', '--batch', file], {
+      'POST /arrays': noArrays,
+      'POST /runs/batch': answer,
+    });
+    assert.deepEqual([exitCode, stdout], [0, 'r1\nr2\n']);
+    const [one, two] = ['{"input_size": 1}', '{"input_size": 2.0}'].map(
+      (parameters) => `{"function_name":"sort","parameters":${parameters}}`,
+    );
+    assert.deepEqual(
+      seen.map(({ body }) => body),
+      [`{"runs":[${one},${two}]}`, `{"runs":[${two}]}`, `{"runs":[${two}]}`],
+    );
+    const keys = seen.map(({ headers }) => headers['idempotency-key']);
+    assert.ok(keys[0] !== keys[1] && keys[1] === keys[2]);
+    await writeFile(file, '1\n\n2\n3\n4\n');
+    const submitWith = (...answers: string[][]) =>
+      fsched(['submit', 'sort', '--batch', file], {
         'POST /arrays': noArrays,
-        'POST /runs/batch': answer,
+        'POST /runs/batch': () =>
+          [
+            202,
+            {
+              runs: answers
+                .shift()
+                ?.map((each) =>
+                  each.startsWith('r') ? { run_id: each } : { code: each, message: 'refused' },
+                ),
+            },
+          ] as const,
       });
-      assert.deepEqual([exitCode, stdout], [0, 'r1\nr2\n']);
-      const [one, two] = ['{"input_size": 1}', '{"input_size": 2.0}'].map(
-        (parameters) => `{"function_name":"sort","parameters":${parameters}}`,
-      );
-      assert.deepEqual(
-        seen.map(({ body }) => body),
-        [`{"runs":[${one},${two}]}`, `{"runs":[${two}]}`, `{"runs":[${two}]}`],
-      );
-      const keys = seen.map(({ headers }) => headers['idempotency-key']);
-      assert.ok(keys[0] !== keys[1] && keys[1] === keys[2]);
-      await writeFile(file, '1\n\n2\n3\n4\n');
-      const submitWith = (...answers: string[][]) =>
-        fsched(['submit', 'sort', '--batch', file], {
-          'POST /arrays': noArrays,
-          'POST /runs/batch': () =>
-            [
-              202,
-              {
-                runs: answers
-                  .shift()
-                  ?.map((each) =>
-                    each.startsWith('r') ? { run_id: each } : { code: each, message: 'refused' },
-                  ),
-              },
-            ] as const,
-        });
-      const gap = await submitWith(['r1', 'QUEUE_FULL', 'r3', 'r4'], ['r2']);
-      assert.equal(gap.stdout, 'r1\nr2\nr3\nr4\n');
-      assert.equal(
-        gap.seen.at(-1)?.body,
-        '{"runs":[{"function_name":"sort","parameters":{"input_size":2}}]}',
-      );
-      const refused = await submitWith(['r1', 'BAD_REQUEST', 'r3', 'r4']);
-      assert.deepEqual([refused.exitCode, refused.stdout], [1, 'r1\nr3\nr4\n']);
-      assert.match(refused.stderr, /line 3: refused; accepted 3 of 4: line 1, line 4 to line 5/);
-      await writeFile(file, '{}\n{\n');
-      const bad = await fsched(['submit', 'sort', '--batch', file], {});
-      assert.equal(bad.exitCode, 2);
-      assert.match(bad.stderr, /line 2 is not valid JSON/);
-      assert.equal((await fsched(['submit', 'sort', '1', '--batch', file], {})).exitCode, 2);
-    } finally {
-      await rm(folder, { recursive: true });
-    }
+    const gap = await submitWith(['r1', 'QUEUE_FULL', 'r3', 'r4'], ['r2']);
+    assert.equal(gap.stdout, 'r1\nr2\nr3\nr4\n');
+    assert.equal(gap.seen.at(-1)?.body, '{"runs":[{"function_name":"sort","parameters":{"input_size":2}}]}');
+    const refused = await submitWith(['r1', 'BAD_REQUEST', 'r3', 'r4']);
+    assert.deepEqual([refused.exitCode, refused.stdout], [1, 'r1\nr3\nr4\n']);
+    assert.match(refused.stderr, /line 3: refused; accepted 3 of 4: line 1, line 4 to line 5/);
+    await writeFile(file, '{}\n{\n');
+    const bad = await fsched(['submit', 'sort', '--batch', file], {});
+    assert.equal(bad.exitCode, 2);
+    assert.match(bad.stderr, /line 2 is not valid JSON/);
+    assert.equal((await fsched(['submit', 'sort', '1', '--batch', file], {})).exitCode, 2);
   });
 
   test('binary output is passed on byte for byte, with a warning', async () => {

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { execFile, spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { before, describe, test } from 'node:test';
 import { expectedAt } from '../../../../cli/completion/expected.ts';
 import { joinPieces, type Shell } from '../../../../cli/completion/scripts.ts';
 import { makeProgram } from '../../../../cli/program.ts';
+import { sharedDirectory } from '../../../support/builders/directories.ts';
 import { BUNDLE } from '../../../support/daemon-process.ts';
 import { FakeNode } from '../../../support/fake-node.ts';
 import { task } from './fixtures.ts';
@@ -52,13 +52,11 @@ test('words that bash split at colons and equals signs are joined again', () => 
 });
 
 describe('completion', () => {
-  let folder: string;
+  const folder = sharedDirectory();
   before(() => {
-    folder = mkdtempSync(join(tmpdir(), 'fsched-completion-'));
     const program = `#!/bin/sh\nexec '${process.execPath}' '${BUNDLE}' "$@"\n`;
     writeFileSync(join(folder, 'fsched'), program, { mode: 0o755 });
   });
-  after(() => rmSync(folder, { recursive: true }));
 
   /** For each shell, the arguments that make it complete a command line that ends with the last of `words`. */
   const ASK: Readonly<Record<Shell, (words: readonly string[]) => readonly string[]>> = {

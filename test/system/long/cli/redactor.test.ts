@@ -1,32 +1,28 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { Redactor } from '../../../../cli/support/redactor.ts';
+import { directoryWith } from '../../../support/builders/directories.ts';
 
 describe('redaction of a support bundle', () => {
-  test('the redactor hides the contents of secret files in every encoding', async () => {
-    const folder = await mkdtemp(join(tmpdir(), 'fsched-redactor-'));
-    try {
-      const key = randomBytes(68);
-      const token = 'a "quoted" secret of the operator';
-      const seal = randomBytes(32).toString('hex');
-      const files = { key, token: `${token}\n`, seal: JSON.stringify({ format: 1, keys: [seal] }) };
-      for (const [name, content] of Object.entries(files)) await writeFile(join(folder, name), content);
-      const paths = [...Object.keys(files), 'nothing'].map((name) => join(folder, name));
-      const redactor = await Redactor.of(paths, ['of-the-environment']);
-      const written = [
-        ...[key.toString('hex'), key.toString('base64'), key.toString('base64url'), seal, token],
-        ...[JSON.stringify(token), 'of-the-environment'],
-      ];
-      const text = redactor.redact(`before ${written.join(' between ')} after`);
-      assert.equal(text.match(/\(hidden\)/g)?.length, written.length);
-      assert.match(text, /^before (\S+ between )+\S+ after$/);
-    } finally {
-      await rm(folder, { recursive: true });
-    }
+  test('the redactor hides the contents of secret files in every encoding', async (t) => {
+    const folder = directoryWith(t);
+    const key = randomBytes(68);
+    const token = 'a "quoted" secret of the operator';
+    const seal = randomBytes(32).toString('hex');
+    const files = { key, token: `${token}\n`, seal: JSON.stringify({ format: 1, keys: [seal] }) };
+    for (const [name, content] of Object.entries(files)) await writeFile(join(folder, name), content);
+    const paths = [...Object.keys(files), 'nothing'].map((name) => join(folder, name));
+    const redactor = await Redactor.of(paths, ['of-the-environment']);
+    const written = [
+      ...[key.toString('hex'), key.toString('base64'), key.toString('base64url'), seal, token],
+      ...[JSON.stringify(token), 'of-the-environment'],
+    ];
+    const text = redactor.redact(`before ${written.join(' between ')} after`);
+    assert.equal(text.match(/\(hidden\)/g)?.length, written.length);
+    assert.match(text, /^before (\S+ between )+\S+ after$/);
   });
 
   test('the redactor hides any text that looks like a secret', () => {

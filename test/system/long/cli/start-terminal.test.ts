@@ -2,17 +2,15 @@
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempDisposableSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { test } from 'node:test';
+import { scratch } from '../../../support/builders/directories.ts';
 import { BUNDLE, RUN_AS } from '../../../support/daemon-process.ts';
 
 const skip = spawnSync('script', ['-qec', 'true', '/dev/null']).status !== 0 && 'needs script';
 
 test('a start at a terminal prints a summary, and a program finds the ready line', { skip }, async () => {
-  using data = mkdtempDisposableSync(join(tmpdir(), 'fsched-terminal-'));
+  using data = scratch();
   const flags = `--data-dir '${data.path}' --rest 127.0.0.1:0 --listen 127.0.0.1:0 ${RUN_AS.join(' ')}`;
   const command = `exec '${process.execPath}' '${BUNDLE}' start ${flags}`;
   const env = { ...process.env, XDG_CONFIG_HOME: data.path, TERM: 'xterm', NO_COLOR: '1' };

@@ -2,15 +2,15 @@
 
 import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { before, describe, test } from 'node:test';
 import { promisify } from 'node:util';
 import { CachegrindProfiler } from '../../../../node/worker/profilers/cachegrind.ts';
 import { nextWays } from '../../../../predictor/adaptive-ways.ts';
 import type { Measurement } from '../../../../protocols/schema/run.ts';
 import type { Measure } from '../../../../protocols/schema/task.ts';
+import { sharedDirectory } from '../../../support/builders/directories.ts';
 import { compile, missingTools, PROGRAMS } from '../../../support/c-programs.ts';
 
 const WAYS = 16;
@@ -19,13 +19,11 @@ const run = promisify(execFile);
 const profiler = new CachegrindProfiler({ searchPath: process.env.PATH ?? '/usr/bin:/bin' });
 
 describe('curves by cachegrind', { skip: missingTools() }, () => {
-  let folder = '';
+  const folder = sharedDirectory();
   let count = 0;
   before(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'fsched-valgrind-'));
     assert.ok((await profiler.available()).ok);
   });
-  after(() => rm(folder, { recursive: true }));
 
   async function measure(
     command: readonly [string, ...string[]],

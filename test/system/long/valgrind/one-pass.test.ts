@@ -1,16 +1,16 @@
 /** Compares the valgrind tool that measures a whole curve in one execution with one cachegrind execution per point. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { before, describe, test } from 'node:test';
 import { promisify } from 'node:util';
 import { findValgrind } from '../../../../node/worker/profilers/valgrind.ts';
 import { estimate, L1_CACHE, parseSummary } from '../../../../predictor/cachegrind.ts';
 import { missesOfSize, type ProcessCounts, simulatedMisses } from '../../../../predictor/onepass/counts.ts';
 import { executeOnce } from '../../../../predictor/onepass/execute.ts';
 import { findOnePass, type OnePassTool } from '../../../../predictor/onepass/tool.ts';
+import { sharedDirectory } from '../../../support/builders/directories.ts';
 import { compile, missingTools, PROGRAMS } from '../../../support/c-programs.ts';
 
 const GEOMETRY = { ways: 16, wayBytes: 128 * 1024 };
@@ -19,10 +19,9 @@ const environment = { PATH: '/usr/bin:/bin', LC_ALL: 'C', PYTHONHASHSEED: '0' };
 const KIB = 1024;
 
 describe('one pass of valgrind', { skip: missingTools() }, () => {
-  let folder = '';
+  const folder = sharedDirectory();
   let tool: OnePassTool;
   before(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'fsched-onepass-'));
     // valgrind is found through a symbolic link on PATH, and its files are beside the link's target.
     const { stdout } = await run('which', ['valgrind']);
     await symlink(stdout.trim(), join(folder, 'valgrind'));
@@ -32,7 +31,6 @@ describe('one pass of valgrind', { skip: missingTools() }, () => {
     assert.ok(found.ok, found.ok ? '' : found.error);
     tool = found.value;
   });
-  after(() => rm(folder, { recursive: true }));
 
   async function execute(words: readonly string[], stacks = [GEOMETRY]) {
     const signal = new AbortController().signal;

@@ -1,15 +1,14 @@
 import assert from 'node:assert/strict';
-import { mkdtempDisposable, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { CONFIRM_MS } from '../../../../node/base/lib/guarded-clock.ts';
 import { ClockKeeper, readAnchor, stepWarning } from '../../../../node/daemon/clock.ts';
+import { scratch } from '../../../support/builders/directories.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 import { SteppedMachine } from '../../../support/stepped-machine.ts';
 
 test('a step is reported while it is ignored, and saved only once it is accepted', async () => {
-  await using directory = await mkdtempDisposable(join(tmpdir(), 'fsched-clock-'));
+  using directory = scratch();
   const machine = new SteppedMachine();
   const clock = machine.guard();
   const savedErrorAfter = async (ms: number): Promise<number> => {
@@ -27,10 +26,10 @@ test('a step is reported while it is ignored, and saved only once it is accepted
 });
 
 test('a missing or damaged anchor is no anchor', async () => {
-  await using directory = await mkdtempDisposable(join(tmpdir(), 'fsched-clock-'));
+  using directory = scratch();
   assert.equal(readAnchor(directory.path), null);
   for (const text of ['', 'null', '{"bootId":"b","uptimeMs":1,"atMs":"2"}']) {
-    await writeFile(join(directory.path, 'clock'), text);
+    await writeFile(directory.at('clock'), text);
     assert.equal(readAnchor(directory.path), null);
   }
 });

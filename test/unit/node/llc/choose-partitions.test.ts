@@ -1,10 +1,10 @@
 /** With `--llc auto`, a running node starts using resctrl once it is mounted, as its log message says. */
 import assert from 'node:assert/strict';
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { choosePartitions } from '../../../../node/llc/choose-partitions.ts';
+import { directoryWith } from '../../../support/builders/directories.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
@@ -25,8 +25,8 @@ for (const [ways, state] of [
   ['fff', 'holding'],
   ['ffff', 'lost'],
 ] as const) {
-  test(`a node that detected 12 ways is ${state} after a later mount with ${ways.length * 4} ways`, async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'fsched-choice-'));
+  test(`a node that detected 12 ways is ${state} after a later mount with ${ways.length * 4} ways`, async (t) => {
+    const directory = directoryWith(t);
     const root = join(directory, 'resctrl');
     await mkdir(root);
     const clock = new FakeClock();
@@ -64,6 +64,5 @@ for (const [ways, state] of [
     await eventually('a look at the mount', async () => told());
     assert.equal(partitions.view().state, state);
     await partitions.stop();
-    await rm(directory, { recursive: true });
   });
 }

@@ -1,7 +1,6 @@
 /** Emulator behaviour that the recorded transcripts do not cover, based on the kernel's fs/resctrl and its docs. */
 import assert from 'node:assert/strict';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
@@ -12,6 +11,7 @@ import type { ThreadInfo } from '../../../../node/llc/emulator/processes.ts';
 import { fullMask, isContiguous, lowestRun, popCount } from '../../../../node/llc/masks.ts';
 import { refusal } from '../../../external/resctrl/fixture.ts';
 import { emulate, groupsOf, SimulatedProcesses } from '../../../external/resctrl/simulated-machine.ts';
+import { directoryWith } from '../../../support/builders/directories.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 
 const twoDomains = [
@@ -271,8 +271,8 @@ describe('the emulated resctrl: persistence', () => {
     assert.ok(!(await other.list('')).includes('b'), 'another machine');
   });
 
-  test("the emulator's state file is valid only for the current boot", async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'fsched-emulator-'));
+  test("the emulator's state file is valid only for the current boot", async (t) => {
+    const directory = directoryWith(t);
     const path = join(directory, 'state');
     const memory = fileMemory(path);
     assert.equal(await memory.load(), null);
@@ -282,7 +282,6 @@ describe('the emulated resctrl: persistence', () => {
     assert.equal(await memory.load(), null);
     await memory.save('null');
     assert.equal(await memory.load(), null);
-    await rm(directory, { recursive: true });
   });
 });
 

@@ -1,10 +1,8 @@
 /** Detection of resctrl from the /proc files and mounts of fake machines. */
 import assert from 'node:assert/strict';
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
 import { describe, test } from 'node:test';
 import { detectResctrl } from '../../../../node/llc/resctrl/detect.ts';
+import { scratch, writeFiles } from '../../../support/builders/directories.ts';
 
 interface FakeKernel {
   readonly flags?: string;
@@ -22,26 +20,18 @@ const ROOT = '/sys/fs/resctrl';
 const mountLine = (point = ROOT, options = 'rw,relatime') => `resctrl ${point} resctrl ${options} 0 0\n`;
 
 async function detect(kernel: FakeKernel) {
-  const prefix = await mkdtemp(join(tmpdir(), 'fsched-detect-'));
-  const write = async (path: string, text: string) => {
-    await mkdir(dirname(join(prefix, path)), { recursive: true });
-    await writeFile(join(prefix, path), text);
-  };
-  try {
-    const vendor = kernel.vendor ?? 'GenuineIntel';
-    const cpu = `vendor_id\t: ${vendor}\ncpu family\t: 6\nmodel\t\t: ${kernel.model ?? 106}\n`;
-    await write('proc/cpuinfo', `processor\t: 0\n${cpu}flags\t\t: fpu ${kernel.flags ?? ''} sse\n\n`);
-    const registered = kernel.registered === false ? '' : 'nodev\tresctrl\n';
-    await write('proc/filesystems', `nodev\tsysfs\n${registered}\text4\n`);
-    await write('proc/cmdline', `BOOT_IMAGE=/vmlinuz ro ${kernel.cmdline ?? ''}\n`);
-    await write('proc/mounts', `sysfs /sys sysfs rw 0 0\n${kernel.mount ?? ''}`);
-    const point = kernel.mount?.split(' ')[1] ?? ROOT;
-    for (const [path, text] of Object.entries(kernel.files ?? {})) await write(join(point, path), text);
-    const detection = await detectResctrl({ procRoot: join(prefix, 'proc'), mountPrefix: prefix });
-    return { ...detection, message: detection.message.replaceAll(prefix, '') };
-  } finally {
-    await rm(prefix, { recursive: true });
-  }
+  const vendor = kernel.vendor ?? 'GenuineIntel';
+  const cpu = `vendor_id\t: ${vendor}\ncpu family\t: 6\nmodel\t\t: ${kernel.model ?? 106}\n`;
+  const registered = kernel.registered === false ? '' : 'nodev\tresctrl\n';
+  using prefix = scratch({
+    'proc/cpuinfo': `processor\t: 0\n${cpu}flags\t\t: fpu ${kernel.flags ?? ''} sse\n\n`,
+    'proc/filesystems': `nodev\tsysfs\n${registered}\text4\n`,
+    'proc/cmdline': `BOOT_IMAGE=/vmlinuz ro ${kernel.cmdline ?? ''}\n`,
+    'proc/mounts': `sysfs /sys sysfs rw 0 0\n${kernel.mount ?? ''}`,
+  });
+  writeFiles(prefix.at(kernel.mount?.split(' ')[1] ?? ROOT), kernel.files ?? {});
+  const detection = await detectResctrl({ procRoot: prefix.at('proc'), mountPrefix: prefix.path });
+  return { ...detection, message: detection.message.replaceAll(prefix.path, '') };
 }
 
 describe('detection of resctrl', () => {

@@ -3,11 +3,11 @@
  * even when other programs use resctrl.
  */
 import assert from 'node:assert/strict';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileMaskStore } from '../../../../node/llc/classes/root-group.ts';
+import { directoryWith } from '../../../support/builders/directories.ts';
 import { Rig, take } from './partitions-rig.ts';
 
 const theirs = async (rig: Rig): Promise<void> => {
@@ -84,8 +84,8 @@ describe('the root group', () => {
     }
   });
 
-  test('the root group is restored only from a mask saved during the current boot', async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'fsched-note-'));
+  test('the root group is restored only from a mask saved during the current boot', async (t) => {
+    const directory = directoryWith(t);
     const path = join(directory, 'root-masks');
     const note = fileMaskStore(path);
     assert.equal(await note.load(), null);
@@ -95,6 +95,5 @@ describe('the root group', () => {
     assert.equal(await note.load(), null);
     await note.save(null);
     assert.equal(await note.load(), null);
-    await rm(directory, { recursive: true });
   });
 });

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
-import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { describe, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { packTar, type TarEntry } from 'modern-tar';
 import { unpack } from '../../../../node/worker/archive.ts';
 import { storedZip } from '../../../support/builders/archives.ts';
+import { sharedDirectory } from '../../../support/builders/directories.ts';
 
 const file = (name: string, body = '', more: Partial<TarEntry['header']> = {}): TarEntry => ({
   header: { name, size: Buffer.byteLength(body), ...more },
@@ -14,11 +14,7 @@ const file = (name: string, body = '', more: Partial<TarEntry['header']> = {}): 
 });
 
 describe('an archive', () => {
-  let folder = '';
-  before(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'fsched-archive-'));
-  });
-  after(() => rm(folder, { recursive: true }));
+  const folder = sharedDirectory();
 
   let count = 0;
   const optionsFor = async (content: Uint8Array, fileName: string) => {

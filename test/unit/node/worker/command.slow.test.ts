@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
-import { chmod, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { quote } from 'shell-quote';
 import { resolveProgram, splitCommand } from '../../../../node/worker/command.ts';
+import { directoryWith } from '../../../support/builders/directories.ts';
 
 describe('splitCommand', () => {
   test('splitCommand splits a command into words as a shell does', () => {
@@ -67,41 +67,37 @@ describe('splitCommand', () => {
 });
 
 describe('resolveProgram', () => {
-  test('resolveProgram finds programs in PATH and in the working directory, or explains why it cannot', async () => {
-    const root = await mkdtemp(join(tmpdir(), 'fsched-path-'));
-    try {
-      await mkdir(join(root, 'one/both'), { recursive: true });
-      await mkdir(join(root, 'two'));
-      for (const [name, mode] of [
-        ['one/plain', 0o644],
-        ['two/plain', 0o755],
-        ['two/both', 0o755],
-        ['two/locked', 0o600],
-      ] as const) {
-        await writeFile(join(root, name), '');
-        await chmod(join(root, name), mode);
-      }
-      const path = `relative::${join(root, 'one')}:${join(root, 'two')}:/nowhere`;
-      const find = (name: string) => resolveProgram(name, path, root);
-      assert.deepEqual(await find('plain'), { ok: true, value: join(root, 'two/plain') });
-      assert.deepEqual(
-        await find('both'),
-        { ok: true, value: join(root, 'two/both') },
-        'a directory is skipped',
-      );
-      assert.deepEqual(await find('./two/both'), { ok: true, value: join(root, 'two/both') });
-      const failures: [string, string, RegExp][] = [
-        ['none', 'NOT_FOUND', /"none" was not found in the PATH.*install it/],
-        ['./none', 'NOT_FOUND', /does not exist/],
-        ['two/locked', 'NOT_EXECUTABLE', /chmod/],
-      ];
-      for (const [name, code, message] of failures) {
-        const outcome = await find(name);
-        assert.equal(!outcome.ok && outcome.error.code, code);
-        assert.match(outcome.ok ? '' : outcome.error.message, message);
-      }
-    } finally {
-      await rm(root, { recursive: true });
+  test('resolveProgram finds programs in PATH and in the working directory, or explains why it cannot', async (t) => {
+    const root = directoryWith(t);
+    await mkdir(join(root, 'one/both'), { recursive: true });
+    await mkdir(join(root, 'two'));
+    for (const [name, mode] of [
+      ['one/plain', 0o644],
+      ['two/plain', 0o755],
+      ['two/both', 0o755],
+      ['two/locked', 0o600],
+    ] as const) {
+      await writeFile(join(root, name), '');
+      await chmod(join(root, name), mode);
+    }
+    const path = `relative::${join(root, 'one')}:${join(root, 'two')}:/nowhere`;
+    const find = (name: string) => resolveProgram(name, path, root);
+    assert.deepEqual(await find('plain'), { ok: true, value: join(root, 'two/plain') });
+    assert.deepEqual(
+      await find('both'),
+      { ok: true, value: join(root, 'two/both') },
+      'a directory is skipped',
+    );
+    assert.deepEqual(await find('./two/both'), { ok: true, value: join(root, 'two/both') });
+    const failures: [string, string, RegExp][] = [
+      ['none', 'NOT_FOUND', /"none" was not found in the PATH.*install it/],
+      ['./none', 'NOT_FOUND', /does not exist/],
+      ['two/locked', 'NOT_EXECUTABLE', /chmod/],
+    ];
+    for (const [name, code, message] of failures) {
+      const outcome = await find(name);
+      assert.equal(!outcome.ok && outcome.error.code, code);
+      assert.match(outcome.ok ? '' : outcome.error.message, message);
     }
   });
 });

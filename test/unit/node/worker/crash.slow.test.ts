@@ -2,8 +2,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { describe, test } from 'node:test';
@@ -11,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { systemClock } from '../../../../node/base/os/adapters.ts';
 import { readBootId, readProcess } from '../../../../node/base/os/procfs.ts';
 import { ProcessExecutor } from '../../../../node/worker/exec/process-executor.ts';
+import { directoryWith } from '../../../support/builders/directories.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 import { isAlive, livingOf } from './launch-bench.ts';
@@ -30,8 +30,8 @@ async function restart(directory: string): Promise<void> {
 }
 
 describe('startup after a crash', () => {
-  test("startup after a crash kills the previous daemon's programs and removes their directories", async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'fsched-crash-'));
+  test("startup after a crash kills the previous daemon's programs and removes their directories", async (t) => {
+    const directory = directoryWith(t);
     const runId = `crash${randomBytes(6).toString('hex')}`;
     const host = spawn(process.execPath, [HOST, directory, runId], { stdio: ['ignore', 'pipe', 'inherit'] });
     try {
@@ -52,12 +52,11 @@ describe('startup after a crash', () => {
       assert.deepEqual(await readdir(join(directory, 'work')), []);
     } finally {
       host.kill('SIGKILL');
-      await rm(directory, { recursive: true, force: true });
     }
   });
 
-  test("startup after a crash spares an unrelated process that has reused a lost program's pid", async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'fsched-crash-'));
+  test("startup after a crash spares an unrelated process that has reused a lost program's pid", async (t) => {
+    const directory = directoryWith(t);
     const innocent = spawn('sleep', ['1000'], { detached: true, stdio: 'ignore' });
     // A process group without its leader, which can no longer be attributed to a run.
     const leader = spawn('sh', ['-c', 'sleep 1000 >/dev/null & echo $!'], {
@@ -82,7 +81,6 @@ describe('startup after a crash', () => {
     } finally {
       innocent.kill('SIGKILL');
       process.kill(orphan, 'SIGKILL');
-      await rm(directory, { recursive: true, force: true });
     }
   });
 });

@@ -1,8 +1,8 @@
 /** A worker with real processes, a blob store and a bundle cache. */
 import assert from 'node:assert/strict';
 import { createReadStream } from 'node:fs';
-import { mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { mkdtemp, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { systemClock, systemRandom } from '../../../../node/base/os/adapters.ts';
 import { USUAL_PATH } from '../../../../node/base/os/search-path.ts';
@@ -15,6 +15,7 @@ import type { IsolationOptions } from '../../../../node/worker/isolation/types.t
 import type { FunctionServices } from '../../../../node/worker/workspace/step.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import type { BlobRef } from '../../../../protocols/schema/files.ts';
+import { writeFiles } from '../../../support/builders/directories.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 import { NEEDS_ROOT, rangeOf } from './isolation/machine.ts';
 import { LaunchBench, type LaunchBenchOptions } from './launch-bench.ts';
@@ -72,10 +73,7 @@ export async function functionBench(
 
   async function pack(files: Files): Promise<BlobRef> {
     const directory = await mkdtemp(join(bench.directory, 'source-'));
-    for (const [name, text] of Object.entries(files)) {
-      await mkdir(dirname(join(directory, name)), { recursive: true });
-      await writeFile(join(directory, name), text);
-    }
+    writeFiles(directory, files);
     assert.ok((await packDirectory(directory, `${directory}.tar.gz`)).ok);
     return store(createReadStream(`${directory}.tar.gz`));
   }

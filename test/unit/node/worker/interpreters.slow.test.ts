@@ -1,15 +1,14 @@
 import assert from 'node:assert/strict';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { Interpreters } from '../../../../node/worker/interpreters.ts';
+import { directoryWith } from '../../../support/builders/directories.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 
 test('an interpreter that is installed later is found without a restart', async (t) => {
-  const searchPath = await mkdtemp(join(tmpdir(), 'fsched-interpreters-'));
-  t.after(() => rm(searchPath, { recursive: true }));
+  const searchPath = directoryWith(t);
   const clock = new FakeClock();
   const interpreters = new Interpreters({ names: ['ruby', 'lua'], searchPath }, { clock });
   await interpreters.start();

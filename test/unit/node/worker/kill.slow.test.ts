@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
-import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { systemClock } from '../../../../node/base/os/adapters.ts';
 import { ProcessExecutor } from '../../../../node/worker/exec/process-executor.ts';
+import { directoryWith } from '../../../support/builders/directories.ts';
 import { aLaunch } from '../../../support/builders/workloads.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 import { isAlive, LaunchBench, livingOf } from './launch-bench.ts';
@@ -133,8 +133,8 @@ describe('the cleanup of a run', () => {
   });
 });
 
-test('a run is killed and its directory removed even if the kill helper cannot be started', async () => {
-  const directory = await mkdtemp(join(tmpdir(), 'fsched-kill-'));
+test('a run is killed and its directory removed even if the kill helper cannot be started', async (t) => {
+  const directory = directoryWith(t);
   const executor = new ProcessExecutor(
     { directory: join(directory, 'work'), searchPath: process.env.PATH ?? '' },
     { clock: systemClock, logger: silentLogger },
@@ -164,6 +164,5 @@ test('a run is killed and its directory removed even if the kill helper cannot b
     );
   } finally {
     await executor.stop();
-    await rm(directory, { recursive: true });
   }
 });

@@ -13,6 +13,7 @@ import {
   wallclockProfiler,
 } from '../../../../node/worker/profilers/profiler-set.ts';
 import { censusOf, estimate, parseSummary } from '../../../../predictor/cachegrind.ts';
+import { directoryWith } from '../../../support/builders/directories.ts';
 import { missingTools } from '../../../support/c-programs.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 
@@ -197,26 +198,22 @@ async function emptyFile(path: string): Promise<string> {
 }
 
 describe('the one-pass curve tool', { skip: missingTools() }, () => {
-  test('the one-pass curve tool is built again after a failed build', async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'fsched-profiler-'));
-    try {
-      const toolFolder = join(directory, 'tool');
-      await writeFile(toolFolder, 'a file in its place');
-      const profiler = new CachegrindProfiler({ searchPath: process.env.PATH ?? '', toolFolder });
-      assert.ok((await profiler.available()).ok);
-      const toolFor = async (name: string): Promise<string | undefined> => {
-        const measure = { profiler: 'cachegrind', ways: 3, wayBytes: 131_072, wantsCurve: true } as const;
-        const place = join(directory, name);
-        await mkdir(place);
-        const words = await profiler.instrument(measure).wrap(['true'], place, null, true);
-        return words.find((word) => word.startsWith('--tool='));
-      };
-      assert.equal(await toolFor('first'), '--tool=cachegrind');
-      await rm(toolFolder);
-      assert.equal(await toolFor('second'), '--tool=onepass');
-    } finally {
-      await rm(directory, { recursive: true });
-    }
+  test('the one-pass curve tool is built again after a failed build', async (t) => {
+    const directory = directoryWith(t);
+    const toolFolder = join(directory, 'tool');
+    await writeFile(toolFolder, 'a file in its place');
+    const profiler = new CachegrindProfiler({ searchPath: process.env.PATH ?? '', toolFolder });
+    assert.ok((await profiler.available()).ok);
+    const toolFor = async (name: string): Promise<string | undefined> => {
+      const measure = { profiler: 'cachegrind', ways: 3, wayBytes: 131_072, wantsCurve: true } as const;
+      const place = join(directory, name);
+      await mkdir(place);
+      const words = await profiler.instrument(measure).wrap(['true'], place, null, true);
+      return words.find((word) => word.startsWith('--tool='));
+    };
+    assert.equal(await toolFor('first'), '--tool=cachegrind');
+    await rm(toolFolder);
+    assert.equal(await toolFor('second'), '--tool=onepass');
   });
 });
 

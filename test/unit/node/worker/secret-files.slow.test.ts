@@ -4,8 +4,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
@@ -14,6 +13,7 @@ import { ProcessExecutor } from '../../../../node/worker/exec/process-executor.t
 import { clearSecrets, placeSecrets, removeSecrets } from '../../../../node/worker/isolation/secret-files.ts';
 import { type IsolationOptions, UNLIMITED } from '../../../../node/worker/isolation/types.ts';
 import { tagOf } from '../../../../node/worker/isolation/work-directory.ts';
+import { directoryWith } from '../../../support/builders/directories.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 import { NEEDS_ROOT, NO_SANDBOX, rangeOf } from './isolation/machine.ts';
 import { LaunchBench } from './launch-bench.ts';
@@ -107,8 +107,8 @@ describe('the secrets of a run', () => {
     assert.equal(existsSync(directory), false);
   });
 
-  test("a run's secrets are removed at the next startup after a crash", async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'fsched-secrets-'));
+  test("a run's secrets are removed at the next startup after a crash", async (t) => {
+    const directory = directoryWith(t);
     const memory = join('/dev/shm', `fsched-${tagOf(join(directory, 'work'))}`);
     const host = spawn(process.execPath, [HOST, directory, 'crashed'], {
       stdio: ['ignore', 'pipe', 'inherit'],
@@ -127,14 +127,13 @@ describe('the secrets of a run', () => {
       await executor.stop();
     } finally {
       host.kill('SIGKILL');
-      await rm(directory, { recursive: true, force: true });
     }
   });
 
   test("a run's secrets are stored on disk if another user owns their directory in /dev/shm", {
     skip: NEEDS_ROOT,
-  }, async () => {
-    const root = await mkdtemp(join(tmpdir(), 'fsched-secrets-'));
+  }, async (t) => {
+    const root = directoryWith(t);
     const memory = join('/dev/shm', `fsched-${tagOf(root)}`);
     const run = join(root, 'run-1');
     spawnSync('setpriv', ['--reuid', '65534', '--clear-groups', 'mkdir', memory]);
@@ -146,7 +145,6 @@ describe('the secrets of a run', () => {
       assert.deepEqual([existsSync(join(root, '.secrets')), existsSync(memory)], [false, true]);
     } finally {
       await rm(memory, { recursive: true, force: true });
-      await rm(root, { recursive: true, force: true });
     }
   });
 });

@@ -1,16 +1,14 @@
 /** One connection to a web server, on a socket in memory, and the pool of such connections. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdtempDisposableSync } from 'node:fs';
 import { createServer, type OnReadOpts, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { Duplex, PassThrough } from 'node:stream';
 import { test } from 'node:test';
 import { HttpConnection } from '../../../../node/worker/exec/resident/server-connection.ts';
 import { IDLE_MS, PooledServerPort } from '../../../../node/worker/exec/resident/server-port.ts';
 import type { RequestFate } from '../../../../node/worker/process/process-port.ts';
 import type { RequestHead } from '../../../../protocols/schema/call-stream.ts';
+import { scratch } from '../../../support/builders/directories.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { plainSockets } from '../../../support/plain-sockets.ts';
 
@@ -296,8 +294,8 @@ test('trailers, and the headers that any Connection header names, are not passed
 });
 
 test('idle connections close in the order of their last use, and the warmest is taken first', async () => {
-  using directory = mkdtempDisposableSync(join(tmpdir(), 'fsched-port-'));
-  const path = join(directory.path, 's');
+  using directory = scratch();
+  const path = directory.at('s');
   await using server = createServer((socket) =>
     socket.on('data', () => socket.write(EMPTY)).on('error', () => {}),
   );

@@ -6,12 +6,12 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import fs from 'node:fs';
 import promises from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { systemClock } from '../../../../node/base/os/adapters.ts';
 import { removeTree } from '../../../../node/base/os/remove-tree.ts';
 import { killAttempt } from '../../../../node/worker/isolation/reaper.ts';
+import { directoryWith } from '../../../support/builders/directories.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 
 const MIB = 1024 ** 2;
@@ -77,7 +77,7 @@ describe('the event loop is blocked only briefly', () => {
   });
 
   test('a large directory is removed by a helper process, without blocking the event loop', async (context) => {
-    const root = await promises.mkdtemp(join(tmpdir(), 'fsched-slices-'));
+    const root = directoryWith(context);
     const tree = join(root, 'r-1');
     await promises.mkdir(join(tree, 'inside'), { recursive: true });
     for (let i = 0; i < 3_000; i += 1) fs.writeFileSync(join(tree, i % 2 === 0 ? '.' : 'inside', `${i}`), '');
@@ -90,6 +90,5 @@ describe('the event loop is blocked only briefly', () => {
     await removeTree(tree);
     assert.deepEqual(fs.readdirSync(root), []);
     assert.ok(calls.value > 0 && calls.value < 100, `${calls.value} calls for 3,000 files`);
-    await promises.rm(root, { recursive: true });
   });
 });

@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { test } from 'node:test';
 import { LoopDelay } from '../../../../node/base/os/loop-delay.ts';
 import { nodeMemoryReader } from '../../../../node/base/os/node-memory.ts';
@@ -11,6 +10,7 @@ import { sampleTree } from '../../../../node/worker/exec/resident/sample.ts';
 import { LOADING, type ProcessEvent, transition } from '../../../../node/worker/handlers/process-state.ts';
 import { type Metered, UseMeter } from '../../../../node/worker/handlers/use-meter.ts';
 import { EVICTED, INSTANCE_STOPPED } from '../../../../node/worker/process/faults.ts';
+import { scratch } from '../../../support/builders/directories.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 
 const MIB = 1024 ** 2;
@@ -260,7 +260,7 @@ test("the limit of a parent cgroup bounds the node's memory, and the cgroup's pa
     ['0::/service/daemon', '', 'memory.max', 'memory.current', ''],
     ['4:memory:/service/daemon\n0::/', 'memory', 'memory.limit_in_bytes', 'memory.usage_in_bytes', 'total_'],
   ] as const) {
-    using directory = mkdtempDisposableSync(join(tmpdir(), 'fsched-memory-'));
+    using directory = scratch();
     for (const [name, text] of Object.entries({
       cgroup: membership,
       [`${mount}/service/daemon/${limit}`]: 'max',
@@ -268,17 +268,13 @@ test("the limit of a parent cgroup bounds the node's memory, and the cgroup's pa
       [`${mount}/service/${usage}`]: 90 * MIB,
       [`${mount}/service/memory.stat`]: `${prefix}inactive_file ${20 * MIB}\n${prefix}active_file ${5 * MIB}`,
     })) {
-      mkdirSync(dirname(join(directory.path, name)), { recursive: true });
-      writeFileSync(join(directory.path, name), `${text}\n`);
+      mkdirSync(dirname(directory.at(name)), { recursive: true });
+      writeFileSync(directory.at(name), `${text}\n`);
     }
     let nowMs = 0;
-    const read = nodeMemoryReader(
-      { membership: join(directory.path, 'cgroup'), root: directory.path },
-      () => nowMs,
-    );
+    const read = nodeMemoryReader({ membership: directory.at('cgroup'), root: directory.path }, () => nowMs);
     assert.deepEqual(read(), { totalBytes: 100 * MIB, availableBytes: 35 * MIB });
-    for (const name of [limit, usage])
-      writeFileSync(join(directory.path, mount, 'service', name), `${80 * MIB}`);
+    for (const name of [limit, usage]) writeFileSync(directory.at(mount, 'service', name), `${80 * MIB}`);
     assert.deepEqual(read(), { totalBytes: 100 * MIB, availableBytes: 45 * MIB }, 'usage is always fresh');
     nowMs = 1000;
     assert.deepEqual(read(), { totalBytes: 80 * MIB, availableBytes: 25 * MIB });

@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { accessSync, chmodSync, constants, mkdtempSync, rmSync } from 'node:fs';
-import { chmod, chown, mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises';
+import { accessSync, chmodSync, constants } from 'node:fs';
+import { chmod, chown, mkdir, mkdtemp, readdir, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { removeTree } from '../../../../node/base/os/remove-tree.ts';
 import { makeWorkDirectory } from '../../../../node/worker/isolation/work-directory.ts';
+import { directoryWith } from '../../../support/builders/directories.ts';
 
 const NOBODY = 65534;
 
@@ -29,30 +30,22 @@ const SKIP_SWAP =
       'python3 is not installed, or its libc has no renameat2';
 
 describe('working directories', () => {
-  test('a working directory is created empty, replacing an old one', async () => {
-    const root = await mkdtemp(join(tmpdir(), 'fsched-work-'));
-    try {
-      await mkdir(join(root, 'r-1/old'), { recursive: true });
-      const directory = await makeWorkDirectory(root, 'r', 1);
-      assert.deepEqual(await readdir(directory), []);
-    } finally {
-      await rm(root, { recursive: true });
-    }
+  test('a working directory is created empty, replacing an old one', async (t) => {
+    const root = directoryWith(t);
+    await mkdir(join(root, 'r-1/old'), { recursive: true });
+    const directory = await makeWorkDirectory(root, 'r', 1);
+    assert.deepEqual(await readdir(directory), []);
   });
 
-  test('working directories are removed without following links', async () => {
-    const root = await mkdtemp(join(tmpdir(), 'fsched-work-'));
-    try {
-      await mkdir(join(root, 'kept'));
-      await writeFile(join(root, 'kept/file'), '');
-      await mkdir(join(root, 'gone'));
-      await symlink('../kept', join(root, 'gone/link'));
-      await removeTree(join(root, 'gone'));
-      assert.deepEqual(await readdir(root), ['kept']);
-      assert.deepEqual(await readdir(join(root, 'kept')), ['file']);
-    } finally {
-      await rm(root, { recursive: true });
-    }
+  test('working directories are removed without following links', async (t) => {
+    const root = directoryWith(t);
+    await mkdir(join(root, 'kept'));
+    await writeFile(join(root, 'kept/file'), '');
+    await mkdir(join(root, 'gone'));
+    await symlink('../kept', join(root, 'gone/link'));
+    await removeTree(join(root, 'gone'));
+    assert.deepEqual(await readdir(root), ['kept']);
+    assert.deepEqual(await readdir(join(root, 'kept')), ['file']);
   });
 
   test('working directories are removed however deep and full they are', async () => {
@@ -79,54 +72,48 @@ describe('working directories', () => {
     }
   });
 
-  test('working directories are removed even if file names are not valid UTF-8', async () => {
-    const root = await mkdtemp(join(tmpdir(), 'fsched-work-'));
+  test('working directories are removed even if file names are not valid UTF-8', async (t) => {
+    const root = directoryWith(t);
     const directory = join(root, 'r-1');
     await mkdir(directory);
     await writeFile(Buffer.concat([Buffer.from(`${directory}/`), Buffer.from([0xff, 0xfe, 0x0a])]), '');
     await removeTree(directory);
     assert.deepEqual(await readdir(root), []);
-    await rm(root, { recursive: true });
   });
 
   test('working directories are removed as their owner, so a swapped link cannot delete other files', {
     skip: SKIP_SWAP,
-  }, async () => {
-    const root = await mkdtemp(join(tmpdir(), 'fsched-work-'));
+  }, async (t) => {
+    const root = directoryWith(t);
     await chmod(root, 0o711);
     const kept = join(root, 'kept');
-    try {
-      await mkdir(kept, { mode: 0o700 });
-      for (let i = 0; i < 100; i++) await writeFile(join(kept, `${i}`), '');
-      for (let round = 0; round < 8; round++) {
-        const directory = join(root, `r-${round}`);
-        await mkdir(directory);
-        await chown(directory, NOBODY, NOBODY);
-        const attacker = spawn('python3', ['-c', SWAPPER, kept], {
-          cwd: directory,
-          uid: NOBODY,
-          gid: NOBODY,
-        });
-        await once(attacker.stdout, 'data');
-        await removeTree(directory).catch(() => undefined);
-        attacker.kill('SIGKILL');
-        await once(attacker, 'exit');
-        await removeTree(directory);
-      }
-      assert.equal((await readdir(kept)).length, 100);
-      assert.deepEqual(await readdir(root), ['kept']);
-    } finally {
-      await rm(root, { recursive: true, force: true });
+    await mkdir(kept, { mode: 0o700 });
+    for (let i = 0; i < 100; i++) await writeFile(join(kept, `${i}`), '');
+    for (let round = 0; round < 8; round++) {
+      const directory = join(root, `r-${round}`);
+      await mkdir(directory);
+      await chown(directory, NOBODY, NOBODY);
+      const attacker = spawn('python3', ['-c', SWAPPER, kept], {
+        cwd: directory,
+        uid: NOBODY,
+        gid: NOBODY,
+      });
+      await once(attacker.stdout, 'data');
+      await removeTree(directory).catch(() => undefined);
+      attacker.kill('SIGKILL');
+      await once(attacker, 'exit');
+      await removeTree(directory);
     }
+    assert.equal((await readdir(kept)).length, 100);
+    assert.deepEqual(await readdir(root), ['kept']);
   });
 
   test('an unprivileged daemon removes a working directory even if its permissions were removed', (context) => {
     const module = fileURLToPath(new URL('../../../../node/base/os/remove-tree.ts', import.meta.url));
     const isRoot = process.getuid?.() === 0;
-    const root = mkdtempSync(join(tmpdir(), 'fsched-work-'));
-    try {
-      if (isRoot) chmodSync(root, 0o777);
-      const script = `
+    const root = directoryWith(context);
+    if (isRoot) chmodSync(root, 0o777);
+    const script = `
         const fs = require('node:fs');
         const root = ${JSON.stringify(root)} + '/tree';
         fs.accessSync(${JSON.stringify(module)});
@@ -136,21 +123,18 @@ describe('working directories', () => {
         import(${JSON.stringify(module)}).then(({ removeTree }) => removeTree(root))
           .then(() => console.log(fs.existsSync(root) ? 'there' : 'gone'));
       `;
-      // Run as an ordinary user, because permissions do not restrict root.
-      const user = isRoot ? { uid: NOBODY, gid: NOBODY } : {};
-      const { stdout, stderr } = spawnSync(process.execPath, ['-e', script], {
-        ...user,
-        encoding: 'utf8',
-        cwd: '/',
-      });
-      if (isRoot && /EACCES/.test(stderr) && !isWorldReadable(module)) {
-        context.skip('another user may not read this project');
-        return;
-      }
-      assert.equal(stdout, 'gone\n', stderr);
-    } finally {
-      rmSync(root, { recursive: true, force: true });
+    // Run as an ordinary user, because permissions do not restrict root.
+    const user = isRoot ? { uid: NOBODY, gid: NOBODY } : {};
+    const { stdout, stderr } = spawnSync(process.execPath, ['-e', script], {
+      ...user,
+      encoding: 'utf8',
+      cwd: '/',
+    });
+    if (isRoot && /EACCES/.test(stderr) && !isWorldReadable(module)) {
+      context.skip('another user may not read this project');
+      return;
     }
+    assert.equal(stdout, 'gone\n', stderr);
   });
 });
 

@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict';
-import { mkdtempDisposableSync, readdirSync, readlinkSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readdirSync, readlinkSync, statSync } from 'node:fs';
 import { test } from 'node:test';
 import { addEntries } from '../../../../node/worker/workspace/entries.ts';
+import { scratch } from '../../../support/builders/directories.ts';
 
 const placeOf = (directory: string, kill = new AbortController().signal) => ({
   directory,
@@ -12,7 +11,7 @@ const placeOf = (directory: string, kill = new AbortController().signal) => ({
 });
 
 test('entries wait for the launcher until its message would be too long, and then all are created', async () => {
-  using root = mkdtempDisposableSync(join(tmpdir(), 'fsched-entries-'));
+  using root = scratch();
   const plan = { access: { pending: [] } };
   const entries = [
     ['a', null],
@@ -23,15 +22,12 @@ test('entries wait for the launcher until its message would be too long, and the
   for (const entry of entries) await addEntries([entry], plan, placeOf(root.path));
   assert.deepEqual([plan.access.pending, readdirSync(root.path)], [entries, []]);
   await addEntries([['a/large', 'a'.repeat(2 ** 19)]], plan, placeOf(root.path));
-  const modes = ['a/b', 'a/b/run', 'a/large'].map((name) => statSync(join(root.path, name)).mode & 0o777);
-  assert.deepEqual(
-    [plan.access, modes, readlinkSync(join(root.path, 'link'))],
-    [{}, [0o700, 0o500, 0o400], 'a'],
-  );
+  const modes = ['a/b', 'a/b/run', 'a/large'].map((name) => statSync(root.at(name)).mode & 0o777);
+  assert.deepEqual([plan.access, modes, readlinkSync(root.at('link'))], [{}, [0o700, 0o500, 0o400], 'a']);
 });
 
 test('nothing is created after a failure or a kill', async () => {
-  using root = mkdtempDisposableSync(join(tmpdir(), 'fsched-entries-'));
+  using root = scratch();
   await assert.rejects(
     addEntries(
       [
@@ -55,7 +51,7 @@ test('the launcher does not get more entries than it has words for, however shor
 });
 
 test('a parent comes before its child, also after an entry in a directory that exists already', async () => {
-  using root = mkdtempDisposableSync(join(tmpdir(), 'fsched-entries-'));
+  using root = scratch();
   await addEntries([['old', null]], { access: {} }, placeOf(root.path));
   await addEntries(
     [

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { existsSync, statSync } from 'node:fs';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { Ballast } from '../../../../../node/base/os/disk-ballast.ts';
 import { DiskReserve, type ReserveSize } from '../../../../../node/base/os/disk-reserve.ts';
 import type { DiskSpace, DiskStatus } from '../../../../../node/base/os/disk-space.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 
@@ -95,50 +95,41 @@ describe('the disk reserve', () => {
 describe('the ballast', () => {
   const roomy: DiskStatus = { directory: '/', freeBytes: GIB, reserveBytes: MIB, isLow: false };
 
-  async function inDirectory(work: (path: string) => Promise<void>): Promise<void> {
-    const directory = await mkdtemp(join(tmpdir(), 'fsched-ballast-'));
-    try {
-      await work(join(directory, 'ballast'));
-    } finally {
-      await rm(directory, { recursive: true });
-    }
-  }
-
   const open = (path: string, free = GIB): Ballast =>
     new Ballast(
       { path, bytes: 3 * MIB + 5 },
       { readSpace: async () => spaceOf(GIB, free), logger: silentLogger },
     );
 
-  test('the placeholder (ballast) file is created only if free space exceeds the reserve, and is released only once', () =>
-    inDirectory(async (path) => {
-      const ballast = open(path);
-      await ballast.start();
-      ballast.restore({ ...roomy, isLow: true });
-      ballast.restore({ ...roomy, freeBytes: 2 * MIB });
-      ballast.restore(null);
-      assert.equal(await ballast.release(), false);
-      ballast.restore(roomy);
-      assert.equal(await ballast.release(), true, 'it is released even while it is being created');
-      assert.equal(await ballast.release(), false);
-      ballast.restore(roomy);
-      await ballast.stop();
-      assert.ok(statSync(path).blocks * 512 >= 3 * MIB);
-      assert.equal(statSync(path).size, 3 * MIB + 5);
-    }));
+  test('the placeholder (ballast) file is created only if free space exceeds the reserve, and is released only once', async (t) => {
+    const path = join(directoryWith(t), 'ballast');
+    const ballast = open(path);
+    await ballast.start();
+    ballast.restore({ ...roomy, isLow: true });
+    ballast.restore({ ...roomy, freeBytes: 2 * MIB });
+    ballast.restore(null);
+    assert.equal(await ballast.release(), false);
+    ballast.restore(roomy);
+    assert.equal(await ballast.release(), true, 'it is released even while it is being created');
+    assert.equal(await ballast.release(), false);
+    ballast.restore(roomy);
+    await ballast.stop();
+    assert.ok(statSync(path).blocks * 512 >= 3 * MIB);
+    assert.equal(statSync(path).size, 3 * MIB + 5);
+  });
 
-  test('the placeholder (ballast) file survives a restart, is recreated if truncated, and is deleted on a full disk', () =>
-    inDirectory(async (path) => {
-      await writeFile(path, 'half');
-      const first = open(path);
-      await first.start();
-      first.restore(roomy);
-      await first.stop();
-      assert.equal(statSync(path).size, 3 * MIB + 5);
-      const second = open(path);
-      await second.start();
-      assert.ok(existsSync(path));
-      await open(path, MIB).start();
-      assert.ok(!existsSync(path));
-    }));
+  test('the placeholder (ballast) file survives a restart, is recreated if truncated, and is deleted on a full disk', async (t) => {
+    const path = join(directoryWith(t), 'ballast');
+    await writeFile(path, 'half');
+    const first = open(path);
+    await first.start();
+    first.restore(roomy);
+    await first.stop();
+    assert.equal(statSync(path).size, 3 * MIB + 5);
+    const second = open(path);
+    await second.start();
+    assert.ok(existsSync(path));
+    await open(path, MIB).start();
+    assert.ok(!existsSync(path));
+  });
 });

@@ -1,13 +1,10 @@
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { openProcessSlots } from '../../../../../node/base/os/process-slots.ts';
+import { scratch } from '../../../../support/builders/directories.ts';
 
 function freeSlots(resident: number, changes: Record<string, string>): number {
-  using root = mkdtempDisposableSync(join(tmpdir(), 'fsched-slots-'));
-  const files = {
+  using root = scratch({
     'proc/self/limits': 'Max open files            524288               524288               files\n',
     'proc/self/cgroup': '0::/system.slice/fsched.service\n',
     'proc/sys/kernel/pid_max': '4194304\n',
@@ -15,12 +12,8 @@ function freeSlots(resident: number, changes: Record<string, string>): number {
     'proc/loadavg': '0.10 0.20 0.30 2/200 4242\n',
     'cgroup/system.slice/fsched.service/pids.max': 'max\n',
     ...changes,
-  };
-  for (const [name, text] of Object.entries(files)) {
-    mkdirSync(dirname(join(root.path, name)), { recursive: true });
-    writeFileSync(join(root.path, name), text);
-  }
-  return openProcessSlots(join(root.path, 'proc'), join(root.path, 'cgroup'))(resident);
+  });
+  return openProcessSlots(root.at('proc'), root.at('cgroup'))(resident);
 }
 
 test('process slots are bounded by descriptors, by process ids and by every enclosing cgroup', () => {

@@ -1,16 +1,12 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { describe, test } from 'node:test';
 import { readSmallFile, readSmallFileSync } from '../../../../../node/base/os/small-file.ts';
+import { sharedDirectory } from '../../../../support/builders/directories.ts';
 
-let folder: string;
-before(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'fsched-secret-'));
-});
-after(() => rm(folder, { recursive: true }));
+const folder = sharedDirectory();
 
 let made = 0;
 function fifo(): string {

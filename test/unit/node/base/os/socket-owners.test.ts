@@ -1,11 +1,10 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { endianness, tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { endianness } from 'node:os';
 import { test } from 'node:test';
 import { SocketOwners } from '../../../../../node/base/os/socket-owners.ts';
+import { scratch } from '../../../../support/builders/directories.ts';
 
 const HEAD =
   '  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n';
@@ -19,15 +18,8 @@ const row = (local: string, remote: string, { state = '01', uid = 1234, inode = 
   `   7: ${local} ${remote} ${state} 00000000:00000000 00:00000000 00000000  ${uid}        0 ${inode} 1 0000000000000000 20 4 30 10 -1\n`;
 
 async function ownerIn(rows: readonly string[], rows6: readonly string[] = []): Promise<number | null> {
-  const folder = await mkdtemp(join(tmpdir(), 'fsched-sockets-'));
-  const tablePaths = { ipv4: join(folder, 'tcp'), ipv6: join(folder, 'tcp6') };
-  await writeFile(tablePaths.ipv4, HEAD + rows.join(''));
-  await writeFile(tablePaths.ipv6, HEAD + rows6.join(''));
-  try {
-    return await new SocketOwners(tablePaths).ownerOf(US, THEM);
-  } finally {
-    await rm(folder, { recursive: true });
-  }
+  using tables = scratch({ tcp: HEAD + rows.join(''), tcp6: HEAD + rows6.join('') });
+  return await new SocketOwners({ ipv4: tables.at('tcp'), ipv6: tables.at('tcp6') }).ownerOf(US, THEM);
 }
 
 test('the owner of a connection is the user of the remote socket, not of the local one', async () => {

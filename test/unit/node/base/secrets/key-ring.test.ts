@@ -1,19 +1,15 @@
 import assert from 'node:assert/strict';
-import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
+import { test } from 'node:test';
 import { KeyRing } from '../../../../../node/base/secrets/key-ring.ts';
 import { keyIdOf } from '../../../../../node/base/secrets/sealing.ts';
+import { sharedDirectory } from '../../../../support/builders/directories.ts';
 
 const key = (n: number): Uint8Array => new Uint8Array(32).fill(n);
 const id = (n: number): string => keyIdOf(key(n));
 
-let folder = '';
-before(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'fsched-keys-'));
-});
-after(() => rm(folder, { recursive: true }));
+const folder = sharedDirectory();
 
 test('the key ring persists its keys in order, in a file that only the owner can read', async () => {
   const file = join(folder, 'order');

@@ -1,10 +1,7 @@
 /** The cluster of ../routing/fixture.ts, with the real call paths of gateways. Local and call links use real sockets. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdtempDisposableSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { listenLocally } from '../../../../../node/base/net/local-socket.ts';
 import { LocalLinks, serveLink } from '../../../../../node/calls/gateway/call-links.ts';
 import { AnswerCache } from '../../../../../node/calls/gateway/child/answer-cache.ts';
@@ -31,6 +28,7 @@ import {
   NO_PORTS,
   nodeDependencies,
 } from '../../../../support/builders/calls-gateway.ts';
+import { scratch } from '../../../../support/builders/directories.ts';
 import { until, Wire } from '../../../../support/lending-site.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { NODE_A, NODE_B } from '../../master/runs/scheduling-fixture.ts';
@@ -41,7 +39,7 @@ const nameOf = (result: ExecutedCall) => (result.type === 'error' ? result.error
 /** The master places the first instance on node 0. */
 export function gatewayCluster(task: Task, { ids = [NODE_A, NODE_B], level = SUPPORTED_LEVEL } = {}) {
   const stack = new DisposableStack();
-  const { path: directory } = stack.use(mkdtempDisposableSync(join(tmpdir(), 'fsched-gateways-')));
+  const { path: directory } = stack.use(scratch());
   const logs: LogChunk[] = [];
   const recorded: FinishedCall[] = [];
   /** The request ids of the calls that gateways have passed to a daemon with their payloads. */

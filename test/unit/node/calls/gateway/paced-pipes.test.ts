@@ -1,16 +1,7 @@
 /** A gateway's ends of real pipes, with this test in the place of the handler. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import {
-  closeSync,
-  constants,
-  mkdtempDisposableSync,
-  openSync,
-  readdirSync,
-  readlinkSync,
-  writeSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { closeSync, constants, openSync, readdirSync, readlinkSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { orNull } from '../../../../../node/base/lib/or-null.ts';
@@ -18,13 +9,14 @@ import type { Pace } from '../../../../../node/base/lib/turns.ts';
 import { RESTING, RestingPipes, systemLoanPorts } from '../../../../../node/calls/gateway/loans/ports.ts';
 import { openPipes } from '../../../../../node/worker/exec/resident/pipes.ts';
 import { UNPACED } from '../../../../support/builders/calls.ts';
+import { scratch } from '../../../../support/builders/directories.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { until } from '../../../../support/lending-site.ts';
 
 function setUp() {
   const stack = new DisposableStack();
   const clock = new FakeClock();
-  const { path } = stack.use(mkdtempDisposableSync(join(tmpdir(), 'fsched-pipes-')));
+  const { path } = stack.use(scratch());
   const paths = ['calls', 'responses', 'stdout', 'stderr'].map((name) => join(path, name));
   execFileSync('mkfifo', paths);
   const fds = paths.map((each) =>

@@ -1,9 +1,6 @@
 /** The pool of a node, with this test in the place of its gateways. */
 import assert from 'node:assert/strict';
-import { mkdtempDisposableSync } from 'node:fs';
 import { Socket } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { connectLocally } from '../../../../../node/base/net/local-socket.ts';
@@ -35,6 +32,7 @@ import {
   NO_MESH,
   nodeDependencies,
 } from '../../../../support/builders/calls-gateway.ts';
+import { scratch } from '../../../../support/builders/directories.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 class FakeGateway {
@@ -89,7 +87,7 @@ class FakeGateway {
 
 async function setUp(gateways: number | 'auto' = 1, { doesLoad = true, hasTls = false } = {}) {
   const clock = new FakeClock();
-  const directory = mkdtempDisposableSync(join(tmpdir(), 'fsched-pool-'));
+  const directory = scratch();
   const all: FakeGateway[] = [];
   const closed: string[] = [];
   const world = { doesLoad, key: 'first', change() {} };

@@ -1,10 +1,8 @@
 /** One gateway and its connections, with this test in the place of the daemon. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdtempDisposableSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { test } from 'node:test';
 import { connect as connectTls } from 'node:tls';
 import { bindSocket } from '../../../../../node/base/net/bound-socket.ts';
@@ -23,6 +21,7 @@ import { PeerLinks } from '../../../../../node/calls/gateway/peers/peer-links.ts
 import { restDefaults } from '../../../../../node/calls/http/options.ts';
 import { fail } from '../../../../../protocols/schema/outcome.ts';
 import { NO_PORTS } from '../../../../support/builders/calls-gateway.ts';
+import { scratch } from '../../../../support/builders/directories.ts';
 import { Authority, noCertificates } from '../../../../support/certificates.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { until } from '../../../../support/lending-site.ts';
@@ -38,7 +37,7 @@ const REPLIES: Record<string, unknown> = {
 async function start(listener: ListenerName = 'urls') {
   const clock = new FakeClock();
   const stack = new DisposableStack();
-  const { path: directory } = stack.use(mkdtempDisposableSync(join(tmpdir(), 'fsched-gateway-')));
+  const { path: directory } = stack.use(scratch());
   const daemon = await listenLocally<Purpose>(directory, (_purpose, socket) =>
     socket.on('data', () => socket.write('HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\ndaemon')),
   );

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
-import { appendFile, mkdtemp, readdir, rm, stat, utimes, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { appendFile, readdir, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { InvocationMetrics } from '../../../../../node/api/rest/invocation-metrics.ts';
@@ -13,6 +12,7 @@ import { type LogSelection, MAX_LOG_TEXT } from '../../../../../protocols/schema
 import { NODE_LOST } from '../../../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { stateWithTask } from '../../cluster/state/fixtures.ts';
@@ -23,8 +23,7 @@ const HOUR_MS = 3_600_000;
 
 /** No timer fires, so the disk is written only by `restart`, and `time.ms` moves only when the test sets it. */
 async function setUp(t: TestContext) {
-  const root = await mkdtemp(join(tmpdir(), 'fsched-logs-'));
-  t.after(() => rm(root, { recursive: true }));
+  const root = directoryWith(t);
   const directory = join(root, 'logs');
   const { stateStore, apply } = stateWithTask();
   for (const task of [f, g]) apply({ type: 'task-create', task });

@@ -1,11 +1,9 @@
 import assert from 'node:assert/strict';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Steps } from '../../../../../node/base/lib/steps.ts';
 import { scan } from '../../../../../node/calls/logs/scan.ts';
 import { lineOf, Series } from '../../../../../node/calls/logs/series.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 
 /** Returns the sequence numbers that a scan visits, and the most of them in one step. */
 async function scanned(series: Series, isForward: boolean) {
@@ -36,8 +34,7 @@ for (const [text, mostInStep] of [
   ['ä'.repeat(4000), 1],
 ] as const)
   test(`lines of ${text.length} characters are scanned in steps, from the queue and from disk`, async (t) => {
-    const directory = await mkdtemp(join(tmpdir(), 'fsched-series-'));
-    t.after(() => rm(directory, { recursive: true }));
+    const directory = directoryWith(t);
     const series = new Series(directory, 'logs');
     const all = Array.from({ length: 100 }, (_, at) => at + 1);
     for (const sequence of all) series.append(lineOf({ sequence, atMs: 1 }, [text]));

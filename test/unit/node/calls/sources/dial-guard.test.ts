@@ -1,16 +1,14 @@
 /** The guard relies on Node's clients calling `Socket.prototype.connect`, and on the form of their arguments. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdtempDisposable } from 'node:fs/promises';
 import { get } from 'node:http';
 import { type AddressInfo, connect, createServer, Socket } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { connect as connectTls } from 'node:tls';
 import { ForbiddenHost } from '../../../../../node/base/net/permitted-lookup.ts';
 import { guardSockets } from '../../../../../node/calls/sources/dial-guard.ts';
+import { scratch } from '../../../../support/builders/directories.ts';
 
 const CLIENTS = {
   net: (host: string, port: number) => connect(port, host),
@@ -48,8 +46,8 @@ test('only the returned function connects to a Unix socket', async (t) => {
   t.after(() => {
     Socket.prototype.connect = original;
   });
-  await using directory = await mkdtempDisposable(join(tmpdir(), 'fsched-dial-'));
-  const path = join(directory.path, 'socket');
+  using directory = scratch();
+  const path = directory.at('socket');
   await using server = createServer((socket) => socket.end('hello'));
   await once(server.listen(path), 'listening');
   const dial = guardSockets({ permitsOutside: () => true });

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
-import { access, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { access, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { JoinAuthenticator } from '../../../../../node/cluster/membership/join-authenticator.ts';
 import { JoinTokenWatch } from '../../../../../node/cluster/membership/join-token-watch.ts';
 import { joinKey, tokenId } from '../../../../../protocols/proof/token-keys.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 import { joinTokenOf, memberOf, peerId } from '../../../../support/builders/entities.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
@@ -96,36 +96,32 @@ describe('join token lookup', () => {
   });
 });
 
-test("a revoked token is deleted from the data directory, and one in the operator's file is reported", async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'fsched-held-'));
-  try {
-    const ownFile = join(folder, 'join-token');
-    const givenFile = join(folder, 'given');
-    for (const file of [ownFile, givenFile]) await writeFile(file, `${TOKEN}\n`, { mode: 0o600 });
-    const { stateStore, put, apply, clock } = setUp();
-    const held = new JoinTokenWatch({ ownFile, givenFile }, { stateStore, clock, logger });
-    held.start();
-    put(TOKEN, { expiresAtMs: 3 });
-    await held.check();
-    assert.equal(held.healthWarning, null, 'an expired one harms nobody');
-    await access(ownFile);
+test("a revoked token is deleted from the data directory, and one in the operator's file is reported", async (t) => {
+  const folder = directoryWith(t);
+  const ownFile = join(folder, 'join-token');
+  const givenFile = join(folder, 'given');
+  for (const file of [ownFile, givenFile]) await writeFile(file, `${TOKEN}\n`, { mode: 0o600 });
+  const { stateStore, put, apply, clock } = setUp();
+  const held = new JoinTokenWatch({ ownFile, givenFile }, { stateStore, clock, logger });
+  held.start();
+  put(TOKEN, { expiresAtMs: 3 });
+  await held.check();
+  assert.equal(held.healthWarning, null, 'an expired one harms nobody');
+  await access(ownFile);
 
-    apply({ type: 'token-revoke', id: ID, atMs: 2 });
-    clock.advance(1);
-    await eventually('what it found', async () => held.healthWarning !== null);
-    assert.match(
-      held.healthWarning ?? '',
-      new RegExp(`--token-file holds join token ${ID}, which was revoked`),
-    );
-    await assert.rejects(access(ownFile));
-    await access(givenFile);
+  apply({ type: 'token-revoke', id: ID, atMs: 2 });
+  clock.advance(1);
+  await eventually('what it found', async () => held.healthWarning !== null);
+  assert.match(
+    held.healthWarning ?? '',
+    new RegExp(`--token-file holds join token ${ID}, which was revoked`),
+  );
+  await assert.rejects(access(ownFile));
+  await access(givenFile);
 
-    await writeFile(givenFile, 'another join token');
-    clock.advance(10_000);
-    await eventually('that it is over', async () => held.healthWarning === null);
-    held.stop();
-    assert.deepEqual(clock.pending(), []);
-  } finally {
-    await rm(folder, { recursive: true, force: true });
-  }
+  await writeFile(givenFile, 'another join token');
+  clock.advance(10_000);
+  await eventually('that it is over', async () => held.healthWarning === null);
+  held.stop();
+  assert.deepEqual(clock.pending(), []);
 });

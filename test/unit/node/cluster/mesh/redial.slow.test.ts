@@ -1,13 +1,11 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { Fleet, type Node } from './fleet.ts';
 
@@ -119,8 +117,7 @@ test('members that dial each other simultaneously never report a disconnect', as
 
 test('the mesh detects a killed member from the broken connection, without waiting for a ping to fail', async (t) => {
   // The killed child cannot remove its temporary files.
-  const scratch = await mkdtemp(join(tmpdir(), 'fsched-killed-'));
-  t.after(() => rm(scratch, { recursive: true, force: true }));
+  const scratch = directoryWith(t);
   // Disable the periodic checks, so that only the broken connection can reveal the loss.
   await using fleet = await Fleet.of(1, { clock: { ...systemClock, every: () => () => {} } });
   const a = fleet.at(0);

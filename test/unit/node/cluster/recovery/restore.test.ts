@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict';
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
+import { before, test } from 'node:test';
 import { systemClock, systemRandom } from '../../../../../node/base/os/adapters.ts';
 import { loadIdentity } from '../../../../../node/cluster/membership/cluster-identity.ts';
 import { replayLog } from '../../../../../node/cluster/recovery/recover.ts';
@@ -11,16 +10,15 @@ import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import { openLevelLogStore } from '../../../../../node/cluster/store/level-log-store.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
+import { sharedDirectory } from '../../../../support/builders/directories.ts';
 import { backupOf, bytesOf, stateWithFile } from './fixtures.ts';
 
-let folder: string;
+const folder = sharedDirectory();
 let bytes: Buffer;
 before(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'fsched-restore-'));
   const { stateStore, files } = stateWithFile();
   bytes = await bytesOf(backupOf(stateStore, files));
 });
-after(() => rm(folder, { recursive: true }));
 
 async function attempt(name: string, content: Uint8Array, isRehearsal = false) {
   const file = join(folder, `${name}.backup`);

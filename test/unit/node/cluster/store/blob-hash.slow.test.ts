@@ -1,19 +1,15 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { describe, test } from 'node:test';
 import type { Clock } from '../../../../../node/base/lib/ports.ts';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { HashPool } from '../../../../../node/cluster/store/blobs/hash-pool.ts';
+import { sharedDirectory } from '../../../../support/builders/directories.ts';
 
 describe('HashPool', () => {
-  let directory = '';
-  before(async () => {
-    directory = await mkdtemp(join(tmpdir(), 'fsched-hash-'));
-  });
-  after(() => rm(directory, { recursive: true, force: true }));
+  const directory = sharedDirectory();
 
   test('the hash pool returns the right hash for each of many concurrent requests', async () => {
     await using pool = new HashPool({}, { clock: systemClock });

@@ -1,15 +1,13 @@
 import assert from 'node:assert/strict';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { LogStore } from '../../../../../node/cluster/consensus/log-store.ts';
 import { openLevelLogStore } from '../../../../../node/cluster/store/level-log-store.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 
 test('a log that requires an unsupported feature level can be opened only if it was cleared', async (context) => {
-  const root = await mkdtemp(join(tmpdir(), 'fsched-level-'));
-  context.after(() => rm(root, { recursive: true }));
+  const root = directoryWith(context);
   const withStore = async (work: (store: LogStore) => Promise<unknown>): Promise<void> => {
     await using store = await openLevelLogStore({ directory: join(root, 'log') });
     await work(store);

@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
-import { mkdtempDisposableSync, truncateSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import { connectS3 } from '../../../../../node/cluster/store/blobs/connect-s3.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 import { useDummyKeys } from '../../../../support/dummy-aws-keys.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { MockS3 } from '../../../../support/mock-s3.ts';
@@ -19,15 +19,14 @@ async function setUp(t: TestContext) {
   useDummyKeys(t);
   const remote = await MockS3.start();
   const store = await connectS3({ bucket: 'files', endpoint: remote.endpoint, region: 'us-east-1' });
-  const scratch = mkdtempDisposableSync(join(tmpdir(), 'fsched-s3-'));
+  const path = join(directoryWith(t), 'file');
   t.after(() => {
     store.close();
     remote[Symbol.dispose]();
-    scratch.remove();
   });
   const fileOf = (content: Buffer | string) => {
-    writeFileSync(join(scratch.path, 'file'), content);
-    return { path: join(scratch.path, 'file') };
+    writeFileSync(path, content);
+    return { path };
   };
   return { remote, store, fileOf };
 }

@@ -1,13 +1,12 @@
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { haveSameFiles } from '../../../../../node/code/bundle/compare.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 
 test('bundles are compared by file content and link targets, except for one ignored path', async (t) => {
-  const root = mkdtempSync(join(tmpdir(), 'fsched-compare-'));
-  t.after(() => rmSync(root, { recursive: true }));
+  const root = directoryWith(t);
   const bundle = (changes: Record<string, string> = {}, target = 'lib'): string => {
     const directory = mkdtempSync(join(root, 'bundle-'));
     mkdirSync(join(directory, 'lib'));

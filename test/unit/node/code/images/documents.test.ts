@@ -1,8 +1,6 @@
 /** Manifests, configurations and archives, without a registry or a cache. */
 import assert from 'node:assert/strict';
-import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { ArchiveError } from '../../../../../node/code/bundle/member.ts';
 import { readArchive } from '../../../../../node/code/images/archive.ts';
@@ -10,6 +8,7 @@ import { readVariants, variantOf } from '../../../../../node/code/images/documen
 import { attempt, ImageError, unwrap } from '../../../../../node/code/images/errors.ts';
 import { MAX_LAYERS } from '../../../../../protocols/schema/oci-image.ts';
 import { fail } from '../../../../../protocols/schema/outcome.ts';
+import { scratch } from '../../../../support/builders/directories.ts';
 import { digestOf, ImageContent, link, type Members, tarOf } from '../../../../support/oci-images.ts';
 
 const AMD64 = { os: 'linux', architecture: 'amd64' };
@@ -30,8 +29,8 @@ function registryOf() {
 }
 
 async function inArchive(archive: Buffer | Members) {
-  using scratch = mkdtempDisposableSync(join(tmpdir(), 'fsched-archive-'));
-  const path = join(scratch.path, 'image.tar');
+  using directory = scratch();
+  const path = directory.at('image.tar');
   writeFileSync(path, Buffer.isBuffer(archive) ? archive : await tarOf(archive));
   return await readArchive(path, ['amd64']);
 }

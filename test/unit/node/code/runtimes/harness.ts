@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import type { Duplex, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { searchPathOf, USUAL_PATH } from '../../../../../node/base/os/search-path.ts';
@@ -19,6 +19,7 @@ import {
 import { LANGUAGES } from '../../../../../node/code/runtimes/registry.ts';
 import { Session } from '../../../../../node/worker/process/session.ts';
 import { replayFrames } from '../../../../../node/worker/workspace/replay-frames.ts';
+import { writeFiles } from '../../../../support/builders/directories.ts';
 import { HANG_MS } from '../../../../support/eventually.ts';
 import { findRuntimes } from '../../../../support/runtimes.ts';
 
@@ -44,13 +45,7 @@ interface Options {
 
 export const runtimes = await findRuntimes({ searchPath: searchPathOf(process.env) });
 
-function write(directory: string, files: Files): string {
-  for (const [path, content] of Object.entries(files)) {
-    mkdirSync(dirname(join(directory, path)), { recursive: true });
-    writeFileSync(join(directory, path), content, { mode: 0o755 });
-  }
-  return directory;
-}
+const write = (directory: string, files: Files): string => writeFiles(directory, files, 0o755);
 
 const DEADLINE_MS = Date.now() + 600_000;
 

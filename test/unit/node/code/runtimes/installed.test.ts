@@ -1,20 +1,16 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { mkdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { RuntimeFinder } from '../../../../../node/code/runtimes/installed.ts';
 import { programPath } from '../../../../../node/code/runtimes/programs.ts';
+import { directoryWith, writeFiles } from '../../../../support/builders/directories.ts';
 import { runtimes } from './harness.ts';
 
 test('a node finds interpreters in PATH and version managers, and a rescan changes no default', async (t) => {
-  const HOME = mkdtempSync(join(tmpdir(), 'fsched-runtimes-'));
-  t.after(() => rmSync(HOME, { recursive: true }));
-  const write = (path: string, text: string) => {
-    mkdirSync(dirname(join(HOME, path)), { recursive: true });
-    writeFileSync(join(HOME, path), text, { mode: 0o755 });
-  };
+  const HOME = directoryWith(t);
+  const write = (path: string, text: string) => writeFiles(HOME, { [path]: text }, 0o755);
   const python = (path: string, version: string) =>
     write(path, `#!/bin/sh\nprintf '%s\\0%s\\0%s\\n' "$0" p ${version}`);
   python('second/python3', '3.11.2');
@@ -39,8 +35,7 @@ test('a node finds interpreters in PATH and version managers, and a rescan chang
 });
 
 test("a sandbox gets the share directory of a conda Python, but never a user's ~/.local/share", (t) => {
-  const home = mkdtempSync(join(tmpdir(), 'fsched-prefix-'));
-  t.after(() => rmSync(home, { recursive: true }));
+  const home = directoryWith(t);
   const exposed = (name: string, ...directories: string[]): string[] => {
     for (const each of ['share/zoneinfo', ...directories])
       mkdirSync(join(home, name, each), { recursive: true });

@@ -1,13 +1,13 @@
 /** launch.sh as a process: .profile, and the package managers that it stands in for. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { pinTags } from '../../../../../node/code/environments/npm/npm.ts';
 import { LAUNCHER } from '../../../../../node/code/runtimes/programs.ts';
-import { type FileContents, scratch } from '../../../../support/builders/directories.ts';
+import { type FileContents, scratch, writeFiles } from '../../../../support/builders/directories.ts';
 
 const root = realpathSync(mkdtempSync(join(tmpdir(), "fsched it's ")));
 after(() => rmSync(root, { recursive: true }));
@@ -31,10 +31,7 @@ const FILES = {
   'heroku/.profile.d/1.sh': 'export A=a\r\nreturn\r\n',
   'heroku/vendor/tool': echo('"$A" "$HOME"'),
 };
-for (const [path, text] of Object.entries(FILES)) {
-  mkdirSync(dirname(join(root, path)), { recursive: true });
-  writeFileSync(join(root, path), text, { mode: 0o755 });
-}
+writeFiles(root, FILES, 0o755);
 mkdirSync(join(root, 'bin'));
 for (const name of ['pnpm', 'yarn', 'uv', 'poetry']) symlinkSync(LAUNCHER, join(root, 'bin', name));
 symlinkSync(process.execPath, join(root, 'bin/node'));

@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict';
-import { mkdtempDisposable, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { callStopwatch, repeatVariable } from '../../../../../node/worker/profilers/warm-calls.ts';
+import { scratch } from '../../../../support/builders/directories.ts';
 import { run } from './harness.ts';
 
 /** Each handler modifies its event, and starts to fail at the call number that the event contains. */
@@ -28,7 +27,7 @@ for (const [file, code] of Object.entries(HANDLERS)) {
 }
 
 test('the stopwatch profiler times a warm call, or the whole process if the call durations are unusable', async () => {
-  await using directory = await mkdtempDisposable(join(tmpdir(), 'fsched-calls-'));
+  using directory = scratch();
   const cases = {
     '3 2 0.5 0.25': [0.25, 4],
     '': [9, undefined],

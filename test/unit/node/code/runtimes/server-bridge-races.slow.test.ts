@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { before, describe, test } from 'node:test';
 import { compileProgram } from '../../../../../node/worker/launcher/compile.ts';
+import { sharedDirectory } from '../../../../support/builders/directories.ts';
 import { WITHOUT_COMPILER } from '../../../../support/hung-disk.ts';
 import { IDLE_SERVER, SERVER, start } from './server-bridge-rig.ts';
 
@@ -32,7 +32,7 @@ const sourcesIn = (folder: string, except: readonly string[] = []) =>
     .map((name) => join(RUNTIMES, folder, name));
 
 describe('a bridge with a stalled thread', { skip: WITHOUT_COMPILER }, () => {
-  const directory = mkdtempSync(join(tmpdir(), 'fsched-stalled-'));
+  const directory = sharedDirectory();
   const bridge = join(directory, 'bridge');
   const startStalled = (source: string, stall: object) => start(source, process.execPath, stall, { bridge });
   before(async () => {
@@ -40,7 +40,6 @@ describe('a bridge with a stalled thread', { skip: WITHOUT_COMPILER }, () => {
     const sources = [`${bridge}.c`, ...sourcesIn('http'), ...sourcesIn('provided', ['main.c', 'calls.c'])];
     await compileProgram('cc', ['-O0', '-pthread', '-Wl,--wrap=send_frame', ...sources], bridge);
   });
-  after(() => rmSync(directory, { recursive: true }));
 
   test('declines the call that follows the last response of its server', async () => {
     await using server = startStalled(SERVER, { STALL_AFTER: 'value' });

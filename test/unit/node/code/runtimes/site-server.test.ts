@@ -1,27 +1,23 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
+import { symlinkSync, utimesSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { SETTINGS_FILES } from '../../../../../node/code/environments/job.ts';
 import { belongsToSite } from '../../../../../node/code/runtimes/static/public-paths.ts';
 import { createSiteServer } from '../../../../../node/code/runtimes/static/site-server.ts';
+import { directoryWith, writeFiles } from '../../../../support/builders/directories.ts';
 import { getPath } from '../../../../support/get-path.ts';
 
 const TEXT = '0123456789'.repeat(100);
 
 async function serve(t: TestContext, files: Record<string, string | Buffer>, fallback?: string) {
-  const root = join(mkdtempSync(join(tmpdir(), 'fsched-site-')), '.site');
-  for (const [name, text] of Object.entries(files)) {
-    mkdirSync(dirname(join(root, name)), { recursive: true });
-    writeFileSync(join(root, name), text);
-    utimesSync(join(root, name), 1, 1);
-  }
+  const root = writeFiles(join(directoryWith(t), '.site'), files);
+  for (const name of Object.keys(files)) utimesSync(join(root, name), 1, 1);
   const server = createSiteServer(root, fallback).listen(0, '127.0.0.1');
   await once(server, 'listening');
-  t.after(() => server.close() && rmSync(dirname(root), { recursive: true }));
+  t.after(() => server.close());
   const get = getPath.bind(null, `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
   return { root, get };
 }

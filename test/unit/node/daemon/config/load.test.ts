@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { describe, test } from 'node:test';
 import { defaultsOf, type NodeConfig } from '../../../../../node/daemon/config/config.ts';
 import {
   ConfigError,
@@ -13,15 +12,12 @@ import {
   unknownVariables,
 } from '../../../../../node/daemon/config/load.ts';
 import { NODE_OPTIONS } from '../../../../../node/daemon/config/options.ts';
+import { sharedDirectory } from '../../../../support/builders/directories.ts';
 
 const host = { name: 'host', homeDirectory: '/home/me', memoryBytes: 10 * 2 ** 30 };
 const DEFAULTS = defaultsOf({}, host);
 
-let folder: string;
-before(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'fsched-config-'));
-});
-after(() => rm(folder, { recursive: true }));
+const folder = sharedDirectory();
 
 const load = (sources: Partial<ConfigSources>): Promise<NodeConfig> =>
   loadConfig({ flags: {}, environment: {}, workingDirectory: folder, host, ...sources });

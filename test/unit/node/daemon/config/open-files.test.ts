@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
-import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { chmod, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { warnIfOpen } from '../../../../../node/daemon/preflight.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 
-test('a token file that other users can read causes a warning that says how to fix it', async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'fsched-open-'));
+test('a token file that other users can read causes a warning that says how to fix it', async (t) => {
+  const folder = directoryWith(t);
   const file = join(folder, 'token');
   await writeFile(file, 'secret');
   const warnings: string[] = [];
@@ -25,5 +25,4 @@ test('a token file that other users can read causes a warning that says how to f
   assert.equal(warnings[0], `other users can access the API token: chmod 600 ${file}`);
   await warnIfOpen(join(folder, 'none'), 'API token', logger);
   assert.equal(warnings.length, 2);
-  await rm(folder, { recursive: true });
 });

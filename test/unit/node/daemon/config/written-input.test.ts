@@ -1,7 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdtempDisposable, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { durationMs, wholeNumber } from '../../../../../cli/api-command.ts';
 import { readToken } from '../../../../../cli/api-token.ts';
@@ -9,10 +7,11 @@ import { Redactor } from '../../../../../cli/support/redactor.ts';
 import { readHost } from '../../../../../node/daemon/config/config.ts';
 import { type ExaminedConfig, examineConfig } from '../../../../../node/daemon/config/load.ts';
 import { parseDuration, parseSize } from '../../../../../node/daemon/config/values.ts';
+import { scratch } from '../../../../support/builders/directories.ts';
 
 async function withFile<T>(content: string | Buffer, use: (path: string) => Promise<T>): Promise<T> {
-  await using directory = await mkdtempDisposable(join(tmpdir(), 'fsched-input-'));
-  const path = join(directory.path, 'file');
+  using directory = scratch();
+  const path = directory.at('file');
   await writeFile(path, content);
   return await use(path);
 }

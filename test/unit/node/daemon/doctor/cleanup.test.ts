@@ -4,8 +4,6 @@
  */
 
 import assert from 'node:assert/strict';
-import { mkdtempDisposableSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
@@ -18,6 +16,7 @@ import { choosePartitions, emulator, partitionFiles } from '../../../../../node/
 import { GroupNames } from '../../../../../node/llc/groups/group-names.ts';
 import { describeUnusedWays } from '../../../../../node/llc/partitions/leftovers.ts';
 import { discoverTopology } from '../../../../../node/llc/topology.ts';
+import { scratch } from '../../../../support/builders/directories.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { Rig } from '../../llc/partitions-rig.ts';
@@ -49,7 +48,7 @@ async function crash({ dataDir }: NodeConfig): Promise<void> {
 }
 
 test("doctor reports a killed node's resctrl state, and cleanup removes it unless the node is running", async () => {
-  using directory = mkdtempDisposableSync(join(tmpdir(), 'fsched-cleanup-'));
+  using directory = scratch();
   const config: NodeConfig = { ...defaultsOf({}, readHost()), dataDir: directory.path, llc: 'emulated' };
   const clock = new FakeClock();
   const findings = async () =>
@@ -61,7 +60,7 @@ test("doctor reports a killed node's resctrl state, and cleanup removes it unles
   assert.deepEqual([await findings(), await removed()], [[], [0, 0]]);
   await crash(config);
   {
-    await using _running = await openLevelLogStore({ directory: join(directory.path, 'log') });
+    await using _running = await openLevelLogStore({ directory: directory.at('log') });
     assert.deepEqual([await findings(), await removed()], [[], 'IN_USE']);
   }
   assert.deepEqual(await findings(), [['leftovers', 'missing']]);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { chmod, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { chmod, readdir, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,6 +11,7 @@ import { defaultsOf, type NodeConfig, readHost } from '../../../../../node/daemo
 import { examine } from '../../../../../node/daemon/doctor/doctor.ts';
 import type { openLauncher } from '../../../../../node/worker/launcher/open-launcher.ts';
 import { fail } from '../../../../../protocols/schema/outcome.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 import { OWN_USER } from '../../worker/isolation/machine.ts';
 
 /** Simulates a machine without a launcher. */
@@ -120,23 +121,19 @@ describe('the doctor', () => {
     assert.match(user.message, /without a sandbox and (can read its token and keys|have full control)/);
   });
 
-  test('doctor checks the path and permissions of the data directory', async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'fsched-data-'));
-    try {
-      assert.equal((await withoutTools({ dataDir: directory }))('data directory').state, 'ok');
-      assert.match(
-        (await withoutTools({ dataDir: join(directory, 'a/b') }))('data directory').message,
-        /not created/,
-      );
-      await chmod(directory, 0o755);
-      const open = (await withoutTools({ dataDir: directory }))('data directory');
-      assert.equal(open.state, 'missing');
-      assert.match(open.message, /chmod 700/);
-      const file = await withoutTools({ dataDir: '/etc/passwd/x' });
-      assert.equal(file('data directory').state, 'failed');
-    } finally {
-      await rm(directory, { recursive: true });
-    }
+  test('doctor checks the path and permissions of the data directory', async (t) => {
+    const directory = directoryWith(t);
+    assert.equal((await withoutTools({ dataDir: directory }))('data directory').state, 'ok');
+    assert.match(
+      (await withoutTools({ dataDir: join(directory, 'a/b') }))('data directory').message,
+      /not created/,
+    );
+    await chmod(directory, 0o755);
+    const open = (await withoutTools({ dataDir: directory }))('data directory');
+    assert.equal(open.state, 'missing');
+    assert.match(open.message, /chmod 700/);
+    const file = await withoutTools({ dataDir: '/etc/passwd/x' });
+    assert.equal(file('data directory').state, 'failed');
   });
 
   test("a missing --run-as user fails doctor's user check, but does not affect the sandbox check", async () => {
@@ -146,59 +143,51 @@ describe('the doctor', () => {
     assert.deepEqual(find('sandbox'), fine);
   });
 
-  test('doctor detects that a data directory is in use', async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'fsched-data-'));
-    try {
-      const log = await openLevelLogStore({ directory: join(directory, 'log') });
-      const used = (await withoutTools({ dataDir: directory }))('data directory');
-      await log.close();
-      assert.equal(used.state, 'failed');
-      assert.match(used.message, /in use .*process \d+/);
-      assert.equal((await withoutTools({ dataDir: directory }))('data directory').state, 'ok');
-    } finally {
-      await rm(directory, { recursive: true });
-    }
+  test('doctor detects that a data directory is in use', async (t) => {
+    const directory = directoryWith(t);
+    const log = await openLevelLogStore({ directory: join(directory, 'log') });
+    const used = (await withoutTools({ dataDir: directory }))('data directory');
+    await log.close();
+    assert.equal(used.state, 'failed');
+    assert.match(used.message, /in use .*process \d+/);
+    assert.equal((await withoutTools({ dataDir: directory }))('data directory').state, 'ok');
   });
 
-  test('doctor detects secret files that are missing, too short, or readable by other users', async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'fsched-data-'));
+  test('doctor detects secret files that are missing, too short, or readable by other users', async (t) => {
+    const directory = directoryWith(t);
     const file = join(directory, 'secret');
-    try {
-      for (const [what, key] of [
-        ['join token', 'tokenFile'],
-        ['API token', 'apiTokenFile'],
-      ] as const) {
-        assert.equal(
-          (await withoutTools({ dataDir: directory }))(what).state,
-          'ok',
-          'the node creates the file itself',
-        );
-        const missing = (await withoutTools({ [key]: join(directory, 'nothing') }))(what);
-        assert.equal(missing.state, 'failed');
-        assert.match(missing.message, /does not exist/);
-        await writeFile(file, 'short', { mode: 0o600 });
-        assert.match((await withoutTools({ [key]: file }))(what).message, / 5 characters/);
-        // An API token is sent in a header, so it cannot contain a space. `start` refuses it too.
-        await writeFile(file, `${'a'.repeat(16)} ${'b'.repeat(16)}`);
-        const spaced = (await withoutTools({ [key]: file }))(what);
-        assert.equal(spaced.state, key === 'apiTokenFile' ? 'failed' : 'ok');
-        await writeFile(file, 'a'.repeat(32));
-        assert.equal((await withoutTools({ [key]: file }))(what).state, 'ok');
-        await chmod(file, 0o644);
-        const open = (await withoutTools({ [key]: file }))(what);
-        assert.deepEqual([open.state, /chmod 600/.test(open.message)], ['missing', true]);
-        await chmod(file, 0o600);
-      }
-      for (const [what, name] of [
-        ['peer key', 'peer-key'],
-        ['cluster key', 'cluster-key'],
-      ] as const) {
-        await writeFile(join(directory, name), '', { mode: 0o640 });
-        const open = (await withoutTools({ dataDir: directory }))(what);
-        assert.deepEqual([open.state, /chmod 600/.test(open.message)], ['missing', true]);
-      }
-    } finally {
-      await rm(directory, { recursive: true });
+    for (const [what, key] of [
+      ['join token', 'tokenFile'],
+      ['API token', 'apiTokenFile'],
+    ] as const) {
+      assert.equal(
+        (await withoutTools({ dataDir: directory }))(what).state,
+        'ok',
+        'the node creates the file itself',
+      );
+      const missing = (await withoutTools({ [key]: join(directory, 'nothing') }))(what);
+      assert.equal(missing.state, 'failed');
+      assert.match(missing.message, /does not exist/);
+      await writeFile(file, 'short', { mode: 0o600 });
+      assert.match((await withoutTools({ [key]: file }))(what).message, / 5 characters/);
+      // An API token is sent in a header, so it cannot contain a space. `start` refuses it too.
+      await writeFile(file, `${'a'.repeat(16)} ${'b'.repeat(16)}`);
+      const spaced = (await withoutTools({ [key]: file }))(what);
+      assert.equal(spaced.state, key === 'apiTokenFile' ? 'failed' : 'ok');
+      await writeFile(file, 'a'.repeat(32));
+      assert.equal((await withoutTools({ [key]: file }))(what).state, 'ok');
+      await chmod(file, 0o644);
+      const open = (await withoutTools({ [key]: file }))(what);
+      assert.deepEqual([open.state, /chmod 600/.test(open.message)], ['missing', true]);
+      await chmod(file, 0o600);
+    }
+    for (const [what, name] of [
+      ['peer key', 'peer-key'],
+      ['cluster key', 'cluster-key'],
+    ] as const) {
+      await writeFile(join(directory, name), '', { mode: 0o640 });
+      const open = (await withoutTools({ dataDir: directory }))(what);
+      assert.deepEqual([open.state, /chmod 600/.test(open.message)], ['missing', true]);
     }
   });
 

@@ -1,8 +1,7 @@
 /** Diagnostics of a node that runs as a service. `npm run test:vm` covers the same under systemd. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { fstatSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { fstatSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { journalToNdjson, logsToJournal, withPriority } from '../../../../../cli/journal.ts';
@@ -11,8 +10,7 @@ import { defaultsOf, readHost } from '../../../../../node/daemon/config/config.t
 import { checkLimits, predictLimits } from '../../../../../node/daemon/doctor/check-limits.ts';
 import { statusWithCgroups } from '../../../../../node/worker/isolation/limit-status.ts';
 import { explainUserNamespaces } from '../../../../../node/worker/isolation/user-namespaces.ts';
-
-const scratch = () => mkdtempDisposableSync(join(tmpdir(), 'fsched-service-'));
+import { scratch } from '../../../../support/builders/directories.ts';
 
 test('diagnostic commands examine the node of the installed system package by default', async () => {
   using directory = scratch();

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { RunWatch } from '../../../../../node/api/service/run-watch.ts';
 import { keyIdOf, open, seal } from '../../../../../node/base/secrets/sealing.ts';
@@ -18,6 +18,7 @@ import type { Command } from '../../../../../protocols/schema/command.ts';
 import { configOf } from '../../../../../protocols/schema/function-config.ts';
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
+import { writeFiles } from '../../../../support/builders/directories.ts';
 import { noticeOf, peerId } from '../../../../support/builders/entities.ts';
 import { offerOf, statusOf } from '../../../../support/builders/scheduling.ts';
 import { eventually } from '../../../../support/eventually.ts';
@@ -172,10 +173,7 @@ export function setUp(t: TestContext) {
   /** Adds an unpacked bundle, and returns its hash. */
   function store(files: Readonly<Record<string, string>>): string {
     const sha256 = hash(String(++ids));
-    for (const [name, text] of Object.entries(files)) {
-      mkdirSync(dirname(join(root, sha256, name)), { recursive: true });
-      writeFileSync(join(root, sha256, name), text);
-    }
+    writeFiles(join(root, sha256), files);
     return sha256;
   }
 

@@ -1,20 +1,19 @@
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { symlinkSync } from 'node:fs';
+import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { hiddenFiles } from '../../../../../node/master/functions/hidden-files.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
+import { directoryWith, writeFiles } from '../../../../support/builders/directories.ts';
 import { imageVariant, pullOfLayers } from '../../../../support/builders/images.ts';
 import { mounting, putVolume } from '../../../../support/builders/volumes.ts';
 import { NO_IMAGES } from '../../../../support/no-images.ts';
 import { stateWithTask } from '../../cluster/state/fixtures.ts';
 
 function setUp(t: TestContext) {
-  const root = realpathSync(mkdtempSync(join(tmpdir(), 'fsched-hidden-')));
-  t.after(() => rmSync(root, { recursive: true }));
+  const root = directoryWith(t);
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: [] });
   apply(putVolume());
@@ -27,10 +26,7 @@ function setUp(t: TestContext) {
   let count = 0;
   const version = (files: Record<string, string>, mount = 'data:db'): Task => {
     const sha256 = String(++count).padStart(64, '0');
-    for (const [path, text] of Object.entries(files)) {
-      mkdirSync(dirname(join(root, sha256, path)), { recursive: true });
-      writeFileSync(join(root, sha256, path), text);
-    }
+    writeFiles(join(root, sha256), files);
     return mounting({ id: `v${count}`, sha256 }, [mount]);
   };
   const warnings = (task: Task) =>

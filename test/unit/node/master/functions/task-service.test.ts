@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
@@ -14,6 +13,7 @@ import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../../../protocols/schema/secret.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { storedZip } from '../../../../support/builders/archives.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 import { memberOf, peerId } from '../../../../support/builders/entities.ts';
 import { aProfile } from '../../api/rest/fixtures.ts';
 import { stateWithTask } from '../../cluster/state/fixtures.ts';
@@ -141,33 +141,29 @@ test('an identical upload returns the same task, and a new version of the same p
   assert.equal(await upload('a', {}, 'sort@2.py'), 'BAD_REQUEST');
 });
 
-test('the entry file of an archive selects the command, and an invalid entry is refused', async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'fsched-upload-'));
+test('the entry file of an archive selects the command, and an invalid entry is refused', async (t) => {
+  const folder = directoryWith(t);
   const path = join(folder, 'archive');
-  try {
-    await writeFile(path, storedZip({ 'a/main.py': 'x', 'a/run': '#!/usr/bin/env ruby -w\n' }));
-    const service = new TaskService({ maxUploadBytes: 10 }, {
-      stateStore: new StateStore(),
-      blobStore: { ingest: async () => succeed({ sha256: '0'.repeat(64), size: 1 }), path: () => path },
-      replicate: async () => succeed(undefined),
-      propose: async () => succeed({ ok: true }),
-      secretService: { seal: async () => succeed([]) },
-      clock: { nowMs: () => 1 },
-      random: { id: () => 'task-1' },
-    } as unknown as ConstructorParameters<typeof TaskService>[1]);
-    const create = async (fileName: string, entry: string | null) => {
-      const fields = () => ({ name: null, command: null, secrets: [], entry, environment: [], warm: 0 });
-      const answer = await service.create({ fileName, content: Readable.from(['x']), fields });
-      return answer.ok ? [answer.value.name, answer.value.command, answer.value.entry] : answer.error.message;
-    };
-    assert.deepEqual(await create('app.zip', 'a/main.py'), ['app', 'python3', 'a/main.py']);
-    assert.deepEqual(await create('app.zip', 'a/run'), ['app', 'ruby -w', 'a/run']);
-    assert.deepEqual(await create('app.zip', null), ['app', null, undefined], 'it stays packed');
-    assert.match(String(await create('app.zip', 'main.py')), /main\.py.*archive/);
-    assert.match(String(await create('app.py', 'main.py')), /"entry".*app\.py/);
-  } finally {
-    await rm(folder, { recursive: true });
-  }
+  await writeFile(path, storedZip({ 'a/main.py': 'x', 'a/run': '#!/usr/bin/env ruby -w\n' }));
+  const service = new TaskService({ maxUploadBytes: 10 }, {
+    stateStore: new StateStore(),
+    blobStore: { ingest: async () => succeed({ sha256: '0'.repeat(64), size: 1 }), path: () => path },
+    replicate: async () => succeed(undefined),
+    propose: async () => succeed({ ok: true }),
+    secretService: { seal: async () => succeed([]) },
+    clock: { nowMs: () => 1 },
+    random: { id: () => 'task-1' },
+  } as unknown as ConstructorParameters<typeof TaskService>[1]);
+  const create = async (fileName: string, entry: string | null) => {
+    const fields = () => ({ name: null, command: null, secrets: [], entry, environment: [], warm: 0 });
+    const answer = await service.create({ fileName, content: Readable.from(['x']), fields });
+    return answer.ok ? [answer.value.name, answer.value.command, answer.value.entry] : answer.error.message;
+  };
+  assert.deepEqual(await create('app.zip', 'a/main.py'), ['app', 'python3', 'a/main.py']);
+  assert.deepEqual(await create('app.zip', 'a/run'), ['app', 'ruby -w', 'a/run']);
+  assert.deepEqual(await create('app.zip', null), ['app', null, undefined], 'it stays packed');
+  assert.match(String(await create('app.zip', 'main.py')), /main\.py.*archive/);
+  assert.match(String(await create('app.py', 'main.py')), /"entry".*app\.py/);
 });
 
 test("a function's concurrency limit is set with one version and inherited by later ones", async () => {

@@ -1,23 +1,23 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { test } from 'node:test';
 import { type ScanTarget, scanRun } from '../../../../../node/worker/exec/ephemeral/scan.ts';
+import { scratch } from '../../../../support/builders/directories.ts';
 
 /** Takes the names of files by directory, and returns the volume's directory by file. */
 async function scan(files: Record<string, string>, changes: Partial<ScanTarget> = {}, script = ':') {
-  using root = mkdtempDisposableSync(join(tmpdir(), 'fsched-scan-'));
+  using root = scratch();
   for (const [parent, names] of Object.entries(files))
-    for (const path of names.split(/ +/).map((name) => join(root.path, parent, name))) {
+    for (const path of names.split(/ +/).map((name) => root.at(parent, name))) {
       mkdirSync(dirname(path), { recursive: true });
       writeFileSync(path, 'x');
     }
   execFileSync('sh', ['-ec', script], { cwd: root.path });
   const found = await scanRun({
     directory: root.path,
-    deployed: join(root.path, 'code'),
+    deployed: root.at('code'),
     imageDirectory: null,
     hasLayers: false,
     mounts: [],

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
@@ -9,6 +8,7 @@ import { CgroupTree } from '../../../../../node/worker/isolation/cgroup-tree.ts'
 import { openIsolation } from '../../../../../node/worker/isolation/open-isolation.ts';
 import { PLAIN, UNLIMITED } from '../../../../../node/worker/isolation/types.ts';
 import { LauncherClient } from '../../../../../node/worker/launcher/launcher-client.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 import { LAUNCHER_PATH } from '../../../../support/launcher.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { NO_SANDBOX } from './machine.ts';
@@ -18,8 +18,7 @@ const skip = LAUNCHER_PATH === null && 'needs the native launcher';
 test('a node whose programs cannot join a cgroup keeps its sandbox and reports which limits it enforces', {
   skip,
 }, async (t) => {
-  using scratch = mkdtempDisposableSync(join(tmpdir(), 'fsched-probe-'));
-  const own = scratch.path;
+  const own = directoryWith(t);
   const tag = 'unjoinable';
   // Subdirectories of a plain directory can pose as cgroups, but no process can join them, because they have no
   // cgroup.procs.

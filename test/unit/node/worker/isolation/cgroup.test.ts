@@ -4,8 +4,7 @@ import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { accessSync, constants, mkdirSync, readdirSync, readFileSync, rmdirSync } from 'node:fs';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
@@ -14,83 +13,75 @@ import { CgroupTree } from '../../../../../node/worker/isolation/cgroup-tree.ts'
 import { KernelControl } from '../../../../../node/worker/isolation/priority/kernel-control.ts';
 import { RunCgroup } from '../../../../../node/worker/isolation/run-cgroup.ts';
 import { UNLIMITED } from '../../../../../node/worker/isolation/types.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 import { eventually } from '../../../../support/eventually.ts';
 
 const tag = () => `test${randomBytes(4).toString('hex')}`;
 
-async function withFiles(task: (directory: string) => Promise<void>): Promise<void> {
-  const directory = await mkdtemp(join(tmpdir(), 'fsched-cgroup-'));
-  try {
-    await task(directory);
-  } finally {
-    await rm(directory, { recursive: true });
-  }
-}
-
 describe('cgroup limits', () => {
-  test('cgroup limits are written for the available controllers', () =>
-    withFiles(async (directory) => {
-      await writeFile(join(directory, 'cgroup.controllers'), 'cpu io memory pids\n');
-      await writeFile(join(directory, 'cgroup.subtree_control'), 'memory\n');
-      const opened = await CgroupTree.open({ tag: 'x', own: directory }, systemClock);
-      assert.ok(opened.ok);
-      assert.equal(opened.value.limits, true);
-      const read = (name: string) => readFileSync(join(directory, name), 'utf8');
-      assert.equal(read('cgroup.subtree_control'), '+pids +cpu +io');
-      assert.equal(read('fsched-x.runs/cgroup.subtree_control'), '+memory +pids +cpu +io');
-      for (const pid of [41, 42]) {
-        opened.value.moveToBackground(pid);
-        assert.equal(read('fsched-x.runs/background/cgroup.procs'), `${pid}`);
-        assert.equal(read('fsched-x.runs/background/cpu.idle'), '1');
-      }
-      const group = opened.value.create('r-1', { ...UNLIMITED, memoryBytes: 1e9, processes: 7, cpus: 1.5 });
-      const written = readdirSync(join(directory, 'fsched-x.runs/r-1')).map((name) => [
-        name,
-        read(`fsched-x.runs/r-1/${name}`),
-      ]);
-      assert.deepEqual(Object.fromEntries(written), {
-        'cpu.max': '150000 100000',
-        'memory.max': '1000000000',
-        'memory.oom.group': '1',
-        'memory.swap.max': '0',
-        'pids.max': '7',
-      });
-      assert.equal(group.wasOutOfMemory(), false);
-      const events = join(directory, 'fsched-x.runs/r-1/memory.events');
-      await writeFile(events, 'low 0\noom 1\noom_kill 0\n');
-      assert.equal(group.wasOutOfMemory(), false);
-      await writeFile(events, 'low 0\noom 3\noom_kill 2\n');
-      assert.equal(group.wasOutOfMemory(), true);
-      assert.equal(group.readWrittenBytes(), 0);
-      // With the device mapper, two stacked devices report the same writes.
-      const devices = '254:0 rbytes=1 wbytes=4096 rios=1 wios=1\n253:1 rbytes=1 wbytes=8192 rios=1 wios=1\n';
-      await writeFile(join(directory, 'fsched-x.runs/r-1/io.stat'), devices);
-      assert.equal(group.readWrittenBytes(), 8192);
-    }));
+  test('cgroup limits are written for the available controllers', async (t) => {
+    const directory = directoryWith(t);
+    await writeFile(join(directory, 'cgroup.controllers'), 'cpu io memory pids\n');
+    await writeFile(join(directory, 'cgroup.subtree_control'), 'memory\n');
+    const opened = await CgroupTree.open({ tag: 'x', own: directory }, systemClock);
+    assert.ok(opened.ok);
+    assert.equal(opened.value.limits, true);
+    const read = (name: string) => readFileSync(join(directory, name), 'utf8');
+    assert.equal(read('cgroup.subtree_control'), '+pids +cpu +io');
+    assert.equal(read('fsched-x.runs/cgroup.subtree_control'), '+memory +pids +cpu +io');
+    for (const pid of [41, 42]) {
+      opened.value.moveToBackground(pid);
+      assert.equal(read('fsched-x.runs/background/cgroup.procs'), `${pid}`);
+      assert.equal(read('fsched-x.runs/background/cpu.idle'), '1');
+    }
+    const group = opened.value.create('r-1', { ...UNLIMITED, memoryBytes: 1e9, processes: 7, cpus: 1.5 });
+    const written = readdirSync(join(directory, 'fsched-x.runs/r-1')).map((name) => [
+      name,
+      read(`fsched-x.runs/r-1/${name}`),
+    ]);
+    assert.deepEqual(Object.fromEntries(written), {
+      'cpu.max': '150000 100000',
+      'memory.max': '1000000000',
+      'memory.oom.group': '1',
+      'memory.swap.max': '0',
+      'pids.max': '7',
+    });
+    assert.equal(group.wasOutOfMemory(), false);
+    const events = join(directory, 'fsched-x.runs/r-1/memory.events');
+    await writeFile(events, 'low 0\noom 1\noom_kill 0\n');
+    assert.equal(group.wasOutOfMemory(), false);
+    await writeFile(events, 'low 0\noom 3\noom_kill 2\n');
+    assert.equal(group.wasOutOfMemory(), true);
+    assert.equal(group.readWrittenBytes(), 0);
+    // With the device mapper, two stacked devices report the same writes.
+    const devices = '254:0 rbytes=1 wbytes=4096 rios=1 wios=1\n253:1 rbytes=1 wbytes=8192 rios=1 wios=1\n';
+    await writeFile(join(directory, 'fsched-x.runs/r-1/io.stat'), devices);
+    assert.equal(group.readWrittenBytes(), 8192);
+  });
 
-  test("cgroup settings include the CPU priority, within the kernel's range of weights", () =>
-    withFiles(async (directory) => {
-      const group = new RunCgroup(directory, systemClock);
-      for (const [nice, policy, expected] of [
-        [19, 'idle', ['1', '1']],
-        [0, 'normal', ['0', '100']],
-        [-20, 'urgent', ['0', '8674']],
-      ] as const) {
-        group.setPriority({ nice, policy });
-        assert.deepEqual(
-          ['cpu.idle', 'cpu.weight'].map((file) => readFileSync(join(directory, file), 'utf8')),
-          expected,
-        );
-      }
-    }));
+  test("cgroup settings include the CPU priority, within the kernel's range of weights", async (t) => {
+    const directory = directoryWith(t);
+    const group = new RunCgroup(directory, systemClock);
+    for (const [nice, policy, expected] of [
+      [19, 'idle', ['1', '1']],
+      [0, 'normal', ['0', '100']],
+      [-20, 'urgent', ['0', '8674']],
+    ] as const) {
+      group.setPriority({ nice, policy });
+      assert.deepEqual(
+        ['cpu.idle', 'cpu.weight'].map((file) => readFileSync(join(directory, file), 'utf8')),
+        expected,
+      );
+    }
+  });
 
-  test('cgroup limits require the memory and pids controllers', () =>
-    withFiles(async (directory) => {
-      await writeFile(join(directory, 'cgroup.controllers'), 'cpu pids\n');
-      const opened = await CgroupTree.open({ tag: 'x', own: directory }, systemClock);
-      assert.ok(!opened.ok && opened.error.includes(directory));
-      assert.match(opened.error, /no memory controller:.*Delegate=yes/);
-    }));
+  test('cgroup limits require the memory and pids controllers', async (t) => {
+    const directory = directoryWith(t);
+    await writeFile(join(directory, 'cgroup.controllers'), 'cpu pids\n');
+    const opened = await CgroupTree.open({ tag: 'x', own: directory }, systemClock);
+    assert.ok(!opened.ok && opened.error.includes(directory));
+    assert.match(opened.error, /no memory controller:.*Delegate=yes/);
+  });
 });
 
 const OWN = findOwnCgroup();

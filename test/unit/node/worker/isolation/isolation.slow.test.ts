@@ -12,6 +12,7 @@ import { type IsolationOptions, UNLIMITED } from '../../../../../node/worker/iso
 import { LauncherClient } from '../../../../../node/worker/launcher/launcher-client.ts';
 import type { Instrument } from '../../../../../node/worker/process/instrument.ts';
 import { fail } from '../../../../../protocols/schema/outcome.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 import { LAUNCHER_PATH, scriptOf } from '../../../../support/launcher.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { NO_SMALL_DISK, SmallDisk } from '../../../../support/small-disk.ts';
@@ -264,28 +265,24 @@ describe('the sandbox', () => {
 
   test('the sandbox error names the step that failed if a container lacks a needed capability', {
     skip: NEEDS_ROOT || !HAS_LAUNCHER,
-  }, async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'fsched-isolation-'));
+  }, async (t) => {
+    const directory = directoryWith(t);
     const under = `exec setpriv --bounding-set -net_admin '${LAUNCHER_PATH}'`;
     await using native = new LauncherClient(scriptOf(under), silentLogger);
-    try {
-      await symlink('/bin/sh', join(directory, 'sh'));
-      const place = {
-        directory: join(directory, 'work'),
-        openDirectory: join(directory, 'open'),
-        hidden: [],
-        searchPath: directory,
-        tag: 'test',
-        claimsDirectory: join(directory, 'uids'),
-      };
-      const options = { runAs: null, sandbox: 'on', sandboxNetwork: false, limits: UNLIMITED } as const;
-      await assert.rejects(
-        openIsolation(options, place, { clock: systemClock, logger: silentLogger, native }),
-        /it could not be given namespaces \(operation not permitted\); bubblewrap is not installed/,
-      );
-    } finally {
-      await rm(directory, { recursive: true });
-    }
+    await symlink('/bin/sh', join(directory, 'sh'));
+    const place = {
+      directory: join(directory, 'work'),
+      openDirectory: join(directory, 'open'),
+      hidden: [],
+      searchPath: directory,
+      tag: 'test',
+      claimsDirectory: join(directory, 'uids'),
+    };
+    const options = { runAs: null, sandbox: 'on', sandboxNetwork: false, limits: UNLIMITED } as const;
+    await assert.rejects(
+      openIsolation(options, place, { clock: systemClock, logger: silentLogger, native }),
+      /it could not be given namespaces \(operation not permitted\); bubblewrap is not installed/,
+    );
   });
 
   for (const runAs of IS_ROOT ? ['nobody', 'root'] : [null]) {

@@ -16,6 +16,7 @@ import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { readProcess } from '../../../../../node/base/os/procfs.ts';
 import { ProcessExecutor } from '../../../../../node/worker/exec/process-executor.ts';
 import type { LaunchSpec } from '../../../../../node/worker/process/launch.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 import { aLaunch } from '../../../../support/builders/workloads.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { isAlive } from '../launch-bench.ts';
@@ -130,8 +131,8 @@ describe('the latch', () => {
       assert.equal(existsSync(mark), false);
     }));
 
-  test("the shell that delays a program's start exits without starting the program when the daemon dies", async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'fsched-latch-'));
+  test("the shell that delays a program's start exits without starting the program when the daemon dies", async (t) => {
+    const directory = directoryWith(t);
     const host = spawn(process.execPath, [HOST, directory], { stdio: ['ignore', 'pipe', 'inherit'] });
     try {
       const [line] = await once(host.stdout, 'data');
@@ -146,7 +147,6 @@ describe('the latch', () => {
       assert.equal(existsSync(join(directory, 'mark')), false);
     } finally {
       host.kill('SIGKILL');
-      await rm(directory, { recursive: true, force: true });
     }
   });
 });

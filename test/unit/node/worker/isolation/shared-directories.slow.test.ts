@@ -1,11 +1,10 @@
 /** Tests the removal of files that runs leave in world-writable directories, mixed with the files of other users. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { chmod, mkdtemp, readdir, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { chmod, readdir } from 'node:fs/promises';
 import { describe, test } from 'node:test';
 import { SharedDirectories } from '../../../../../node/worker/quota/shared-directories.ts';
+import { scratch } from '../../../../support/builders/directories.ts';
 import { NEEDS_ROOT, rangeOf } from './machine.ts';
 
 const as = (uid: number, script: string, cwd: string) =>
@@ -25,14 +24,11 @@ async function withPlace(
     readonly y: number;
   }) => Promise<void>,
 ): Promise<void> {
-  const place = await mkdtemp(join(tmpdir(), 'fsched-shared-'));
+  using directory = scratch();
+  const place = directory.path;
   const { first: x, last: y } = rangeOf(2);
-  try {
-    await chmod(place, 0o1777);
-    await task({ place, shared: new SharedDirectories({ places: [place] }), x, y });
-  } finally {
-    await rm(place, { recursive: true });
-  }
+  await chmod(place, 0o1777);
+  await task({ place, shared: new SharedDirectories({ places: [place] }), x, y });
 }
 
 describe('the cleanup of world-writable directories', () => {

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmod, chown, mkdir, mkdtemp, readdir, rm, symlink } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { chmod, chown, mkdir, readdir, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
@@ -11,6 +10,7 @@ import { listProcesses, readOwner } from '../../../../../node/base/os/procfs.ts'
 import { ProcessExecutor } from '../../../../../node/worker/exec/process-executor.ts';
 import { killAttempt, killUser } from '../../../../../node/worker/isolation/reaper.ts';
 import { PLAIN } from '../../../../../node/worker/isolation/types.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 import { eventually, HANG_MS } from '../../../../support/eventually.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { NEEDS_ROOT, rangeOf } from './machine.ts';
@@ -95,30 +95,26 @@ describe('programs that send SIGSTOP to the helper that kills them', {
     }
   });
 
-  test('programs that stop the kill helper are killed at startup before their directory is removed', async () => {
-    const root = await mkdtemp(join(tmpdir(), 'fsched-stopped-'));
+  test('programs that stop the kill helper are killed at startup before their directory is removed', async (t) => {
+    const root = directoryWith(t);
     await chmod(root, 0o711);
-    try {
-      await withStoppers(async ({ uid }) => {
-        const directory = join(root, 'work', 'stopper-1');
-        await mkdir(join(directory, 'inside'), { recursive: true });
-        for (const path of [join(directory, 'inside'), directory]) await chown(path, uid, uid);
-        // In the machine's own directory, any daemon that starts meanwhile would take over this claim.
-        const claimsDirectory = join(root, 'claims');
-        await mkdir(claimsDirectory, { mode: 0o700 });
-        await symlink(`1:1:another-boot:${directory}`, join(claimsDirectory, String(uid)));
-        const isolation = { ...PLAIN, runAs: { first: uid, last: uid } };
-        const options = { directory: join(root, 'work'), searchPath: process.env.PATH ?? '', isolation };
-        const executor = new ProcessExecutor({ ...options, claimsDirectory }, ports);
-        await executor.start();
-        await eventually('the release of the uid', async () => (await readdir(claimsDirectory)).length === 0);
-        assert.equal(executor.healthWarning, null);
-        assert.deepEqual((await readdir(join(root, 'work'))).sort(), ['.pipes']);
-        assert.deepEqual(await livingOf(uid), []);
-        await executor.stop();
-      });
-    } finally {
-      await rm(root, { recursive: true });
-    }
+    await withStoppers(async ({ uid }) => {
+      const directory = join(root, 'work', 'stopper-1');
+      await mkdir(join(directory, 'inside'), { recursive: true });
+      for (const path of [join(directory, 'inside'), directory]) await chown(path, uid, uid);
+      // In the machine's own directory, any daemon that starts meanwhile would take over this claim.
+      const claimsDirectory = join(root, 'claims');
+      await mkdir(claimsDirectory, { mode: 0o700 });
+      await symlink(`1:1:another-boot:${directory}`, join(claimsDirectory, String(uid)));
+      const isolation = { ...PLAIN, runAs: { first: uid, last: uid } };
+      const options = { directory: join(root, 'work'), searchPath: process.env.PATH ?? '', isolation };
+      const executor = new ProcessExecutor({ ...options, claimsDirectory }, ports);
+      await executor.start();
+      await eventually('the release of the uid', async () => (await readdir(claimsDirectory)).length === 0);
+      assert.equal(executor.healthWarning, null);
+      assert.deepEqual((await readdir(join(root, 'work'))).sort(), ['.pipes']);
+      assert.deepEqual(await livingOf(uid), []);
+      await executor.stop();
+    });
   });
 });

@@ -2,15 +2,15 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempDisposableSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
-import { constants, tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { constants } from 'node:os';
 import { describe, test } from 'node:test';
 import { Sandbox } from '../../../../../node/worker/isolation/sandbox.ts';
 import type { View } from '../../../../../node/worker/launcher/frames.ts';
 import { LauncherClient, type NativeProgram } from '../../../../../node/worker/launcher/launcher-client.ts';
 import { describeStartFailure } from '../../../../../node/worker/launcher/start-failure.ts';
+import { scratch } from '../../../../support/builders/directories.ts';
 import { IS_EMULATED, LAUNCHER_PATH, scriptOf } from '../../../../support/launcher.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { HAS_NAMESPACES, NEEDS_ROOT } from '../isolation/machine.ts';
@@ -31,8 +31,7 @@ async function outputOf(program: NativeProgram): Promise<string> {
 /** Creates a launcher and a sandbox. With `hasOwnEtc`, the launcher sees the directory `at('etc')` as /etc. */
 function createHost({ privileged = true, hasOwnEtc = false } = {}) {
   const stack = new AsyncDisposableStack();
-  const { path: root } = stack.use(mkdtempDisposableSync(join(tmpdir(), 'fsched-host-')));
-  const at = (name: string): string => join(root, name);
+  const { at } = stack.use(scratch());
   for (const name of ['etc', 'work', 'work/run']) mkdirSync(at(name));
   const path = hasOwnEtc
     ? scriptOf(`exec unshare --mount sh -c 'mount -n --bind "${at('etc')}" /etc && exec "${LAUNCHER_PATH}"'`)

@@ -1,14 +1,15 @@
 /** Tests the launcher directly, with real programs. The worker's tests cover its integration. */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
-import { chmod, mkdtemp, readFile, realpath, rm, stat, writeFile } from 'node:fs/promises';
-import { constants, tmpdir } from 'node:os';
+import { chmod, mkdtemp, readFile, stat, writeFile } from 'node:fs/promises';
+import { constants } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { readProcess } from '../../../../../node/base/os/procfs.ts';
 import { parseCpuList } from '../../../../../node/llc/cpu-list.ts';
 import type { ProgramSpec } from '../../../../../node/worker/launcher/frames.ts';
 import { LauncherClient, type NativeProgram } from '../../../../../node/worker/launcher/launcher-client.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { IS_EMULATED, LAUNCHER_PATH } from '../../../../support/launcher.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
@@ -115,8 +116,8 @@ describe('the launcher', () => {
     assert.deepEqual(pids.filter(isAlive), []);
   });
 
-  test('the launcher fills the run directory, changes its owner, and removes it if it has few files', async () => {
-    const root = await realpath(await mkdtemp(join(tmpdir(), 'fsched-launcher-')));
+  test('the launcher fills the run directory, changes its owner, and removes it if it has few files', async (t) => {
+    const root = directoryWith(t);
     await using launcher = new LauncherClient(path, silentLogger);
     const source = join(root, 'source');
     await writeFile(source, 'a'.repeat(100_000));
@@ -144,7 +145,6 @@ describe('the launcher', () => {
       ok: false,
       error: { step: 'directory', errno: constants.errno.EEXIST, path: 'source' },
     });
-    await rm(root, { recursive: true });
   });
 
   test('the launcher warms up a program, and counts resource usage only from the request onwards', async () => {
