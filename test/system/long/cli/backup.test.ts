@@ -2,50 +2,28 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
+import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
+import { test } from 'node:test';
+import { sharedDirectory } from '../../../support/builders/directories.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { FakeNode } from '../../../support/fake-node.ts';
 import { backupOf, bytesOf, stateWithFile } from '../../../unit/node/cluster/recovery/fixtures.ts';
-import { Bundle } from './run-cli.ts';
+import { bundle, serving } from './command-fixture.ts';
 
-let bundle: Bundle;
-let folder: string;
-let file: string;
-let whole: Buffer;
-before(async () => {
-  bundle = new Bundle();
-  folder = await mkdtemp(join(tmpdir(), 'fsched-backup-'));
-  file = join(folder, 'cluster.backup');
-  const { stateStore, files } = stateWithFile();
-  whole = await bytesOf(backupOf(stateStore, files));
-});
-after(async () => {
-  bundle[Symbol.dispose]();
-  await rm(folder, { recursive: true });
-});
+const folder = sharedDirectory();
+const file = join(folder, 'cluster.backup');
+const { stateStore, files } = stateWithFile();
+const whole = await bytesOf(backupOf(stateStore, files));
 
 /** A node that sends these bytes, and then ends the response, resets it or stalls. */
-async function nodeThat(ends: 'ends' | 'breaks' | 'waits', bytes: Uint8Array) {
-  const server = createServer((_request, response) => {
+const nodeThat = (ends: 'ends' | 'breaks' | 'waits', bytes: Uint8Array) =>
+  serving((_request, response) => {
     response.write(bytes, () => {
       if (ends === 'ends') response.end();
       else if (ends === 'breaks') response.destroy();
     });
   });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  return {
-    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
-    [Symbol.asyncDispose]: async () => {
-      server.closeAllConnections();
-      await new Promise((resolve) => server.close(resolve));
-    },
-  };
-}
 
 test('a complete backup replaces the old file, and only its owner can read it', async () => {
   await writeFile(file, 'of yesterday', { mode: 0o644 });

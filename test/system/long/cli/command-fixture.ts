@@ -1,23 +1,15 @@
-import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer, type RequestListener } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { after, before } from 'node:test';
+import { after } from 'node:test';
+import { sharedDirectory } from '../../../support/builders/directories.ts';
 import { type FakeAnswer, FakeNode } from '../../../support/fake-node.ts';
+import { serveLocally } from '../../../support/local-server.ts';
 import { otherTask, task } from './fixtures.ts';
 import { Bundle } from './run-cli.ts';
 
-export let bundle: Bundle;
-export let folder: string;
-before(async () => {
-  bundle = new Bundle();
-  folder = await mkdtemp(join(tmpdir(), 'fsched-cli-'));
-});
-after(async () => {
-  bundle[Symbol.dispose]();
-  await rm(folder, { recursive: true });
-});
+/** One copy of the program, and one folder, for all test files of a process. */
+export const bundle = new Bundle();
+after(() => bundle[Symbol.dispose]());
+export const folder = sharedDirectory();
 
 export const NO_MASTER: FakeAnswer = [503, { message: 'There is no master; try again.', code: 'NO_MASTER' }];
 export const tasks: FakeAnswer = [200, { tasks: [task, otherTask] }];
@@ -39,15 +31,10 @@ export async function serving(listener: RequestListener) {
     asked += 1;
     listener(request, response);
   });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   return {
-    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    ...(await serveLocally(server)),
     get asked() {
       return asked;
-    },
-    [Symbol.asyncDispose]: async () => {
-      server.closeAllConnections();
-      await new Promise((resolve) => server.close(resolve));
     },
   };
 }

@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { describe, test } from 'node:test';
 import { directoryWith } from '../../../support/builders/directories.ts';
 import { HANG_MS } from '../../../support/eventually.ts';
 import type { FakeAnswer } from '../../../support/fake-node.ts';
+import { serveLocally } from '../../../support/local-server.ts';
 import { bundle, folder, fsched, serving, tasks } from './command-fixture.ts';
 import { cluster, joinToken, result, run, runEnded, task, taskDetail } from './fixtures.ts';
 
@@ -200,17 +200,14 @@ describe('other commands', () => {
     const server = createServer({ keepAliveTimeout: 0 }, (_request, response) => {
       response.writeHead(413).end(JSON.stringify({ message: 'too large', code: 'TOO_LARGE' }));
     });
-    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-    const { port } = server.address() as AddressInfo;
-    const ended = await bundle.run(['task', 'upload', file, '--api', `http://127.0.0.1:${port}`]);
-    server.closeAllConnections();
-    server.close();
+    await using node = await serveLocally(server);
+    const ended = await bundle.run(['task', 'upload', file, '--api', node.url]);
     assert.deepEqual([ended.exitCode, ended.stderr], [5, 'fsched: too large\n']);
   });
 
   test("a node's warning about ignored keys is shown once, on standard error", async () => {
     let requests = 0;
-    const server = createServer((_request, response) => {
+    await using node = await serving((_request, response) => {
       const isFirst = requests++ === 0;
       response.writeHead(isFirst ? 429 : 200, {
         'fsched-warning': 'ignored unknown key "k" in the query',
@@ -218,10 +215,7 @@ describe('other commands', () => {
       });
       response.end(JSON.stringify(isFirst ? { message: 'wait', code: 'RATE_LIMITED' } : { tenants: [] }));
     });
-    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-    const { port } = server.address() as AddressInfo;
-    const ended = await bundle.run(['tenants', '--json', '--api', `http://127.0.0.1:${port}`]);
-    server.close();
+    const ended = await bundle.run(['tenants', '--json', '--api', node.url]);
     assert.deepEqual([ended.exitCode, requests], [0, 2]);
     assert.match(ended.stderr, /^fsched: warning: .*"k" in the query.*\n$/);
   });

@@ -1,14 +1,8 @@
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { after, test } from 'node:test';
+import { test } from 'node:test';
 import { EXIT } from '../../../../cli/exit-codes.ts';
 import { FakeNode } from '../../../support/fake-node.ts';
-import { Bundle } from './run-cli.ts';
-
-const bundle = new Bundle();
-after(() => bundle[Symbol.dispose]());
+import { bundle, serving } from './command-fixture.ts';
 
 const at = '2025-01-31T12:00:00.000Z';
 const page = (text: string, rest: object = {}) => ({
@@ -21,13 +15,11 @@ const page = (text: string, rest: object = {}) => ({
 /** Asks for the logs of one call from a node that gives these responses in turn. */
 async function logsOfCall(...pages: object[]) {
   const queries: object[] = [];
-  await using server = createServer(({ url = '' }, response) => {
+  await using node = await serving(({ url = '' }, response) => {
     queries.push(Object.fromEntries(new URLSearchParams(url.split('?')[1])));
     const headers = { 'content-type': 'application/json', connection: 'close' };
     response.writeHead(200, headers).end(JSON.stringify(pages.shift()));
-  }).listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const api = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  });
   const { exitCode, stdout, stderr } = await bundle.run([
     'logs',
     '--function',
@@ -35,7 +27,7 @@ async function logsOfCall(...pages: object[]) {
     '--request',
     'abc',
     '--api',
-    api,
+    node.url,
   ]);
   assert.equal(exitCode, 0, stderr);
   return { queries, texts: stdout.match(/\w+$/gm), stderr };

@@ -6,10 +6,10 @@ import assert from 'node:assert/strict';
 import { execFile, spawnSync } from 'node:child_process';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { after, before, describe, test } from 'node:test';
+import { after, describe, test } from 'node:test';
 import { printable, printableJson, printableLines } from '../../../../protocols/schema/text.ts';
+import { bundle, serving } from './command-fixture.ts';
 import { cluster, explanation, health, model, result, run, runEnded, task, taskDetail } from './fixtures.ts';
-import { Bundle } from './run-cli.ts';
 
 const ESC = '\u001b';
 /**
@@ -114,16 +114,8 @@ class HostileServer implements AsyncDisposable {
   }
 }
 
-let bundle: Bundle;
-let hostile: HostileServer;
-before(async () => {
-  bundle = new Bundle();
-  hostile = await HostileServer.start();
-});
-after(async () => {
-  bundle[Symbol.dispose]();
-  await hostile[Symbol.asyncDispose]();
-});
+const hostile = await HostileServer.start();
+after(() => hostile[Symbol.asyncDispose]());
 
 const COMMANDS = [
   'status',
@@ -197,7 +189,7 @@ describe('a hostile server', () => {
   });
 
   test('a hostile server cannot keep the CLI reading an endless response', async () => {
-    const endless = createServer((_request, response) => {
+    await using endless = await serving((_request, response) => {
       const piece = Buffer.alloc(1024 ** 2, 0x20);
       const more = (): void => {
         if (!response.destroyed) response.write(piece, more);
@@ -205,16 +197,9 @@ describe('a hostile server', () => {
       response.writeHead(500);
       more();
     });
-    await new Promise<void>((resolve) => endless.listen(0, '127.0.0.1', resolve));
-    try {
-      const url = `http://127.0.0.1:${(endless.address() as AddressInfo).port}`;
-      const { exitCode, stderr } = await bundle.run(['runs', '--api', url]);
-      assert.equal(exitCode, 3);
-      assert.match(stderr, /not an fsched node/);
-    } finally {
-      endless.closeAllConnections();
-      endless.close();
-    }
+    const { exitCode, stderr } = await bundle.run(['runs', '--api', endless.url]);
+    assert.equal(exitCode, 3);
+    assert.match(stderr, /not an fsched node/);
   });
 });
 

@@ -1,10 +1,7 @@
 import assert from 'node:assert/strict';
-import { after, test } from 'node:test';
+import { test } from 'node:test';
 import { FakeNode } from '../../../support/fake-node.ts';
-import { Bundle } from './run-cli.ts';
-
-const bundle = new Bundle();
-after(() => bundle[Symbol.dispose]());
+import { bundle } from './command-fixture.ts';
 
 const cache = { class: 'guaranteed', ways: 6, mask: 0xfc000, enforcement: 'unenforced' };
 const released = { id: 'aa11223344', version: 2, state: 'active', node: 'alpha', domain: 0, ways: 6 };

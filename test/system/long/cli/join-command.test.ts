@@ -1,30 +1,19 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { describe, test } from 'node:test';
+import { sharedDirectory, writeFiles } from '../../../support/builders/directories.ts';
 import { FakeNode } from '../../../support/fake-node.ts';
+import { bundle } from './command-fixture.ts';
 import { cluster, madeToken } from './fixtures.ts';
-import { Bundle } from './run-cli.ts';
 
 const TOKEN = "fsj_it's $(a) token";
 const [member] = cluster.members;
 assert.ok(member);
 
-let bundle: Bundle;
-let folder: string;
-before(() => {
-  bundle = new Bundle();
-  folder = mkdtempSync(join(tmpdir(), 'fsched-join-'));
-  // A fake `fsched` that prints its arguments.
-  writeFileSync(join(folder, 'fsched'), '#!/bin/sh\nprintf "%s\\n" "$@"\n');
-  chmodSync(join(folder, 'fsched'), 0o755);
-});
-after(() => {
-  bundle[Symbol.dispose]();
-  rmSync(folder, { recursive: true });
-});
+// A fake `fsched` that prints its arguments.
+const folder = writeFiles(sharedDirectory(), { fsched: '#!/bin/sh\nprintf "%s\\n" "$@"\n' }, 0o755);
 
 /** Runs join-command against members with these addresses. The second member is the master. */
 async function runJoinCommand(addresses: readonly (readonly string[])[], ...flags: string[]) {

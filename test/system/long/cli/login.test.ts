@@ -4,7 +4,6 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
 import { join, relative } from 'node:path';
 import { test } from 'node:test';
 import { EXIT } from '../../../../cli/exit-codes.ts';
@@ -13,6 +12,7 @@ import { directoryWith } from '../../../support/builders/directories.ts';
 import { Authority, noCertificates } from '../../../support/certificates.ts';
 import { BUNDLE } from '../../../support/daemon-process.ts';
 import { FakeNode } from '../../../support/fake-node.ts';
+import { listenOnFreePort } from '../../../support/local-server.ts';
 import { model } from './fixtures.ts';
 import { Bundle } from './run-cli.ts';
 
@@ -49,8 +49,7 @@ test('a login retains its CA file, for commands in any directory', { skip: noCer
     { cert: readFileSync(certFile), key: readFileSync(keyFile) },
     (request, response) => response.end(JSON.stringify(request.url === '/whoami' ? CALLER : model)),
   );
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const url = `https://127.0.0.1:${await listenOnFreePort(server)}`;
   const env = { XDG_CONFIG_HOME: directoryWith(t, { token: 'secret' }) };
   const flags = [
     '--api-token-file',

@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { FakeNode } from '../../../support/fake-node.ts';
-import { Bundle } from './run-cli.ts';
+import { bundle } from './command-fixture.ts';
 
 test('the CLI does not send settings or events to an older master that would ignore them', async () => {
-  using bundle = new Bundle();
   const task = { task_id: 't1', name: 'f', version: 1, tenant: 'default', command: 'sh' };
   await using node = await FakeNode.start({ 'GET /tasks': [200, { tasks: [task], total: 1, next: null }] });
   for (const args of [

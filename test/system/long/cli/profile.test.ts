@@ -1,24 +1,16 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { after, before, describe, test } from 'node:test';
+import { describe, test } from 'node:test';
+import { sharedDirectory } from '../../../support/builders/directories.ts';
 import { compile, missingTools, PROGRAMS } from '../../../support/c-programs.ts';
-import { Bundle } from './run-cli.ts';
+import { bundle } from './command-fixture.ts';
 
 describe('fsched profile', { skip: missingTools() }, () => {
-  let folder = '';
-  const bundle = new Bundle();
-  before(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'fsched-profile-test-'));
-  });
-  after(async () => {
-    bundle[Symbol.dispose]();
-    await rm(folder, { recursive: true });
-  });
+  const folder = sharedDirectory();
   const profile = (...args: string[]) => bundle.run(['profile', ...args, '--llc-geometry', '16x128KiB']);
 
   test('fsched profile plots cache needs, reports their growth with the input, and writes a picture', async () => {

@@ -1,28 +1,21 @@
 import assert from 'node:assert/strict';
-import { after, before, test } from 'node:test';
+import { test } from 'node:test';
 import displayWidth from 'string-width';
-import { type FakeAnswer, FakeNode } from '../../../support/fake-node.ts';
+import type { FakeAnswer } from '../../../support/fake-node.ts';
+import { fsched } from './command-fixture.ts';
 import { schedule } from './fixtures.ts';
-import { Bundle } from './run-cli.ts';
 
-let bundle: Bundle;
-before(() => {
-  bundle = new Bundle();
-});
-after(() => bundle[Symbol.dispose]());
-
-async function fsched(args: readonly string[], answers: Readonly<Record<string, FakeAnswer>>) {
-  await using node = await FakeNode.start(answers);
-  const ended = await bundle.run(['schedule', ...args, '--api', node.url], { TZ: 'UTC' });
-  return { ...ended, seen: node.seen };
-}
+const scheduleCommand = (args: readonly string[], answers: Readonly<Record<string, FakeAnswer>>) =>
+  fsched(['schedule', ...args], answers, { TZ: 'UTC' });
 
 const ADD = ['add', 'nightly-report', 'sort', '--cron', '30 2 * * *'];
 const PATH = '/schedules/nightly-report';
 
 test('schedule add sends its options and prints the next due time', async () => {
   const asked = async (...args: string[]) => {
-    const { seen, stdout, stderr } = await fsched([...ADD, ...args], { 'POST /schedules': [201, schedule] });
+    const { seen, stdout, stderr } = await scheduleCommand([...ADD, ...args], {
+      'POST /schedules': [201, schedule],
+    });
     assert.equal(stdout, 'schedule nightly-report is next due at 2025-02-01 01:30 (UTC)\n', stderr);
     const { name, function_name, cron, ...rest } = JSON.parse(seen[0]?.body ?? '');
     assert.deepEqual([name, function_name, cron], ['nightly-report', 'sort', '30 2 * * *']);
@@ -46,7 +39,7 @@ test('invalid schedule options are refused before any request', async () => {
     [...ADD, '--parameters', '{'],
     [...ADD, '--parameters', '{}', '--input-size', '5'],
   ]) {
-    const { exitCode, seen } = await fsched(args, {});
+    const { exitCode, seen } = await scheduleCommand(args, {});
     assert.deepEqual([exitCode, seen.length], [2, 0], args.join(' '));
   }
 });
@@ -58,18 +51,21 @@ test('schedule list and show report due and skipped runs, and the list fits 80 c
     [`GET ${PATH}`]: [200, { ...schedule, trouble: 'the queue is full' }],
   };
   for (const args of [[], ['list']]) {
-    const { stdout } = await fsched(args, answers);
+    const { stdout } = await scheduleCommand(args, answers);
     assert.match(stdout, /nightly-rep.* +sort +30 2 \* \* \* +2025-02-01 01:30 +succeeded/);
     assert.match(stdout, /ppp… +sort +30 2 \* \* \* +paused/);
     for (const line of stdout.split('\n')) assert.ok(displayWidth(line) <= 80, line);
   }
-  const { stdout } = await fsched(['show', 'nightly-report'], answers);
+  const { stdout } = await scheduleCommand(['show', 'nightly-report'], answers);
   assert.match(stdout, /cron +30 2 \* \* \* \(Europe\/Berlin\)/);
   assert.match(stdout, /due now +no run yet: the queue is full/);
   assert.match(stdout, /last run +run123, succeeded, due 2025-01-31 01:30/);
   assert.match(stdout, /last skipped +2025-01-30 01:30: run run122 was not over yet/);
-  assert.match((await fsched([], { 'GET /schedules': [200, { schedules: [] }] })).stdout, /^no schedules: /);
-  assert.equal((await fsched(['show', 'none'], answers)).exitCode, 6);
+  assert.match(
+    (await scheduleCommand([], { 'GET /schedules': [200, { schedules: [] }] })).stdout,
+    /^no schedules: /,
+  );
+  assert.equal((await scheduleCommand(['show', 'none'], answers)).exitCode, 6);
 });
 
 test('a schedule is paused, resumed and deleted by name', async () => {
@@ -78,7 +74,7 @@ test('a schedule is paused, resumed and deleted by name', async () => {
     [`DELETE ${PATH}`]: [200, schedule],
   };
   const told = async (verb: string) => {
-    const { stdout, seen } = await fsched([verb, 'nightly-report'], answers);
+    const { stdout, seen } = await scheduleCommand([verb, 'nightly-report'], answers);
     return [stdout.trim(), seen[0]?.body];
   };
   assert.deepEqual(await told('pause'), ['schedule nightly-report is paused', '{"paused":true}']);

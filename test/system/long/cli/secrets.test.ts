@@ -1,30 +1,19 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { after, before, describe, test } from 'node:test';
+import { describe, test } from 'node:test';
+import { sharedDirectory } from '../../../support/builders/directories.ts';
 import { FakeNode } from '../../../support/fake-node.ts';
+import { bundle } from './command-fixture.ts';
 import { run, task } from './fixtures.ts';
-import { Bundle } from './run-cli.ts';
 
 const BINARY = Buffer.from([0, 255, 10, 13]);
 const TASKS = [200, { tasks: [task] }] as const;
 
-let bundle: Bundle;
-let folder: string;
-let file: string;
-before(async () => {
-  bundle = new Bundle();
-  folder = await mkdtemp(join(tmpdir(), 'fsched-cli-'));
-  file = join(folder, 'secret');
-  await writeFile(file, BINARY);
-});
-after(async () => {
-  bundle[Symbol.dispose]();
-  await rm(folder, { recursive: true });
-});
+const folder = sharedDirectory({ secret: BINARY });
+const file = join(folder, 'secret');
 
 describe('--secret', () => {
   test('--secret sends the bytes of files with run, submit and task upload', async () => {

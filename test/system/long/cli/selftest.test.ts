@@ -1,12 +1,9 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { test } from 'node:test';
 import { directoryWith } from '../../../support/builders/directories.ts';
-import { Bundle } from './run-cli.ts';
-
-const bundle = new Bundle();
-after(() => bundle[Symbol.dispose]());
+import { bundle } from './command-fixture.ts';
 
 test('the installed cache self-test runs, and never reports an emulated partition as measured', async (t) => {
   const folder = directoryWith(t, { 'report.json': 'an older report' });

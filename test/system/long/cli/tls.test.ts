@@ -1,24 +1,16 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
-import { after, before, describe, test } from 'node:test';
+import { after, describe, test } from 'node:test';
 import { Authority, type CertificateOptions, noCertificates } from '../../../support/certificates.ts';
 import { FakeNode } from '../../../support/fake-node.ts';
+import { serveLocally } from '../../../support/local-server.ts';
+import { bundle } from './command-fixture.ts';
 import { health, model } from './fixtures.ts';
-import { Bundle } from './run-cli.ts';
 
 describe('the CLI over HTTPS', { skip: noCertificates }, () => {
-  let bundle: Bundle;
-  let authority: Authority;
-  before(() => {
-    bundle = new Bundle();
-    authority = new Authority();
-  });
-  after(() => {
-    bundle[Symbol.dispose]();
-    authority[Symbol.dispose]();
-  });
+  const authority = new Authority();
+  after(() => authority[Symbol.dispose]());
 
   /** Runs `fsched model` against a server whose certificate is issued with `options`. */
   async function ask(options: CertificateOptions, args: readonly string[], environment = {}) {
@@ -27,14 +19,8 @@ describe('the CLI over HTTPS', { skip: noCertificates }, () => {
       { cert: readFileSync(certFile), key: readFileSync(keyFile) },
       (_request, response) => response.end(JSON.stringify(model)),
     );
-    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-    try {
-      const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
-      return await bundle.run(['model', '--api', url, ...args], environment);
-    } finally {
-      server.closeAllConnections();
-      server.close();
-    }
+    await using node = await serveLocally(server, 'https');
+    return await bundle.run(['model', '--api', node.url, ...args], environment);
   }
 
   test('the CLI trusts the certificate authority in --ca-file or FSCHED_CA_FILE', async () => {

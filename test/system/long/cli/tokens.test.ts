@@ -3,37 +3,22 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmod, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { describe, test } from 'node:test';
 import { Level } from 'level';
 import displayWidth from 'string-width';
 import { findToken } from '../../../../cli/api-token.ts';
+import { sharedDirectory } from '../../../support/builders/directories.ts';
 import { type FakeAnswer, FakeNode } from '../../../support/fake-node.ts';
 import { ownPort } from '../../../support/own-port.ts';
+import { bundle, fsched } from './command-fixture.ts';
 import { apiToken, audit, cluster, health, joinToken, madeToken } from './fixtures.ts';
-import { Bundle } from './run-cli.ts';
 
-let bundle: Bundle;
-let folder: string;
-before(async () => {
-  bundle = new Bundle();
-  folder = await mkdtemp(join(tmpdir(), 'fsched-cli-tokens-'));
-});
-after(async () => {
-  bundle[Symbol.dispose]();
-  await rm(folder, { recursive: true });
-});
+const folder = sharedDirectory();
 
 type Answers = Readonly<Record<string, FakeAnswer>>;
 const STATUS: Answers = { 'GET /cluster': [200, cluster], 'GET /healthz': [200, health] };
-
-async function fsched(args: readonly string[], answers: Answers, environment = {}) {
-  await using node = await FakeNode.start(answers);
-  const ended = await bundle.run([...args, '--api', node.url], environment);
-  return { ...ended, seen: node.seen };
-}
 
 describe('the token that the CLI sends', () => {
   const file = async (name: string, content: string) => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { after, before, describe, test } from 'node:test';
+import { describe, test } from 'node:test';
 import displayWidth from 'string-width';
 import { drawFrame, type Frame, type Scene } from '../../../../cli/top/frame.ts';
 import { type Action, FIRST_VIEW, press, type View } from '../../../../cli/top/keys.ts';
@@ -9,8 +9,8 @@ import type { Picture } from '../../../../cli/top/picture.ts';
 import type { CallOverview, Run, Tenant } from '../../../../client/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { type FakeAnswer, FakeNode } from '../../../support/fake-node.ts';
+import { bundle } from './command-fixture.ts';
 import { cluster, run } from './fixtures.ts';
-import { Bundle } from './run-cli.ts';
 
 const runOf = (id: string, changes: Partial<Run> = {}): Run => ({
   ...run,
@@ -197,11 +197,6 @@ describe('keys', () => {
 const hasTerminal = spawnSync('script', ['-qec', 'true', '/dev/null']).status === 0;
 
 describe('fsched top', () => {
-  let bundle: Bundle;
-  before(() => {
-    bundle = new Bundle();
-  });
-  after(() => bundle[Symbol.dispose]());
   const listed: FakeAnswer = [200, { runs: [run], total: 1, next: null }];
   const answers: Readonly<Record<string, FakeAnswer>> = {
     'GET /cluster': [200, cluster],

@@ -1,15 +1,9 @@
 import assert from 'node:assert/strict';
-import { after, before, test } from 'node:test';
+import { test } from 'node:test';
 import type { RunDetail } from '../../../../client/index.ts';
 import { type FakeAnswer, FakeNode } from '../../../support/fake-node.ts';
+import { bundle } from './command-fixture.ts';
 import { cluster, result, run } from './fixtures.ts';
-import { Bundle } from './run-cli.ts';
-
-let bundle: Bundle;
-before(() => {
-  bundle = new Bundle();
-});
-after(() => bundle[Symbol.dispose]());
 
 const waiting: RunDetail = {
   ...run,

@@ -1,35 +1,23 @@
 import assert from 'node:assert/strict';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
+import { test } from 'node:test';
 import displayWidth from 'string-width';
-import { type FakeAnswer, FakeNode } from '../../../support/fake-node.ts';
+import { sharedDirectory } from '../../../support/builders/directories.ts';
+import type { FakeAnswer } from '../../../support/fake-node.ts';
+import { fsched } from './command-fixture.ts';
 import { webhook } from './fixtures.ts';
-import { Bundle } from './run-cli.ts';
 
-let bundle: Bundle;
-let folder: string;
-before(async () => {
-  bundle = new Bundle();
-  folder = await mkdtemp(join(tmpdir(), 'fsched-cli-webhook-'));
-});
-after(async () => {
-  bundle[Symbol.dispose]();
-  await rm(folder, { recursive: true });
-});
+const folder = sharedDirectory();
 
-async function fsched(args: readonly string[], answers: Readonly<Record<string, FakeAnswer>>) {
-  await using node = await FakeNode.start(answers);
-  const ended = await bundle.run(['webhook', ...args, '--api', node.url], { TZ: 'UTC' });
-  return { ...ended, seen: node.seen };
-}
+const webhookCommand = (args: readonly string[], answers: Readonly<Record<string, FakeAnswer>>) =>
+  fsched(['webhook', ...args], answers, { TZ: 'UTC' });
 
 test('webhook add sends the secret from a file, and does not print it', async () => {
   const file = join(folder, 'secret');
   await writeFile(file, 'MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\n');
   const add = ['add', 'ci', webhook.url, '--function', 'sort', '--secret-file'];
-  const { stdout, stderr, seen } = await fsched([...add, file], { 'POST /webhooks': [201, webhook] });
+  const { stdout, stderr, seen } = await webhookCommand([...add, file], { 'POST /webhooks': [201, webhook] });
   assert.equal(stdout, 'webhook ci created\n', stderr);
   assert.deepEqual(JSON.parse(seen[0]?.body ?? ''), {
     name: 'ci',
@@ -37,7 +25,7 @@ test('webhook add sends the secret from a file, and does not print it', async ()
     function_name: 'sort',
     secret: 'MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw',
   });
-  const missing = await fsched([...add, join(folder, 'none')], {});
+  const missing = await webhookCommand([...add, join(folder, 'none')], {});
   assert.deepEqual([missing.exitCode, missing.seen.length], [2, 0]);
   assert.match(missing.stderr, /--secret-file cannot be read/);
 });
@@ -45,19 +33,22 @@ test('webhook add sends the secret from a file, and does not print it', async ()
 test('the webhook list fits 80 columns, and reports failed deliveries below it', async () => {
   const answers: Readonly<Record<string, FakeAnswer>> = { 'GET /webhooks': [200, { webhooks: [webhook] }] };
   for (const args of [[], ['list']]) {
-    const { stdout } = await fsched(args, answers);
+    const { stdout } = await webhookCommand(args, answers);
     assert.match(stdout, /ci +https:.* +all +3 +2025-01-31 12:00/);
     assert.match(stdout, /ci: .*failed: it answered 502/);
     assert.match(stdout, /ci: gave up .*run122: it answered 500/);
     for (const line of stdout.split('\n')) assert.ok(displayWidth(line) <= 80, line);
   }
-  assert.match((await fsched([], { 'GET /webhooks': [200, { webhooks: [] }] })).stdout, /^no webhooks: /);
+  assert.match(
+    (await webhookCommand([], { 'GET /webhooks': [200, { webhooks: [] }] })).stdout,
+    /^no webhooks: /,
+  );
 });
 
 test('a webhook is deleted by name', async () => {
   const answers: Readonly<Record<string, FakeAnswer>> = { 'DELETE /webhooks/ci': [200, webhook] };
-  assert.equal((await fsched(['delete', 'ci'], answers)).stdout, 'webhook ci deleted\n');
-  assert.equal((await fsched(['delete', 'none'], answers)).exitCode, 6);
+  assert.equal((await webhookCommand(['delete', 'ci'], answers)).stdout, 'webhook ci deleted\n');
+  assert.equal((await webhookCommand(['delete', 'none'], answers)).exitCode, 6);
 });
 
 test('webhook commands refuse --tenant if an older master would ignore it', async () => {
@@ -67,7 +58,7 @@ test('webhook commands refuse --tenant if an older master would ignore it', asyn
     ['add', 'ci', webhook.url, '--secret-file', file],
     ['delete', 'ci'],
   ]) {
-    const { exitCode, stderr, seen } = await fsched([...args, '--tenant', 'red'], {});
+    const { exitCode, stderr, seen } = await webhookCommand([...args, '--tenant', 'red'], {});
     assert.equal(exitCode, 5);
     assert.match(stderr, /cannot .*webhook .*tenant red/);
     assert.deepEqual(

@@ -1,15 +1,9 @@
 import assert from 'node:assert/strict';
-import { after, before, test } from 'node:test';
+import { test } from 'node:test';
 import type { Run } from '../../../../client/index.ts';
-import { type FakeAnswer, FakeNode } from '../../../support/fake-node.ts';
+import type { FakeAnswer } from '../../../support/fake-node.ts';
+import { fsched } from './command-fixture.ts';
 import { cluster, run, task } from './fixtures.ts';
-import { Bundle } from './run-cli.ts';
-
-let bundle: Bundle;
-before(() => {
-  bundle = new Bundle();
-});
-after(() => bundle[Symbol.dispose]());
 
 const BEGAN_MS = Date.parse('2025-01-31T12:00:00.000Z');
 const at = (seconds: number): string => new Date(BEGAN_MS + 1000 * seconds).toISOString();
@@ -32,8 +26,7 @@ async function whatIf(args: readonly string[], past: readonly Run[] = runs) {
     'GET /tenants': [200, { tenants: [] }],
     'GET /tasks': [200, { tasks: [task] }],
   };
-  await using node = await FakeNode.start(answers);
-  return await bundle.run(['what-if', ...args, '--api', node.url]);
+  return await fsched(['what-if', ...args], answers);
 }
 
 test('what-if estimates the queue times with a node added or removed', async () => {
