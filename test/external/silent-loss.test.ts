@@ -3,9 +3,8 @@
  * prints are those of the table in docs/internals/failures.md.
  */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { type AddressInfo, Socket } from 'node:net';
+import { Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { describe, it, type TestContext } from 'node:test';
 import { getJsonBy, postBy, sendRequest } from '../../node/base/net/http-client.ts';
@@ -25,6 +24,7 @@ import { eventually } from '../support/eventually.ts';
 import { KEYS, startQueue } from '../support/fake-sqs.ts';
 import { NO_MAVEN } from '../support/java-server.ts';
 import { Kafka } from '../support/kafka.ts';
+import { listenOnFreePort } from '../support/local-server.ts';
 import { startLogCollector } from '../support/log-collector.ts';
 import { LossyProxy } from '../support/lossy-proxy.ts';
 import { MockS3 } from '../support/mock-s3.ts';
@@ -190,8 +190,8 @@ describe('silent loss', { concurrency: true }, () => {
       setTimeout(() => response.end(`"${LARGE}"]`), 100);
     });
     t.after(() => server.close().closeAllConnections());
-    await once(server.listen(0, '127.0.0.1'), 'listening');
-    using proxy = await proxyFor(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+    const port = await listenOnFreePort(server);
+    using proxy = await proxyFor(`http://127.0.0.1:${port}`);
     proxy.drops = (bytes) => bytes.length > 1400;
     assert.equal((await postBy({ timeoutMs: 1000 }, LOOPBACK)(proxy.url.href, {}, LARGE)).ok, false);
     assert.equal((await getJsonBy(KEY_FETCH_LIMITS, LOOPBACK)(proxy.url.href)).ok, false);

@@ -1,13 +1,12 @@
 /** A cluster whose function passes each event to the test, and returns or throws what the test decides. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { prng } from '../model/simulation/prng.ts';
 import { TestCluster } from './daemon-process.ts';
 import { eventually } from './eventually.ts';
 import { FunctionUser } from './function-user.ts';
+import { listenOnFreePort } from './local-server.ts';
 
 // biome-ignore lint/suspicious/noExplicitAny: a test reads whatever JSON it expects
 export type Json = any;
@@ -36,9 +35,8 @@ export class SourceSite implements AsyncDisposable {
         .catch((error: Error) => ({ error: error.message }));
       response.end(JSON.stringify(reply));
     });
-    await once(witness.listen(0, '127.0.0.1'), 'listening');
+    this.#port = await listenOnFreePort(witness);
     this.#stack.defer(() => witness.close().closeAllConnections());
-    this.#port = (witness.address() as AddressInfo).port;
     this.cluster = this.#stack.use(await TestCluster.of(nodes, ['--allow-network', ...flags]));
     this.user = this.#stack.use(new FunctionUser(this.cluster.first));
     this.user.write({ 'relay.mjs': RELAY });

@@ -1,12 +1,11 @@
 /** A RubyGems source on loopback. It serves gems that Debian's packages have installed, packed again. */
 import { execFile, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
 import { createReadStream, mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { listenOnFreePort } from './local-server.ts';
 
 const GEMS = ['sinatra', 'rack', 'rack-protection', 'mustermann', 'ruby2_keywords', 'tilt', 'webrick'];
 /** Writes the gems, and the index that Bundler's compact index client reads. */
@@ -55,8 +54,7 @@ export class GemServer implements Disposable {
   static async start(): Promise<GemServer> {
     const server = new GemServer();
     await promisify(execFile)('ruby', ['-e', PACK, ...GEMS], { cwd: server.#root });
-    await once(server.#server.listen(0, '127.0.0.1'), 'listening');
-    server.url = `http://127.0.0.1:${(server.#server.address() as AddressInfo).port}`;
+    server.url = `http://127.0.0.1:${await listenOnFreePort(server.#server)}`;
     return server;
   }
 

@@ -1,8 +1,7 @@
 /** A mock of an OTLP collector for logs, on loopback. */
-import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
+import { listenOnFreePort } from './local-server.ts';
 
 interface WireRecord {
   readonly body: { readonly stringValue: string };
@@ -27,10 +26,10 @@ export async function startLogCollector(status = 200) {
         records.push({ body: body.stringValue, eventName, severityText, ...Object.fromEntries(pairs) });
       }
     response.writeHead(status, { 'content-type': 'application/json' }).end('{}');
-  }).listen(0, '127.0.0.1');
-  await once(server, 'listening');
+  });
+  const port = await listenOnFreePort(server);
   return {
-    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    url: `http://127.0.0.1:${port}`,
     records,
     [Symbol.asyncDispose]: () => {
       server.closeAllConnections();

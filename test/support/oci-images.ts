@@ -1,11 +1,10 @@
 /** Images that tests assemble in memory, and a registry on loopback that serves them. */
 import { hash } from 'node:crypto';
-import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { packTar, type TarHeader } from 'modern-tar';
 import { OWN_ARCHITECTURE } from '../../node/code/images/start.ts';
+import { listenOnFreePort } from './local-server.ts';
 
 /** The entries of a tar archive by path. Each value is a file's content, or a tar header with an optional body. */
 export type Members = Readonly<
@@ -88,8 +87,7 @@ export class MockRegistry extends ImageContent implements Disposable {
 
   static async start(): Promise<MockRegistry> {
     const registry = new MockRegistry();
-    await once(registry.#server.listen(0, '127.0.0.1'), 'listening');
-    registry.host = `127.0.0.1:${(registry.#server.address() as AddressInfo).port}`;
+    registry.host = `127.0.0.1:${await listenOnFreePort(registry.#server)}`;
     return registry;
   }
 

@@ -1,10 +1,9 @@
 /** A real OpenID provider on loopback, which issues JWT access tokens and can rotate its key. */
 import { generateKeyPairSync, randomUUID } from 'node:crypto';
-import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
-import type { AddressInfo } from 'node:net';
 // @ts-expect-error The package has no type declarations.
 import Provider from 'oidc-provider';
+import { listenOnFreePort } from './local-server.ts';
 
 export const CLIENT_ID = 'shop-web';
 export const AUDIENCE = 'https://shop.test';
@@ -25,8 +24,7 @@ export async function startProvider() {
     if (request.headers['user-agent'] === 'fsched') fetches.push(request.url ?? '');
     listener(request, response);
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const issuer = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const issuer = `http://127.0.0.1:${await listenOnFreePort(server)}`;
 
   /** Replaces the provider's key, and withdraws the old one. */
   function rotate(): void {

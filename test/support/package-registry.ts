@@ -1,13 +1,12 @@
 /** Python wheels and npm tarballs, and a loopback registry that serves them to clients with the password. */
 import { hash } from 'node:crypto';
-import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import { createServer as createTlsServer, type ServerOptions } from 'node:https';
-import type { AddressInfo } from 'node:net';
 import type { TestContext } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { packTar } from 'modern-tar';
 import { storedZip } from './builders/archives.ts';
+import { listenOnFreePort } from './local-server.ts';
 
 export const PASSWORD = 'registry-password';
 
@@ -56,10 +55,9 @@ export async function startRegistry(t: TestContext, tls?: ServerOptions, { isPub
         .setHeader('content-type', url.startsWith('/simple/') ? 'text/html' : 'application/octet-stream')
         .end(page);
   };
-  const server = (tls ? createTlsServer(tls, serve) : createServer(serve)).listen(0, '127.0.0.1');
-  await once(server, 'listening');
+  const server = tls ? createTlsServer(tls, serve) : createServer(serve);
+  const host = `127.0.0.1:${await listenOnFreePort(server)}`;
   t.after(() => void server.close());
-  const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   return {
     host,
     index: `${tls ? 'https' : 'http'}://${isPublic ? '' : `user:${PASSWORD}@`}${host}/simple`,

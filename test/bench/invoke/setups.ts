@@ -1,11 +1,10 @@
 /** The daemons behind the rows of `warm`. Each starts when a row first needs it, and rows share it. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { Authority } from '../../support/certificates.ts';
 import { AS_SHIPPED, type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { FunctionUser } from '../../support/function-user.ts';
+import { listenOnFreePort } from '../../support/local-server.ts';
 import type { System } from './compare.ts';
 import { deploy, endpointOf, SERVER } from './systems.ts';
 
@@ -91,8 +90,8 @@ export class Setups {
   /** Starts a trace collector that discards its spans unread, so that it takes little CPU time. */
   async #startSink(): Promise<string> {
     const sink = createServer((request, response) => request.resume().on('end', () => response.end('{}')));
-    await once(sink.listen(0, '127.0.0.1'), 'listening');
+    const port = await listenOnFreePort(sink);
     this.#stack.defer(() => sink.close().closeAllConnections());
-    return `http://127.0.0.1:${(sink.address() as AddressInfo).port}`;
+    return `http://127.0.0.1:${port}`;
   }
 }

@@ -5,13 +5,14 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import http from 'node:http';
 import https from 'node:https';
-import { type AddressInfo, createServer } from 'node:net';
+import { createServer } from 'node:net';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import type { DaemonProcess } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import type { FunctionUser } from '../../support/function-user.ts';
+import { listenOnFreePort } from '../../support/local-server.ts';
 import { startNginx } from '../../support/nginx.ts';
 import { CACHE, isProgram, runStep } from '../peers/tools.ts';
 import { type Endpoint, EVENT, headersOf } from './wrk.ts';
@@ -56,9 +57,8 @@ async function serve(
   program: string,
   args: string[] | ((port: number) => string[]),
 ): Promise<Endpoint> {
-  const probe = createServer().listen(0, '127.0.0.1');
-  await once(probe, 'listening');
-  const { port } = probe.address() as AddressInfo;
+  const probe = createServer();
+  const port = await listenOnFreePort(probe);
   await probe[Symbol.asyncDispose]();
   const child = spawn(program, typeof args === 'function' ? args(port) : args, {
     env: { ...process.env, PORT: String(port) },

@@ -1,12 +1,11 @@
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
 import { ApiClient } from '../../../cli/api-client.ts';
 import { copyOutput } from '../../../cli/commands/logs.ts';
 import { FRAMES_TYPE } from '../../../node/api/rest/output-frames.ts';
+import { listenOnFreePort } from '../../support/local-server.ts';
 
 const dataOf = (text: string): string =>
   `${JSON.stringify({ type: 'data', attempt: 1, offset: 0, base64: btoa(text) })}\n`;
@@ -19,8 +18,7 @@ test('output that stops without a heartbeat is requested again, and nothing is p
     else response.end(`${dataOf('one two')}{"type":"end"}\n`);
   });
   t.after(() => server.close().closeAllConnections());
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const api = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const api = `http://127.0.0.1:${await listenOnFreePort(server)}`;
   const unset = { caFile: null, tenant: null, traceparent: null };
   const client = new ApiClient({ ...unset, api, token: async () => null, timeoutMs: 10_000 });
   const to = new PassThrough();

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { sharedDirectory, writeFiles } from '../../support/builders/directories.ts';
+import { listenOnFreePort } from '../../support/local-server.ts';
 
 const root = join(import.meta.dirname, '../../..');
 const SCRIPT = join(root, 'packaging/install.sh');
@@ -67,8 +67,7 @@ describe('install.sh', () => {
 
   test('install.sh refuses a Node download with the wrong checksum, and leaves nothing behind', async () => {
     await using server = createServer((_request, response) => response.end('something else'));
-    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-    const registry = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
+    const registry = `http://127.0.0.1:${await listenOnFreePort(server)}/`;
     const { code, said } = await install('without-node', [join(folder, 'fsched.tgz')], registry);
     assert.equal(code, 1);
     assert.match(said, /checksum mismatch.*nothing was installed/);

@@ -1,8 +1,6 @@
 /** Runs `deployProject` against a loopback server that records its requests. */
-import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { basename, join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { mock } from 'node:test';
@@ -11,6 +9,7 @@ import type { CliError } from '../../../../cli/exit-codes.ts';
 import { deployProject, type ProjectFlags } from '../../../../cli/projects/deploy/deploy-project.ts';
 import type { ProjectRequest } from '../../../../client/index.ts';
 import { scratch } from '../../../support/builders/directories.ts';
+import { listenOnFreePort } from '../../../support/local-server.ts';
 import type { Files } from './on-disk.ts';
 
 interface Options {
@@ -92,12 +91,12 @@ export async function deployed(
     response.writeHead(status, { 'content-type': 'application/json', connection: 'close' });
     response.end(JSON.stringify(body));
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const port = await listenOnFreePort(server);
   using directory = scratch(files);
   using home = scratch({});
   const apiTokenFile = join(home.path, 'token');
   writeFileSync(apiTokenFile, 'token', { mode: 0o600 });
-  const api = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const api = `http://127.0.0.1:${port}`;
   using stdout = capture(process.stdout);
   using stderr = capture(process.stderr);
   const listeners = process.listeners('exit');

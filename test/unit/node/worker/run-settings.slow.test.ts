@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { readlinkSync } from 'node:fs';
-import { type AddressInfo, connect, createServer } from 'node:net';
+import { connect, createServer } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { systemClock } from '../../../../node/base/os/adapters.ts';
 import { LoopbackGuard } from '../../../../node/base/os/loopback-guard.ts';
 import { SocketOwners } from '../../../../node/base/os/socket-owners.ts';
+import { listenOnFreePort } from '../../../support/local-server.ts';
 import { functionBench, sandboxed } from './function-bench.ts';
 import { NO_SANDBOX } from './isolation/machine.ts';
 import { HAS_LAUNCHER } from './launch-bench.ts';
@@ -62,8 +62,7 @@ test("a run's loopback connection is not trusted as the daemon's user, unlike th
       `owner ${await guard.ownerOf(local, { address: socket.remoteAddress, port: socket.remotePort })}`,
     );
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const { port } = server.address() as AddressInfo;
+  const port = await listenOnFreePort(server);
   await using node = await functionBench(
     { isolation: { sandbox: 'on', allowNetwork: true } },
     { guardLoopback: () => guard.enter() },

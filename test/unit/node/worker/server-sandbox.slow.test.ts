@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { fstatSync, globSync, readdirSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { type AddressInfo, connect } from 'node:net';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
@@ -13,6 +13,7 @@ import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import type { Handler } from '../../../../protocols/schema/function.ts';
 import { dispatchOf } from '../../../support/builders/entities.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { listenOnFreePort } from '../../../support/local-server.ts';
 import { NO_SERVER_SANDBOX } from '../../../support/server-sandbox.ts';
 import { sandboxed } from './function-bench.ts';
 import { NO_SANDBOX } from './isolation/machine.ts';
@@ -70,10 +71,10 @@ const connects = (port: number): Promise<boolean> => {
 };
 
 async function listen() {
-  const server = createServer((_, response) => response.end('from the node')).listen(0, '127.0.0.1');
-  await once(server, 'listening');
+  const server = createServer((_, response) => response.end('from the node'));
+  const port = await listenOnFreePort(server);
   const close = () => new Promise<void>((resolve) => server.close(() => resolve()));
-  return { port: (server.address() as AddressInfo).port, [Symbol.asyncDispose]: close };
+  return { port, [Symbol.asyncDispose]: close };
 }
 
 test('each instance of a server has its own writable code, which disappears with it', { skip }, async () => {

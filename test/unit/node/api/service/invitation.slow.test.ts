@@ -6,6 +6,7 @@ import { pause } from '../../../../../node/base/lib/pause.ts';
 import type { JoinFailure } from '../../../../../node/cluster/mesh/types.ts';
 import { memberOf, peerId } from '../../../../support/builders/entities.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { Fleet } from '../../cluster/mesh/fleet.ts';
 
@@ -78,9 +79,7 @@ describe('worker/add', () => {
 
   test('worker/add times out early on a port that accepts connections but never responds', async () => {
     const silent = createServer(() => {});
-    await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
-    const address = silent.address();
-    const port = typeof address === 'object' && address !== null ? address.port : 0;
+    const port = await listenOnFreePort(silent);
     try {
       await using fleet = await Fleet.of(1);
       const beganMs = performance.now();

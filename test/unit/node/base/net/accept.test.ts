@@ -1,17 +1,18 @@
 /** This relies on an undocumented property in node:net. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { connect, createServer, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import { acceptFrom } from '../../../../../node/base/net/accept.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 
 async function connected(t: TestContext, sharesBuffer: boolean) {
   const server = createServer();
   const accepted = Promise.withResolvers<Socket>();
-  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const port = await listenOnFreePort(server);
   acceptFrom(server, () => sharesBuffer, accepted.resolve);
-  const client = connect((server.address() as AddressInfo).port, '127.0.0.1');
+  const client = connect(port, '127.0.0.1');
   const socket = await accepted.promise;
   t.after(() => {
     for (const each of [socket, client]) each.destroy();

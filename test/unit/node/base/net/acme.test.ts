@@ -1,15 +1,14 @@
 /** What Pebble does not do: rate limits, faults and slow orders. test/external/https.test.ts has the rest. */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import { acmeAuthority } from '../../../../../node/base/net/acme.ts';
 import { Authority, noCertificates } from '../../../../support/certificates.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 
 type Reply = readonly [status: number, body: object | string, headers?: Record<string, string>];
 const problem = (type: string, detail: string) => ({ type: `urn:ietf:params:acme:error:${type}`, detail });
@@ -26,10 +25,9 @@ async function setUp(t: TestContext, script: (base: string) => Record<string, Re
     if (request.method === 'POST') asked.push(path);
     response.writeHead(status, { 'replay-nonce': 'n', connection: 'close', ...headers });
     response.end(typeof body === 'string' ? body : JSON.stringify(body));
-  }).listen(0, '127.0.0.1');
-  await once(server, 'listening');
+  });
+  const base = `http://127.0.0.1:${await listenOnFreePort(server)}`;
   t.after(() => server.close());
-  const base = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const replies = script(base);
   const clock = FakeClock.at(Date.now());
   const pauses: number[] = [];

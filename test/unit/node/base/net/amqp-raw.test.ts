@@ -1,7 +1,7 @@
 /** Runs the real amqplib against a minimal broker, because raw properties rely on the library's internals. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { createServer, type Socket } from 'node:net';
 import { test } from 'node:test';
 import { connect } from 'amqplib';
 import {
@@ -11,6 +11,7 @@ import {
   sendRaw,
 } from '../../../../../node/base/net/amqp-raw.ts';
 import { HANG_MS } from '../../../../support/eventually.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 
 const METHOD_FRAME = 1;
 const BODY_FRAME = 3;
@@ -56,8 +57,8 @@ test('amqplib sends and receives raw properties unchanged', { timeout: HANG_MS }
     void serve(socket);
   });
   t.after(() => broker.close());
-  await once(broker.listen(0, '127.0.0.1'), 'listening');
-  const model = await connect({ hostname: '127.0.0.1', port: (broker.address() as AddressInfo).port });
+  const port = await listenOnFreePort(broker);
+  const model = await connect({ hostname: '127.0.0.1', port });
   // The broker drops the connection when the test ends.
   model.on('error', () => {});
   keepRawProperties(model);

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { createServer, type RequestListener } from 'node:http';
-import { type AddressInfo, connect } from 'node:net';
+import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { DialRules } from '../../../../../node/base/net/dial-rules.ts';
 import { postBy, sendRequest } from '../../../../../node/base/net/http-client.ts';
 import { ForbiddenHost } from '../../../../../node/base/net/permitted-lookup.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 
 const LISTEN = '/ip4/127.0.0.1/tcp/8300';
 const LOOPBACK = ['127.0.0.0/8', '::1'];
@@ -17,8 +18,7 @@ async function listening(listener: RequestListener) {
     seen.push({ url, body: await text(request), id: headers['webhook-id'] });
     listener(request, response);
   });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.address() as AddressInfo;
+  const port = await listenOnFreePort(server);
   const post = async (host: string, allowed = LOOPBACK, timeoutMs = 60_000) => {
     const send = postBy({ timeoutMs }, new DialRules({ listen: [LISTEN], allowed }));
     const outcome = await send(`http://${host}:${port}/hook`, { 'webhook-id': 'run1' }, '{"é":1}');

@@ -2,13 +2,14 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { type AddressInfo, connect as connectTcp, createServer, type Socket } from 'node:net';
+import { connect as connectTcp, createServer, type Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import { type ConnectionOptions, connect, createSecureContext } from 'node:tls';
 import { secured } from '../../../../../node/base/net/paced-tls.ts';
 import { Authority, noCertificates } from '../../../../support/certificates.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 
 async function listen(t: TestContext, { isPerName = false } = {}) {
   using authority = new Authority();
@@ -22,9 +23,8 @@ async function listen(t: TestContext, { isPerName = false } = {}) {
     }));
     socket.on('data', (bytes) => socket.end(bytes)).on('error', () => undefined);
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const port = await listenOnFreePort(server);
   t.after(() => server.close());
-  const { port } = server.address() as AddressInfo;
   return async (
     options: ConnectionOptions = {},
     dial = (to: number): Duplex => connectTcp(to, '127.0.0.1'),

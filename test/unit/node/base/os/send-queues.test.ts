@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, Socket } from 'node:net';
+import { connect, createServer, Socket } from 'node:net';
 import { test } from 'node:test';
 import { readSendQueues } from '../../../../../node/base/os/send-queues.ts';
 import { eventually } from '../../../../support/eventually.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 
 test("a socket's send queue holds what its peer has not taken", async () => {
-  await using server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const client = connect((server.address() as AddressInfo).port, '127.0.0.1').pause();
+  await using server = createServer();
+  const port = await listenOnFreePort(server);
+  const client = connect(port, '127.0.0.1').pause();
   const [socket] = (await once(server, 'connection')) as [Socket];
   try {
     socket.write(Buffer.alloc(2 ** 25));

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { connect, createServer, type Socket } from 'node:net';
 import { endianness } from 'node:os';
 import { test } from 'node:test';
 import { SocketOwners } from '../../../../../node/base/os/socket-owners.ts';
 import { scratch } from '../../../../support/builders/directories.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 
 const HEAD =
   '  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n';
@@ -61,9 +62,7 @@ test('a connection that is not on loopback has no owner', async () => {
 
 test('the owners of many concurrent connections are found in the real socket tables', async () => {
   await using server = createServer();
-  server.listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
+  const port = await listenOnFreePort(server);
   const owners = new SocketOwners();
   const found: Promise<number | null>[] = [];
   const ends: Socket[] = [];

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { after, test } from 'node:test';
 import { systemClock, systemRandom } from '../../../../../node/base/os/adapters.ts';
 import { OtlpTracing } from '../../../../../node/base/tracing/otlp-tracing.ts';
 import { type Span, traced } from '../../../../../node/base/tracing/tracing.ts';
 import { DaemonLog } from '../../../../../node/daemon/log.ts';
 import { isSampled } from '../../../../../protocols/schema/trace.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { TraceCollector } from '../../../../support/trace-collector.ts';
 
@@ -129,8 +129,7 @@ test('OTEL_EXPORTER_OTLP_TRACES_ENDPOINT is used as given, and a base URL gets /
     (request, response) =>
       void request.resume().on('end', () => response.writeHead(200, { connection: 'close' }).end('{}')),
   );
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const base = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const base = `http://127.0.0.1:${await listenOnFreePort(server)}`;
   process.env.OTEL_EXPORTER_OTLP_TRACES_ENDPOINT = `${base}/ingest/spans?team=a`;
   t.after(() => delete process.env.OTEL_EXPORTER_OTLP_TRACES_ENDPOINT);
   for (const [given, path] of [

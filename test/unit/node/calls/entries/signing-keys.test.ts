@@ -1,7 +1,5 @@
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { DialRules } from '../../../../../node/base/net/dial-rules.ts';
 import { getJsonBy } from '../../../../../node/base/net/http-client.ts';
@@ -14,6 +12,7 @@ import {
 } from '../../../../../node/calls/entries/authorizers/signing-keys.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 
 const ISSUER = 'https://login.test/';
 const aKey = (kid: string) => ({ kty: 'RSA', n: 'n'.repeat(342), e: 'AQAB', kid });
@@ -181,9 +180,8 @@ test('documents are fetched only under the dial rules, and within limits', async
     else if (url === '/cut') response.write('{', () => response.destroy());
     else response.end({ '/ok': '{"a":1}', '/large': `"${'a'.repeat(99)}"` }[url] ?? '<html>');
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const port = await listenOnFreePort(server);
   t.after(() => server.close().closeAllConnections());
-  const { port } = server.address() as AddressInfo;
   const get = async (url: string, allowed: string[], timeoutMs = 60_000) => {
     const found = await getJsonBy({ timeoutMs, maxBytes: 100 }, new DialRules({ listen: [], allowed }))(url);
     return found.ok ? JSON.stringify(found.value) : found.error;

@@ -1,7 +1,6 @@
 /** The cluster of ../routing/fixture.ts, with the real call paths of gateways. Local and call links use real sockets. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
-import { type AddressInfo, createServer } from 'node:net';
+import { createServer } from 'node:net';
 import { listenLocally } from '../../../../../node/base/net/local-socket.ts';
 import { LocalLinks, serveLink } from '../../../../../node/calls/gateway/call-links.ts';
 import { AnswerCache } from '../../../../../node/calls/gateway/child/answer-cache.ts';
@@ -30,6 +29,7 @@ import {
 } from '../../../../support/builders/calls-gateway.ts';
 import { scratch } from '../../../../support/builders/directories.ts';
 import { until, Wire } from '../../../../support/lending-site.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { NODE_A, NODE_B } from '../../master/runs/scheduling-fixture.ts';
 import { cluster } from '../routing/fixture.ts';
@@ -168,8 +168,7 @@ export function gatewayCluster(task: Task, { ids = [NODE_A, NODE_B], level = SUP
           (socket as unknown as { _handle: { readStart(): void } })._handle.readStart();
           void parts.host.accept(socket, passes.redeem(ticket) ?? assert.fail());
         });
-        await once(server.listen(0, '127.0.0.1'), 'listening');
-        meshPort.port = (server.address() as AddressInfo).port;
+        meshPort.port = await listenOnFreePort(server);
         stack.defer(() => void server.close());
         stack.defer(() => parts.host.drop(null));
       },

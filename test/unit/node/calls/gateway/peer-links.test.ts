@@ -1,8 +1,7 @@
 /** How a gateway's links to several nodes affect each other, and what happens when they lose packets. */
 
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
-import { type AddressInfo, createServer } from 'node:net';
+import { createServer } from 'node:net';
 import { test } from 'node:test';
 import { serveLink } from '../../../../../node/calls/gateway/call-links.ts';
 import {
@@ -22,6 +21,7 @@ import {
 import { aPace } from '../../../../support/builders/calls-gateway.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 import { LossyProxy } from '../../../../support/lossy-proxy.ts';
 
 const PASS = { ticket: 'a'.repeat(32), key: Buffer.alloc(32, 1) };
@@ -46,8 +46,8 @@ async function setUp(...nodes: string[]) {
       if (secure !== null) await serveLink(secure, 'buffered', { onCall, clock });
     }),
   );
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const proxy = await LossyProxy.to((server.address() as AddressInfo).port);
+  const port = await listenOnFreePort(server);
+  const proxy = await LossyProxy.to(port);
   const offer = { ...PASS, host: '127.0.0.1', port: proxy.port };
   const links = new PeerLinks(
     { peerTimeoutMs: 1000 },

@@ -43,6 +43,7 @@ import { answeredChannel, aPace, idleAccounts } from '../../../../support/builde
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { until } from '../../../../support/lending-site.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 import { assignment, spec } from '../../cluster/state/fixtures.ts';
 
 const TASK = handlerTask('f');
@@ -125,8 +126,7 @@ async function linked(given?: PeerHost) {
     (socket as unknown as { _handle: { readStart(): void } })._handle.readStart();
     void (given ?? host).accept(socket, pass);
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const { port } = server.address() as AddressInfo;
+  const port = await listenOnFreePort(server);
   const links = new PeerLinks(
     { peerTimeoutMs: 1000 },
     {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { type AddressInfo, connect as connectTcp, createServer } from 'node:net';
+import { connect as connectTcp, createServer } from 'node:net';
 import { Duplex } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { type ConnectionOptions, connect } from 'node:tls';
@@ -14,6 +14,7 @@ import { admittedHost, PublicPorts } from '../../../../../node/calls/gateway/chi
 import { conflict, notFound, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aClient, anExchange, anHttpHead } from '../../../../support/builders/calls.ts';
 import { Authority, noCertificates } from '../../../../support/certificates.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 
 const TOKEN = 'LoqXcYV8q5ONbJQxbmR7SCTNo3tiAXDfowyjxAjEuX0';
 const CHALLENGE = '/.well-known/acme-challenge/';
@@ -125,9 +126,8 @@ async function openGateways(t: TestContext) {
     const socket = secured(raw, ports.initialContext, prepare);
     socket.on('data', () => socket.write(String(socket.servername))).on('error', () => undefined);
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const port = await listenOnFreePort(server);
   t.after(() => server.close());
-  const { port } = server.address() as AddressInfo;
   const visit = async (servername: string, options: ConnectionOptions = {}) => {
     const client = connect({ host: '127.0.0.1', port, servername, rejectUnauthorized: false, ...options });
     t.after(() => client.destroy());

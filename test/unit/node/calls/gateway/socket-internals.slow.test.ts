@@ -3,16 +3,17 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
-import { type AddressInfo, connect, Server } from 'node:net';
+import { connect, Server } from 'node:net';
 import { test } from 'node:test';
 import { readProcess, readSmallFile } from '../../../../../node/base/os/procfs.ts';
 import { spawnGateway } from '../../../../../node/calls/gateway/spawn-gateway.ts';
 import { GATEWAY_TITLE } from '../../../../../node/worker/isolation/priority/daemon-priority.ts';
 import { eventually } from '../../../../support/eventually.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 
 async function listen(server: Server) {
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  return { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
+  const port = await listenOnFreePort(server);
+  return { host: '127.0.0.1', port };
 }
 
 test('a listener closes although a gateway that received one of its connections was killed', async () => {

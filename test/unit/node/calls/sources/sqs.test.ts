@@ -1,13 +1,12 @@
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { toMessage } from '../../../../../node/calls/sources/sqs/records.ts';
 import { connectSqs, SqsSource } from '../../../../../node/calls/sources/sqs/source.ts';
 import { compileFilter } from '../../../../../protocols/schema/event-filter.ts';
 import { MAX_EVENT_BYTES } from '../../../../../protocols/schema/invocation.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 import { SQS, settingsOf } from './fixtures.ts';
 
 const DENIED = { name: 'AccessDenied', $metadata: { httpStatusCode: 403 } };
@@ -210,8 +209,7 @@ test("a request is signed for the queue's region, with the given key and session
     seen = `${headers['x-amz-security-token']} ${headers.authorization}`;
     response.end('{}');
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const queueUrl = `http://127.0.0.1:${(server.address() as AddressInfo).port}/1/jobs`;
+  const queueUrl = `http://127.0.0.1:${await listenOnFreePort(server)}/1/jobs`;
   const credentials = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'key', AWS_SESSION_TOKEN: 'session' };
   const context = {
     credentials,

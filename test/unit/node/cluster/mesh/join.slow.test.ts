@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import type { Clock } from '../../../../../node/base/lib/ports.ts';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
@@ -12,6 +11,7 @@ import { isProof } from '../../../../../protocols/proof/signature.ts';
 import { joinCredential, joinKey, tokenId } from '../../../../../protocols/proof/token-keys.ts';
 import type { JoinRequest } from '../../../../../protocols/schema/messages.ts';
 import { newMemberOf } from '../../../../support/builders/entities.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 import { authenticatorOf, Fleet, hostPort, INSPECTION, type Node, TOKEN } from './fleet.ts';
 
 const WRONG = 'another join token';
@@ -168,8 +168,7 @@ test('a join fails with UNREACHABLE for a closed port or invalid target, and PRO
   const node = fleet.at(0);
   const other = fleet.at(1);
   const web = createServer((_request, response) => response.end());
-  await new Promise<void>((resolve) => web.listen(0, '127.0.0.1', resolve));
-  const { port } = web.address() as AddressInfo;
+  const port = await listenOnFreePort(web);
   await using strangers = await Fleet.of(1);
   const wrongId = strangers.at(0);
   try {

@@ -1,11 +1,9 @@
 /** The real AWS SDK against a store on loopback that holds back its responses. */
 
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
@@ -19,6 +17,7 @@ import { Authority, noCertificates } from '../../../../support/certificates.ts';
 import { useDummyKeys } from '../../../../support/dummy-aws-keys.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 
 /** More than the 50 sockets that the SDK has by default. */
@@ -56,8 +55,7 @@ async function slowStore(t: TestContext, scheme: 'http' | 'https' = 'http') {
     await released.promise;
     response.end(request.method === 'GET' ? 'b' : '');
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const endpoint = `${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const endpoint = `${scheme}://127.0.0.1:${await listenOnFreePort(server)}`;
   const bucket = new Bucket(
     { url: 's3://bucket', namespace: 'own', endpoint, region: 'us-east-1' },
     {

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer as createHttpServer, type IncomingMessage, request } from 'node:http';
-import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import { createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
@@ -13,14 +13,14 @@ import { PROBLEMS_PATH } from '../../../../../node/code/environments/proxy/relay
 import { BuildProxy, MAX_CONNECTIONS } from '../../../../../node/code/environments/proxy/server.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
 import { NO_MACHINES } from '../../../../support/builders/machines.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 
 /**
  * Starts a build proxy that uses `upstream`, and returns a client function. The client returns the response status and
  * everything received after the status.
  */
 async function behind(t: TestContext, scheme: string, upstream: Server) {
-  await once(upstream.listen(0, '127.0.0.1'), 'listening');
-  const url = `${scheme}://user:p%40ss@127.0.0.1:${(upstream.address() as AddressInfo).port}`;
+  const url = `${scheme}://user:p%40ss@127.0.0.1:${await listenOnFreePort(upstream)}`;
   const proxy = new BuildProxy(
     new Dialer(
       { registries: [], upstream: { http: url, https: url, noProxy: '' } },

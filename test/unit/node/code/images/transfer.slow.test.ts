@@ -1,10 +1,9 @@
 /** Pulls from a registry that breaks connections, limits its rate, or is behind a proxy. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
 import { createServer, get, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 import { contentOf, failure, storeFixture, value } from './store-fixture.ts';
 
 const TEXT = randomBytes(600).toString('hex');
@@ -115,8 +114,8 @@ test("pulls use the operator's proxy, within the rules for outgoing connections"
     seen.push(`CONNECT ${url}`);
     socket.end('HTTP/1.1 403 Forbidden\r\n\r\n');
   });
-  await once(proxy.listen(0, '127.0.0.1'), 'listening');
-  const env = { ALL_PROXY: `http://me:secret@127.0.0.1:${(proxy.address() as AddressInfo).port}` };
+  const port = await listenOnFreePort(proxy);
+  const env = { ALL_PROXY: `http://me:secret@127.0.0.1:${port}` };
   await using bench = await storeFixture({ env, registries: ['inside-listed.test'] });
   target = bench.registry.host;
   value(await bench.resolve(bench.registry.tag('v1', await bench.registry.image([{ a: '1' }]))));

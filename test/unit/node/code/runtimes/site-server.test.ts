@@ -1,7 +1,5 @@
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { symlinkSync, utimesSync } from 'node:fs';
-import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { SETTINGS_FILES } from '../../../../../node/code/environments/job.ts';
@@ -9,16 +7,17 @@ import { belongsToSite } from '../../../../../node/code/runtimes/static/public-p
 import { createSiteServer } from '../../../../../node/code/runtimes/static/site-server.ts';
 import { directoryWith, writeFiles } from '../../../../support/builders/directories.ts';
 import { getPath } from '../../../../support/get-path.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 
 const TEXT = '0123456789'.repeat(100);
 
 async function serve(t: TestContext, files: Record<string, string | Buffer>, fallback?: string) {
   const root = writeFiles(join(directoryWith(t), '.site'), files);
   for (const name of Object.keys(files)) utimesSync(join(root, name), 1, 1);
-  const server = createSiteServer(root, fallback).listen(0, '127.0.0.1');
-  await once(server, 'listening');
+  const server = createSiteServer(root, fallback);
+  const port = await listenOnFreePort(server);
   t.after(() => server.close());
-  const get = getPath.bind(null, `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  const get = getPath.bind(null, `http://127.0.0.1:${port}`);
   return { root, get };
 }
 

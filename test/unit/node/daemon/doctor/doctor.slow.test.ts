@@ -12,6 +12,7 @@ import { examine } from '../../../../../node/daemon/doctor/doctor.ts';
 import type { openLauncher } from '../../../../../node/worker/launcher/open-launcher.ts';
 import { fail } from '../../../../../protocols/schema/outcome.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 import { OWN_USER } from '../../worker/isolation/machine.ts';
 
 /** Simulates a machine without a launcher. */
@@ -92,10 +93,8 @@ describe('the doctor', () => {
 
   test('doctor marks a check as failed if the problem would stop the node from starting', async () => {
     const taken = createServer();
-    await new Promise<void>((resolve) => taken.listen(0, '127.0.0.1', resolve));
+    const port = await listenOnFreePort(taken);
     try {
-      const address = taken.address();
-      const port = typeof address === 'object' && address !== null ? address.port : 0;
       const rest = { host: '127.0.0.1', port };
       const find = await examined({ rest, runAs: 'no-such-user-here', sandbox: 'on' }, '/usr/bin:/bin');
       assert.equal(find('REST port').state, 'failed');

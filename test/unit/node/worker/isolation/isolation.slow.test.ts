@@ -14,6 +14,7 @@ import type { Instrument } from '../../../../../node/worker/process/instrument.t
 import { fail } from '../../../../../protocols/schema/outcome.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
 import { LAUNCHER_PATH, scriptOf } from '../../../../support/launcher.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { NO_SMALL_DISK, SmallDisk } from '../../../../support/small-disk.ts';
 import { HAS_LAUNCHER, LaunchBench, type LaunchBenchOptions } from '../launch-bench.ts';
@@ -289,9 +290,7 @@ describe('the sandbox', () => {
     describe(`of ${runAs ?? "the node's user"}`, { skip: NO_SANDBOX }, () => {
       test("the sandbox has no network access, not even to this machine's loopback", async () => {
         const server = createServer((socket) => socket.end('reached'));
-        await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-        const address = server.address();
-        const port = typeof address === 'object' && address !== null ? address.port : 0;
+        const port = await listenOnFreePort(server);
         const source = `const s = require('node:net').connect(${port}, '127.0.0.1');
           s.on('data', (d) => console.log(String(d))).on('error', (e) => console.log(e.code));`;
         try {
