@@ -1,25 +1,11 @@
 import assert from 'node:assert/strict';
-import { randomInt } from 'node:crypto';
 import { describe, test } from 'node:test';
-import type { IsolationOptions } from '../../../../node/worker/isolation/types.ts';
 import { storedZip } from '../../../support/builders/archives.ts';
+import { ISOLATION_MODES } from './isolation/machine.ts';
 import { LaunchBench } from './launch-bench.ts';
 
-const randomUidRange = () => {
-  const first = 1_900_000_000 + randomInt(40_000_000);
-  return { first, last: first + 7 };
-};
-const MODES: readonly [string, () => Partial<IsolationOptions>, string | false][] = [
-  ['without a sandbox', () => ({}), false],
-  [
-    'in a sandbox, with users of their own',
-    () => ({ sandbox: 'on', runAs: randomUidRange() }),
-    process.geteuid?.() === 0 ? false : 'only root can give runs users of their own',
-  ],
-];
-
 describe('a program in an archive', () => {
-  for (const [name, isolation, skip] of MODES) {
+  for (const [name, isolation, skip] of ISOLATION_MODES) {
     test(`a program in an archive gets a fresh copy of its files for each run, ${name}`, {
       skip,
     }, async () => {

@@ -8,10 +8,9 @@ import type { LaunchSpec } from '../../../../node/worker/process/launch.ts';
 import type { AttemptJob } from '../../../../node/worker/workload.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { aLaunch } from '../../../support/builders/workloads.ts';
-import { FakeClock } from '../../../support/fake-clock.ts';
+import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 
-const settled = () => new Promise<void>((resolve) => setImmediate(resolve));
 const orderOf = (taskId: string, changes: Partial<Dispatch> = {}): LaunchSpec<AttemptJob> => ({
   ...aLaunch({ taskId, warm: 2, ...changes }),
   user: null as unknown as LaunchSpec['user'],

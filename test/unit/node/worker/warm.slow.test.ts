@@ -3,10 +3,11 @@ import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { dirname } from 'node:path';
 import { describe, test } from 'node:test';
-import { type IsolationOptions, UNLIMITED } from '../../../../node/worker/isolation/types.ts';
+import { UNLIMITED } from '../../../../node/worker/isolation/types.ts';
 import { warmWords } from '../../../../node/worker/warm/shims.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { eventually, HANG_MS } from '../../../support/eventually.ts';
+import { ISOLATION_MODES, rangeOf } from './isolation/machine.ts';
 import { LaunchBench, livingOf } from './launch-bench.ts';
 
 const PYTHON = `import json, logging, os, sys
@@ -34,21 +35,8 @@ async function coldAndWarm(bench: LaunchBench, source: string, changes: Partial<
   return { cold, warm };
 }
 
-const randomUidRange = () => {
-  const first = 1_900_000_000 + randomInt(40_000_000);
-  return { first, last: first + 7 };
-};
-const MODES: readonly [string, () => Partial<IsolationOptions>, string | false][] = [
-  ['without a sandbox', () => ({}), false],
-  [
-    'in a sandbox, with users of their own',
-    () => ({ sandbox: 'on', runAs: randomUidRange() }),
-    process.geteuid?.() === 0 ? false : 'only root can give runs users of their own',
-  ],
-];
-
 describe('a run in a pre-warmed process', () => {
-  for (const [name, isolation, skip] of MODES) {
+  for (const [name, isolation, skip] of ISOLATION_MODES) {
     test(`a run in a pre-warmed process sees the same environment as in a cold start, ${name}`, {
       skip,
     }, async () => {
@@ -97,7 +85,7 @@ describe('a run in a pre-warmed process', () => {
   test('an idle pre-warmed process releases its uid when another run needs a uid and none is free', {
     skip,
   }, async () => {
-    const { first } = randomUidRange();
+    const { first } = rangeOf(8);
     const isolation = { limits: UNLIMITED, sandbox: 'on' as const, runAs: { first, last: first + 2 } };
     await using bench = await LaunchBench.create({ isolation });
     await coldAndWarm(bench, 'pass', { fileName: 'a.py', command: 'python3' });

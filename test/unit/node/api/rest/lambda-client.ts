@@ -1,20 +1,14 @@
 /** A REST server with a fake backend, and a client that signs its requests. */
 
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
-import type { Principal } from '../../../../../node/calls/http/principal.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { aPrincipal } from '../../../../support/builders/calls.ts';
 import { signedHeaders } from '../../../../support/lambda/sign.ts';
 import { FakeBackend } from './fake-backend.ts';
 import type { GatewayChanges } from './fake-gateways.ts';
 import { type Reply, startRest } from './harness.ts';
 
-export const SIGNER: Principal = {
-  scope: 'operate',
-  tokenId: '0123456789abcdef',
-  who: 'ci',
-  trusted: false,
-  tenant: null,
-};
+export const SIGNER = aPrincipal({ scope: 'operate', tokenId: '0123456789abcdef', who: 'ci' });
 
 const NOW_MS = Date.parse('2025-01-31T12:00:00Z');
 

@@ -6,6 +6,7 @@ import type { RestOptions } from '../../../../../node/calls/http/options.ts';
 import type { Invoker } from '../../../../../node/calls/routing/types.ts';
 import { NODE_LOST } from '../../../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { aPrincipal } from '../../../../support/builders/calls.ts';
 import { requestUrl } from '../../../../support/lambda/url-request.ts';
 import { FakeBackend } from './fake-backend.ts';
 import type { GatewayChanges } from './fake-gateways.ts';
@@ -21,13 +22,7 @@ const SIGNED = {
   authorization:
     'AWS4-HMAC-SHA256 Credential=KEY/20250131/us-east-1/lambda/aws4_request, SignedHeaders=host;x-amz-date, Signature=b067aac6fca7f7ac874fa4e862611cb1880248ab1e87ae871874a8134316dade',
 };
-const CALLER = {
-  scope: 'submit',
-  tokenId: '0123456789abcdef',
-  who: 'ci',
-  trusted: false,
-  tenant: null,
-} as const;
+const CALLER = aPrincipal({ tokenId: '0123456789abcdef', who: 'ci' });
 const SETTINGS = { open: { url: 'public' }, locked: { url: 'token' } } as const;
 
 const returns = (value: Uint8Array) => succeed({ type: 'value', value, durationMs: 1 } as const);

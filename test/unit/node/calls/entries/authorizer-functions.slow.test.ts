@@ -7,6 +7,7 @@ import type { Invoker } from '../../../../../node/calls/routing/types.ts';
 import type { Authorizer } from '../../../../../protocols/schema/authorizer.ts';
 import type { ExecutedCall } from '../../../../../protocols/schema/invocation.ts';
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { aPrincipal } from '../../../../support/builders/calls.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { requestUrl } from '../../../../support/lambda/url-request.ts';
@@ -218,13 +219,7 @@ test('no spelling of a path escapes a cached Deny, or widens a cached Allow', as
 
 test("fsched's own credentials are checked as on any route, and reach neither function", async () => {
   await using rest = await start({ type: 'request', identitySources: ['$request.header.Key'] });
-  const caller = {
-    scope: 'submit',
-    tokenId: '0123456789abcdef',
-    who: 'ci',
-    trusted: false,
-    tenant: null,
-  } as const;
+  const caller = aPrincipal({ tokenId: '0123456789abcdef', who: 'ci' });
   rest.backend.authenticator.set(TOKEN, succeed(caller));
   const { requestContext, headers } = (await rest.ask('/2/a', { authorization: `Bearer ${TOKEN}` })).json();
   assert.deepEqual(

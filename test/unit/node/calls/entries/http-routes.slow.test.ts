@@ -12,6 +12,7 @@ import {
   routeSetProblem,
 } from '../../../../../protocols/schema/route-set.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
+import { aPrincipal } from '../../../../support/builders/calls.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
 import { requestUrl } from '../../../../support/lambda/url-request.ts';
 import { FakeBackend } from '../../api/rest/fake-backend.ts';
@@ -20,13 +21,7 @@ import { startRest } from '../../api/rest/harness.ts';
 
 const V1 = { payload: '1.0' } as const;
 const PAGE = 'https://app.example.com';
-const CALLER = {
-  scope: 'submit',
-  tokenId: '0123456789abcdef',
-  who: 'ci',
-  trusted: false,
-  tenant: null,
-} as const;
+const CALLER = aPrincipal({ tokenId: '0123456789abcdef', who: 'ci' });
 const utf8 = (text: string): string => Buffer.from(text).toString('latin1');
 
 /**

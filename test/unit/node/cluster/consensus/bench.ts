@@ -243,3 +243,10 @@ export const voters = (...ids: NodeId[]): Configuration => ({ voters: ids, learn
 export function threeVoters(options: Partial<CoreOptions> = {}): Bench {
   return new Bench(['a', 'b', 'c'], voters('a', 'b', 'c'), options);
 }
+
+export const command = (term: number, index: number, text: string): Entry => ({
+  kind: 'command',
+  term,
+  index,
+  data: new TextEncoder().encode(text),
+});

@@ -8,15 +8,8 @@ import type { Message } from '../../../../../node/cluster/consensus/messages.ts'
 import type { Entry } from '../../../../../node/cluster/consensus/types.ts';
 import { hostileFrames } from '../../../../support/hostile-frames.ts';
 import { MemoryDisk, MemoryLogStore } from '../../../../support/memory-log-store.ts';
-import { Bench, ELECTION_TICKS, threeVoters, voters } from './bench.ts';
+import { Bench, command, ELECTION_TICKS, threeVoters, voters } from './bench.ts';
 import { Rig } from './rig.ts';
-
-const command = (term: number, index: number, text: string): Entry => ({
-  kind: 'command',
-  term,
-  index,
-  data: new TextEncoder().encode(text),
-});
 
 /** Voters a, b and c, with a leading in term 2, and a malicious learner w. */
 function withLearner(): Bench {

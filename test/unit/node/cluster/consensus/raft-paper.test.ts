@@ -2,14 +2,9 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Entry, HardState } from '../../../../../node/cluster/consensus/types.ts';
-import { Bench, ELECTION_TICKS, threeVoters, voters } from './bench.ts';
+import { Bench, command, ELECTION_TICKS, threeVoters, voters } from './bench.ts';
 
-const entry = (term: number, index: number): Entry => ({
-  kind: 'command',
-  term,
-  index,
-  data: new TextEncoder().encode(`${term}.${index}`),
-});
+const entry = (term: number, index: number): Entry => command(term, index, `${term}.${index}`);
 
 /** Gives a node a log with entries of these terms, after the configuration at index 1. */
 function give(bench: Bench, id: string, terms: readonly number[], hardState: Partial<HardState> = {}): void {

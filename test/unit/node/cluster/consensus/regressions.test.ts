@@ -1,15 +1,7 @@
 /** Known bugs of other Raft implementations. Each test fails if its bug is introduced here. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Entry } from '../../../../../node/cluster/consensus/types.ts';
-import { Bench, ELECTION_TICKS, threeVoters, voters } from './bench.ts';
-
-const command = (term: number, index: number, text: string): Entry => ({
-  kind: 'command',
-  term,
-  index,
-  data: new TextEncoder().encode(text),
-});
+import { Bench, command, ELECTION_TICKS, threeVoters, voters } from './bench.ts';
 
 test('etcd-io/etcd#8501, #8243, #10355: pre-vote with lagging terms does not deadlock elections', () => {
   const bench = threeVoters();

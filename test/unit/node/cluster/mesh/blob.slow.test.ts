@@ -23,10 +23,8 @@ test('a 64 MiB blob arrives unchanged after a push and a fetch', async () => {
 });
 
 test('a receiver that is slower than the sender receives the whole blob', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
-  const a = fleet.at(0);
-  const b = fleet.at(1);
+  await using fleet = await Fleet.pair();
+  const { a, b } = fleet;
   const sha256 = a.blobStore.add(randomBytes(24 * MEBIBYTE));
   const put = b.blobStore.put.bind(b.blobStore);
   b.blobStore.put = (name, size, content) => put(name, size, slowly(content));
@@ -43,10 +41,8 @@ async function* slowly(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8
 }
 
 test('empty and one-byte blobs are transferred, and an existing blob is not sent again', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
-  const a = fleet.at(0);
-  const b = fleet.at(1);
+  await using fleet = await Fleet.pair();
+  const { a, b } = fleet;
   for (const bytes of [new Uint8Array(), new Uint8Array([1])]) {
     const sha256 = a.blobStore.add(bytes);
     assert.equal((await a.mesh.pushBlob(b.mesh.id, sha256)).ok, true);
@@ -58,10 +54,8 @@ test('empty and one-byte blobs are transferred, and an existing blob is not sent
 });
 
 test('content with the wrong hash is rejected on push and fetch, and is not stored', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
-  const a = fleet.at(0);
-  const b = fleet.at(1);
+  await using fleet = await Fleet.pair();
+  const { a, b } = fleet;
   const claimed = createHash('sha256').update('what it claims to be').digest('hex');
   a.blobStore.blobs.set(claimed, randomBytes(3 * MEBIBYTE));
   for (const outcome of [
@@ -74,10 +68,8 @@ test('content with the wrong hash is rejected on push and fetch, and is not stor
 });
 
 test('a blob whose content is shorter or longer than its declared size is refused', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
-  const a = fleet.at(0);
-  const b = fleet.at(1);
+  await using fleet = await Fleet.pair();
+  const { a, b } = fleet;
   const bytes = randomBytes(100_000);
   const sha256 = a.blobStore.add(bytes);
   for (const size of [99_999, 100_001]) {
@@ -89,10 +81,8 @@ test('a blob whose content is shorter or longer than its declared size is refuse
 });
 
 test('a blob transfer returns a failure for a missing blob, an invalid hash or a full disk', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
-  const a = fleet.at(0);
-  const b = fleet.at(1);
+  await using fleet = await Fleet.pair();
+  const { a, b } = fleet;
   const absent = 'a'.repeat(64);
   for (const [outcome, code] of [
     [await a.mesh.pushBlob(b.mesh.id, absent), 'REFUSED'],
@@ -111,10 +101,8 @@ test('a blob transfer returns a failure for a missing blob, an invalid hash or a
 });
 
 test('a stalled receiver applies backpressure to the sender', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
-  const a = fleet.at(0);
-  const b = fleet.at(1);
+  await using fleet = await Fleet.pair();
+  const { a, b } = fleet;
   const size = 64 * MEBIBYTE;
   let produced = 0;
   a.blobStore.open = async () => ({
@@ -147,10 +135,8 @@ test('a stalled receiver applies backpressure to the sender', async () => {
 });
 
 test('a blob push that the receiver refuses sends no content', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
-  const a = fleet.at(0);
-  const b = fleet.at(1);
+  await using fleet = await Fleet.pair();
+  const { a, b } = fleet;
   const asked: unknown[] = [];
   b.recorder.pushGate = {
     refuse: async (...announced) => {
@@ -168,10 +154,8 @@ test('a blob push that the receiver refuses sends no content', async () => {
 });
 
 test("the receiver's push gate, which admits blobs, is told whether each blob push succeeded", async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
-  const a = fleet.at(0);
-  const b = fleet.at(1);
+  await using fleet = await Fleet.pair();
+  const { a, b } = fleet;
   const settled: [string, boolean][] = [];
   b.recorder.pushGate = { refuse: async () => null, settle: (...end) => settled.push(end) };
   const sha256 = a.blobStore.add(randomBytes(100));
@@ -186,10 +170,8 @@ test("the receiver's push gate, which admits blobs, is told whether each blob pu
 });
 
 test('a fetch rejects a blob that is larger than its size limit', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
-  const a = fleet.at(0);
-  const b = fleet.at(1);
+  await using fleet = await Fleet.pair();
+  const { a, b } = fleet;
   const sha256 = a.blobStore.add(randomBytes(101));
   b.blobStore.put = () => assert.fail('it was stored');
   const fetched = await b.mesh.fetchBlob(a.mesh.id, sha256, 100);

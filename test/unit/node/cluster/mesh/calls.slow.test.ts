@@ -26,10 +26,8 @@ test('an RPC reaches the addressed member, including this node itself', async ()
 });
 
 test('multi-megabyte requests and responses arrive intact, and an oversized request is rejected', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
-  const a = fleet.at(0);
-  const b = fleet.at(1);
+  await using fleet = await Fleet.pair();
+  const { a, b } = fleet;
   b.recorder.control = async (_from, request) => ({
     type: 'output',
     bytes:
@@ -59,10 +57,8 @@ test('multi-megabyte requests and responses arrive intact, and an oversized requ
 });
 
 test('an RPC fails when it times out or is aborted', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
-  const a = fleet.at(0);
-  const b = fleet.at(1);
+  await using fleet = await Fleet.pair();
+  const { a, b } = fleet;
   const never = Promise.withResolvers<ControlResponse>();
   b.recorder.control = () => never.promise;
   const called = await a.mesh.call(b.mesh.id, { type: 'held' }, { timeoutMs: 50 });
@@ -112,10 +108,8 @@ test('each of 600 concurrent RPCs to one member either succeeds or is refused', 
 });
 
 test('Raft frames of all sizes arrive intact and in order during a blob transfer', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
-  const a = fleet.at(0);
-  const b = fleet.at(1);
+  await using fleet = await Fleet.pair();
+  const { a, b } = fleet;
   const sizes = [0, 1, 100, 70_000, 4 * 1024 * 1024, 3, 300_000, 1_000_000, 0, 5];
   const sha256 = a.blobStore.add(new Uint8Array(16 * 1024 * 1024));
   const pushed = a.mesh.pushBlob(b.mesh.id, sha256);
@@ -131,10 +125,8 @@ test('Raft frames of all sizes arrive intact and in order during a blob transfer
 });
 
 test('a full queue of Raft frames to a member drops the newest frames and delivers the rest in order', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
-  const a = fleet.at(0);
-  const b = fleet.at(1);
+  await using fleet = await Fleet.pair();
+  const { a, b } = fleet;
   const mebibyte = 1024 * 1024;
   // Send all frames in one event loop iteration, so that the queue cannot drain.
   for (let index = 0; index < 64; index += 1) {

@@ -178,6 +178,13 @@ export class Fleet implements AsyncDisposable {
     return fleet;
   }
 
+  /** Two nodes that have formed a cluster. */
+  static async pair(): Promise<Fleet & { readonly a: Node; readonly b: Node }> {
+    const fleet = await Fleet.of(2);
+    await fleet.form();
+    return Object.assign(fleet, { a: fleet.at(0), b: fleet.at(1) });
+  }
+
   async add(options: FleetNodeOptions = {}): Promise<Node> {
     const { clock = systemClock, token = TOKEN, door = authenticatorOf(token), ...rest } = options;
     const keyFile = rest.keyFile ?? join(this.#directory, `key-${this.nodes.length}`);

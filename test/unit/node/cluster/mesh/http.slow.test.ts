@@ -84,8 +84,7 @@ test('a stalled reader applies backpressure to the writer', async () => {
 });
 
 test('each direction of an HTTP stream over the mesh can be closed independently', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
+  await using fleet = await Fleet.pair();
   const there = fleet.at(1);
   there.recorder.http = async (_from, stream) => {
     const chunks: Buffer[] = [];
@@ -114,8 +113,7 @@ test('a node can open a stream to itself', async () => {
 });
 
 test('destroying one end of an HTTP stream over the mesh destroys the other end', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
+  await using fleet = await Fleet.pair();
   const here = fleet.at(0);
   const there = fleet.at(1);
   for (const who of ['here', 'there'] as const) {
@@ -135,8 +133,7 @@ test('destroying one end of an HTTP stream over the mesh destroys the other end'
 });
 
 test('stopping a member ends the HTTP streams that are open to that member', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
+  await using fleet = await Fleet.pair();
   const there = fleet.at(1);
   there.recorder.http = () => {};
   const opened = await fleet.at(0).mesh.openHttp(there.mesh.id);

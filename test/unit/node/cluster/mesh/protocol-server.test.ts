@@ -13,7 +13,7 @@ import { FrameKind, LINK_PROTOCOL } from '../../../../../protocols/link/index.ts
 import { ControlRequest } from '../../../../../protocols/schema/messages.ts';
 import { encode } from '../../../../../protocols/wire/codec.ts';
 import { frame } from '../../../../../protocols/wire/writer.ts';
-import { FakeClock } from '../../../../support/fake-clock.ts';
+import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { FakeStream } from '../../../../support/fake-stream.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 
@@ -52,8 +52,6 @@ async function serve() {
   };
   return { peer, frames, asked, open };
 }
-
-const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 test('Raft frames from a removed or duplicate peer are ignored on a link that is still open', async () => {
   const { peer, frames, open } = await serve();

@@ -17,10 +17,8 @@ async function found(node: Node, id: string) {
 }
 
 test('the mesh reconnects to a member that restarts on the same address', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
-  const a = fleet.at(0);
-  const b = fleet.at(1);
+  await using fleet = await Fleet.pair();
+  const { a, b } = fleet;
   const [listen = ''] = b.mesh.addresses();
   await b.mesh.stop();
   await lost(a, b.mesh.id);
@@ -36,10 +34,8 @@ test('the mesh reconnects to a member that restarts on the same address', async 
 });
 
 test('a member that restarts on another address is recognized by its peer id when it dials in', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
-  const a = fleet.at(0);
-  const b = fleet.at(1);
+  await using fleet = await Fleet.pair();
+  const { a, b } = fleet;
   await b.mesh.stop();
   await lost(a, b.mesh.id);
   const again = await fleet.add({ keyFile: b.keyFile });
@@ -50,10 +46,8 @@ test('a member that restarts on another address is recognized by its peer id whe
 });
 
 test('a member is dialled immediately when its address changes', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
-  const a = fleet.at(0);
-  const b = fleet.at(1);
+  await using fleet = await Fleet.pair();
+  const { a, b } = fleet;
   await b.mesh.stop();
   await lost(a, b.mesh.id);
   const again = await fleet.add({ keyFile: b.keyFile });
@@ -63,10 +57,8 @@ test('a member is dialled immediately when its address changes', async () => {
 });
 
 test('reach() reconnects a member at an unknown address without duplicating the connection', async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
-  const a = fleet.at(0);
-  const b = fleet.at(1);
+  await using fleet = await Fleet.pair();
+  const { a, b } = fleet;
   await b.mesh.stop();
   await lost(a, b.mesh.id);
   const again = await fleet.add({ keyFile: b.keyFile });
@@ -83,10 +75,8 @@ test('reach() reconnects a member at an unknown address without duplicating the 
 });
 
 test("a different node at a member's address is not mistaken for that member", async () => {
-  await using fleet = await Fleet.of(2);
-  await fleet.form();
-  const a = fleet.at(0);
-  const b = fleet.at(1);
+  await using fleet = await Fleet.pair();
+  const { a, b } = fleet;
   const [listen = ''] = b.mesh.addresses();
   await b.mesh.stop();
   await lost(a, b.mesh.id);

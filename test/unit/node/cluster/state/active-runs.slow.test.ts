@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
+import type { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { isPlaced, isTerminal, type Run, type RunSpec } from '../../../../../protocols/schema/run.ts';
-import { assignment, finish, spec, stateWithTask } from './fixtures.ts';
+import { assignment, finish, restoredFrom, spec, stateWithTask } from './fixtures.ts';
 
 const NODES = ['node-a', 'node-b'];
 const DOMAINS = [0, 1];
@@ -101,10 +101,7 @@ test('the indexes of active runs equal a full scan, after any commands and after
         apply(step(stateStore));
         checkIndexes(stateStore);
       }
-      const copy = new StateStore();
-      const restoration = copy.restore();
-      for (const chunk of stateStore.snapshot()) restoration.take(chunk);
-      restoration.finish();
+      const copy = restoredFrom(stateStore.snapshot());
       checkIndexes(copy);
       copy.reset();
       checkIndexes(copy);

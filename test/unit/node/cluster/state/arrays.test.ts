@@ -9,7 +9,7 @@ import { expiresAtMs, planEviction, releasable } from '../../../../../node/maste
 import type { ArrayCommand, ArraySpec } from '../../../../../protocols/schema/array.ts';
 import type { RunState } from '../../../../../protocols/schema/run.ts';
 import { specOf } from '../../../../support/builders/entities.ts';
-import { arraySpec } from './fixtures.ts';
+import { arraySpec, restoredFrom } from './fixtures.ts';
 
 const digest = 'a'.repeat(64);
 const target = { arrayId: 'a', atMs: 10 };
@@ -102,10 +102,7 @@ test('a snapshot restores full-size arrays as they were when it was taken', () =
   const snapshot = stateStore.snapshot();
   const fingerprint = stateStore.fingerprint();
   apply({ type: 'array-cancel', ...target });
-  const copy = new StateStore();
-  const restoration = copy.restore();
-  for (const chunk of snapshot) restoration.take(chunk);
-  restoration.finish();
+  const copy = restoredFrom(snapshot);
   const array = copy.arrays.get('a') ?? assert.fail();
   assert.deepEqual(
     [copy.fingerprint(), array.items.counts.pending, parametersOf(array, 99_999)],

@@ -4,14 +4,11 @@ import { parseTarget } from '../../../../../protocols/schema/domain.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
-import { stateWithTask, TASK } from './fixtures.ts';
+import { codeOf, stateWithTask, TASK } from './fixtures.ts';
 
 export function domainState(level = 5) {
   const { stateStore, apply } = stateWithTask();
-  const run = (command: Command): string => {
-    const result = apply(command);
-    return result.ok ? 'OK' : result.code;
-  };
+  const run = (command: Command) => codeOf(apply(command));
   run({ type: 'feature-level', level, members: [] });
   const addTenant = (name: string) =>
     run({ type: 'tenant-put', tenant: { name, weight: 1, limits: NO_LIMITS, createdAtMs: 1 } });

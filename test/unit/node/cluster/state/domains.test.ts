@@ -6,6 +6,7 @@ import { MAX_DOMAINS_PER_TENANT, MAX_GRANTS_PER_TENANT } from '../../../../../pr
 import { aliasOf } from '../../../../support/builders/entities.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
 import { domainState } from './domain-fixtures.ts';
+import { restoredFrom } from './fixtures.ts';
 
 test('a grant needs feature level 5 and a tenant, and overlaps no grant of another tenant', () => {
   assert.equal(domainState(4).grant('a.test'), 'STALE');
@@ -117,9 +118,7 @@ test('domains and grants survive a snapshot, which replaces the earlier ones', (
   const copy = domainState();
   copy.grant('old.example');
   copy.add('old.example');
-  const restoration = copy.stateStore.restore();
-  for (const chunk of stateStore.snapshot()) restoration.take(chunk);
-  restoration.finish();
+  restoredFrom(stateStore.snapshot(), copy.stateStore);
   assert.deepEqual(copy.names(), ['a.test', 'b.test detached']);
   assert.equal(copy.stateStore.fingerprint(), stateStore.fingerprint());
   assert.deepEqual(copy.stateStore.domains.grants(), stateStore.domains.grants());

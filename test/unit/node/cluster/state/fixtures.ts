@@ -58,6 +58,16 @@ export function stateWithTask(options: ConstructorParameters<typeof StateStore>[
   return { stateStore, apply };
 }
 
+export const codeOf = (result: ReturnType<StateStore['apply']>): string => (result.ok ? 'OK' : result.code);
+
+/** Replaces the state of `store` with a snapshot's, and returns the store. */
+export function restoredFrom(snapshot: Iterable<Uint8Array>, store = new StateStore()): StateStore {
+  const restoration = store.restore();
+  for (const chunk of snapshot) restoration.take(chunk);
+  restoration.finish();
+  return store;
+}
+
 export const LLC = { ways: 16, wayBytes: 1024, cpuModel: 'test' } as const;
 
 /** A model as the trainer proposes it, which scores better than its base. */

@@ -8,17 +8,12 @@ import { prng } from '../../../../model/simulation/prng.ts';
 import type { SimNode } from '../../../../model/simulation/sim-node.ts';
 import { stateWorkload } from '../../../../model/simulation/workload.ts';
 import { cases } from '../../../../support/thorough.ts';
-import { stateWithTask, TASK } from './fixtures.ts';
+import { restoredFrom, stateWithTask, TASK } from './fixtures.ts';
 
 const NOBODY = {} as SimNode;
 
-function restored(stateStore: StateStore, options: ConstructorParameters<typeof StateStore>[0]): StateStore {
-  const copy = new StateStore(options);
-  const restoration = copy.restore();
-  for (const chunk of stateStore.snapshot()) restoration.take(chunk);
-  restoration.finish();
-  return copy;
-}
+const restored = (stateStore: StateStore, options: ConstructorParameters<typeof StateStore>[0]) =>
+  restoredFrom(stateStore.snapshot(), new StateStore(options));
 
 test('a state restored from a snapshot equals the original, and stays equal under further commands', () => {
   for (let seed = 1; seed <= cases(12); seed += 1) {

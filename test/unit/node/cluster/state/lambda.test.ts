@@ -8,7 +8,7 @@ import type { Command } from '../../../../../protocols/schema/command.ts';
 import type { LambdaResource, LambdaVersion } from '../../../../../protocols/schema/lambda.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { aliasOf } from '../../../../support/builders/entities.ts';
-import { TASK } from './fixtures.ts';
+import { restoredFrom, TASK } from './fixtures.ts';
 
 const deployment = {
   handler: { runtime: 'python', file: 'app.py', name: 'handler' },
@@ -74,10 +74,7 @@ test('an unpublished version that was replaced never becomes current again, even
   add('c', 'unpublished');
   assert.equal(apply({ type: 'alias-put', alias: aliasOf('f', 'b'), replaces: null }), 'NOT_FOUND');
   remove('c');
-  const copy = new StateStore();
-  const restoration = copy.restore();
-  for (const chunk of stateStore.snapshot()) restoration.take(chunk);
-  restoration.finish();
+  const copy = restoredFrom(stateStore.snapshot());
   for (const each of [stateStore, copy])
     assert.deepEqual([each.taskNamed('f')?.id, versions(each)], ['a', ['a@1']]);
   apply({ type: 'alias-put', alias: aliasOf('f', null), replaces: null });

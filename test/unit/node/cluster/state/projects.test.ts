@@ -9,7 +9,7 @@ import { aliasOf, scheduleOf } from '../../../../support/builders/entities.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
 import { aSource, SQS, settingsOf } from '../../calls/sources/fixtures.ts';
 import { domainState } from './domain-fixtures.ts';
-import { TASK } from './fixtures.ts';
+import { restoredFrom, TASK } from './fixtures.ts';
 
 const sourceOf = (id: string, tenant = 'default', name = id, project = 'shop') =>
   aSource({
@@ -141,8 +141,6 @@ test('a snapshot restores projects', () => {
   const { put, stateStore } = setUp();
   put();
   const copy = setUp();
-  const restoration = copy.stateStore.restore();
-  for (const chunk of stateStore.snapshot()) restoration.take(chunk);
-  restoration.finish();
+  restoredFrom(stateStore.snapshot(), copy.stateStore);
   assert.partialDeepStrictEqual(copy.stateStore.projects.all(), [{ name: 'shop', revision: 'r' }]);
 });

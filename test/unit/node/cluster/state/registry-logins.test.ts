@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
-import { stateWithTask } from './fixtures.ts';
+import { codeOf, stateWithTask } from './fixtures.ts';
 
 const KEY = { tenant: 'acme', registry: 'registry.example.org' };
 const sealedUnder = (digit: string) => [
@@ -11,10 +11,7 @@ const sealedUnder = (digit: string) => [
 
 test('a registry login is validated when it is stored or re-encrypted, and is deleted with its tenant', () => {
   const { stateStore, apply } = stateWithTask();
-  const code = (command: Command): string => {
-    const result = apply(command);
-    return result.ok ? 'OK' : result.code;
-  };
+  const code = (command: Command) => codeOf(apply(command));
   const put = (digit: string) =>
     code({
       type: 'registry-login-put',

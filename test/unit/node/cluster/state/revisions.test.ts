@@ -12,7 +12,7 @@ import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
-import { TASK } from './fixtures.ts';
+import { restoredFrom, TASK } from './fixtures.ts';
 
 const level = (to: number): Command => ({ type: 'feature-level', level: to, members: [] });
 const deployment = (file = 'app.py') =>
@@ -29,13 +29,7 @@ function replay(...commands: Command[]): StateStore {
   return store;
 }
 
-function compacted(from: StateStore): StateStore {
-  const store = new StateStore({});
-  const restoration = store.restore();
-  for (const chunk of from.snapshot()) restoration.take(chunk);
-  restoration.finish();
-  return store;
-}
+const compacted = (from: StateStore): StateStore => restoredFrom(from.snapshot());
 
 /** Raises the level as the first store's node would as the master, and returns the revision of each task. */
 function upgrade(stateStore: StateStore, ...followers: StateStore[]) {

@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import type { RouteSet } from '../../../../../protocols/schema/route-set.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
-import { stateWithTask, TASK } from './fixtures.ts';
+import { restoredFrom, stateWithTask, TASK } from './fixtures.ts';
 
 function setUp(level = 4) {
   const { stateStore, apply } = stateWithTask();
@@ -43,10 +42,7 @@ test('route sets are replaced whole, survive a snapshot and are deleted with the
   put('sort', { stage: 'old' });
   put('sort@1', { cors: { allowOrigins: ['*'] } });
   put('sort', { tenant: 'acme' });
-  const copy = new StateStore();
-  const restoration = copy.restore();
-  for (const chunk of stateStore.snapshot()) restoration.take(chunk);
-  restoration.finish();
+  const copy = restoredFrom(stateStore.snapshot());
   assert.deepEqual(
     copy.routeSets.all().map(({ tenant, stage, cors }) => [tenant, stage, cors]),
     [

@@ -6,13 +6,12 @@ import {
   KEPT_TIMES,
   RunTimeTable,
 } from '../../../../../node/cluster/state/run-times.ts';
-import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import { evidenceOf } from '../../../../../predictor/evidence.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { supports } from '../../../../../protocols/schema/features.ts';
 import type { RunResult, RunSpec } from '../../../../../protocols/schema/run.ts';
 import { putTenant } from '../../../../support/builders/tenants.ts';
-import { assignment, finish, LLC, spec, stateWithTask, TASK } from './fixtures.ts';
+import { assignment, finish, LLC, restoredFrom, spec, stateWithTask, TASK } from './fixtures.ts';
 
 /** A state store, and a function that adds a successful run of the task. */
 function setUp() {
@@ -87,10 +86,7 @@ describe('run times', () => {
     counted.run(usage(710));
     counted.run({ result: { usage: null } });
     assert.equal(counted.of()[0]?.pages, 710);
-    const restored = new StateStore();
-    const restoration = restored.restore();
-    for (const chunk of counted.stateStore.snapshot()) restoration.take(chunk);
-    restoration.finish();
+    const restored = restoredFrom(counted.stateStore.snapshot());
     assert.deepEqual(restored.runTimes(TASK.id), counted.of());
     assert.equal(restored.fingerprint(), counted.stateStore.fingerprint());
     for (let i = 0; i < 3; i += 1) uncounted.run();

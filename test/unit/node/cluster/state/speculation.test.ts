@@ -1,12 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { isPlaced, isTerminal, type RunSpec } from '../../../../../protocols/schema/run.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { webhookOf } from '../../../../support/builders/entities.ts';
-import { assignment, finish, LLC, spec, stateWithTask, TASK } from './fixtures.ts';
+import { assignment, finish, LLC, restoredFrom, spec, stateWithTask, TASK } from './fixtures.ts';
 
 const FIRST = assignment({ node: 'node-a', ways: 4, atMs: 1_000 });
 const SECOND = assignment({ node: 'node-b', ways: 2, atMs: 61_000 });
@@ -181,10 +180,7 @@ test('a speculative attempt ends with its run in any order of commands, also aft
         outcome ??= JSON.stringify(run);
         assert.equal(JSON.stringify(run), outcome, 'it ends once');
       }
-      const copy = new StateStore();
-      const restoration = copy.restore();
-      for (const chunk of stateStore.snapshot()) restoration.take(chunk);
-      restoration.finish();
+      const copy = restoredFrom(stateStore.snapshot());
       assert.equal(copy.fingerprint(), stateStore.fingerprint());
     }),
   );

@@ -8,7 +8,7 @@ import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { isTerminal, MAX_ATTEMPTS } from '../../../../../protocols/schema/run.ts';
 import type { Profile } from '../../../../../protocols/schema/task.ts';
-import { assignment, candidate, finish, LLC, spec, stateWithTask, TASK } from './fixtures.ts';
+import { assignment, candidate, finish, LLC, restoredFrom, spec, stateWithTask, TASK } from './fixtures.ts';
 
 const PROFILE: Profile = {
   taskId: TASK.id,
@@ -63,10 +63,7 @@ describe('tasks', () => {
     const left = [undefined, undefined, 'task-3', 'task-4', 'task-5'];
     assert.deepEqual(named(stateStore), left);
     apply({ type: 'task-delete', taskId: 'task-4', keepsVersions: true });
-    const copy = new StateStore();
-    const restoration = copy.restore();
-    for (const chunk of stateStore.snapshot()) restoration.take(chunk);
-    restoration.finish();
+    const copy = restoredFrom(stateStore.snapshot());
     assert.deepEqual([named(stateStore), named(copy)], Array(2).fill(left.with(3, undefined)));
     assert.equal(stateStore.taskNamed('other@1')?.id, 'other');
     for (const none of ['sort@0', 'sort@03', 'sort@', '@3', 'nope@1'])

@@ -2,13 +2,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { KEPT_AUDIT_ENTRIES } from '../../../../../node/cluster/state/audit-trail.ts';
-import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import { MAX_LISTED, type References } from '../../../../../protocols/schema/callers.ts';
 import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import type { ApiToken } from '../../../../../protocols/schema/token.ts';
 import { apiTokenOf } from '../../../../support/builders/entities.ts';
-import { stateWithTask, TASK } from './fixtures.ts';
+import { restoredFrom, stateWithTask, TASK } from './fixtures.ts';
 
 const LEVEL = FEATURES.tenantReferences.level;
 const NONE = { callers: [], calls: [] };
@@ -181,10 +180,7 @@ test('a snapshot holds more ended entries than one list', () => {
   for (const prefix of ['a', 'b'])
     deploy({ ...OF_SHOP, callers: Array.from({ length: MAX_LISTED }, (_, at) => `shop/${prefix}${at}`) });
   remove('shop');
-  const restored = new StateStore();
-  const restoration = restored.restore();
-  for (const chunk of stateStore.snapshot()) restoration.take(chunk);
-  restoration.finish();
+  const restored = restoredFrom(stateStore.snapshot());
   assert.equal(ended(restored).callers.length, 2 * MAX_LISTED);
   assert.deepEqual(ended(restored), ended());
 });

@@ -12,7 +12,7 @@ import { MAX_ROUTE_SETS_PER_TENANT } from '../../../../../protocols/schema/route
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { aliasOf, scheduleOf, webhookOf } from '../../../../support/builders/entities.ts';
 import { SETTINGS } from '../../master/triggers/queue-fixture.ts';
-import { arraySpec, assignment, finish, spec, stateWithTask, TASK } from './fixtures.ts';
+import { arraySpec, assignment, codeOf, finish, spec, stateWithTask, TASK } from './fixtures.ts';
 
 /** The tenants red, red.web and blue each have a function `sort`, whose id is the tenant's name. */
 function setUp() {
@@ -22,10 +22,7 @@ function setUp() {
     apply({ type: 'tenant-put', tenant: { name, weight: 1, limits: NO_LIMITS, createdAtMs: 0 } });
     apply({ type: 'task-create', task: { ...TASK, id: name.replace('.', '-'), tenant: name } });
   }
-  const code = (command: Command): string => {
-    const result = apply(command);
-    return result.ok ? 'OK' : result.code;
-  };
+  const code = (command: Command) => codeOf(apply(command));
   return { stateStore, code };
 }
 

@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import { TenantTable } from '../../../../../node/cluster/state/tenants.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
-import { assignment, EXPIRE, finish, spec, stateWithTask, TASK } from './fixtures.ts';
+import { assignment, EXPIRE, finish, restoredFrom, spec, stateWithTask, TASK } from './fixtures.ts';
 
 const DAY_MS = 86_400_000;
 const put = (name: string): Command => ({
@@ -57,10 +56,7 @@ test('tenants change the fingerprint, and a snapshot restores them with their ac
   ran(one.apply, 'r', 'a', 0, 10);
   one.apply(put('a'));
   ran(one.apply, 'r2', 'a', 0, 10);
-  const copy = new StateStore();
-  const restoration = copy.restore();
-  for (const chunk of one.stateStore.snapshot()) restoration.take(chunk);
-  restoration.finish();
+  const copy = restoredFrom(one.stateStore.snapshot());
   assert.equal(copy.fingerprint(), one.stateStore.fingerprint());
   assert.deepEqual(copy.tenants.account('a'), one.stateStore.tenants.account('a'));
 });

@@ -5,15 +5,12 @@ import type { Command } from '../../../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import { aVolume, mounting, putVolume } from '../../../../support/builders/volumes.ts';
 import { NODE_A, NODE_B } from '../../master/runs/scheduling-fixture.ts';
-import { stateWithTask, TASK } from './fixtures.ts';
+import { codeOf, stateWithTask, TASK } from './fixtures.ts';
 
 function setUp(level = SUPPORTED_LEVEL) {
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'feature-level', level, members: [] });
-  const run = (command: Command) => {
-    const result = apply(command);
-    return result.ok ? 'OK' : result.code;
-  };
+  const run = (command: Command) => codeOf(apply(command));
   return { stateStore, volumes: stateStore.volumes, run };
 }
 

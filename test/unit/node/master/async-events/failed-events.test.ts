@@ -1,12 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { listRuns } from '../../../../../node/api/service/run-list.ts';
-import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import { failedEventCounts } from '../../../../../node/cluster/store/history/failed-events.ts';
 import { replayOf } from '../../../../../node/master/runs/event-spec.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aliasOf } from '../../../../support/builders/entities.ts';
-import { assignment, EXPIRE, spec } from '../../cluster/state/fixtures.ts';
+import { assignment, EXPIRE, restoredFrom, spec } from '../../cluster/state/fixtures.ts';
 import { MAIL, rig } from './rig.ts';
 
 const REPLAY = { type: 'replay' } as const;
@@ -63,10 +62,7 @@ test('failed events outlast their version, the archive and a snapshot, and are l
   assert.deepEqual(await listed(all, {}), ['1', '2', '3']);
   assert.deepEqual(await listed(all, { within: 'acme' }), []);
   assert.deepEqual(await listed(all, { function: { ...MAIL, tenant: 'acme' } }), []);
-  const copy = new StateStore();
-  const restoration = copy.restore();
-  for (const chunk of all.stateStore.snapshot()) restoration.take(chunk);
-  restoration.finish();
+  const copy = restoredFrom(all.stateStore.snapshot());
   assert.equal(copy.fingerprint(), all.stateStore.fingerprint());
   assert.deepEqual(copy.deliveries.all(), all.stateStore.deliveries.all());
   assert.deepEqual(

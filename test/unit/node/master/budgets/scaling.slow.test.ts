@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import { fenceOf } from '../../../../../protocols/schema/budget.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { cluster } from '../../calls/routing/fixture.ts';
-import { finish, spec } from '../../cluster/state/fixtures.ts';
+import { finish, restoredFrom, spec } from '../../cluster/state/fixtures.ts';
 import { NODE_A, NODE_B } from '../runs/scheduling-fixture.ts';
 
 const ONE_CPU = { cpus: 1, ids: [NODE_A] };
@@ -209,10 +208,7 @@ test('the master refuses stale or misdirected instance requests, and snapshots k
   );
   assert.equal(apply({ type: 'instance-put', instance, atMs: 1 }).ok, false);
   assert.equal(apply({ type: 'instance-remove', ...fence, generation: 2, atMs: 1 }).ok, false);
-  const restored = new StateStore();
-  const restoration = restored.restore();
-  for (const chunk of stateStore.snapshot()) restoration.take(chunk);
-  restoration.finish();
+  const restored = restoredFrom(stateStore.snapshot());
   assert.deepEqual(
     [restored.fingerprint(), restored.blocks.allocated.on(NODE_A).get(0)?.ways],
     [stateStore.fingerprint(), 2],

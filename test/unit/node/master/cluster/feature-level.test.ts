@@ -12,7 +12,7 @@ import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { memberOf, noticeOf, peerId } from '../../../../support/builders/entities.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
-import { stateWithTask } from '../../cluster/state/fixtures.ts';
+import { restoredFrom, stateWithTask } from '../../cluster/state/fixtures.ts';
 
 function setUp(...names: string[]) {
   const { stateStore, apply } = stateWithTask();
@@ -39,11 +39,7 @@ function setUp(...names: string[]) {
   return { stateStore, statusCache, raiser, proposed, receive, pass, raise };
 }
 
-function copy(from: StateStore, to: StateStore): void {
-  const restoration = to.restore();
-  for (const chunk of from.snapshot()) restoration.take(chunk);
-  restoration.finish();
-}
+const copy = (from: StateStore, to: StateStore) => restoredFrom(from.snapshot(), to);
 
 test('a founding node proposes its own feature level without waiting for gossip', () => {
   const { raiser, stateStore } = setUp();

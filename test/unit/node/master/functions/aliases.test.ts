@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';
-import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import { type AliasChange, AliasService } from '../../../../../node/master/functions/alias-service.ts';
 import { deleteTask } from '../../../../../node/master/functions/delete-task.ts';
 import type { Propose } from '../../../../../node/master/propose.ts';
@@ -13,7 +12,7 @@ import { aliasOf } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { aRouteSet } from '../../../../support/builders/routes.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
-import { spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
+import { restoredFrom, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 
 const LIVE = { tenant: 'default', functionName: 'f', name: 'live' };
 const codeOf = (answer: Answer<unknown>): string => (answer.ok ? 'ok' : answer.error.code);
@@ -152,10 +151,7 @@ test('aliases survive a snapshot, and keep their tenant from being deleted', asy
   create('a1', { tenant: 'acme' });
   await put({ version: 1 }, { ...LIVE, tenant: 'acme' });
   await put({ version: 1, canary: { version: 2, weight: 0.3 } });
-  const copy = new StateStore();
-  const restoration = copy.restore();
-  for (const chunk of stateStore.snapshot()) restoration.take(chunk);
-  restoration.finish();
+  const copy = restoredFrom(stateStore.snapshot());
   assert.deepEqual(
     [copy.aliases.all(), copy.fingerprint()],
     [stateStore.aliases.all(), stateStore.fingerprint()],

@@ -10,12 +10,12 @@ import type { Probe } from '../../../../../node/calls/entries/urls/probe.ts';
 import type { SecretService } from '../../../../../node/master/access/secret-service.ts';
 import type { LoadResult } from '../../../../../node/master/budgets/version-loader.ts';
 import { deleteTask } from '../../../../../node/master/functions/delete-task.ts';
-import type { Deployed } from '../../../../../node/master/functions/deploy-types.ts';
+import type { Deployed, UpdateRequest } from '../../../../../node/master/functions/deploy-types.ts';
 import { TaskService } from '../../../../../node/master/functions/task-service.ts';
 import { createFunctions } from '../../../../../node/master/projects/deploy-services.ts';
 import type { Propose } from '../../../../../node/master/propose.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
-import { configOf } from '../../../../../protocols/schema/function-config.ts';
+import { configOf, type SettingsPatch } from '../../../../../protocols/schema/function-config.ts';
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { writeFiles } from '../../../../support/builders/directories.ts';
@@ -241,3 +241,12 @@ export function setUp(t: TestContext) {
     store,
   };
 }
+
+/** A request that changes settings of the function `f`. */
+export const updateOf = (changes: SettingsPatch, more: Partial<UpdateRequest> = {}): UpdateRequest => ({
+  tenant: 'default',
+  name: 'f',
+  mayKeepSecrets: true,
+  changes,
+  ...more,
+});

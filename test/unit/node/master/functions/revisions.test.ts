@@ -1,10 +1,8 @@
 /** Which runtime revision deploys, updates, rollbacks and projects get. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import type { UpdateRequest } from '../../../../../node/master/functions/deploy-types.ts';
-import type { SettingsPatch } from '../../../../../protocols/schema/function-config.ts';
 import { allowAll } from '../projects/fixtures.ts';
-import { setUp } from './deploy-fixture.ts';
+import { setUp, updateOf } from './deploy-fixture.ts';
 import { setUpStages } from './stages-fixture.ts';
 
 /** A cluster at level 2 with the function `f`. */
@@ -13,19 +11,12 @@ async function withEarlyVersion(t: TestContext) {
   const { functions, stateStore, apply } = world;
   await world.deploy('');
   const live = () => stateStore.taskNamed('f') ?? assert.fail();
-  const requestOf = (changes: SettingsPatch, more: Partial<UpdateRequest> = {}): UpdateRequest => ({
-    tenant: 'default',
-    name: 'f',
-    mayKeepSecrets: true,
-    changes,
-    ...more,
-  });
-  const update = async (...request: Parameters<typeof requestOf>) => {
-    const answer = await functions.service.deploy(requestOf(...request));
+  const update = async (...request: Parameters<typeof updateOf>) => {
+    const answer = await functions.service.deploy(updateOf(...request));
     return answer.ok ? answer.value.task.deployment?.revision : answer.error.code;
   };
   const raise = () => apply({ type: 'feature-level', level: 5, members: [] });
-  return { ...world, live, requestOf, update, raise };
+  return { ...world, live, update, raise };
 }
 
 test('updates, deploys and rollbacks keep the revision, and a deploy names the latest', async (t) => {
@@ -84,8 +75,8 @@ test('a project keeps the revision of an existing function, unless it selects on
 });
 
 test('a version that was prepared before the level rose is not stored without a revision', async (t) => {
-  const { functions, requestOf, raise } = await withEarlyVersion(t);
-  const prepared = await functions.service.prepare(requestOf({ environment: { A: '1' } }));
+  const { functions, raise } = await withEarlyVersion(t);
+  const prepared = await functions.service.prepare(updateOf({ environment: { A: '1' } }));
   assert.ok(prepared.ok);
   raise();
   const committed = await functions.service.commit([prepared.value]);

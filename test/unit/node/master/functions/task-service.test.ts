@@ -21,31 +21,44 @@ import { stateWithTask } from '../../cluster/state/fixtures.ts';
 const NODE = peerId('node-a');
 const KEY = new Uint8Array(32);
 const SECRET = { name: 'A', value: Buffer.from('s') };
+const FIELDS = { name: null, command: null, secrets: [], entry: null, environment: [], warm: 0 };
+/** Names a blob by its content, which is one hexadecimal digit. */
+const BLOBS_BY_DIGIT = {
+  ingest: async (content: AsyncIterable<Uint8Array>) => {
+    const text = String((await Array.fromAsync(content))[0]);
+    return succeed({ sha256: text.repeat(64), size: 1 });
+  },
+};
+
+/** A service over a state with task-1. The tasks that it creates are task-2, task-3 and so on. */
+function setUp(changes: object = {}, maxUploadBytes = 10) {
+  const { stateStore, apply } = stateWithTask();
+  let ids = 1;
+  const service = new TaskService({ maxUploadBytes }, {
+    stateStore,
+    statusCache: new Map(),
+    blobStore: { ingest: async () => succeed({ sha256: '0'.repeat(64), size: 1 }) },
+    replicate: async () => succeed(undefined),
+    propose: async (command: Command) => succeed(apply(command)),
+    secretService: { seal: async () => succeed([]) },
+    clock: { nowMs: () => 1 },
+    random: { id: () => `task-${++ids}` },
+    ...changes,
+  } as unknown as ConstructorParameters<typeof TaskService>[1]);
+  return { service, stateStore, apply };
+}
 
 test('a task that cannot be pre-warmed is refused before anything is committed', async () => {
   const proposed: Command[] = [];
-  const service = new TaskService({ maxUploadBytes: 10 }, {
+  const { service } = setUp({
     stateStore: new StateStore(),
-    blobStore: { ingest: async () => succeed({ sha256: '0'.repeat(64), size: 1 }) },
-    replicate: async () => succeed(undefined),
     propose: async (command: Command) => {
       proposed.push(command);
       return succeed({ ok: true });
     },
-    secretService: { seal: async () => succeed([]) },
-    clock: { nowMs: () => 1 },
-    random: { id: () => 'task-1' },
-  } as unknown as ConstructorParameters<typeof TaskService>[1]);
+  });
   const create = async (fileName: string, changes: Partial<UploadFields>) => {
-    const fields = () => ({
-      name: null,
-      command: null,
-      secrets: [],
-      entry: null,
-      environment: [],
-      warm: 2,
-      ...changes,
-    });
+    const fields = () => ({ ...FIELDS, warm: 2, ...changes });
     const answer = await service.create({ fileName, content: Readable.from(['x']), fields });
     return answer.ok ? answer.value.warm : answer.error.message;
   };
@@ -60,24 +73,15 @@ test('a task that cannot be pre-warmed is refused before anything is committed',
 });
 
 test("a tenant's storage quota includes its sub-tenants", async () => {
-  const { stateStore, apply } = stateWithTask();
+  const blobStore = { ingest: async () => succeed({ sha256: '0'.repeat(64), size: 60 }) };
+  const { service, apply } = setUp({ blobStore }, 1000);
   const limits = { ...NO_LIMITS, storedBytes: 100 };
   for (const [name, own] of [
     ['a', limits],
     ['a.b', NO_LIMITS],
   ] as const)
     apply({ type: 'tenant-put', tenant: { name, weight: 1, limits: own, createdAtMs: 1 } });
-  let made = 0;
-  const service = new TaskService({ maxUploadBytes: 1000 }, {
-    stateStore,
-    blobStore: { ingest: async () => succeed({ sha256: '0'.repeat(64), size: 60 }) },
-    replicate: async () => succeed(undefined),
-    propose: async (command: Command) => succeed(apply(command)),
-    secretService: { seal: async () => succeed([]) },
-    clock: { nowMs: () => 1 },
-    random: { id: () => `made-${++made}` },
-  } as unknown as ConstructorParameters<typeof TaskService>[1]);
-  const fields = () => ({ name: null, command: null, secrets: [], entry: null, environment: [], warm: 0 });
+  const fields = () => FIELDS;
   const create = async (tenant: string) => {
     const answer = await service.create({ fileName: 'a.sh', tenant, content: Readable.from(['x']), fields });
     return answer.ok ? answer.value.tenant : answer.error.message;
@@ -89,36 +93,16 @@ test("a tenant's storage quota includes its sub-tenants", async () => {
 });
 
 test('an identical upload returns the same task, and a new version of the same program keeps its profiles', async () => {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'cluster-key-put', id: keyIdOf(KEY), removals: 0 });
-  let ids = 1;
-  const service = new TaskService({ maxUploadBytes: 10 }, {
-    stateStore,
-    blobStore: {
-      ingest: async (content: AsyncIterable<Uint8Array>) => {
-        const text = String((await Array.fromAsync(content))[0]);
-        return succeed({ sha256: text.repeat(64), size: 1 });
-      },
-    },
-    replicate: async () => succeed(undefined),
-    propose: async (command: Command) => succeed(apply(command)),
+  const { service, stateStore, apply } = setUp({
+    blobStore: BLOBS_BY_DIGIT,
     secretService: {
       seal: async (owner: Owner, secrets: readonly Secret[]) =>
         succeed(secrets.map((secret) => seal(KEY, owner, secret))),
     },
-    clock: { nowMs: () => 1 },
-    random: { id: () => `task-${++ids}` },
-  } as unknown as ConstructorParameters<typeof TaskService>[1]);
+  });
+  apply({ type: 'cluster-key-put', id: keyIdOf(KEY), removals: 0 });
   const upload = async (text: string, changes: Partial<UploadFields> = {}, fileName = 'sort.py') => {
-    const fields = () => ({
-      name: null,
-      command: null,
-      secrets: [],
-      entry: null,
-      environment: [],
-      warm: 0,
-      ...changes,
-    });
+    const fields = () => ({ ...FIELDS, ...changes });
     const answer = await service.create({ fileName, content: Readable.from([Buffer.from(text)]), fields });
     return answer.ok ? answer.value.id : answer.error.code;
   };
@@ -145,17 +129,13 @@ test('the entry file of an archive selects the command, and an invalid entry is 
   const folder = directoryWith(t);
   const path = join(folder, 'archive');
   await writeFile(path, storedZip({ 'a/main.py': 'x', 'a/run': '#!/usr/bin/env ruby -w\n' }));
-  const service = new TaskService({ maxUploadBytes: 10 }, {
+  const { service } = setUp({
     stateStore: new StateStore(),
     blobStore: { ingest: async () => succeed({ sha256: '0'.repeat(64), size: 1 }), path: () => path },
-    replicate: async () => succeed(undefined),
     propose: async () => succeed({ ok: true }),
-    secretService: { seal: async () => succeed([]) },
-    clock: { nowMs: () => 1 },
-    random: { id: () => 'task-1' },
-  } as unknown as ConstructorParameters<typeof TaskService>[1]);
+  });
   const create = async (fileName: string, entry: string | null) => {
-    const fields = () => ({ name: null, command: null, secrets: [], entry, environment: [], warm: 0 });
+    const fields = () => ({ ...FIELDS, entry });
     const answer = await service.create({ fileName, content: Readable.from(['x']), fields });
     return answer.ok ? [answer.value.name, answer.value.command, answer.value.entry] : answer.error.message;
   };
@@ -167,28 +147,11 @@ test('the entry file of an archive selects the command, and an invalid entry is 
 });
 
 test("a function's concurrency limit is set with one version and inherited by later ones", async () => {
-  const { stateStore, apply } = stateWithTask();
+  const { service, stateStore, apply } = setUp({ blobStore: BLOBS_BY_DIGIT });
   apply({ type: 'member-put', member: memberOf(NODE) });
-  let ids = 1;
-  const service = new TaskService({ maxUploadBytes: 10 }, {
-    stateStore,
-    statusCache: new Map(),
-    blobStore: {
-      ingest: async (content: AsyncIterable<Uint8Array>) => {
-        const text = String((await Array.fromAsync(content))[0]);
-        return succeed({ sha256: text.repeat(64), size: 1 });
-      },
-    },
-    replicate: async () => succeed(undefined),
-    propose: async (command: Command) => succeed(apply(command)),
-    secretService: { seal: async () => succeed([]) },
-    clock: { nowMs: () => 1 },
-    random: { id: () => `task-${++ids}` },
-  } as unknown as ConstructorParameters<typeof TaskService>[1]);
   const upload = async (text: string, maxRunning?: number, needs?: Needs) => {
-    const others = { name: null, command: null, secrets: [], entry: null, environment: [], warm: 0 };
     const fields = () => ({
-      ...others,
+      ...FIELDS,
       ...(maxRunning !== undefined && { maxRunning }),
       ...(needs && { needs }),
     });

@@ -3,31 +3,23 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { type AliasChange, AliasService } from '../../../../../node/master/functions/alias-service.ts';
-import type { UpdateRequest } from '../../../../../node/master/functions/deploy-types.ts';
 import { configOf, type SettingsPatch } from '../../../../../protocols/schema/function-config.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { secretVariable } from '../../../../../protocols/schema/secret.ts';
 import { aliasOf, profileOf } from '../../../../support/builders/entities.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
-import { setUp } from './deploy-fixture.ts';
+import { setUp, updateOf } from './deploy-fixture.ts';
 
 function atLevel4(t: TestContext) {
   const world = setUp(t);
   const { functions, stateStore } = world;
   world.apply({ type: 'feature-level', level: 4, members: [] });
-  const requestOf = (changes: SettingsPatch, more: Partial<UpdateRequest> = {}): UpdateRequest => ({
-    tenant: 'default',
-    name: 'f',
-    mayKeepSecrets: true,
-    changes,
-    ...more,
-  });
-  const update = async (...request: Parameters<typeof requestOf>) => {
-    const answer = await functions.service.deploy(requestOf(...request));
+  const update = async (...request: Parameters<typeof updateOf>) => {
+    const answer = await functions.service.deploy(updateOf(...request));
     return answer.ok ? answer.value.task.version : answer.error.code;
   };
   const live = () => stateStore.taskNamed('f') ?? assert.fail();
-  return { ...world, requestOf, update, live };
+  return { ...world, update, live };
 }
 
 test('a version that fails to load goes live only if it replaces no working version', async (t) => {
@@ -108,13 +100,13 @@ test('an update can change a handler into a plain program and back', async (t) =
 });
 
 test('concurrent updates all apply, and an update that a deployment overtakes fails as a conflict', async (t) => {
-  const { deploy, update, live, functions, requestOf } = atLevel4(t);
+  const { deploy, update, live, functions } = atLevel4(t);
   await deploy('');
   const names = [...'ABCDEFGH'];
   await Promise.all(names.map((name) => update({ environment: { [name]: '1' } })));
   assert.deepEqual(Object.keys(configOf(live()).environment ?? {}), names);
 
-  const prepared = await functions.service.prepare(requestOf({ cpus: 2 }));
+  const prepared = await functions.service.prepare(updateOf({ cpus: 2 }));
   await using outdated = prepared.ok ? prepared.value : assert.fail();
   await deploy('');
   const committed = await functions.service.commit([outdated]);
@@ -142,11 +134,11 @@ test('an update keeps, replaces or removes each secret, and keeping a secret nee
 });
 
 test('prepared versions are invisible until one write commits them all', async (t) => {
-  const { deploy, functions, requestOf, stateStore, apply } = atLevel4(t);
+  const { deploy, functions, stateStore, apply } = atLevel4(t);
   const names = ['f', 'g'];
   for (const name of names) await deploy('', { config: { name } });
   const answers = await Promise.all(
-    names.map((name) => functions.service.prepare(requestOf({ cpus: 2 }, { name }))),
+    names.map((name) => functions.service.prepare(updateOf({ cpus: 2 }, { name }))),
   );
   const prepared = answers.map((each) => (each.ok ? each.value : assert.fail()));
   const versions = () => names.map((name) => stateStore.versionsOf(name, 'default').length);
@@ -161,11 +153,11 @@ test('prepared versions are invisible until one write commits them all', async (
 });
 
 test('a deployment warns while its URL calls an alias that does not exist', async (t) => {
-  const { deploy, answers, apply, functions, requestOf } = atLevel4(t);
+  const { deploy, answers, apply, functions } = atLevel4(t);
   apply({ type: 'feature-level', level: 5, members: [] });
   const commandsIn = (warnings: readonly string[] = []) => warnings.join().match(/alias set \S+ \d+/g);
   const updated = async (changes: SettingsPatch) => {
-    const answer = await functions.service.deploy(requestOf(changes));
+    const answer = await functions.service.deploy(updateOf(changes));
     return answer.ok ? commandsIn(answer.value.warnings) : answer.error.message;
   };
   await deploy('', { config: { url: 'public', url_alias: 'live' } });
@@ -213,21 +205,21 @@ test('an alias of an earlier version with a volume is named by each deploy, and 
 });
 
 test('an update does not advise a version number for an alias that a volume shuts out', async (t) => {
-  const { deploy, apply, functions, requestOf, live } = atLevel4(t);
+  const { deploy, apply, functions, live } = atLevel4(t);
   apply({ type: 'feature-level', level: 7, members: [] });
   await deploy('', { config: { volumes: ['data:/data'] } });
   apply({ type: 'alias-put', alias: aliasOf('f', live().id), replaces: null });
-  const answer = await functions.service.deploy(requestOf({ time_limit_seconds: 2 }));
+  const answer = await functions.service.deploy(updateOf({ time_limit_seconds: 2 }));
   assert.deepEqual(answer.ok && answer.value.warnings.join().match(/alias set \S+ \w+/g), [
     'alias set f@live latest',
   ]);
 });
 
 test('a plan names a volume that would leave its path, and a client without warnings is refused', async (t) => {
-  const { deploy, apply, functions, requestOf, update } = atLevel4(t);
+  const { deploy, apply, functions, update } = atLevel4(t);
   apply({ type: 'feature-level', level: 7, members: [] });
   await deploy('', { config: { volumes: ['data:/data'] } });
-  const plan = await functions.service.plan(requestOf({ volumes: ['other:/other'] }));
+  const plan = await functions.service.plan(updateOf({ volumes: ['other:/other'] }));
   assert.match(plan.ok ? String(plan.value.lostVolumes) : '', /volume data is detached/);
   assert.equal(await update({ volumes: ['data:/moved'] }, { keepsMounts: true }), 'BAD_REQUEST');
   assert.equal(await update({ time_limit_seconds: 2 }, { keepsMounts: true }), 2);

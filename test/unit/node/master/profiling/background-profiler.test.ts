@@ -8,7 +8,7 @@ import { offersOf } from '../../../../../node/master/scheduler/capacity/offers.t
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Run, RunResult, RunSpec } from '../../../../../protocols/schema/run.ts';
 import type { Profile } from '../../../../../protocols/schema/task.ts';
-import { memberOf, noticeOf, peerId, resultOf } from '../../../../support/builders/entities.ts';
+import { memberOf, noticeOf, peerId, profileOf, resultOf } from '../../../../support/builders/entities.ts';
 import { putTenant } from '../../../../support/builders/tenants.ts';
 import { CurveFitHost } from '../../../../support/curve-fit-host.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
@@ -17,19 +17,14 @@ import { assignment, finish, spec, stateWithTask, TASK } from '../../cluster/sta
 
 const A = peerId('a');
 const B = peerId('b');
-const PROFILE: Profile = {
+const PROFILE = profileOf({
   taskId: TASK.id,
   inputSize: 100,
-  command: 'python3',
   profiler: 'cachegrind',
-  note: null,
-  ways: 16,
   wayBytes: 1 << 20,
   cpuModel: 'test',
   node: A,
-  measuredAtMs: 1,
-  points: [{ ways: 16, seconds: [1] }],
-};
+});
 
 /** A background profiler over a real state store. A benchmark run stays unfinished until `work` finishes it. */
 function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {

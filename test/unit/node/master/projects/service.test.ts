@@ -169,16 +169,21 @@ test('stage variables need feature level 5', async () => {
   assert.deepEqual(stateStore.routeSets.named(OWNER)?.stageVariables, { a: 'b' });
 });
 
+function withRoutes(level: number) {
+  const { service, stateStore, apply } = setUp(level);
+  const routes = new RouteService({
+    stateStore,
+    clock: new FakeClock(),
+    statusCache: { get: () => undefined },
+    propose: async (command) => succeed(apply(command)),
+  });
+  return { service, stateStore, routes };
+}
+
 test('a route set of its own also needs feature level 5 for stage variables', async () => {
   const putAt = async (level: number) => {
-    const { service, stateStore, apply } = setUp(level);
+    const { service, routes } = withRoutes(level);
     await service.deploy(requestOf('1'));
-    const routes = new RouteService({
-      stateStore,
-      clock: new FakeClock(),
-      statusCache: { get: () => undefined },
-      propose: async (command) => succeed(apply(command)),
-    });
     return (await routes.put({ ...OWNER, routes: [ROUTE], stageVariables: { a: 'b' } })).ok;
   };
   assert.deepEqual([await putAt(4), await putAt(5)], [false, true]);
@@ -220,14 +225,8 @@ test('authorizers need feature level 5, and a function that exists', async () =>
     authorizers: [{ name: 'own', type: 'token', functionName } as const],
   });
   const results = async (level: number, functionName: string) => {
-    const { service, stateStore, apply } = setUp(level);
+    const { service, stateStore, routes } = withRoutes(level);
     await service.deploy(requestOf('1'));
-    const routes = new RouteService({
-      stateStore,
-      clock: new FakeClock(),
-      statusCache: { get: () => undefined },
-      propose: async (command) => succeed(apply(command)),
-    });
     const http = httpOf(functionName);
     const answers = [await service.deploy(requestOf('2', { http })), await routes.put({ ...OWNER, ...http })];
     return [...answers.map(({ ok }) => ok), stateStore.routeSets.named(OWNER)?.authorizers?.length];

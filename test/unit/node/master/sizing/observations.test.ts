@@ -14,7 +14,7 @@ import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { footprintOf, MIB, observationOf, sampleOf } from '../../../../support/builders/observation.ts';
 import { CurveFitHost } from '../../../../support/curve-fit-host.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
-import { TASK as PLAIN } from '../../cluster/state/fixtures.ts';
+import { TASK as PLAIN, restoredFrom } from '../../cluster/state/fixtures.ts';
 import { NODE_A, setUp } from '../runs/scheduling-fixture.ts';
 
 const CACHE = { ways: 16, wayBytes: 2 * MIB };
@@ -266,9 +266,7 @@ test('observations are part of the fingerprint, and a snapshot replaces them in 
     copy.observe(2, { inputSize: 1000 });
   }
   assert.notEqual(copy.stateStore.fingerprint(), source.stateStore.fingerprint());
-  const restoration = copy.stateStore.restore();
-  for (const chunk of source.stateStore.snapshot()) restoration.take(chunk);
-  restoration.finish();
+  restoredFrom(source.stateStore.snapshot(), copy.stateStore);
   assert.deepEqual(copy.stateStore.observations.of('f'), source.stateStore.observations.of('f'));
   assert.equal(copy.stateStore.fingerprint(), source.stateStore.fingerprint());
 });

@@ -15,6 +15,7 @@ import type {
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../../../protocols/schema/run.ts';
 import type { Profile } from '../../../../../protocols/schema/task.ts';
+import { profileOf } from '../../../../support/builders/entities.ts';
 import { CurveFitHost } from '../../../../support/curve-fit-host.ts';
 import { emptySecretService } from '../../../../support/empty-secret-service.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
@@ -32,22 +33,17 @@ const DOMAIN: DomainOffer = {
   freeCpus: 4,
 };
 
-const PROFILE: Profile = {
+const PROFILE = profileOf({
   taskId: TASK.id,
   inputSize: 100,
-  command: 'python3',
   profiler: 'cachegrind',
-  note: null,
-  ways: 16,
-  wayBytes: 1024,
-  cpuModel: 'test',
+  ...LLC,
   node: 'node-a',
   points: [
     { ways: 1, seconds: [3] },
     { ways: 16, seconds: [1] },
   ],
-  measuredAtMs: 1,
-};
+});
 
 class FakePredictor extends CurveFitHost {
   readonly asked: { readonly known: readonly MeasuredCurve[]; readonly geometry: CacheGeometry }[] = [];

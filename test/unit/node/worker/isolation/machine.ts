@@ -4,6 +4,7 @@ import { randomInt } from 'node:crypto';
 import { userInfo } from 'node:os';
 import { orNull } from '../../../../../node/base/lib/or-null.ts';
 import type { UidRange } from '../../../../../node/base/os/uid-range.ts';
+import type { IsolationOptions } from '../../../../../node/worker/isolation/types.ts';
 import { LAUNCHER_PATH } from '../../../../support/launcher.ts';
 
 const isRoot = process.geteuid?.() === 0;
@@ -34,3 +35,18 @@ export function rangeOf(count: number): UidRange {
   const first = 1_900_000_000 + randomInt(50_000_000);
   return { first, last: first + count - 1 };
 }
+
+/** A run without isolation and one with all of it, each with the reason to skip it. */
+export const ISOLATION_MODES: readonly [string, () => Partial<IsolationOptions>, string | false][] = [
+  ['without a sandbox', () => ({}), false],
+  ['in a sandbox, with users of their own', () => ({ sandbox: 'on', runAs: rangeOf(8) }), NEEDS_ROOT],
+];
+
+/** The users as whom this machine can run a sandbox. */
+export const sandboxUsers = (): [string, IsolationOptions['runAs']][] =>
+  isRoot
+    ? [
+        ['a user of its own', rangeOf(4)],
+        ['root', 'root'],
+      ]
+    : [["the node's user", null]];

@@ -9,6 +9,7 @@ import { PerRunUsers } from '../../../../../node/worker/isolation/run-users.ts';
 import type { UserSweep } from '../../../../../node/worker/isolation/user-sweep.ts';
 import { scratch } from '../../../../support/builders/directories.ts';
 import { eventually } from '../../../../support/eventually.ts';
+import { settled } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 
 /** Fake sweeps. The test decides when each one finishes and whether it succeeds. */
@@ -66,8 +67,6 @@ async function withUsers(
     await rm(claimsDirectory, { recursive: true });
   }
 }
-
-const settled = () => new Promise((resolve) => setImmediate(resolve));
 
 describe('per-run user allocation', () => {
   test("during the cleanup after a crash, a run gets a clean uid at once, and a crashed run's uid only after it", () =>

@@ -4,10 +4,10 @@ import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { describe, test } from 'node:test';
 import { REFUSED_CALLS } from '../../../../../node/worker/isolation/seccomp/calls.ts';
-import { type IsolationOptions, UNLIMITED } from '../../../../../node/worker/isolation/types.ts';
+import { UNLIMITED } from '../../../../../node/worker/isolation/types.ts';
 import { CachegrindProfiler } from '../../../../../node/worker/profilers/cachegrind.ts';
 import { LaunchBench, type LaunchBenchOptions } from '../launch-bench.ts';
-import { NEEDS_ROOT, NO_SANDBOX, rangeOf } from './machine.ts';
+import { NO_SANDBOX, sandboxUsers } from './machine.ts';
 
 const python = { command: '/usr/bin/python3' };
 /** These paths keep everything that the sandbox exposes out of /tmp, where programs usually write. */
@@ -24,15 +24,7 @@ def call(number, *args):
     return 0 if result >= 0 else ctypes.get_errno()
 `;
 
-const users: [string, IsolationOptions['runAs']][] =
-  NEEDS_ROOT === false
-    ? [
-        ['a user of its own', rangeOf(4)],
-        ['root', 'root'],
-      ]
-    : [["the node's user", null]];
-
-for (const [name, runAs] of users) {
+for (const [name, runAs] of sandboxUsers()) {
   const bench = (options: LaunchBenchOptions = {}) => {
     const isolation = { runAs, sandbox: 'on', ...options.isolation } as const;
     return LaunchBench.create({ ...options, isolation });

@@ -1,9 +1,8 @@
 /** Tests what programs see in a sandbox built by the launcher or by bubblewrap, and how the builder is reported. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import type { IsolationOptions } from '../../../../../node/worker/isolation/types.ts';
 import { HAS_LAUNCHER, LaunchBench, type LaunchBenchOptions } from '../launch-bench.ts';
-import { NEEDS_ROOT, NO_SANDBOX, rangeOf } from './machine.ts';
+import { NO_SANDBOX, sandboxUsers } from './machine.ts';
 
 const python = { command: '/usr/bin/python3' };
 /** These paths keep everything that the sandbox exposes out of /tmp, where programs usually write. */
@@ -11,15 +10,7 @@ const system = { searchPath: '/usr/bin:/bin', base: '/var/tmp' };
 /** `without-mount-template.slow.test.ts` repeats these tests with a launcher that cannot enter its mount template. */
 const HAS_MOUNT_TEMPLATE = process.env.TEST_LAUNCHER === undefined;
 
-const users: [string, IsolationOptions['runAs']][] =
-  NEEDS_ROOT === false
-    ? [
-        ['a user of its own', rangeOf(4)],
-        ['root', 'root'],
-      ]
-    : [["the node's user", null]];
-
-for (const [name, runAs] of users) {
+for (const [name, runAs] of sandboxUsers()) {
   const bench = (options: LaunchBenchOptions = {}) =>
     LaunchBench.create({ ...options, isolation: { runAs, sandbox: 'on' } });
 

@@ -1,12 +1,12 @@
 /** A state store at feature level 2, with an archiver that tests drive by hand. */
 import assert from 'node:assert/strict';
-import { StateStore } from '../../../../../../node/cluster/state/state-store.ts';
+import type { StateStore } from '../../../../../../node/cluster/state/state-store.ts';
 import { Archiver, type ArchiverOptions } from '../../../../../../node/master/archive/archiver.ts';
 import type { RunResult, RunSpec } from '../../../../../../protocols/schema/run.ts';
 import { FakeClock } from '../../../../../support/fake-clock.ts';
 import { memoryArchive } from '../../../../../support/memory-archive.ts';
 import { silentLogger } from '../../../../../support/silent-logger.ts';
-import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, restoredFrom, spec, stateWithTask } from '../../state/fixtures.ts';
 
 export function setUp(changes: Partial<ArchiverOptions> = {}) {
   const { stateStore, apply } = stateWithTask({ keptFinishedRuns: 2 });
@@ -36,10 +36,7 @@ export function setUp(changes: Partial<ArchiverOptions> = {}) {
 }
 
 export function throughSnapshot(stateStore: StateStore): StateStore {
-  const copy = new StateStore();
-  const restoration = copy.restore();
-  for (const chunk of stateStore.snapshot()) restoration.take(chunk);
-  restoration.finish();
+  const copy = restoredFrom(stateStore.snapshot());
   assert.equal(copy.fingerprint(), stateStore.fingerprint());
   return copy;
 }
