@@ -20,7 +20,7 @@ import { putTenant } from '../../../support/builders/tenants.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { memoryArchive } from '../../../support/memory-archive.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { assignment, finish, spec, stateWithTask, TASK } from '../cluster/state/fixtures.ts';
+import { assignment, finish, spec, stateAtLevel, TASK } from '../cluster/state/fixtures.ts';
 
 const hashOf = (id: number): string => String(id).padStart(64, '0');
 const fileOf = (tenant: string, id: number, size = 1) => ({
@@ -31,8 +31,7 @@ const fileOf = (tenant: string, id: number, size = 1) => ({
 });
 
 function aCluster(tenants: readonly string[]) {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level: 7, members: [] });
+  const { stateStore, apply } = stateAtLevel(7);
   for (const name of tenants) apply(putTenant(name));
   return { stateStore, apply, clock: new FakeClock() };
 }

@@ -12,13 +12,12 @@ import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { memoryArchive } from '../../../support/memory-archive.ts';
-import { assignment, finish, spec, stateWithTask } from '../cluster/state/fixtures.ts';
+import { assignment, finish, spec, stateAtLevel } from '../cluster/state/fixtures.ts';
 
 const blob = (digit: number) => ({ sha256: String(digit).repeat(64), size: 60 });
 
 function setUp(level = 2) {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level, members: [] });
+  const { stateStore, apply } = stateAtLevel(level);
   apply({
     type: 'tenant-put',
     tenant: { name: 'small', weight: 1, createdAtMs: 0, limits: { ...NO_LIMITS, storedBytes: 100 } },

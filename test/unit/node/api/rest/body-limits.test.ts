@@ -6,7 +6,7 @@ import { MAX_RUN_EVENT_BYTES } from '../../../../../protocols/schema/async-event
 import { MAX_EVENT_BYTES } from '../../../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aPrincipal } from '../../../../support/builders/calls.ts';
-import { other, type Rest, sendRaw, startRest } from './harness.ts';
+import { type Rest, sendRaw, startFollower, startRest } from './harness.ts';
 import { startLambda } from './lambda-client.ts';
 
 const OPTIONS = { maxBodyBytes: 300_000, maxUploadBytes: 10_000_000, maxFileBytes: 20_000_000 };
@@ -50,8 +50,7 @@ test("a body just above its route's limit, or above every limit, is refused with
 
 test('a node that forwards requests names the same limits', async () => {
   await using master = await startRest(OPTIONS);
-  await using follower = await startRest(OPTIONS);
-  follower.backend.authorityNow = other(master);
+  await using follower = await startFollower(master, OPTIONS);
   for (const [method, path, limit, remedy] of [
     ['POST', '/submit', 300_000, 'POST /files'],
     ['PUT', '/projects/p', 300_000, 'split the project'],

@@ -4,21 +4,27 @@ import { duplexPair, PassThrough } from 'node:stream';
 import { test } from 'node:test';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
-import { noMasterAuthority, other, startRest, until } from './harness.ts';
+import { noMasterAuthority, other, type Rest, startFollower, startRest, until } from './harness.ts';
 
 const RUN = '/controller/task/run';
 const body = { command: 'python3', task_id: 't1', input_size: 1 };
 const MiB = 1024 * 1024;
 
+/** Sends a run through the follower, and waits until it has reached the master, which never responds. */
+async function runStalledAt(master: Rest, follower: Rest) {
+  const old = other(master, 'old');
+  follower.backend.authorityNow = old;
+  master.backend.onRun = () => new Promise(() => {});
+  const pending = follower.call('POST', RUN, body);
+  await until(() => master.backend.runRequests.length === 1);
+  return { old, pending };
+}
+
 test('if the master is lost before responding, the next master gets the request with the same idempotency key', async () => {
   await using first = await startRest();
   await using second = await startRest();
   await using follower = await startRest();
-  const old = other(first, 'old');
-  follower.backend.authorityNow = old;
-  first.backend.onRun = () => new Promise(() => {});
-  const pending = follower.call('POST', RUN, body);
-  await until(() => first.backend.runRequests.length === 1);
+  const { old, pending } = await runStalledAt(first, follower);
   follower.backend.authorityNow = noMasterAuthority;
   old.streams[0]?.destroy();
   const asked = follower.backend.authorityAsked;
@@ -35,8 +41,7 @@ test('if the master is lost before responding, the next master gets the request 
 
 test('forwarding preserves the idempotency key of the client', async () => {
   await using master = await startRest();
-  await using follower = await startRest();
-  follower.backend.authorityNow = other(master);
+  await using follower = await startFollower(master);
   await follower.call('POST', RUN, body, { 'idempotency-key': 'mine' });
   assert.equal(master.backend.runRequests[0]?.idempotencyKey, 'mine');
 });
@@ -45,10 +50,7 @@ test('a request to an unresponsive master is resent when another master is elect
   await using silent = await startRest();
   await using next = await startRest();
   await using follower = await startRest();
-  follower.backend.authorityNow = other(silent, 'silent');
-  silent.backend.onRun = () => new Promise(() => {});
-  const pending = follower.call('POST', RUN, body);
-  await until(() => silent.backend.runRequests.length === 1);
+  const { pending } = await runStalledAt(silent, follower);
   follower.backend.authorityNow = other(next, 'next');
   assert.equal((await pending).headers['fsched-served-by'], 'next');
 });
@@ -98,11 +100,7 @@ test('a request is resent to the next master if its stream breaks before anythin
 test('a node that becomes master while forwarding a request serves the request itself, with the same idempotency key', async () => {
   await using first = await startRest();
   await using follower = await startRest();
-  const old = other(first);
-  follower.backend.authorityNow = old;
-  first.backend.onRun = () => new Promise(() => {});
-  const pending = follower.call('POST', RUN, body);
-  await until(() => first.backend.runRequests.length === 1);
+  const { old, pending } = await runStalledAt(first, follower);
   follower.backend.authorityNow = { kind: 'self' };
   old.streams[0]?.destroy();
   const reply = await pending;
@@ -181,11 +179,7 @@ test('a master that discovers it was deposed does not serve reads from its state
 test('a request gets 503 with Retry-After if no master is elected in time', async () => {
   await using first = await startRest();
   await using follower = await startRest({ masterWaitMs: 40 });
-  const old = other(first);
-  follower.backend.authorityNow = old;
-  first.backend.onRun = () => new Promise(() => {});
-  const pending = follower.call('POST', RUN, body);
-  await until(() => first.backend.runRequests.length === 1);
+  const { old, pending } = await runStalledAt(first, follower);
   follower.backend.authorityNow = noMasterAuthority;
   old.streams[0]?.destroy();
   const reply = await pending;
@@ -244,11 +238,7 @@ test('the wait for the next master is timed from the loss of the old master, not
   let skippedMs = 0;
   const clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs };
   await using follower = await startRest({ masterWaitMs }, undefined, { clock });
-  const old = other(first, 'old');
-  follower.backend.authorityNow = old;
-  first.backend.onRun = () => new Promise(() => {});
-  const pending = follower.call('POST', RUN, body);
-  await until(() => first.backend.runRequests.length === 1);
+  const { old, pending } = await runStalledAt(first, follower);
   skippedMs += 2 * masterWaitMs;
   follower.backend.authorityNow = noMasterAuthority;
   old.streams[0]?.destroy();

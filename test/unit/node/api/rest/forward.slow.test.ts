@@ -6,7 +6,7 @@ import { type Duplex, PassThrough, Readable } from 'node:stream';
 import { test } from 'node:test';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aTask } from './fixtures.ts';
-import { other, sendRaw, startRest, until } from './harness.ts';
+import { other, sendRaw, startFollower, startRest, until } from './harness.ts';
 
 const RUN = '/controller/task/run';
 const NEW = '/controller/task/new';
@@ -15,8 +15,7 @@ const MiB = 1024 * 1024;
 
 test("a follower relays the master's response and names the master in a header", async () => {
   await using master = await startRest();
-  await using follower = await startRest();
-  follower.backend.authorityNow = other(master);
+  await using follower = await startFollower(master);
   for (const [method, path, input] of [
     ['GET', '/tasks', undefined],
     ['GET', '/tasks/nope', undefined],
@@ -102,8 +101,7 @@ async function settles(count: () => number): Promise<number> {
 
 test('a 50 MiB upload through a follower is streamed with back-pressure', async () => {
   await using master = await startRest();
-  await using follower = await startRest();
-  follower.backend.authorityNow = other(master);
+  await using follower = await startFollower(master);
   const total = 50 * MiB;
   let open = () => {};
   const opened = new Promise<void>((resolve) => {
@@ -139,8 +137,7 @@ test('a 50 MiB upload through a follower is streamed with back-pressure', async 
 
 test('a 50 MiB download through a follower is streamed with back-pressure', async () => {
   await using master = await startRest();
-  await using follower = await startRest();
-  follower.backend.authorityNow = other(master);
+  await using follower = await startFollower(master);
   const total = 50 * MiB;
   const chunk = Buffer.alloc(64 * 1024, 'output ');
   let produced = 0;
@@ -168,8 +165,7 @@ test('a 50 MiB download through a follower is streamed with back-pressure', asyn
 
 test('a member relays the live output of a run from the master without buffering', async () => {
   await using master = await startRest();
-  await using follower = await startRest();
-  follower.backend.authorityNow = other(master);
+  await using follower = await startFollower(master);
   const program = new PassThrough();
   master.backend.onOutput = async () => succeed(program);
   const response = await fetch(`${follower.url}/runs/r1/output?follow=true`);
@@ -182,8 +178,7 @@ test('a member relays the live output of a run from the master without buffering
 
 test('the master notices when the client of a forwarded request disconnects', async () => {
   await using master = await startRest();
-  await using follower = await startRest();
-  follower.backend.authorityNow = other(master);
+  await using follower = await startFollower(master);
   master.backend.onRun = () => new Promise(() => {});
   const controller = new AbortController();
   const pending = fetch(`${follower.url}${RUN}`, {
@@ -200,8 +195,7 @@ test('the master notices when the client of a forwarded request disconnects', as
 
 test('an upload that the client aborts leaves nothing on the master', async () => {
   await using master = await startRest();
-  await using follower = await startRest();
-  follower.backend.authorityNow = other(master);
+  await using follower = await startFollower(master);
   const socket = connect(follower.port, '127.0.0.1');
   socket.on('error', () => {});
   socket.write(
@@ -214,8 +208,7 @@ test('an upload that the client aborts leaves nothing on the master', async () =
 
 test("the master's early refusal of a large upload reaches the client", async () => {
   await using master = await startRest({ maxUploadBytes: MiB });
-  await using follower = await startRest();
-  follower.backend.authorityNow = other(master);
+  await using follower = await startFollower(master);
   const { answer } = sendLargeForm(follower.port, 50 * MiB);
   assert.match(await answer, /TOO_LARGE/);
   assert.equal((await follower.call('GET', '/tasks')).status, 200);
@@ -223,8 +216,7 @@ test("the master's early refusal of a large upload reaches the client", async ()
 
 test('an early response is relayed without waiting for the request body', async () => {
   await using master = await startRest();
-  await using follower = await startRest();
-  follower.backend.authorityNow = other(master);
+  await using follower = await startFollower(master);
   const head = `POST ${NEW} HTTP/1.1\r\nHost: localhost\r\nContent-Type: text/plain\r\nContent-Length: 100\r\n\r\n`;
   assert.match(await sendRaw(follower.port, head, /no file specified/), /^HTTP\/1\.1 400 /);
 });

@@ -168,6 +168,13 @@ export function other(
   };
 }
 
+/** Starts a node that forwards its requests to `master`. */
+export async function startFollower(master: Rest, options: Partial<RestOptions> = {}): Promise<Rest> {
+  const follower = await startRest(options);
+  follower.backend.authorityNow = other(master);
+  return follower;
+}
+
 export const noMasterAuthority: Authority = {
   kind: 'none',
   reason: 'An election is going on.',

@@ -14,7 +14,7 @@ import type { Secret } from '../../../../../protocols/schema/secret.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
-import { stateWithTask } from '../../cluster/state/fixtures.ts';
+import { stateAtLevel } from '../../cluster/state/fixtures.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { outcomeOf, startLambda } from './lambda-client.ts';
 
@@ -27,8 +27,7 @@ export const DIGEST = 'd'.repeat(64);
 type Deploy = LambdaServiceDependencies['deploys']['deploy'];
 
 export async function startManaged(servesUrls = false, level = SUPPORTED_LEVEL) {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level, members: [] });
+  const { stateStore, apply } = stateAtLevel(level);
   let ids = 0;
   /** Commands of fsched's own API. One is committed just ahead of each proposal. */
   const rivals: (() => Command)[] = [];

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { duplexPair } from 'node:stream';
 import { mock, test } from 'node:test';
-import { other, startRest } from './harness.ts';
+import { startFollower, startRest } from './harness.ts';
 
 const RELEASED_CLI = { accept: 'application/json, */*;q=0.5' };
 
@@ -61,8 +61,7 @@ test('a request key that only an older master rejects gives 409, but a misspelt 
 
 test("a follower relays the master's 404 for a missing object, and for routes that the CLI uses to detect old masters", async () => {
   await using master = await startRest();
-  await using follower = await startRest();
-  follower.backend.authorityNow = other(master);
+  await using follower = await startFollower(master);
   for (const path of ['/triggers/missing', '/from-the-future'])
     assert.equal((await follower.call('GET', path)).status, 404);
   await using ofOlder = await followerOf(404, 'there is nothing at GET /functions/f');

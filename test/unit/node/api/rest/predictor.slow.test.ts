@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fail } from '../../../../../protocols/schema/outcome.ts';
 import { NOW } from './fixtures.ts';
-import { other, startRest } from './harness.ts';
+import { startFollower, startRest } from './harness.ts';
 
 test("the model endpoint lists the current and all other model versions, each node's version, and discarded models", async () => {
   await using rest = await startRest();
@@ -154,8 +154,7 @@ test("a prediction's explanation has the measured points, the curve, the uncerta
 
 test("a prediction's explanation is available as SVG, also through a follower", async () => {
   await using rest = await startRest();
-  await using follower = await startRest();
-  follower.backend.authorityNow = other(rest);
+  await using follower = await startFollower(rest);
   for (const node of [rest, follower]) {
     const reply = await node.call('GET', '/predictor/explain?task_id=t1&input_size=1024&format=svg');
     assert.equal(reply.status, 200);

@@ -1,7 +1,15 @@
 /** The health probes of load balancers and process supervisors, which have no token. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { nobodyTrusted, noMasterAuthority, other, sendRaw, startRest, until } from './harness.ts';
+import {
+  nobodyTrusted,
+  noMasterAuthority,
+  other,
+  sendRaw,
+  startFollower,
+  startRest,
+  until,
+} from './harness.ts';
 
 const startUntrusting = (options = {}) => startRest(options, undefined, { trusts: nobodyTrusted });
 
@@ -80,8 +88,7 @@ test('a short election does not make a node unready', async () => {
 
 test('HEAD behaves like GET without a body, even for endless streams', async () => {
   await using master = await startRest();
-  await using rest = await startRest();
-  rest.backend.authorityNow = other(master);
+  await using rest = await startFollower(master);
   for (const path of [
     '/',
     '/tasks',

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import type { RestBackend } from '../../../../../node/api/rest/backend.ts';
 import { aliasOf, scheduleOf, webhookOf } from '../../../../support/builders/entities.ts';
 import { aRouteSet } from '../../../../support/builders/routes.ts';
+import { arraySpec } from '../../cluster/state/fixtures.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { aScheduleView, aWebhookView } from './fixtures.ts';
 import { startRest } from './harness.ts';
@@ -71,19 +72,7 @@ function backendWithLists(): FakeBackend {
   for (const [at, tenant] of TENANTS.entries())
     backend.arrays.apply({
       type: 'array-create',
-      array: {
-        id: `a${at}`,
-        tenant,
-        functionName: 'f',
-        taskId: 't1',
-        size: 1,
-        range: null,
-        template: { maxSlowdown: null },
-        secrets: [],
-        idempotencyKey: null,
-        digest: DIGEST,
-        createdAtMs: at,
-      },
+      array: arraySpec({ id: `a${at}`, tenant, taskId: 't1', size: 1, digest: DIGEST, createdAtMs: at }),
     });
   return Object.assign(backend, LISTS);
 }

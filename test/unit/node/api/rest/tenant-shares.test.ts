@@ -9,7 +9,7 @@ import { BUDGET_BYTES, RawBodies } from '../../../../../node/api/rest/lambda/raw
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { TASK } from '../../cluster/state/fixtures.ts';
-import { other, startRest } from './harness.ts';
+import { startFollower, startRest } from './harness.ts';
 import { SIGNER } from './lambda-client.ts';
 
 const callerOf = (tenant: string) => ({ ...SIGNER, tokenId: tenant, tenant });
@@ -60,8 +60,7 @@ test("a tenant's forwarded requests do not use up the master's rate limit for an
   await using master = await startRest({ rateLimit: 0.2 }, undefined, {
     clock: { ...systemClock, monotonicMs: () => 0 },
   });
-  await using follower = await startRest();
-  follower.backend.authorityNow = other(master);
+  await using follower = await startFollower(master);
   const read = async (tenant: string) => {
     for (const { backend } of [master, follower])
       backend.authenticator.set(tenant, succeed(callerOf(tenant)));

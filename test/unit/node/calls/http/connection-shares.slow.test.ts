@@ -5,7 +5,7 @@ import { ConnectionShares, halved } from '../../../../../node/calls/http/connect
 import { restDefaults } from '../../../../../node/calls/http/options.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { FakeBackend } from '../../api/rest/fake-backend.ts';
-import { other, startRest, until } from '../../api/rest/harness.ts';
+import { startFollower, startRest, until } from '../../api/rest/harness.ts';
 
 /** Takes connections until one is refused. */
 function fill(shares: ConnectionShares, tenant: string, subject: string, address = ''): Cancel[] {
@@ -91,8 +91,7 @@ test('waits for runs and output streams count against the connection limits of t
     ['POST', '/functions/f/invoke?durable=true'],
     ['GET', '/runs/r1/output?follow=true'],
   ] as const) {
-    await using entry = await startRest({ maxConnections: 16 });
-    entry.backend.authorityNow = other(master);
+    await using entry = await startFollower(master, { maxConnections: 16 });
     const send = (to: string = path) =>
       entry.call(method, to, method === 'POST' ? { function_name: 'f' } : undefined);
     waiting = 0;

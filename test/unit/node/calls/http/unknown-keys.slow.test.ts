@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { fastify } from 'fastify';
 import { addKeyHooks } from '../../../../../node/api/rest/key-hooks.ts';
 import { toleranceOf } from '../../../../../node/api/rest/tolerant-routes.ts';
-import { other, type Reply, startRest } from '../../api/rest/harness.ts';
+import { type Reply, startFollower, startRest } from '../../api/rest/harness.ts';
 import { FUNCTIONS, startManaged } from '../../api/rest/lambda-master.ts';
 
 const WARNING = 'ignored unknown key "typo" in the query';
@@ -28,8 +28,7 @@ test('every documented route names an unknown query key, in a warning or in a re
 
 test('a released route without a query responds as before, with a warning, also through another node', async () => {
   await using master = await startRest();
-  await using follower = await startRest();
-  follower.backend.authorityNow = other(master);
+  await using follower = await startFollower(master);
   for (const path of [
     '/calls',
     '/instances',

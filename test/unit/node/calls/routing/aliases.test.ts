@@ -5,14 +5,13 @@ import type { Alias } from '../../../../../protocols/schema/alias.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { aliasOf } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
-import { stateWithTask } from '../../cluster/state/fixtures.ts';
+import { stateAtLevel } from '../../cluster/state/fixtures.ts';
 import { cluster } from './fixture.ts';
 
 const versionsOf = (task: Task): Task[] => [1, 2, 3].map((n) => ({ ...task, id: `f${n}` }));
 
 function resolverWith(alias: Alias) {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level: 4, members: [] });
+  const { stateStore, apply } = stateAtLevel(4);
   for (const task of versionsOf(handlerTask('f')))
     apply({
       type: 'task-create',

@@ -16,7 +16,7 @@ import { aCallReport } from '../../../../support/builders/calls-gateway.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
-import { assignment, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
+import { assignment, spec, stateAtLevel, TASK } from '../../cluster/state/fixtures.ts';
 import { NODE_A } from '../../master/runs/scheduling-fixture.ts';
 import { cluster } from './fixture.ts';
 
@@ -26,8 +26,7 @@ const CALL = { requestId: 'r', event: Buffer.from('10') };
 
 /** Creates a node without instances. Its calls go to another node, which takes 30 ms per call. */
 function entryNode(staleMs: number | null = 0) {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level: 4, members: [] });
+  const { stateStore, apply } = stateAtLevel(4);
   apply({ type: 'task-create', task: f });
   const clock = new FakeClock();
   const world = { staleMs, sent: [] as Call[], stored: [] as FinishedCall[] };

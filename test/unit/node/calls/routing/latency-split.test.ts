@@ -14,16 +14,9 @@ import {
   sumTimings,
 } from '../../../../../node/calls/routing/latency-split.ts';
 import { type CallTiming, VERDICTS } from '../../../../../protocols/schema/call-timing.ts';
+import { TIMING as BASE_TIMING } from '../../../../support/builders/calls.ts';
 
-const TIMING = {
-  weight: 1,
-  computeMs: 60,
-  ownWaitMs: 30,
-  unknownMs: 10,
-  cpuWaitMs: 0,
-  mostCpuWaitMs: 0,
-  overheadMs: 0,
-};
+const TIMING = { ...BASE_TIMING, computeMs: 60, ownWaitMs: 30, unknownMs: 10 };
 const sampled = (latencyMs: number, timing: Partial<CallTiming> = {}) =>
   addTiming(NO_TIMINGS, { ...TIMING, ...timing }, latencyMs, 1.25);
 

@@ -22,6 +22,7 @@ import type {
   ShownProof,
 } from '../../../../../protocols/schema/messages.ts';
 import type { Inspection } from '../../../../../protocols/schema/views.ts';
+import { domainOf, noticeOf, shareOf } from '../../../../support/builders/entities.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 
 export const TOKEN = 'the join token of a fleet';
@@ -234,48 +235,19 @@ export function hostPort(node: Node): string {
 }
 
 export function notice(node: string, sequence: number): CapacityNotice {
-  return {
-    node,
+  return noticeOf(node, {
     name: 'a',
     version: '0.1.0',
     sequence,
-    startedAtMs: 1,
-    cpus: 2,
     cpuModel: 'x',
     profilers: ['wallclock'],
     modelVersion: 3,
-    takesRuns: true,
-    troubles: [],
     memoryBytes: 3,
     freeMemoryBytes: 2,
     load1: 0.5,
-    enforcement: 'unenforced',
-    domains: [
-      {
-        id: 0,
-        cpus: [0, 1],
-        ways: 12,
-        freeWays: 7,
-        wayBytes: 1024,
-        masks: { reserve: 0, foreign: 0, io: 0, pool: 0 },
-        minWays: 1,
-        occupancyBytes: null,
-        poolBandwidthPercent: null,
-      },
-    ],
-    runs: [
-      {
-        runId: 'r',
-        attempt: 1,
-        domain: 0,
-        ways: 5,
-        hold: 'counted',
-        mask: null,
-        occupancyBytes: null,
-        sensitive: true,
-      },
-    ],
-  };
+    domains: [domainOf({ ways: 12, freeWays: 7, wayBytes: 1024 })],
+    runs: [shareOf({ runId: 'r', ways: 5 })],
+  });
 }
 
 const { sequence: _, ...capacity } = notice('n', 1);

@@ -58,6 +58,13 @@ export function stateWithTask(options: ConstructorParameters<typeof StateStore>[
   return { stateStore, apply };
 }
 
+/** Like `stateWithTask`, in a cluster at this feature level. */
+export function stateAtLevel(level: number): ReturnType<typeof stateWithTask> {
+  const state = stateWithTask();
+  state.apply({ type: 'feature-level', level, members: [] });
+  return state;
+}
+
 export const codeOf = (result: ReturnType<StateStore['apply']>): string => (result.ok ? 'OK' : result.code);
 
 /** Replaces the state of `store` with a snapshot's, and returns the store. */

@@ -3,11 +3,10 @@ import { test } from 'node:test';
 import type { RouteSet } from '../../../../../protocols/schema/route-set.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
-import { restoredFrom, stateWithTask, TASK } from './fixtures.ts';
+import { restoredFrom, stateAtLevel, TASK } from './fixtures.ts';
 
 function setUp(level = 4) {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level, members: [] });
+  const { stateStore, apply } = stateAtLevel(level);
   const put = (functionName: string, more: Partial<RouteSet> = {}) => {
     const routeSet = aRouteSet({ routes: [aRoute('GET /', { functionName })], ...more });
     const result = apply({ type: 'routes-put', routeSet });

@@ -4,7 +4,7 @@ import { TenantTable } from '../../../../../node/cluster/state/tenants.ts';
 import type { Run } from '../../../../../protocols/schema/run.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { resultOf } from '../../../../support/builders/entities.ts';
-import { assignment, finish, spec, stateWithTask } from './fixtures.ts';
+import { assignment, finish, spec, stateAtLevel, stateWithTask } from './fixtures.ts';
 
 const tenantNamed = (name: string) => ({ name, weight: 1, limits: NO_LIMITS, createdAtMs: 0 });
 
@@ -45,8 +45,7 @@ test('without the defaultUsage feature, deleting the last tenant deletes all usa
 });
 
 test('a resident instance is charged for its cache ways over the time since its last charge', () => {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level: 4, members: [] });
+  const { stateStore, apply } = stateAtLevel(4);
   const instance = { spec: spec('i'), assignment: assignment({ ways: 3 }), generation: 1, isAllocated: true };
   apply({ type: 'instance-put', instance: { ...instance, state: 'active' }, atMs: 2000 });
   for (const atMs of [2100, 2500]) apply({ type: 'call-usage', usage: [], atMs });

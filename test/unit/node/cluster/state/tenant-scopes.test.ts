@@ -12,12 +12,11 @@ import { MAX_ROUTE_SETS_PER_TENANT } from '../../../../../protocols/schema/route
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { aliasOf, scheduleOf, webhookOf } from '../../../../support/builders/entities.ts';
 import { SETTINGS } from '../../master/triggers/queue-fixture.ts';
-import { arraySpec, assignment, codeOf, finish, spec, stateWithTask, TASK } from './fixtures.ts';
+import { arraySpec, assignment, codeOf, finish, spec, stateAtLevel, TASK } from './fixtures.ts';
 
 /** The tenants red, red.web and blue each have a function `sort`, whose id is the tenant's name. */
 function setUp() {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level: 4, members: [] });
+  const { stateStore, apply } = stateAtLevel(4);
   for (const name of ['red.web', 'blue', 'red']) {
     apply({ type: 'tenant-put', tenant: { name, weight: 1, limits: NO_LIMITS, createdAtMs: 0 } });
     apply({ type: 'task-create', task: { ...TASK, id: name.replace('.', '-'), tenant: name } });

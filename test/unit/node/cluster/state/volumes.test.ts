@@ -5,11 +5,10 @@ import type { Command } from '../../../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import { aVolume, mounting, putVolume } from '../../../../support/builders/volumes.ts';
 import { NODE_A, NODE_B } from '../../master/runs/scheduling-fixture.ts';
-import { codeOf, stateWithTask, TASK } from './fixtures.ts';
+import { codeOf, stateAtLevel, TASK } from './fixtures.ts';
 
 function setUp(level = SUPPORTED_LEVEL) {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level, members: [] });
+  const { stateStore, apply } = stateAtLevel(level);
   const run = (command: Command) => codeOf(apply(command));
   return { stateStore, volumes: stateStore.volumes, run };
 }

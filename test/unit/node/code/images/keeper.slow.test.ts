@@ -22,13 +22,12 @@ import { eventually } from '../../../../support/eventually.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { NO_IMAGES } from '../../../../support/no-images.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
-import { stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
+import { stateAtLevel, TASK } from '../../cluster/state/fixtures.ts';
 import { contentOf, failure, storeFixture, value } from './store-fixture.ts';
 
 async function setUp({ level = 5, maxFileBytes = 2 ** 20, quota = null as number | null } = {}) {
   const bench = await storeFixture();
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level, members: [] });
+  const { stateStore, apply } = stateAtLevel(level);
   const pull = await bench.pullOf(
     bench.registry.tag('v1', await bench.registry.image([{ a: '1' }, { b: '2' }])),
   );

@@ -6,7 +6,7 @@ import { limitRefusal } from '../../../../../node/master/access/cluster-limits.t
 import { MAX_CONSUMERS, MAX_EVENT_SOURCES } from '../../../../../protocols/schema/event-source.ts';
 import { scheduleOf } from '../../../../support/builders/entities.ts';
 import { putTenant } from '../../../../support/builders/tenants.ts';
-import { stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
+import { stateAtLevel, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 import { REQUEST, setUp } from '../triggers/queue-fixture.ts';
 
 test('a tenant can reach the limit and replace its objects, and the reserve opens with its feature', () => {
@@ -41,8 +41,7 @@ test("one tenant leaves a share of the cluster's triggers to another", async (t)
 });
 
 test('two sub-tenants leave schedules to a third, and to another tenant', () => {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level: 7, members: [] });
+  const { stateStore, apply } = stateAtLevel(7);
   apply(putTenant('a'));
   const counts = ['a.x', 'a.y', 'a.z', 'b'].map((tenant) => {
     apply(putTenant(tenant));

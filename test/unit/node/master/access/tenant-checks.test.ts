@@ -13,14 +13,13 @@ import { MAX_LOGINS_PER_TENANT } from '../../../../../protocols/schema/registry-
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { apiTokenOf, scheduleOf, webhookOf } from '../../../../support/builders/entities.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
-import { stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
+import { stateAtLevel, TASK } from '../../cluster/state/fixtures.ts';
 
 const PLAIN = { weight: 1, limits: NO_LIMITS };
 const codeOf = (answer: Answer<unknown>) => (answer.ok ? 'OK' : answer.error.code);
 
 function setUp(level = 4) {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level, members: [] });
+  const { stateStore, apply } = stateAtLevel(level);
   /** The types of the commands that are not committed. */
   const lost = new Set<Command['type']>();
   const common = {

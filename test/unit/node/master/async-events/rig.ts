@@ -17,15 +17,14 @@ import { emptySecretService } from '../../../../support/empty-secret-service.ts'
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { memoryArchive } from '../../../../support/memory-archive.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
-import { assignment, finish, stateWithTask } from '../../cluster/state/fixtures.ts';
+import { assignment, finish, stateAtLevel } from '../../cluster/state/fixtures.ts';
 
 export const MAIL = { tenant: 'default', name: 'mail' };
 export const QUEUE = 'https://sqs.eu-west-1.amazonaws.com/111122223333/dead';
 export const EXCEPTION = { type: 'KeyError', message: 'no address', stack: 'line 1\n\nline 2\n' };
 
 export function rig(settings: FunctionSettings = {}, level = SUPPORTED_LEVEL) {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level, members: [] });
+  const { stateStore, apply } = stateAtLevel(level);
   const clock = new FakeClock();
   const archive = memoryArchive(stateStore);
   const world = {

@@ -23,11 +23,10 @@ import { dispatchOf, profileOf } from '../../../../support/builders/entities.ts'
 import { offerOf } from '../../../../support/builders/scheduling.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
-import { spec, stateWithTask } from '../../cluster/state/fixtures.ts';
+import { spec, stateAtLevel } from '../../cluster/state/fixtures.ts';
 
 export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } = {}) {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level, members: [] });
+  const { stateStore, apply } = stateAtLevel(level);
   for (const task of tasks) apply({ type: 'task-create', task });
   const clock = new FakeClock();
   const world = {

@@ -6,13 +6,12 @@ import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { scheduleOf } from '../../../../support/builders/entities.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { SteppedMachine } from '../../../../support/stepped-machine.ts';
-import { assignment, spec, stateWithTask } from '../../cluster/state/fixtures.ts';
+import { assignment, spec, stateAtLevel } from '../../cluster/state/fixtures.ts';
 
 const MONTH = 30 * 86_400_000;
 
 function setUp(level = 6) {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level, members: [] });
+  const { stateStore, apply } = stateAtLevel(level);
   const machine = new SteppedMachine();
   const proposed: string[] = [];
   new ClockRepair({

@@ -12,14 +12,13 @@ import { aliasOf } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { aRouteSet } from '../../../../support/builders/routes.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
-import { restoredFrom, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
+import { restoredFrom, spec, stateAtLevel, TASK } from '../../cluster/state/fixtures.ts';
 
 const LIVE = { tenant: 'default', functionName: 'f', name: 'live' };
 const codeOf = (answer: Answer<unknown>): string => (answer.ok ? 'ok' : answer.error.code);
 
 function setUp(level = 4) {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level, members: [] });
+  const { stateStore, apply } = stateAtLevel(level);
   const create = (id: string, changes = {}) =>
     apply({ type: 'task-create', task: { ...TASK, id, name: 'f', ...changes } });
   for (const id of ['f1', 'f2', 'f3']) create(id);

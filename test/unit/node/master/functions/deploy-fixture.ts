@@ -25,7 +25,7 @@ import { eventually } from '../../../../support/eventually.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { NO_IMAGES } from '../../../../support/no-images.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
-import { assignment, finish, stateWithTask } from '../../cluster/state/fixtures.ts';
+import { assignment, finish, stateAtLevel } from '../../cluster/state/fixtures.ts';
 
 /** The node to which every run is assigned. */
 export const WORKER = peerId('worker');
@@ -41,8 +41,7 @@ const hash = (text: string) => createHash('sha256').update(text).digest('hex');
 export function setUp(t: TestContext) {
   const root = mkdtempSync(join(tmpdir(), 'fsched-deploy-test-'));
   t.after(() => rmSync(root, { recursive: true }));
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level: 2, members: [] });
+  const { stateStore, apply } = stateAtLevel(2);
   const clock = new FakeClock();
   const watch = new RunWatch({ stateStore, clock });
   const platforms: Record<string, string> = { a: 'x64' };

@@ -10,12 +10,11 @@ import { directoryWith, writeFiles } from '../../../../support/builders/director
 import { imageVariant, pullOfLayers } from '../../../../support/builders/images.ts';
 import { mounting, putVolume } from '../../../../support/builders/volumes.ts';
 import { NO_IMAGES } from '../../../../support/no-images.ts';
-import { stateWithTask } from '../../cluster/state/fixtures.ts';
+import { stateAtLevel } from '../../cluster/state/fixtures.ts';
 
 function setUp(t: TestContext) {
   const root = directoryWith(t);
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: [] });
+  const { stateStore, apply } = stateAtLevel(SUPPORTED_LEVEL);
   apply(putVolume());
   const leases = { open: 0 };
   const acquire = async ({ sha256 }: Pick<Task, 'sha256'>) => {

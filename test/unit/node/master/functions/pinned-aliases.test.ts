@@ -6,11 +6,10 @@ import type { Task } from '../../../../../protocols/schema/task.ts';
 import { aliasOf } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { mounting } from '../../../../support/builders/volumes.ts';
-import { stateWithTask } from '../../cluster/state/fixtures.ts';
+import { stateAtLevel } from '../../cluster/state/fixtures.ts';
 
 function stateOf(versions: readonly Task[], ...alias: Parameters<typeof aliasOf>) {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: [] });
+  const { stateStore, apply } = stateAtLevel(SUPPORTED_LEVEL);
   for (const task of versions) apply({ type: 'task-create', task });
   assert.ok(apply({ type: 'alias-put', alias: aliasOf(...alias), replaces: null }).ok);
   return stateStore;

@@ -11,7 +11,7 @@ import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { memoryFiles } from '../../../../support/memory-files.ts';
-import { stateWithTask } from '../../cluster/state/fixtures.ts';
+import { stateAtLevel } from '../../cluster/state/fixtures.ts';
 
 export const allowAll = async () => succeed(undefined);
 export const OWNER = { tenant: 'default', name: 'shop' };
@@ -59,8 +59,7 @@ async function accessWarnings(): Promise<string[]> {
 }
 
 export function setUp(level = 4, replaced: Partial<ProjectServiceDependencies> = {}) {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level, members: [] });
+  const { stateStore, apply } = stateAtLevel(level);
   const proposed: Command[] = [];
   const disposed: string[] = [];
   const race: Command[] = [];

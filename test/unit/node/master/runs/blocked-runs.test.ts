@@ -5,12 +5,11 @@ import type { Clock } from '../../../../../node/base/lib/ports.ts';
 import { BlockedRuns } from '../../../../../node/master/runs/blocked-runs.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { SteppedMachine } from '../../../../support/stepped-machine.ts';
-import { assignment, finish, spec, stateWithTask } from '../../cluster/state/fixtures.ts';
+import { assignment, finish, spec, stateAtLevel, stateWithTask } from '../../cluster/state/fixtures.ts';
 
 /** The error of a run that misses its start deadline. */
 function errorOf(level: number, hasFailed: boolean): string {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level, members: [] });
+  const { stateStore, apply } = stateAtLevel(level);
   const options = { startByMs: 5000, retry: { times: 1, backoffMs: 60_000, timeouts: false, exits: null } };
   apply({ type: 'run-create', spec: spec('r', options), assignment: hasFailed ? assignment() : null });
   if (hasFailed)

@@ -56,45 +56,27 @@ export function setUp(
     if (log.delay) await log.delay;
     return succeed(apply(command));
   };
+  const common = { stateStore, statusCache, propose, call, term: () => 1, clock, logger: silentLogger };
   const dispatcher = new Dispatcher({
-    stateStore,
-    statusCache,
-    propose,
-    call,
+    ...common,
     secretService: { ...emptySecretService, ...(options.open && { open: options.open }) },
     slowdowns: (_run, ways, cache) => [ways, cache.ways],
     memoryStallShare: () => 0,
-    term: () => 1,
-    clock,
-    logger: silentLogger,
   });
   let ids = 0;
   const random = { next: () => 0.5, id: () => `id${++ids}` };
   const scheduler = new SchedulingLoop(
     { queueLimit: options.queueLimit ?? 10 },
     {
+      ...common,
       self: NODE_A,
       consensus: { status: () => emptyStatus(NODE_A) },
-      stateStore,
-      statusCache,
       dispatcher,
-      propose,
       expected: options.expected ?? (() => null),
-      term: () => 1,
-      clock,
       random,
-      logger: silentLogger,
     },
   );
-  const reconciler = new Reconciler({
-    stateStore,
-    statusCache,
-    dispatcher,
-    call,
-    term: () => 1,
-    clock,
-    logger: silentLogger,
-  });
+  const reconciler = new Reconciler({ ...common, dispatcher });
   const dispatched = (): string[] =>
     calls.flatMap(({ to, request }) =>
       request.type === 'dispatch' ? [`${request.dispatch.runId}@${to}`] : [],

@@ -12,7 +12,7 @@ import type { Task } from '../../../../../protocols/schema/task.ts';
 import { aliasOf } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { mounting } from '../../../../support/builders/volumes.ts';
-import { spec, stateWithTask } from '../../cluster/state/fixtures.ts';
+import { spec, stateAtLevel, stateWithTask } from '../../cluster/state/fixtures.ts';
 
 const bare = (id: string): Task => ({ ...handlerTask('f'), id });
 const V1 = mounting({ id: 'v1' });
@@ -20,8 +20,7 @@ const V2 = mounting({ id: 'v2' });
 
 /** Returns the id of the version to which a run of `v1` moves, or what else becomes of it. */
 function fate(versions: readonly Task[], run: Partial<RunSpec> = {}, alias?: Alias, level = SUPPORTED_LEVEL) {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level, members: [] });
+  const { stateStore, apply } = stateAtLevel(level);
   for (const task of versions) apply({ type: 'task-create', task });
   if (alias) assert.ok(apply({ type: 'alias-put', alias, replaces: null }).ok);
   const redirection = redirectionOf(spec('r', { taskId: 'v1', ...run }), stateStore);

@@ -8,7 +8,7 @@ import type { Secret } from '../../../../../protocols/schema/secret.ts';
 import type { TriggerSettings } from '../../../../../protocols/schema/trigger.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
-import { assignment, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
+import { assignment, spec, stateAtLevel, TASK } from '../../cluster/state/fixtures.ts';
 
 export const SETTINGS: TriggerSettings = {
   name: 'jobs',
@@ -39,8 +39,7 @@ export const MESSAGE: Message = {
 
 /** A trigger on a fake broker. `events` lists what the broker has accepted. */
 export async function setUp(level = 3, settings: Partial<TriggerSettings> = {}) {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level, members: [] });
+  const { stateStore, apply } = stateAtLevel(level);
   const clock = new FakeClock();
   const events: string[] = [];
   const world = {
