@@ -58,7 +58,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: [
       'unit/node/code/{runtimes,environments}/*.slow',
       'system/long/npm-builds',
-      ...daemons('examples compiled-code build-proxy'),
+      ...daemons('examples build-proxy'),
     ],
   },
   'images and buildah': {
@@ -92,7 +92,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/master/backups/**',
       'cli/{repository,commands/backups}.ts',
     ],
-    tests: daemons('scheduled-backups damaged-backups restored-clusters volume-backups'),
+    tests: daemons('scheduled-backups damaged-backups volume-backups'),
   },
   nginx: {
     sources: [

@@ -61,3 +61,7 @@ export const notFound = (message: string) => fail({ code: 'NOT_FOUND', message }
 export const conflict = (message: string) => fail({ code: 'CONFLICT', message } as const);
 export const unprocessable = (message: string, reason?: FailureReason) =>
   fail({ code: 'UNPROCESSABLE', message, ...(reason && { reason }) } as const);
+
+/** Adds advice to the first line of a failure. Only that line stays in view if a command's output follows it. */
+export const withHeadline = (error: ApiFailure, advice: readonly string[]): Answer<never> =>
+  fail({ ...error, message: error.message.replace(/:?$/m, (colon) => ['', ...advice].join('; ') + colon) });

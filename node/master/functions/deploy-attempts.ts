@@ -4,7 +4,7 @@
  */
 import { realpath } from 'node:fs/promises';
 import { PROCFILE } from '../../../protocols/schema/function-config.ts';
-import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, succeed, withHeadline } from '../../../protocols/schema/outcome.ts';
 import { hasBehaviour, REVISION_3_LACKS } from '../../../protocols/schema/runtime-revision.ts';
 import { readerOf } from '../../code/bundle/files.ts';
 import { decodeText } from '../../code/bundle/text.ts';
@@ -21,10 +21,6 @@ type Attempt = (draft: Draft) => Promise<Answer<Prepared>>;
 
 const MAX_DOCKERFILE_BYTES = 256 * 1024;
 const TRY_REVISION_3 = `if this worked on fsched 0.3.0, --runtime-revision 3 runs it as there, without ${REVISION_3_LACKS}`;
-
-/** Adds advice to the first line of a failure. Only that line stays in view if a command's output follows it. */
-export const withHeadline = (error: ApiFailure, advice: readonly string[]): Answer<never> =>
-  fail({ ...error, message: error.message.replace(/:?$/m, (colon) => ['', ...advice].join('; ') + colon) });
 
 /** Whether this could be a deploy from release 0.3.0 that meets a difference of the later revision. */
 function mayNeedRevision3({ task, previous, derived = [] }: Draft): boolean {

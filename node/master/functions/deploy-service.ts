@@ -6,7 +6,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { isServer, lacksWebProcess } from '../../../protocols/schema/function.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, fail, succeed, withHeadline } from '../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -20,7 +20,7 @@ import { findProfileSource } from '../profiling/carry-over.ts';
 import { unavailable } from '../propose.ts';
 import type { AttachVolumes } from '../volumes/attach.ts';
 import { urlChanges } from './access-changes.ts';
-import { prepareVersion, withHeadline } from './deploy-attempts.ts';
+import { prepareVersion } from './deploy-attempts.ts';
 import { type BuildOptions, buildDependencies } from './deploy-build.ts';
 import { haveSameCode } from './deploy-code.ts';
 import { buildCode, type CodeBuildDependencies } from './deploy-code-build.ts';

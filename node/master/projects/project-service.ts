@@ -7,7 +7,13 @@
 import pMap from 'p-map';
 import type { EventSource } from '../../../protocols/schema/event-source.ts';
 import { hasKafkaOptions } from '../../../protocols/schema/event-source-fields.ts';
-import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import {
+  type Answer,
+  type ApiFailure,
+  fail,
+  succeed,
+  withHeadline,
+} from '../../../protocols/schema/outcome.ts';
 import type { Project } from '../../../protocols/schema/project.ts';
 import { calleesOf, newestFeatureOf } from '../../../protocols/schema/route-set.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -19,7 +25,6 @@ import { accessRefusal, isAccessWarning } from '../../code/runtimes/static/forei
 import type { Authorize } from '../access/effects.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { routeChanges, urlChanges } from '../functions/access-changes.ts';
-import { withHeadline } from '../functions/deploy-attempts.ts';
 import type { DeployService } from '../functions/deploy-service.ts';
 import type { OnProgress, Prepared } from '../functions/deploy-types.ts';
 import { prepareCall } from '../inputs/function-call.ts';

@@ -1,13 +1,12 @@
 /** Gives a version its volumes before its release command runs. This is the only place that creates an empty volume. */
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
-import { type Answer, conflict, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, conflict, succeed, withHeadline } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf, topTenantOf } from '../../../protocols/schema/tenant.ts';
 import { VOLUME_BYTES, type Volume } from '../../../protocols/schema/volume.ts';
 import { formatBytes } from '../../base/lib/format.ts';
 import { KeyedMutex } from '../../base/lib/mutex.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { withHeadline } from '../functions/deploy-attempts.ts';
 import { canRun } from '../scheduler/filters/platform.ts';
 import { nodeAway } from './volume-job.ts';
 import type { VolumeService, VolumeServiceDependencies } from './volume-service.ts';

@@ -12,7 +12,11 @@ import { DRAWN, drawRequest, RECIPES } from './swarm/routes.ts';
 const SEEDS = 40;
 
 test('each route is drawn, or says why not', async () => {
-  const supplies = { code: async () => ({ sha256: '', file_name: '' }), settings: () => ({}) };
+  const supplies = {
+    code: async () => ({ sha256: '', file_name: '' }),
+    settings: () => ({}),
+    read: async () => null,
+  };
   for (const route of DRAWN) {
     const { path } = await drawRequest(route, new Draw(prng(1), 'red', '', []), supplies);
     assert.doesNotMatch(path, /[{}]/);

@@ -33,6 +33,7 @@ async function replaceNode(session: Session, { of }: Draw): Promise<void> {
   session.isUnsettled = true;
   await node.giveToken(token).start();
   await session.operate('default', 'DELETE /cluster/workers/{id}', [old.id]);
+  await settle(session);
 }
 
 /** Deletes what the refusal of `DELETE /tenants/{name}` asks for, and then the tenant. */
@@ -58,7 +59,7 @@ async function fill({ cluster }: Session, draw: Draw): Promise<void> {
   const name = draw.function();
   const url = draw.url();
   const queue = 'amqp://user:password@broker.test';
-  const create = draw.of<(own: string) => [string, string, object]>(
+  const create = draw.of<((own: string) => [string, string, object])[]>(
     (own) => ['PUT', `/functions/${encodeURIComponent(name)}/aliases/${own}`, { version: 'latest' }],
     (own) => ['POST', '/webhooks', { name: own, url, events: 'heartbeat' }],
     (own) => ['POST', '/triggers', { name: own, function_name: name, url: queue, queue: own }],

@@ -1,6 +1,7 @@
 /** The values of one step. Pools are small, so that names collide and return, and each has its longest valid member. */
 import { hash } from 'node:crypto';
 import type { Row } from '../../../../node/cluster/state/snapshot.ts';
+import { referenceOf } from '../../../../protocols/schema/alias.ts';
 import type { Prng } from '../../simulation/prng.ts';
 import { rowsOf, stringsAt, tenantOfRow } from './rows.ts';
 
@@ -34,7 +35,7 @@ export class Draw {
     this.#own = `own-${mark}`;
   }
 
-  of = <const T>(...choices: readonly T[]): T => this.random.pick(choices);
+  of = <const T extends readonly unknown[]>(...choices: T): T[number] => this.random.pick(choices);
 
   /** Includes each of the fields with the given probability. */
   some = (probability: number, fields: object): object =>
@@ -69,7 +70,14 @@ export class Draw {
   newFunction = (): string => (this.random.chance(0.1) ? this.of('f'.repeat(255), 'Größe 😀') : this.name());
   function = (): string => this.existing('task', 'task.name');
   alias = (): string => this.of('live', 'live', 'A'.repeat(128));
-  reference = (): string => this.function() + this.of('', '', '', '', '@1', `@${this.alias()}`);
+  aliased = (): string => {
+    const own = rowsOf(this.rows, 'alias').filter(({ alias }) => alias.tenant === this.tenant);
+    return this.among(
+      own.map(({ alias }) => referenceOf(alias)),
+      `${this.function()}@1`,
+    );
+  };
+  reference = (): string => (this.random.chance(0.25) ? this.aliased() : this.function());
   anyTenant = (): string =>
     this.among(
       rowsOf(this.rows, 'tenant').map(({ tenant }) => tenant.name),

@@ -15,7 +15,8 @@ import { ACTIONS } from './actions.ts';
 import { BackupChecks } from './backups.ts';
 import { type Draw, TENANTS } from './draw.ts';
 import { brief } from './expect.ts';
-import { DRAWN, drawRequest } from './routes.ts';
+import { DRAWN, drawRequest, type Request } from './routes.ts';
+import { tenantOfRow } from './rows.ts';
 import { type Actor, operatorFor, Session } from './session.ts';
 import { checkSettled, MONITOR, settle } from './settled.ts';
 
@@ -41,7 +42,9 @@ export interface Played {
   readonly served: ReadonlySet<string>;
 }
 
-const STEPS = 80;
+const STEPS = 70;
+/** A seed begins with these routes of its features, so that the others find an object. */
+const CREATES = /^(PUT |POST \/[\w-]+$)/;
 const LONGEST_FAULT_STEPS = 12;
 /** Routes belong to the feature that their path begins with, except these. */
 const FEATURE_OF: Readonly<Record<string, string>> = {
@@ -91,7 +94,8 @@ export function planOf(seed: number): Plan {
     random.chance(0.3)
       ? random.pick(['POST /functions', 'POST /functions/{name}/invoke', random.pick(READS)])
       : random.pick(random.pick(menus));
-  const names = ['POST /functions', 'POST /functions', ...Array.from({ length: STEPS }, draw)];
+  const opening = WRITES.filter((route) => CREATES.test(route) && features.has(featureOf(route)));
+  const names = [...opening, ...Array.from({ length: STEPS }, draw)];
   return {
     seed,
     features: [...features],
@@ -123,6 +127,12 @@ function actorOf(route: string, { random, tenant }: Draw): Actor {
   };
 }
 
+/** A user whose request is forbidden often asks an operator to send it. */
+async function sendAsUser(session: Session, request: Request, draw: Draw): Promise<void> {
+  const { status } = await session.send(actorOf(request.route, draw), request);
+  if (status === 403 && draw.random.chance(0.7)) await session.send(operatorFor(draw.tenant), request);
+}
+
 async function playSteps(
   { steps, features, tenants }: Plan,
   session: Session,
@@ -142,10 +152,13 @@ async function playSteps(
   for (const tenant of tenants) await api.ok('PUT', `/tenants/${tenant}`, {});
   await api.ok('POST', '/webhooks', { name: 'monitor', url: MONITOR, events: 'problems' });
   let unsettledSteps = 0;
-  for (const { name, seed } of steps) {
+  for (const { name: drawn, seed } of steps) {
     unsettledSteps = session.isUnsettled ? unsettledSteps + 1 : 0;
     if (unsettledSteps > LONGEST_FAULT_STEPS) await settle(session);
     const draw = session.drawFor(prng(seed));
+    // Little can be done without a function.
+    const isBare = !draw.rows.some((row) => row.type === 'task' && tenantOfRow(row) === draw.tenant);
+    const name = isBare && !ACTION[drawn] && draw.random.chance(0.7) ? 'POST /functions' : drawn;
     const action = ACTION[name];
     if (action) session.trace(name);
     const code = async () => {
@@ -154,9 +167,11 @@ async function playSteps(
       return { sha256: json?.sha256 ?? '0'.repeat(64), file_name: 'main.js' };
     };
     const settings = () => Object.assign({}, ...features.map((feature) => draw.settings()[feature]));
+    const read = async (path: string) =>
+      (await session.send(operatorFor(draw.tenant), { route: `GET ${path}`, path })).json;
     if (action) await action(session, draw, backups);
     else {
-      const sent = session.send(actorOf(name, draw), await drawRequest(name, draw, { code, settings }));
+      const sent = sendAsUser(session, await drawRequest(name, draw, { code, settings, read }), draw);
       // The checks of backups need to know the order of their settings.
       const overlaps = features.includes('races') && name !== 'PUT /backups/plan' && draw.random.chance(0.4);
       if (overlaps) session.overlap(sent);

@@ -1,6 +1,6 @@
 /** How the swarm calls each route. A GET route joins by itself, once `parameterOf` knows its parameters. */
 import { SCOPE_OF } from '../../../unit/node/api/rest/routes.ts';
-import { type Body, formOf, RAW } from '../caller.ts';
+import { type Body, formOf, RAW, type Reply } from '../caller.ts';
 import { type Draw, REPOSITORY, TENANTS } from './draw.ts';
 
 export interface Request {
@@ -14,6 +14,7 @@ export interface Request {
 export interface Supplies {
   code(): Promise<{ readonly sha256: string; readonly file_name: string }>;
   settings(): object;
+  read(path: string): Promise<Reply['json']>;
 }
 
 type Parts = Omit<Request, 'route' | 'path'> & { readonly query?: string; readonly name?: string };
@@ -21,6 +22,10 @@ type Recipe = (draw: Draw, supplies: Supplies) => Parts | Promise<Parts>;
 
 const DAY = 86_400;
 const plain: Recipe = () => ({});
+/** For an object that is not in the replicated state. */
+const listed =
+  (path: string, list: string): Recipe =>
+  async (_, { read }) => ({ name: (await read(path))?.[list]?.[0]?.id ?? 'unknown' });
 const json =
   (body: (draw: Draw, supplies: Supplies) => object | Promise<object>): Recipe =>
   async (draw, supplies) => ({ body: await body(draw, supplies) });
@@ -67,7 +72,7 @@ const failedEvents = json((d) =>
 async function project(d: Draw, s: Supplies): Promise<object> {
   const main = { ...(await deployment(d, s)), ...d.some(0.2, { alias: d.alias() }) };
   return {
-    functions: [main, ...d.of([], [{ ...main, name: 'second' }])],
+    functions: [main, ...d.of([], [], [{ ...main, name: 'second', ...d.of({}, { volumes: [] }) }])],
     ...d.some(0.5, {
       schedules: [{ name: d.name(), function_name: main.name, cron: cron(d) }],
       event_sources: [{ name: d.name(), ...source(d, main.name) }],
@@ -79,6 +84,11 @@ async function project(d: Draw, s: Supplies): Promise<object> {
 /** A text says why the route is not drawn. */
 export const RECIPES: Readonly<Record<string, Recipe | string>> = {
   'GET /events': 'its response never ends',
+  'DELETE /instances/{instance_id}': listed('/instances', 'instances'),
+  'GET /deployments/failed/{id}': listed('/deployments/failed', 'failed_deployments'),
+  'GET /tls-check': (d) => ({ query: `domain=${d.existing('domain', 'domain.name', d.domain())}` }),
+  'GET /predictor/explain': (d) => ({ query: `task_id=${d.id('task', 'task.id')}` }),
+  'DELETE /functions/{name}/aliases/{alias}': (d) => ({ name: d.aliased().split('@')[0] ?? '' }),
   'POST /cluster/backup': plain,
   'POST /cluster/worker/add': json(() => ({ host: '10.9.9.9' })),
   'DELETE /cluster/workers/{id}': 'the fault `replace a node` sends it, and keeps the quorum',
@@ -120,15 +130,18 @@ export const RECIPES: Readonly<Record<string, Recipe | string>> = {
   })),
   'PUT /tasks/{task_id}/limits': json((d) => ({ max_running: d.of(1, null) })),
   'DELETE /tasks/{task_id}': (d) => ({ query: `force=${d.of(true, false)}` }),
-  'PUT /projects/{name}': async (d, s) => ({ name: d.name(), body: await project(d, s) }),
+  'PUT /projects/{name}': async (d, s) => ({
+    name: d.of(d.name(), d.existing('project', 'project.name')),
+    body: await project(d, s),
+  }),
   'POST /submit': json(submission),
   'POST /runs/batch': json((d) => ({ runs: [submission(d), submission(d)] })),
   'POST /runs/cancel': json((d) => ({ run_ids: [d.id('run', 'run.spec.id')] })),
   'POST /arrays': json((d) => ({
     function_name: d.reference(),
-    ...d.of({ items: [d.event(), {}] }, { size: 2 }),
+    ...d.of({ items: [d.event(), {}] }, { items: [{}], size: 3 }),
   })),
-  'POST /arrays/{array_id}/items': json(() => ({ offset: 0, items: [{}, {}] })),
+  'POST /arrays/{array_id}/items': json(() => ({ offset: 1, items: [{}, {}] })),
   'POST /arrays/{array_id}/cancel': plain,
   'POST /arrays/{array_id}/retry-failed': json(() => ({ include_cancelled: true })),
   'POST /failed-events/replay': failedEvents,
@@ -164,7 +177,7 @@ export const RECIPES: Readonly<Record<string, Recipe | string>> = {
   'PUT /routes/{name}': (d) => ({ name: d.name(), body: routes(d, d.reference()) }),
   'PUT /domains/{name}': (d) => ({
     name: d.domain(),
-    body: { target: d.of(d.reference(), `routes:${d.existing('route-set', 'routeSet.name')}`) },
+    body: { target: d.of(d.function(), d.aliased(), `routes:${d.existing('route-set', 'routeSet.name')}`) },
   }),
   'PUT /domain-grants/{pattern}': json((d) => ({ tenant: d.tenant })),
   'DELETE /domain-grants/{pattern}': (d) => ({ query: `force=${d.of(true, false)}` }),
@@ -202,10 +215,9 @@ export const RECIPES: Readonly<Record<string, Recipe | string>> = {
 /** By the first part of the path, and the parameter's name. */
 const parameters = (d: Draw): Readonly<Record<string, () => string>> => ({
   'functions name': d.function,
-  'functions alias': d.alias,
+  'functions alias': () => d.of(d.alias(), d.existing('alias', 'alias.name', 'live')),
   'tasks task_id': () => d.id('task', 'task.id'),
   'projects name': () => d.existing('project', 'project.name'),
-  'instances instance_id': () => d.id('instance', 'instance.spec.id'),
   'runs run_id': () => d.id('run', 'run.spec.id'),
   'runs name': () => 'out.txt',
   'runs attempt': () => '1',
@@ -221,7 +233,6 @@ const parameters = (d: Draw): Readonly<Record<string, () => string>> => ({
   'domain-grants pattern': () => d.of('*.example.org', 'www.example.org'),
   'volumes name': () => d.existing('volume', 'volume.name'),
   'registries registry': () => 'registry.test',
-  'deployments id': () => 'unknown',
   'cluster id': () => d.id('member', 'member.id'),
   'tenants name': d.anyTenant,
   'tokens id': () => d.id('api-token', 'token.id'),
@@ -239,7 +250,7 @@ export async function drawRequest(route: string, draw: Draw, supplies: Supplies)
   const { name, query, ...rest } = await recipe(draw, supplies);
   const [, template = ''] = route.split(' ');
   const path = template.replace(/\{(\w+)\}/g, (_, key) => {
-    const value = (key === 'name' && name) || parameters(draw)[`${template.split('/')[1]} ${key}`]?.();
+    const value = (key !== 'alias' && name) || parameters(draw)[`${template.split('/')[1]} ${key}`]?.();
     if (value === undefined) throw new Error(`the swarm cannot draw {${key}} of ${route}`);
     return encodeURIComponent(value);
   });

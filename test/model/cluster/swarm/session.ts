@@ -78,7 +78,7 @@ export class Session {
     const { rows } = this.state;
     const tenants = [...new Set(['default', ...rowsOf(rows, 'tenant').map((row) => row.tenant.name)])];
     // Most steps act for the previous step's tenant, whose objects they then meet.
-    if (!tenants.includes(this.#tenant) || random.chance(0.25)) this.#tenant = random.pick(tenants);
+    if (!tenants.includes(this.#tenant) || random.chance(0.15)) this.#tenant = random.pick(tenants);
     const tenant = this.#tenant;
     return new Draw(random, tenant, this.markOf(tenant), rows);
   }

@@ -70,7 +70,12 @@ function checkSecrets(session: Session): true {
           'every secret opens',
           `${name} lacks the key of ${JSON.stringify(row)}`,
         );
-        expect(keyId === current && isFresh, 'every secret opens', `an old key seals ${JSON.stringify(row)}`);
+        // A run's secrets are not sealed again, so their key lasts as long as the run.
+        expect(
+          row.type === 'run' || (keyId === current && isFresh),
+          'every secret opens',
+          `an old key seals ${JSON.stringify(row)}`,
+        );
       }
   }
   return true;
