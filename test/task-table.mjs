@@ -65,7 +65,8 @@ export const TASKS = {
     fallback: ([first]) => (first?.startsWith('-') ? TASKS.simulate.names.faults[0] : undefined),
     names: {
       faults: ['test/model/simulation/main.ts', 'a cluster under random faults; options alone select it'],
-      swarm: ['test/model/cluster/swarm/main.ts', 'all features together, through the REST API'],
+      swarm: ['test/model/cluster/main.ts swarm', 'all features together, through the REST API'],
+      storms: ['test/model/cluster/main.ts storms', 'whole nodes under faults and concurrent work'],
       bugs: ['test/model/simulation/bugs.ts', 'planted bugs that the simulator must find'],
       cluster: ['test/model/simulation/at-scale/main.ts', 'a day of a large cluster'],
       spec: ['test/model/spec/main.ts', 'the TLA+ specification of Raft'],

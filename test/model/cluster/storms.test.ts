@@ -1,4 +1,4 @@
-/** Fault simulations of whole nodes. `npm run simulate -- --nodes --seeds N` runs more seeds. */
+/** Fault simulations of whole nodes. `npm run simulate -- storms --seeds N` runs more seeds. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { play } from './storms/scenarios.ts';

@@ -18,6 +18,9 @@ import { current } from './runtime/install.ts';
 import { releaseParsers } from './runtime/sockets.ts';
 
 const living = new Set<World>();
+process.on('exit', () => {
+  for (const { root } of living) removeDisks(root);
+});
 
 export class World implements Surroundings, Disposable {
   /** It selects the addresses, which differ between the worlds that exist at one time. */

@@ -15,7 +15,7 @@ const words = process.argv.slice(2).join(' ');
 await using workspace = await MutantWorkspace.open();
 for (const mutant of MUTANTS.filter(({ name }) => name.includes(words))) {
   const begun = performance.now();
-  const seeds = mutant.isSwarm ? SEEDS.swarm : SEEDS.others;
+  const seeds = mutant.on === 'swarm' ? SEEDS.swarm : SEEDS.others;
   const found = await workspace.hunt(mutant, seeds);
   const isFound = found?.includes('FAILED') === true;
   const seconds = ((performance.now() - begun) / 1000).toFixed(1);

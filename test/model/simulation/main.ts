@@ -4,10 +4,8 @@
  *     npm run simulate -- --seeds N [--from S]   runs N seeds, and exits with 1 at the first failure
  *     npm run simulate -- --seed S               runs one seed and prints its trace
  *     --hostile KIND                             adds a hostile member of a kind that hostile.ts lists
- *     --nodes                                    plays the storms of ../cluster/storms/, a few seconds for each seed
  */
-import { inspect, parseArgs } from 'node:util';
-import { Violation } from './checker.ts';
+import { parseArgs } from 'node:util';
 import { HOSTILITIES } from './hostile.ts';
 import { type SimulationResult, simulate } from './simulation.ts';
 
@@ -17,7 +15,6 @@ const { values } = parseArgs({
     seeds: { type: 'string', default: '1000' },
     from: { type: 'string', default: '1' },
     hostile: { type: 'string' },
-    nodes: { type: 'boolean', default: false },
   },
 });
 
@@ -80,38 +77,8 @@ function runMany(from: number, count: number): boolean {
   return true;
 }
 
-/** Runs the simulations of whole nodes. */
-async function runStorms(from: number, count: number, trace?: (line: string) => void): Promise<boolean> {
-  const { play, scenarioOf } = await import('../cluster/storms/scenarios.ts');
-  const sums = { accepted: 0, raced: 0, overtaken: 0, invoked: 0, moves: 0 };
-  let seed = from;
-  const fail = (error: unknown): never => {
-    console.error(`seed ${seed}: FAILED: ${error instanceof Violation ? error.message : inspect(error)}`);
-    console.error(`repeat it with: npm run simulate -- --nodes --seed ${seed}`);
-    process.exit(1);
-  };
-  // What a node throws outside a timer ends a real daemon too.
-  process.on('uncaughtException', fail);
-  for (; seed < from + count; seed++) {
-    const result = await play(scenarioOf(seed), seed, trace).catch(fail);
-    for (const key of Object.keys(sums) as (keyof typeof sums)[]) sums[key] += result[key];
-    trace?.(`seed ${seed}: ${scenarioOf(seed)} held (${JSON.stringify(result)})`);
-  }
-  const { accepted, raced, overtaken, invoked, moves } = sums;
-  console.log(
-    `${count} seeds from ${from} held: ${accepted} runs accepted (${raced} raced, ${overtaken} overtaken), and each ended well, once; ${invoked} direct calls returned, and budgets moved ${moves} times`,
-  );
-  return true;
-}
-
-function run(): boolean | Promise<boolean> {
-  if (values.nodes) {
-    if (values.seed !== undefined) return runStorms(number('seed', values.seed), 1, console.log);
-    return runStorms(number('from', values.from), number('seeds', values.seeds));
-  }
-  if (values.seed !== undefined) return runOne(number('seed', values.seed)).failure === null;
-  return runMany(number('from', values.from), number('seeds', values.seeds));
-}
-
-// Exit explicitly, because the simulated nodes may have left pending work.
-process.exit((await run()) ? 0 : 1);
+const isOk =
+  values.seed === undefined
+    ? runMany(number('from', values.from), number('seeds', values.seeds))
+    : runOne(number('seed', values.seed)).failure === null;
+process.exitCode = isOk ? 0 : 1;

@@ -14,13 +14,8 @@ export interface Mutant {
    * @default none
    */
   readonly hostility?: Hostility;
-  /**
-   * Whether the bug needs the simulation of whole nodes.
-   * @default false
-   */
-  readonly isWhole?: boolean;
-  /** Whether the swarm test must find it. */
-  readonly isSwarm?: boolean;
+  /** The test of the simulated cluster that must find it. @default the simulator of consensus */
+  readonly on?: 'swarm' | 'storms';
   /** Further changes, if several lines guard against the bug. */
   readonly also?: readonly Pick<Mutant, 'file' | 'find' | 'replace'>[];
   /**
@@ -34,7 +29,7 @@ export interface Mutant {
 export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a long warning makes the status too long to encode',
-    isSwarm: true,
+    on: 'swarm',
     file: 'node/daemon/health.ts',
     find: 'shortened(warning, MAX_TROUBLE_LENGTH)',
     replace: 'warning',
@@ -42,28 +37,28 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'the next tenant of a name inherits its consent',
-    isSwarm: true,
+    on: 'swarm',
     file: 'node/cluster/state/apply/tenant-references.ts',
     find: "if (state.versions.supports('tenantReferences')) endReferences(state, (tenant) => tenant === name);",
     replace: '',
   },
   {
     name: "a project's deploy deletes a trigger without the scope for that",
-    isSwarm: true,
+    on: 'swarm',
     file: 'node/master/projects/project-effects.ts',
     find: '(kept.has(name) ? []',
     replace: '(true ? []',
   },
   {
     name: 'a repeated setup of backups resets their retention',
-    isSwarm: true,
+    on: 'swarm',
     file: 'node/master/backups/plan.ts',
     find: 'Math.max(old?.keepSeconds ?? DEFAULT_KEEP_SECONDS, foundKeepSeconds)',
     replace: 'DEFAULT_KEEP_SECONDS',
   },
   {
     name: 'a failed backup prunes',
-    isSwarm: true,
+    on: 'swarm',
     file: 'node/master/backups/upkeep.ts',
     find: 'isComplete ? await repository.catalog() : null',
     replace: 'await repository.catalog()',
@@ -334,7 +329,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'a new master does not dispatch runs that an earlier one placed',
-    isWhole: true,
+    on: 'storms',
     file: 'node/master/runs/reconciler.ts',
     find: '!predatesBoot(run))\n        await this.#deps.dispatcher.send(run);',
     replace: '!predatesBoot(run))\n        continue;',
@@ -342,7 +337,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'the deletion of a version drops its accepted events',
-    isWhole: true,
+    on: 'storms',
     file: 'node/master/functions/delete-task.ts',
     find: ', forDeletion: true',
     replace: '',
@@ -350,7 +345,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'accepted events lose their destination with their alias or version',
-    isWhole: true,
+    on: 'storms',
     file: 'node/cluster/state/event-settings.ts',
     find: 'functions.taskNamed(outlet.functionName, outlet.tenant)',
     replace: 'undefined',

@@ -29,8 +29,7 @@ export class MutantWorkspace implements AsyncDisposable {
   async hunt(mutant: Mutant, seeds: number): Promise<string | null> {
     const hostile = mutant.hostility === undefined ? [] : ['--hostile', mutant.hostility];
     const from = ['--from', String(mutant.from ?? 1)];
-    const world = mutant.isWhole === true ? ['--nodes'] : [];
-    const main = mutant.isSwarm ? 'test/model/cluster/swarm/main.ts' : 'test/model/simulation/main.ts';
+    const main = mutant.on ? ['test/model/cluster/main.ts', mutant.on] : ['test/model/simulation/main.ts'];
     await using planted = new AsyncDisposableStack();
     for (const { file, find, replace } of [mutant, ...(mutant.also ?? [])]) {
       const path = join(this.#directory, file);
@@ -41,7 +40,7 @@ export class MutantWorkspace implements AsyncDisposable {
     }
     try {
       // Node runs TypeScript natively here, because tsx would double the start-up time.
-      const hunt = [main, '--seeds', String(seeds), ...from, ...hostile, ...world];
+      const hunt = [...main, '--seeds', String(seeds), ...from, ...hostile];
       await run(process.execPath, hunt, { cwd: this.#directory });
       return null;
     } catch (error) {

@@ -54,7 +54,7 @@ const SCENARIOS = {
 
 export type Scenario = keyof typeof SCENARIOS;
 
-/** The scenario that `npm run simulate -- --nodes` plays for a seed. */
+/** The scenario that `npm run simulate -- storms` plays for a seed. */
 export function scenarioOf(seed: number): Scenario {
   const rare = ({ 3: 'outbreak', 5: 'lostQuorum', 7: 'sickNodes', 9: 'stormWithEvents' } as const)[seed % 10];
   return rare ?? (seed % 2 === 0 ? 'stormWithInstances' : 'storm');

@@ -224,6 +224,6 @@ export async function shrink(plan: Plan, property: string, replay = play): Promi
 export async function describeFailure(plan: Plan, { property }: Violation): Promise<string> {
   const { violation, trace } = await play(await shrink(plan, property));
   const { seed, size, flags, tenants } = plan;
-  const setup = brief(`${size} nodes, ${JSON.stringify({ flags, tenants })}`);
-  return [`seed ${seed}: ${violation?.message}`, setup, ...trace].join('\n  ');
+  const setup = brief(`seed ${seed}, ${size} nodes, ${JSON.stringify({ flags, tenants })}`);
+  return [violation?.message, setup, ...trace].join('\n  ');
 }
