@@ -81,7 +81,8 @@ export class BackupChecks {
     const completeMs = rowsOf(session.state.rows, 'backup-plan')[0]?.plan.complete?.startedAtMs ?? 0;
     this.observe();
     for (const node of nodes) node.crash();
-    const [copy, restored] = await session.cluster.restore({ ...REPOSITORY, atMs: time.nowMs() });
+    // The very second of a failed backup would select that one.
+    const [copy, restored] = await session.cluster.restore({ ...REPOSITORY, atMs: time.nowMs() + 1000 });
     const { takenAtMs, isComplete, volumes } = restored;
     session.continueWith(copy);
     expect(
@@ -100,9 +101,14 @@ export class BackupChecks {
     const end = this.#moments.findIndex(({ atMs }) => atMs > endMs);
     const during = this.#moments.slice(first, end < 0 ? undefined : end + 1);
     const content = this.#content();
-    for (const key of new Set(
+    // A volume that is deleted during a backup is no gap in it. The restore then names what it lacks.
+    const keys = new Set(
       [content, ...during.map((each) => each.content)].flatMap((each) => [...each.keys()]),
-    ))
+    );
+    for (const { tenant, name, isOlder } of volumes)
+      if (isOlder && this.#moments.slice(first).some((each) => !each.content.has(`volume ${tenant}/${name}`)))
+        keys.delete(`the file in ${tenant}/${name}`);
+    for (const key of keys)
       expect(
         during.some((each) => each.content.get(key) === content.get(key)),
         RESTORED,

@@ -86,7 +86,8 @@ async function checkFunctions(session: Session): Promise<string[]> {
   const failing: string[] = [];
   const list = async () => (await session.cluster.first.api.ok('GET', '/functions')).functions;
   for (const { tenant, name, kind, url, task_id: id } of await list()) {
-    if (kind !== 'handler' && !(kind === 'server' && url)) continue;
+    const { secrets = [], settings } = session.cluster.first.parts.stateStore.task(id) ?? {};
+    if (kind !== 'handler' && !(kind === 'server' && settings?.url)) continue;
     const api = session.cluster.first.as({ actsFor: tenant, token: session.cluster.first.apiToken });
     const call = () =>
       kind === 'server'
@@ -96,7 +97,6 @@ async function checkFunctions(session: Session): Promise<string[]> {
     for (let calls = 1; calls < CALLS && reply.status !== 200; calls++) reply = await call();
     const what = `${tenant}/${name} answers ${reply.status} ${reply.text}`;
     if (reply.status === 200) {
-      const { secrets = [] } = session.cluster.first.parts.stateStore.task(id) ?? {};
       const hasVariable = secrets.some((secret) => secret.name.endsWith('KEY'));
       expect(!hasVariable || reply.text.includes('secret of'), 'every secret opens', what);
       continue;
@@ -132,8 +132,11 @@ async function checkMonitor(
   for (const reason of (await first.api.ok('GET', '/cluster')).health.reasons) {
     const words = wordsOf(reason).slice(0, 12);
     const isTold = told.some((each) => words.filter((word) => each.has(word)).length >= 0.6 * words.length);
-    const isOfFunction = [...open.keys()].some((key) => reason.includes(` of ${key.split('/')[1]}:`));
-    expect(isTold || isOfFunction, TOLD, reason);
+    // These two are told under their own subjects, in other words.
+    const isOfOther = [...open.keys()].some((key) =>
+      reason.includes(key.startsWith('certificate ') ? 'HTTPS certificate' : ` of ${key.split('/')[1]}:`),
+    );
+    expect(isTold || isOfOther, TOLD, reason);
   }
   return true;
 }
