@@ -8,6 +8,7 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import { policyOf } from '../../calls/routing/policy.ts';
 import { ownerOf, WORKERS } from '../../cluster/state/blocks.ts';
+import { changesFunctions } from '../../cluster/state/references.ts';
 import type { ProposerDependencies } from '../propose.ts';
 import type { Demands } from '../runs/demands.ts';
 import { type DomainOffer, keyOf } from '../scheduler/capacity/offers.ts';
@@ -38,7 +39,8 @@ export class BlockLedger {
     return stateStore.onApplied((command) => {
       if (command.type === 'instance-put') this.#settle(command.instance.spec.id);
       if (command.type === 'instance-remove') this.#settle(command.id);
-      if (command.type.startsWith('tenant-') || command.type === 'task-limit') recount();
+      // A deploy may bring a limit, and a version that goes live joins the count of its function.
+      if (command.type.startsWith('tenant-') || changesFunctions(command.type)) recount();
       if (command.type !== 'call-usage') return;
       for (const { spec, isAllocated } of stateStore.blocks.all()) if (isAllocated) demands.charged(spec);
     });

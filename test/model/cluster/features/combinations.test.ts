@@ -20,3 +20,16 @@ test('a deploy that fails names the volumes that it has created', async () => {
   });
   assert.match(single.json.message, /^no node can hold .* created the volume small /);
 });
+
+test('a version that goes live counts against its function’s limit, and no longer against the next deploy', async () => {
+  using cluster = await SimulatedCluster.of(1);
+  const { api } = cluster.first;
+  await api.deploy('a', HANDLER, { max_running: 1, serve: 'node main.js', url: 'public' });
+  await api.deploy('a', 'exports.handler = () => ({ body: "" })', {});
+  let isLive = false;
+  void api.deploy('a', 'exports.handler = () => ({ body: "3" })', { release: 'node main.js' }).then(() => {
+    isLive = true;
+  });
+  await cluster.time.pass(30_000);
+  assert.ok(isLive, 'the release command still waits');
+});
