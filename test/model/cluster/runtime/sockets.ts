@@ -143,11 +143,12 @@ function connect(target: string | object): MemorySocket {
   return near;
 }
 
-const parsing = new Set<{ parser?: { close(): void } | null }>();
+const parsing = new Set<{ parser?: { socket: object | null } | null }>();
 
 /** Node holds the HTTP parser of each open connection, and through it a whole simulation that has ended. */
 export function releaseParsers(): void {
-  for (const parser of new Set(parsing.values().map((each) => each.parser))) parser?.close();
+  const { freeParser } = Object(process.getBuiltinModule('_http_common'));
+  for (const { parser } of parsing) if (parser?.socket) freeParser(parser, null, parser.socket);
   parsing.clear();
 }
 
