@@ -108,6 +108,9 @@ export class BackupChecks {
     for (const { tenant, name, isOlder } of volumes)
       if (isOlder && this.#moments.slice(first).some((each) => !each.content.has(`volume ${tenant}/${name}`)))
         keys.delete(`the file in ${tenant}/${name}`);
+    // An array expires an hour after its last change at the earliest, also in a copy.
+    if (time.nowMs() - (this.#moments[0]?.atMs ?? 0) > 3_600_000)
+      for (const key of keys) if (key.startsWith('array ') && !content.has(key)) keys.delete(key);
     for (const key of keys)
       expect(
         during.some((each) => each.content.get(key) === content.get(key)),
