@@ -55,7 +55,7 @@ const skip = (!has('go', 'version') && 'needs Go') || (RUN_AS.length > 0 && 'bui
 test('the examples are deployed, benchmarked and run, and survive kill -9 of the master', {
   skip,
 }, async (t) => {
-  await using cluster = await TestCluster.of(2, ['--llc', 'emulated']);
+  await using cluster = await TestCluster.of(3, ['--llc', 'emulated']);
   using user = new FunctionUser(await cluster.follower());
   cpSync(EXAMPLES, user.directory, { recursive: true });
   execFileSync('go', ['build', '-o', 'wordcount'], { cwd: join(user.directory, 'wordcount') });
@@ -94,7 +94,6 @@ test('the examples are deployed, benchmarked and run, and survive kill -9 of the
 
   await t.test('another node fetches the environment instead of building it', async () => {
     await cluster.join(['--label', 'late']);
-    await cluster.untilVoters(3);
     const run = await user.json('submit', 'matmul', '{"size":3}', '--wait', '5m', '--requires', 'late');
     assert.equal(run.result.value.trace, 6);
     assert.equal(await builds(), 8);
