@@ -532,6 +532,14 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/master/functions/aliases',
     ],
   },
+  relations: {
+    sources: ['node/cluster/state/relations.ts'],
+    partly: {
+      sources: ['node/cluster/state/state-store.ts'],
+      mentioning: /RELATIONS|records\(|record\b|hasRows/,
+    },
+    moreTests: ['node/master/{access/secret-service,functions/delete-function,tenant-deletion}'],
+  },
   invocation: {
     sources: ['node/calls/routing/*.ts'],
     moreTests: [
