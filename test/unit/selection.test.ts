@@ -19,6 +19,9 @@ const MODULES = new Map([
     'test/both.test.ts': "import './cluster.ts';",
   }),
   ...many('node/user-N.ts', "import './clock.ts';"),
+  // Users inside the area, and the support of tests, make no module shared.
+  ...many('node/broker/part-N.ts', "import '../frames.ts';"),
+  ...many('test/support-N.ts', "import './server.ts';"),
   ...many('test/general-N.test.ts', "import './cluster.ts';"),
 ]);
 const TOY_AREAS = {
@@ -32,6 +35,7 @@ for (const [title, tree, expected] of [
   ['a source of the area', { changed: ['node/broker/link.ts'] }, ['broker', 'both']],
   ['a new or deleted file of the area', { changed: ['node/broker/x.py'] }, ['broker', 'both']],
   ['a module that the area loads indirectly', { changed: ['node/bytes.ts'] }, ['broker', 'both']],
+  ['data that the area and many others may read', { changed: ['node/table.bin'] }, ['broker', 'both']],
   ['a shared module that only one area names', { changed: ['node/clock.ts'] }, ['both']],
   ['a test', { changed: ['test/both.test.ts'] }, ['both']],
   ["a test's own support", { changed: ['test/server.ts'] }, ['broker']],

@@ -1,28 +1,47 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { test } from 'node:test';
 import { runLanes, type Step } from '../steps.ts';
 import { ROOT } from '../suites.ts';
 import { scratch } from '../support/builders/directories.ts';
 import { eventually } from '../support/eventually.ts';
-import { hashTree } from '../work-record.ts';
+import { blame, hashTree } from '../work-record.ts';
 
 const step = (command: string, limitSeconds = 300): Step => ({ command, limitSeconds });
 const run = (records: string, steps: Step[], signal = new AbortController().signal) =>
   runLanes([steps], { records, signal, write: () => {} });
 
-test('a run continues after a failure, and the next one repeats only the failed step', async () => {
+test('a run continues after a failure, and the next one repeats only the steps that have not passed', async () => {
   using files = scratch();
   const log = files.at('log');
-  const steps = [step(`echo a >> ${log}; exit 3`), step(`echo b >> ${log}`), step('exit 69')];
+  const steps = [
+    step(`echo a >> ${log}; exit 3`),
+    step(`echo b >> ${log}`),
+    step(`echo c >> ${log}; exit 69`),
+  ];
   for (const _ of [1, 2]) {
     const failed = (await run(files.path, steps)).map(({ hasFailed }) => hasFailed);
     assert.deepEqual(failed, [true, false, false]);
   }
-  assert.equal(readFileSync(log, 'utf8'), 'a\nb\na\n');
+  assert.equal(readFileSync(log, 'utf8'), 'a\nb\nc\na\nc\n');
+});
+
+test('a step in the background fails the run too, and each step lists only its own failed files', async () => {
+  using files = scratch();
+  const failing = (file: string): Step => step(`echo -${file} >> $TEST_WORK_RECORD; exit 1`);
+  const options = { records: files.path, signal: new AbortController().signal, write: () => {} };
+  const outcomes = await runLanes([[failing('x'), failing('y')], [failing('z')]], options);
+  assert.deepEqual(
+    outcomes.map(({ hasFailed, text }) => hasFailed && text.split('\n  ').slice(1).join()),
+    ['x', 'y', 'z'],
+  );
+});
+
+test('a failed test that a helper defines may belong to any file of its process', () => {
+  assert.deepEqual(blame(['a', 'b'], ['a', 'helper']), ['a', 'b']);
 });
 
 for (const [title, body, blamed] of [
@@ -57,7 +76,7 @@ for (const [title, body, blamed] of [
     );
   });
 
-test('the hash of a tree follows contents, modes and new files, but not ignored ones', () => {
+test('the hash of a tree follows contents, modes, names and new files, but not ignored ones', () => {
   using files = scratch({ '.gitignore': 'ignored', tracked: '1' });
   for (const words of [['init'], ['add', '.']])
     execFileSync('git', words, { cwd: files.path, stdio: 'ignore' });
@@ -66,6 +85,7 @@ test('the hash of a tree follows contents, modes and new files, but not ignored 
     () => writeFileSync(files.at('tracked'), '2'),
     () => chmodSync(files.at('tracked'), 0o755),
     () => writeFileSync(files.at('new'), ''),
+    () => renameSync(files.at('new'), files.at('renamed')),
     () => rmSync(files.at('tracked')),
   ].map((change) => {
     change();
