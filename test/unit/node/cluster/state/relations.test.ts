@@ -8,6 +8,7 @@ import type { Table } from '../../../../../node/cluster/state/table.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
+import { apiTokenOf, memberOf, peerId } from '../../../../support/builders/entities.ts';
 import { arraySpec } from './fixtures.ts';
 
 const TABLES: Record<string, Table> = createState();
@@ -28,20 +29,30 @@ test('a table declares the secrets, tenants and functions that its row schemas c
   assert.deepEqual(denying('functionName', 'references', 'none'), []);
 });
 
-test('a cluster is in use once a user has stored anything', () => {
+test("a backup's summary can name each record whose secrets only the user can enter again", () => {
+  const unnamed = RELATIONS.flatMap(({ table, secrets }) =>
+    secrets === 'none' || secrets.label ? [] : table,
+  );
+  assert.deepEqual(unnamed, ['runs', 'arrays', 'acmeAccounts', 'certificates']);
+});
+
+test('a cluster is in use once it has a second member, or a user has stored anything', () => {
   const contents = { functions: [], schedules: [], hasRoutes: false };
   const project = { tenant: 'default', name: 'mall', revision: 'r', deployedAtMs: 1, ...contents };
   const commands: Command[] = [
     { type: 'domain-grant-put', grant: { pattern: 'a.test', tenant: 'default', createdAtMs: 1 } },
     { type: 'tenant-put', tenant: { name: 'acme', weight: 1, limits: NO_LIMITS, createdAtMs: 1 } },
+    { type: 'api-token-put', token: apiTokenOf('t'), replaces: null },
+    { type: 'member-put', member: memberOf(peerId('second')) },
     { type: 'array-create', array: arraySpec() },
     { type: 'project-put', project, replaces: null, tasks: [], schedules: [], aliases: [], routeSet: null },
   ];
   for (const command of commands) {
     const stateStore = new StateStore();
     stateStore.applyDecoded({ type: 'feature-level', level: SUPPORTED_LEVEL, members: [] }, 1);
+    stateStore.applyDecoded({ type: 'member-put', member: memberOf(peerId('founder')) }, 2);
     assert.ok(stateStore.isEmpty);
-    assert.ok(stateStore.applyDecoded(command, 2).ok);
+    assert.ok(stateStore.applyDecoded(command, 3).ok);
     assert.ok(!stateStore.isEmpty, command.type);
   }
 });

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { userOf } from '../../../../../node/cluster/state/volumes.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { aVolume, mounting, putVolume } from '../../../../support/builders/volumes.ts';
 import { NODE_A, NODE_B } from '../../master/runs/scheduling-fixture.ts';
 import { codeOf, stateAtLevel, TASK } from './fixtures.ts';
@@ -20,6 +21,16 @@ test('a volume needs its feature, its tenant and the expected state', () => {
     [putVolume({ tenant: 'red' }), putVolume({}, 'creating'), putVolume(), putVolume()].map(run),
     ['NOT_FOUND', 'STALE', 'OK', 'STALE'],
   );
+});
+
+test('a volume prevents the deletion of its tenant until it is deleted itself', () => {
+  const { run } = setUp();
+  const remove = { type: 'tenant-delete', name: 'red' } as const;
+  run(putTenant('red'));
+  run(putVolume({ tenant: 'red' }));
+  assert.equal(run(remove), 'IN_USE');
+  run(putVolume({ tenant: 'red', state: 'deleted' }, 'ready'));
+  assert.equal(run(remove), 'OK');
 });
 
 test('an import replaces only the volume that it names, and only a deleted row is forgotten', () => {

@@ -17,6 +17,7 @@ import { emptyStatus } from '../../../../../node/cluster/consensus/status-view.t
 import type { Mesh } from '../../../../../node/cluster/mesh/types.ts';
 import { RELATIONS } from '../../../../../node/cluster/state/relations.ts';
 import { SecretService } from '../../../../../node/master/access/secret-service.ts';
+import { KEY, NEXT_KEY } from '../../../../../protocols/schema/certificate.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import type { ControlRequest } from '../../../../../protocols/schema/messages.ts';
@@ -345,3 +346,25 @@ for (const { table } of RELATIONS.filter(({ secrets }) => secrets !== 'none' && 
     assert.equal(otherFields(), before);
     await until('the learner forgets the old key', () => ring('d').ids().join() === current());
   });
+
+test('a certificate is resealed if only the key of its pending order is under the new cluster key', async () => {
+  await using cluster = await setUp();
+  const { secretService, stateStore, apply, ids, current, until } = cluster;
+  const secrets: SealedSecret[] = [];
+  const add = async (name: string) => {
+    const sealed = await secretService.seal(ownerOfCertificate(aCertificate()), [{ ...SECRET, name }]);
+    const revision = secrets.push(...(sealed.ok ? sealed.value : []));
+    assert.ok(
+      apply({ type: 'certificate-put', certificate: aCertificate({ secrets: [...secrets], revision }) }).ok,
+    );
+  };
+  apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: Object.values(ids) });
+  await add(KEY);
+  apply({ type: 'member-remove', id: ids.c, atMs: 1 });
+  await add(NEXT_KEY);
+  secretService.start();
+  await until(
+    'the resealing',
+    () => stateStore.certificates.all()[0]?.secrets[0]?.sealed?.keyId === current(),
+  );
+});

@@ -100,6 +100,13 @@ test('leftovers of an interrupted tenant deletion are removed on retry, or befor
   }
 });
 
+test('a tenant keeps its tokens, schedules and webhooks when one with a similar name comes and goes', async () => {
+  const { tenants, left } = await withBelongings('reddish');
+  await tenants.put('red', PLAIN);
+  assert.equal(codeOf(await tenants.delete('red')), 'OK');
+  assert.equal(left(), 3);
+});
+
 test('the default tenant keeps its tokens, schedules and webhooks when its settings are deleted or set', async () => {
   const { tenants, left, apply } = await withBelongings('default');
   apply({ type: 'task-delete', taskId: TASK.id });

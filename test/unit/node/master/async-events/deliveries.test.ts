@@ -8,6 +8,7 @@ import type { FunctionSettings } from '../../../../../protocols/schema/function-
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../../../protocols/schema/run.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { EXPIRE } from '../../cluster/state/fixtures.ts';
@@ -250,6 +251,17 @@ test('a function that is created again does not inherit the counts of its destin
     all.deploy('mail');
     assert.deepEqual(all.deliveries.statuses(), []);
   }
+});
+
+test("a deleted tenant's pending deliveries go with it", async () => {
+  const { apply, deploy, failure, stateStore } = rig();
+  apply(putTenant('acme'));
+  const taskId = deploy('mail', { onFailure: QUEUE }, { tenant: 'acme' });
+  await failure('1', { tenant: 'acme' });
+  apply({ type: 'task-delete', taskId });
+  assert.equal(stateStore.deliveries.all().length, 1);
+  apply({ type: 'tenant-delete', name: 'acme' });
+  assert.deepEqual(stateStore.deliveries.all(), []);
 });
 
 test('a record that is too large for a plain program is dropped', async () => {
