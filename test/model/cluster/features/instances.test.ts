@@ -6,6 +6,7 @@ import type { Caller } from '../caller.ts';
 import { SimulatedCluster } from '../cluster.ts';
 import type { SimulatedNode } from '../node.ts';
 import { underLoad } from './load.ts';
+import { WAIT } from './steps.ts';
 
 const HANDLER = `console.log('loaded');
 exports.handler = async ({ sleepMs = 20, exit }) => {
@@ -54,6 +55,19 @@ test('min_instances loads instances before any call, and a superseded version sc
   await api.deploy('f', `${HANDLER}\n`, { verify: false });
   await time.until('no instance', async () => (await instancesOf(api)).length === 0);
   await assert.rejects(api.deploy('f', HANDLER, { min_instances: 3, max_instances: 2 }), /min_instances/);
+});
+
+test('the deletion of a version stops its calls, and the idle process of its runs', async () => {
+  using cluster = await SimulatedCluster.of(1);
+  const { api, time } = cluster.first;
+  const { task_id: id } = await api.deploy('f', HANDLER);
+  const stuck = invoke(api, STUCK);
+  await time.pass(1000);
+  await api.ok('POST', WAIT, { function_name: 'f', parameters: {} });
+  assert.equal(cluster.first.processes.size, 2);
+  await api.ok('DELETE', `/tasks/${id}?force=true`);
+  await time.until('no process', () => cluster.first.processes.size === 0, 5000);
+  assert.equal((await stuck).json.exception.type, 'Sandbox.Stopped');
 });
 
 test('a tenant calls, sees and stops only its own instances, and its queue is bounded', async () => {

@@ -107,7 +107,8 @@ test("health names the original's options that restored functions lack", async (
   await cluster.first.api.deploy('mailer', HANDLER, { network: true });
   await cluster.first.api.ok('PUT', '/backups/plan', PLAN);
   await untilHas(cluster.first, '/backups/plan', { state: 'waiting' });
-  const [{ first: copy }] = await cluster.restore(ACCESS);
+  const [{ first: copy }, { nodeOptions }] = await cluster.restore(ACCESS);
+  assert.equal(nodeOptions.allowNetwork, 'on');
   assert.doesNotMatch(await warningsOf(copy), /lack options/);
   await copy.stop();
   copy.flags = { ...copy.flags, allowNetwork: 'off' };

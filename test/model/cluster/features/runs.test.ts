@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
 import { chmodSync, existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
-import { formOf } from '../caller.ts';
+import { formOf, RAW } from '../caller.ts';
 import { SimulatedCluster } from '../cluster.ts';
 import { runOf, SLEEPER, untilHas, untilWarns, WAIT } from './steps.ts';
 
@@ -97,6 +98,15 @@ test('a run fails after two nodes died while executing it, and its error names b
   assert.ok(error.startsWith(`${names.join(' and ')} died soon after`), error);
 });
 
+test('an upload is acknowledged only once a majority has the file', async () => {
+  using cluster = await SimulatedCluster.of(3);
+  await (await cluster.follower()).api.ok('POST', '/files', 'content', RAW);
+  const copies = globSync(
+    cluster.nodes.map(({ dataDir }) => join(dataDir, 'blobs', hash('sha256', 'content'))),
+  );
+  assert.ok(copies.length >= 2, `${copies.length} of 3 nodes have the file`);
+});
+
 test('a task file that is corrupted on all nodes but one is never run, and is repaired', async () => {
   using cluster = await SimulatedCluster.of(3);
   const { first } = cluster;
@@ -158,6 +168,8 @@ test('an archived run is served by later members after a failover, until it expi
     earlier_attempts: [{ exit_status: 1 }],
   });
   assert.equal((await api.request('GET', `/runs/${id}/attempts/1/output`)).text, `${'1'.repeat(20_000)}\n`);
+  const { text: backup } = await api.request('POST', '/cluster/backup');
+  assert.ok(backup.includes('1'.repeat(20_000)), 'a backup has the output');
   assert.equal((await api.ok('GET', '/runs?state=failed')).runs[0].run_id, failed);
   assert.equal((await api.ok('GET', '/runs')).total, 202);
   assert.equal((await api.request('DELETE', `/runs/${id}`)).status, 409);

@@ -114,6 +114,7 @@ test('each tenant has its own schedules and webhooks of the same name, also afte
       assert.equal((await api.request(method, '/schedules/nightly')).status, 404);
     assert.equal((await api.request('POST', '/schedules/nightly/pause', { paused: true })).status, 404);
     assert.equal((await api.ok('POST', '/schedules', schedule)).tenant, tenant);
+    assert.equal((await api.ok('POST', '/schedules/nightly/pause', { paused: true })).tenant, tenant);
   }
   const webhook = { name: 'ci', url: 'https://ci.test/', secret: 'a'.repeat(32) };
   const add = async (api: Caller, fields = {}) =>
