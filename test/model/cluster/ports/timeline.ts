@@ -10,6 +10,9 @@ const HANG_MS = 20 * 60_000;
 /** Time stands still for a library's `setImmediate`, and while a module is loaded. */
 const REAL_WORK = /^(Immediate|FSReq|CloseReq)/;
 
+/** The timeline in which somebody has waited last. */
+let latest: Timeline | undefined;
+
 export class Timeline implements Clock {
   readonly #events = new Scheduler();
   readonly #onThrow: (error: unknown) => void;
@@ -64,6 +67,9 @@ export class Timeline implements Clock {
   async during<T>(what: string, work: Promise<T>, limitMs = HANG_MS): Promise<T> {
     const late = Promise.withResolvers<never>();
     const cancel = this.after(limitMs, () => late.reject(new Error(`not within ${limitMs} ms: ${what}`)));
+    // An uncaught exception fails a test without ending its world, and two timelines would wait for each other.
+    if (latest !== undefined && latest !== this && latest.#waiting > 0) latest.end();
+    latest = this;
     this.#waiting += 1;
     if (!this.#isRunning) setImmediate(this.#step);
     this.#isRunning = true;
