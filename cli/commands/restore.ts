@@ -21,7 +21,7 @@ printed. The cluster tells no monitor until you run "fsched promote".
 A repository also restores the secrets, and the node imports the volumes when it
 starts. The newest complete backup is used, and the exit code is 1 unless all of
 it is there. A file has no volumes, and its secrets need the "cluster-key" of an
-old member: copy that into the data directory before starting the node.`;
+old member: copy that into the data directory as "cluster-key.saved".`;
 
 interface Flags {
   readonly dataDir?: string;

@@ -59,7 +59,9 @@ async function bundle(given: string | undefined, { json, ...flags }: Flags, envi
 
 /** The contents of these files are secret, and are redacted wherever they appear. */
 const secretFilesOf = ({ dataDir, tokenFile, apiTokenFile, tlsKey }: NodeConfig): readonly string[] => [
-  ...['peer-key', 'cluster-key', 'join-token', 'api-token'].map((name) => join(dataDir, name)),
+  ...['peer-key', 'cluster-key', 'cluster-key.saved', 'join-token', 'api-token'].map((name) =>
+    join(dataDir, name),
+  ),
   ...[tokenFile, apiTokenFile, tlsKey].filter((file) => file !== null),
 ];
 

@@ -17,6 +17,9 @@ const KeyFile = Type.Object({
   keys: Type.Array(Type.String({ pattern: `^[0-9a-f]{${2 * KEY_BYTES}}$` })),
 });
 
+export const RESTORE_KEY =
+  'copy a saved cluster-key into the data directory as cluster-key.saved and restart the node';
+
 export class KeyRingError extends Error {
   override readonly name = 'KeyRingError';
   readonly code = 'DAMAGED';
@@ -35,13 +38,14 @@ export class KeyRing {
     this.#keys = keys;
   }
 
-  /** @throws KeyRingError, or the system's error */
+  /**
+   * Also reads the keys that an operator has put beside the file, so that restoring them overwrites no newer key.
+   * @throws KeyRingError, or the system's error
+   */
   static async open(file: string): Promise<KeyRing> {
-    const text = await readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
-      if (error.code === 'ENOENT') return null;
-      throw error;
-    });
-    return new KeyRing(file, text === null ? new Map() : parse(file, text));
+    const own = await read(file);
+    const saved = [...(await read(`${file}.saved`))].filter(([id]) => !own.has(id));
+    return new KeyRing(file, new Map([...saved, ...own]));
   }
 
   /** Returns the key ids, oldest first. */
@@ -91,7 +95,12 @@ export class KeyRing {
   }
 }
 
-function parse(file: string, text: string): Keys {
+async function read(file: string): Promise<Keys> {
+  const text = await readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return null;
+    throw error;
+  });
+  if (text === null) return new Map();
   // The check below rejects the file. The parse error is dropped, because its message would contain parts of keys.
   const found: unknown = orNull(() => JSON.parse(text));
   const known = check(KeyFile, found);

@@ -269,7 +269,7 @@ export class Membership {
     if (this.#identity && !(this.#identity.founder && this.#deps.stateStore.isEmpty)) {
       return refuse(
         'NOT_EMPTY',
-        'that node belongs to another cluster, or has tasks or tokens of its own; only an unused node can be added',
+        'that node belongs to another cluster, or has data of its own, such as functions, tenants or tokens; only an unused node can be added',
       );
     }
     this.#deps.logger.info({ clusterId }, 'invited into another cluster');
@@ -295,7 +295,7 @@ export class Membership {
       return fail({
         code: 'OTHER_CLUSTER',
         message:
-          'this data directory holds a cluster of its own with tasks or tokens; start without --join, or with another --data-dir',
+          'this data directory holds a cluster of its own with data, such as functions, tenants or tokens; start without --join, or with another --data-dir',
       });
     }
     await this.#deps.consensus.reset();

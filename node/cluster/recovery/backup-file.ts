@@ -32,6 +32,8 @@ import {
 } from '../../../protocols/schema/fields.ts';
 import { NodeOptions } from '../../../protocols/schema/restoration.ts';
 import { sumOf } from '../../../protocols/schema/statistics.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { labelOf } from '../../../protocols/schema/volume-advice.ts';
 import { decode, encode } from '../../../protocols/wire/codec.ts';
 import { WireError } from '../../../protocols/wire/error.ts';
 import { StateStore } from '../state/state-store.ts';
@@ -234,7 +236,11 @@ export function summaryOf({ head, stateStore, files, fileBytes }: Backup): Backu
     withoutFile: tasks.filter(({ sha256 }) => !files.has(sha256)).map((task) => task.name),
     ...missingImages(tasks, files),
     withSecrets: [
-      ...new Set([...stateStore.sealedRecords()].flatMap((each) => each.sealing.label?.(each.record) ?? [])),
+      ...new Set(
+        [...stateStore.sealedRecords()].flatMap(({ record, sealing }) =>
+          sealing.label ? labelOf({ tenant: tenantOf(record), name: sealing.label(record) }) : [],
+        ),
+      ),
     ],
   };
 }

@@ -115,9 +115,7 @@ export class TenantService {
     const outcome = await this.#deps.propose({ type: 'tenant-delete', name });
     if (!outcome.ok) return unavailable(outcome.error);
     if (!outcome.value.ok && outcome.value.code === 'IN_USE')
-      return conflict(
-        `${name} has sub-tenants, tasks, volumes or runs: save its volumes with "fsched volume export", and delete these first`,
-      );
+      return conflict(describeUse(this.#deps.stateStore, name));
     const cleared = await this.#removeDependents(name);
     return outcome.value.ok || !cleared.ok ? cleared : unknownTenant(name);
   }
@@ -188,4 +186,19 @@ function hasLeftovers(stateStore: StateStore, name: string): boolean {
   const specs = [...stateStore.runs(), ...stateStore.pinnedRuns()].map(({ spec }) => spec);
   const rows = [...specs, ...stateStore.archive.segments, ...stateStore.tasks(), ...stateStore.files.all()];
   return rows.some((row) => isWithin(tenantOf(row), name));
+}
+
+function describeUse(stateStore: StateStore, tenant: string): string {
+  const isOwn = (record: { readonly tenant?: string }): boolean => tenantOf(record) === tenant;
+  const uses = {
+    'sub-tenants': stateStore.tenants.all().filter(({ name }) => name !== tenant && isWithin(name, tenant)),
+    functions: stateStore.tasks().filter(isOwn),
+    volumes: stateStore.volumes.all().filter((volume) => isOwn(volume) && volume.state !== 'deleted'),
+  };
+  const named = Object.entries(uses).flatMap(([kind, [first]]) =>
+    first ? `${kind} such as ${first.name}` : [],
+  );
+  if (named.length === 0) return `unfinished runs belong to ${tenant}, or need its output: cancel them first`;
+  const saving = uses.volumes.length > 0 ? 'save its volumes with "fsched volume export", and ' : '';
+  return `${tenant} has ${named.join(', and ')}: ${saving}delete these first`;
 }

@@ -230,8 +230,8 @@ export class DeployService {
     // This also explains a server that fails because its release command's database is gone.
     hints.push(...(await this.ephemeralFiles(task)).map(textOf));
     if (!verdict.ok) {
-      const message = withAdvice(verdict.error.message, [...advice, ...hints]);
-      return fail(withCandidates({ ...verdict.error, message }, guess));
+      const message = withAdvice(verdict.error.message, [...advice, ...hints.slice(attached.value.length)]);
+      return withHeadline(withCandidates({ ...verdict.error, message }, guess), attached.value);
     }
     if (stalePin !== undefined && verdict.value.verification === 'failed')
       return withHeadline({ code: 'UNPROCESSABLE', message: verdict.value.warnings.join('\n') }, [stalePin]);

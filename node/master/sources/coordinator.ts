@@ -2,11 +2,13 @@
  * Spreads the consumers of event sources over the nodes. Nothing of this is in the log: every node reports once a
  * second and gets its orders in the reply, so a new master starts from what is running.
  */
+
 import type { ConsumerOrder, ConsumerReport, EventSource } from '../../../protocols/schema/event-source.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import { sumOf } from '../../../protocols/schema/statistics.ts';
 import type { Clock } from '../../base/lib/ports.ts';
+import { RESTORE_KEY } from '../../base/secrets/key-ring.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { resolveFunction } from '../names.ts';
@@ -17,7 +19,7 @@ import { addReport, NO_TOTALS, type SourceStatus, statusOf, type Totals } from '
 /** A node that has not reported for this long loses its sources. A new master waits as long for running consumers. */
 export const SILENCE_MS = 4000;
 const PLAN_MS = 500;
-const SEALED = 'the credentials cannot be unsealed; restore the cluster-key file, or add the trigger again';
+const SEALED = `the credentials cannot be unsealed; ${RESTORE_KEY}, or add the trigger again`;
 
 export interface CoordinatorDependencies extends CredentialDependencies {
   readonly stateStore: Pick<StateStore, 'taskNamed' | 'eventSources' | 'member' | 'isDrained'>;

@@ -7,7 +7,7 @@ import type { ControlResponse } from '../../../../protocols/schema/messages.ts';
 import type { KeyId } from '../../../../protocols/schema/secret.ts';
 import { type BackOffRange, backOff } from '../../../base/lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../../../base/lib/ports.ts';
-import type { KeyRing } from '../../../base/secrets/key-ring.ts';
+import { type KeyRing, RESTORE_KEY } from '../../../base/secrets/key-ring.ts';
 import { keyIdOf } from '../../../base/secrets/sealing.ts';
 import type { Consensus, NodeId } from '../../../cluster/consensus/types.ts';
 import type { Mesh } from '../../../cluster/mesh/types.ts';
@@ -64,7 +64,7 @@ export class KeySync {
   get healthWarning(): string | null {
     const missing = this.#missing();
     if (missing.length === 0 || this.#failures < 3) return null;
-    return `it lacks the key that secrets are sealed under, and no member provides it (${missing.join(', ')}): start the members that are down, or submit the secrets again`;
+    return `it lacks the key that secrets are sealed under, and no member provides it (${missing.join(', ')}): start the members that are down, ${RESTORE_KEY}, or submit the secrets again`;
   }
 
   /** Stores a key that the master sent. */

@@ -120,6 +120,10 @@ export function choiceNotes(
     return handler === undefined || (handler.doubt !== undefined && chosen.evidence !== 'procfile')
       ? []
       : [`${handler.source} is not used as a handler: to call it, add ${describeCandidate(handler)}`];
+  if (candidates.some(({ kind, source }) => kind === 'workers' && source === '--scale'))
+    return [
+      `${chosen.source} is not used as a handler, because a function with --scale has only workers or a web server`,
+    ];
   if (chosen.doubt !== undefined)
     return [`${chosen.source} may not be a handler, because ${chosen.doubt}: for a web server, add --serve`];
   const others = candidates

@@ -7,6 +7,7 @@
  * session therefore starts only when messages can be finished. A stall does not end the current session, because
  * cancelling the session would delete an auto-delete queue. The prefetch limit already stops further deliveries.
  */
+
 import { once, setMaxListeners } from 'node:events';
 import type { Trigger } from '../../../../protocols/schema/trigger.ts';
 import { backOff, withJitter } from '../../../base/lib/back-off.ts';
@@ -20,6 +21,7 @@ import {
   type Delivery,
   reasonOf,
 } from '../../../base/net/broker.ts';
+import { RESTORE_KEY } from '../../../base/secrets/key-ring.ts';
 import type { StateStore } from '../../../cluster/state/state-store.ts';
 import type { SecretService } from '../../access/secret-service.ts';
 import { resolveFunction } from '../../names.ts';
@@ -142,7 +144,7 @@ export class QueueConsumer {
     const opened = this.#deps.secretService.open(`trigger ${id}`, secrets);
     if (!opened.ok)
       throw new Error(
-        `the credentials cannot be unsealed (${opened.error.code}); restore the cluster-key file, or add the trigger again`,
+        `the credentials cannot be unsealed (${opened.error.code}); ${RESTORE_KEY}, or add the trigger again`,
       );
     const [username = '', password = ''] = opened.value.map(({ value }) => Buffer.from(value).toString());
     return { username, password };

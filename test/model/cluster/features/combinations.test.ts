@@ -33,3 +33,18 @@ test('a version that goes live counts against its function’s limit, and no lon
   await cluster.time.pass(30_000);
   assert.ok(isLive, 'the release command still waits');
 });
+
+test('a deploy that fails to load names its new volume first, and so does the refused deletion of its tenant', async () => {
+  using cluster = await SimulatedCluster.of(1);
+  const { first } = cluster;
+  await first.api.ok('PUT', '/tenants/acme', {});
+  const acme = first.as({ actsFor: 'acme' });
+  await acme.deploy('shop', HANDLER);
+  await acme
+    .deploy('shop', `${HANDLER}; throw new Error('no');`, { volumes: ['data:/data:16M'] })
+    .catch(() => {});
+  const [{ summary }] = (await acme.ok('GET', '/deployments/failed')).failed_deployments;
+  assert.match(summary, /created the volume data /);
+  const { json } = await first.api.request('DELETE', '/tenants/acme');
+  assert.match(json.message, /^acme has functions such as shop, and volumes such as data: save /);
+});

@@ -66,3 +66,12 @@ test('a damaged key file, or one in a newer format, is refused without revealing
     assert.doesNotMatch(`${error.stack} ${JSON.stringify(error)}`, /5e5e/);
   }
 });
+
+test('saved keys join those of the node as older ones', async () => {
+  const file = join(folder, 'restored');
+  const saved = await KeyRing.open(`${file}.saved`);
+  for (const n of [3, 1]) await saved.add(key(n));
+  const hex = [2, 3].map((n) => Buffer.from(key(n)).toString('hex'));
+  await writeFile(file, JSON.stringify({ format: 1, keys: hex }));
+  assert.deepEqual((await KeyRing.open(file)).ids(), [id(1), id(2), id(3)]);
+});

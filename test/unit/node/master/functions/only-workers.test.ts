@@ -15,3 +15,9 @@ test('workers get a server that 0.4.0 did not detect only if a setting needs one
     assert.deepEqual([await hasServer({}), await hasServer({ url: 'public' })], [false, true]);
   }
 });
+
+test('a handler beside workers is reported as unused', async () => {
+  const config = { processes: { worker: 'sleep 9' }, scale: { worker: 1 } };
+  const found = await detectIn(memoryFiles({ 'index.py': 'def handler(event, context): pass' }), config);
+  assert.match(JSON.stringify(found), /index.py is not used as a handler/);
+});
