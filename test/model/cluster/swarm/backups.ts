@@ -1,7 +1,9 @@
 /** Checks which backups are removed, and what a restore gives. */
+
 import { globSync, readFileSync } from 'node:fs';
 import { catalogOf, MIN_KEPT } from '../../../../node/cluster/recovery/repository/catalog.ts';
 import { DEFAULT_KEEP_SECONDS } from '../../../../protocols/schema/backup-plan.ts';
+import { parseOccurrenceKey } from '../../../../protocols/schema/schedule.ts';
 import { REPOSITORY } from './draw.ts';
 import { expect } from './expect.ts';
 import { rowsOf } from './rows.ts';
@@ -81,6 +83,7 @@ export class BackupChecks {
     const completeMs = rowsOf(session.state.rows, 'backup-plan')[0]?.plan.complete?.startedAtMs ?? 0;
     this.observe();
     for (const node of nodes) node.crash();
+    const lostAtMs = time.nowMs();
     // The very second of a failed backup would select that one.
     const [copy, restored] = await session.cluster.restore({ ...REPOSITORY, atMs: time.nowMs() + 1000 });
     const { takenAtMs, isComplete, volumes } = restored;
@@ -111,6 +114,14 @@ export class BackupChecks {
     // An array expires an hour after its last change at the earliest, also in a copy.
     if (time.nowMs() - (this.#moments[0]?.atMs ?? 0) > 3_600_000)
       for (const key of keys) if (key.startsWith('array ') && !content.has(key)) keys.delete(key);
+    // The copy's own schedules may have written to a volume already.
+    const written = [...stateStore.finishedRuns(), ...stateStore.activeRuns()]
+      .filter(({ spec }) => spec.createdAtMs >= lostAtMs)
+      .map(({ spec }) =>
+        stateStore.schedules.get(parseOccurrenceKey(spec.idempotencyKey ?? '')?.scheduleId ?? ''),
+      )
+      .map((state) => JSON.parse(state?.schedule.parameters ?? 'null')?.write);
+    for (const [key, value] of content) if (written.includes(value)) keys.delete(key);
     for (const key of keys)
       expect(
         during.some((each) => each.content.get(key) === content.get(key)),
