@@ -71,9 +71,15 @@ export class ProjectService {
     const previous = stateStore.projects.named(request);
     const previousSources = stateStore.eventSources.ofProject(request);
     await using uncommitted = new AsyncDisposableStack();
-    const { prepared, failure } = await this.#prepare(request, uncommitted, onProgress);
+    const { prepared, failures } = await this.#prepare(request, uncommitted, onProgress);
     const volumeNotes = prepared.flatMap((each) => each.volumeNotes);
-    if (failure !== undefined) return withHeadline(failure, volumeNotes);
+    const [failure, ...others] = failures;
+    if (failure !== undefined) {
+      const message = `nothing was deployed because of ${failure.functionName}: ${failure.message}`;
+      // The first line of a failure names the volumes that its function has created.
+      const also = others.map((each) => `${each.functionName} failed too: ${each.message.split('\n', 1)}`);
+      return withHeadline({ ...failure, message }, [...volumeNotes, ...also]);
+    }
     let project: Project | undefined;
     let changes: readonly string[] = [];
     const committed = await deploys.commit(prepared, async (tasks) => {
@@ -125,7 +131,7 @@ export class ProjectService {
     request: ProjectRequest,
     uncommitted: AsyncDisposableStack,
     onProgress?: OnProgress,
-  ): Promise<{ readonly prepared: readonly Prepared[]; readonly failure: ApiFailure | undefined }> {
+  ): Promise<{ readonly prepared: readonly Prepared[]; readonly failures: readonly ApiFailure[] }> {
     const { tenant, upgrade, verify, jobId } = request;
     const failures: ApiFailure[] = [];
     const prepared = await pMap(
@@ -135,11 +141,7 @@ export class ProjectService {
         const order = { ...code, tenant, upgrade, verify, jobId, config: { ...config, name } };
         const outcome = await this.#deps.deploys.prepare(order, onProgress);
         if (outcome.ok) return [uncommitted.use(outcome.value)];
-        failures.push({
-          ...outcome.error,
-          functionName: name,
-          message: `nothing was deployed because of ${name}: ${outcome.error.message}`,
-        });
+        failures.push({ ...outcome.error, functionName: name });
         return [];
       },
       // With verification, a finished build stays available in its staged version, where later functions reuse it.
@@ -147,7 +149,7 @@ export class ProjectService {
       // once.
       { concurrency: verify === false ? Infinity : PREPARED_AT_ONCE, stopOnError: false },
     );
-    return { prepared: prepared.flat(), failure: failures[0] };
+    return { prepared: prepared.flat(), failures };
   }
 
   async #write(

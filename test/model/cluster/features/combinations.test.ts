@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { RAW } from '../caller.ts';
 import { SimulatedCluster } from '../cluster.ts';
 
-const HANDLER = 'exports.handler = () => 1';
+const HANDLER = 'if (process.argv[2]) process.exit(1); exports.handler = () => 1';
 
 test('a deploy that fails names the volumes that it has created', async () => {
   using cluster = await SimulatedCluster.of(1);
@@ -13,6 +13,14 @@ test('a deploy that fails names the volumes that it has created', async () => {
   const functions = ['a', 'b'].map((name) => ({ ...code, name, volumes: ['shared:/data'] }));
   const project = await api.request('PUT', '/projects/shop', { functions });
   assert.match(project.json.message, /^nothing was deployed .* created the volume shared /);
+  const broken = ['d', 'e'].map((name) => ({
+    ...code,
+    name,
+    release: 'node main.js fail',
+    volumes: [`${name}:/data`],
+  }));
+  const both = await api.request('PUT', '/projects/mall', { functions: broken });
+  assert.deepEqual(both.json.message.match(/(?<=created the volume )\w+/g).sort(), ['d', 'e']);
   const single = await api.request('POST', '/functions', {
     ...code,
     name: 'c',

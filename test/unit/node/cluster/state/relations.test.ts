@@ -9,6 +9,7 @@ import type { Command } from '../../../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { apiTokenOf, memberOf, peerId } from '../../../../support/builders/entities.ts';
+import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
 import { arraySpec } from './fixtures.ts';
 
 const TABLES: Record<string, Table> = createState();
@@ -34,6 +35,28 @@ test("a backup's summary can name each record whose secrets only the user can en
     secrets === 'none' || secrets.label ? [] : table,
   );
   assert.deepEqual(unnamed, ['runs', 'arrays', 'acmeAccounts', 'certificates']);
+});
+
+test('a route set or project names a function also beside others', () => {
+  const callee = { tenant: 'default', name: 'a', isTarget: ({ functionName = '' }) => functionName === 'a' };
+  const records = {
+    routeSets: aRouteSet({ routes: ['a', 'b'].map((functionName) => aRoute('GET /', { functionName })) }),
+    projects: { name: 'mall', functions: [{ name: 'a' }, { name: 'b' }] },
+  };
+  for (const [name, record] of Object.entries(records)) {
+    const references = RELATIONS.find(({ table }) => table === name)?.references;
+    assert.ok(typeof references === 'object' && references.names(record, callee), name);
+  }
+});
+
+test('a join may discard only what the cluster fills by itself, or what ends with a task', () => {
+  const discarded = RELATIONS.filter(
+    ({ isUserData, ofTenant }) => !isUserData && ofTenant !== 'ends-with-task',
+  );
+  assert.equal(
+    discarded.map(({ table }) => table).join(' '),
+    'versions clusterKeys models audit blobStorage restoration acmeAccounts certificates',
+  );
 });
 
 test('a cluster is in use once it has a second member, or a user has stored anything', () => {

@@ -52,6 +52,14 @@ test('tokens and registry credentials need an existing tenant, and registries pe
   );
 });
 
+test('a refused deletion names what is in the way', async () => {
+  const { tenants } = setUp();
+  for (const name of ['red', 'reddish', 'red.a']) await tenants.put(name, PLAIN);
+  assert.partialDeepStrictEqual(await tenants.delete('red'), {
+    error: { message: 'red has sub-tenants such as red.a: delete these first' },
+  });
+});
+
 test("the number of tenants is limited, and a tenant's retention setting needs its feature level", async () => {
   const { tenants, lost, common } = setUp(1);
   const retention = { retention: { runs: 5 } };
