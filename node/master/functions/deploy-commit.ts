@@ -23,6 +23,7 @@ import { dropProducts } from './build-products.ts';
 import { lacksRevision } from './deploy-revision.ts';
 import type { Deployed, Pending, Prepared, WriteVersions } from './deploy-types.ts';
 import { endedWarnings, renewReferences } from './ended-references.ts';
+import { requireOwnHost } from './host-names.ts';
 import { aliasesOfOriginal, pinnedAliases } from './pinned-aliases.ts';
 import { sandboxWarnings } from './sandbox-warnings.ts';
 import { isSameVersion, type TaskService } from './task-service.ts';
@@ -148,6 +149,9 @@ export class VersionCommitter {
     const { request, previous, sequence } = pending;
     const newest = this.#deps.stateStore.taskNamed(task.name, tenantOf(task));
     const hasChanged = newest?.id !== previous?.id;
+    // A route set or an alias may have taken the host name during the build.
+    const host = requireOwnHost(this.#deps.stateStore, task);
+    if (!host.ok) return host.error;
     if (lacksRevision(task, this.#deps.stateStore.featureLevel)) return OUTDATED;
     if (hasChanged && ('changes' in request || isUnchanged(newest, task, pending, this.#deps)))
       return OUTDATED;

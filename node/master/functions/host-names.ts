@@ -2,7 +2,8 @@
 
 import { hostLabelOf, referenceOf } from '../../../protocols/schema/alias.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
-import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 
 export type HostState = Pick<StateStore, 'routeSets' | 'taskNamed' | 'aliases' | 'lambdaResources'>;
@@ -54,4 +55,15 @@ export function requireFreeHost(
   if (other === undefined) return succeed(undefined);
   const message = `the host name ${host.name} belongs to the ${other.kind} ${other.name}; ${remedy}`;
   return fail({ code: 'CONFLICT', message });
+}
+
+/** Fails if a version has a URL whose host name has another owner. */
+export function requireOwnHost(
+  stateStore: HostState,
+  task: Pick<Task, 'name' | 'tenant' | 'settings'>,
+): Answer<void> {
+  const { name, settings } = task;
+  if (!settings?.url) return succeed(undefined);
+  const remedy = 'remove --url, or choose another --name';
+  return requireFreeHost(stateStore, { name, tenant: tenantOf(task) }, [{ kind: 'function', name }], remedy);
 }

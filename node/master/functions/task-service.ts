@@ -37,7 +37,7 @@ import { type Propose, unavailable } from '../propose.ts';
 import type { Upload } from '../requests.ts';
 import { requireOptions } from '../runs/option-checks.ts';
 import { SOURCE_BYTES } from './find-start.ts';
-import { requireFreeHost } from './host-names.ts';
+import { requireOwnHost } from './host-names.ts';
 import { requireNetwork } from './sandbox-warnings.ts';
 
 export interface TaskServiceOptions {
@@ -175,15 +175,8 @@ export class TaskService {
     const owned = { ...(settings && { settings }), ...(tenant !== undefined && { tenant }) };
     const network = requireNetwork({ name, ...owned }, notices, stateStore.tenants);
     if (settings === undefined) return network;
-    const host =
-      settings.url &&
-      requireFreeHost(
-        stateStore,
-        { name, tenant: tenant ?? DEFAULT_TENANT },
-        [{ kind: 'function', name }],
-        'remove --url, or choose another --name',
-      );
-    if (host?.ok === false) return host;
+    const host = requireOwnHost(stateStore, { name, ...owned });
+    if (!host.ok) return host;
     const template = settings.args === undefined ? null : parseTemplate(settings.args);
     if (template?.ok === false) return badRequest(template.error);
     for (const feature of featuresOf(settings)) {

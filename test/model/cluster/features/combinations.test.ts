@@ -56,3 +56,19 @@ test('a deploy that fails to load names its new volume first, and so does the re
   const { json } = await first.api.request('DELETE', '/tenants/acme');
   assert.match(json.message, /^acme has functions such as shop, and volumes such as data: save /);
 });
+
+test('a deploy fails if a route set has taken its host name meanwhile', async () => {
+  using cluster = await SimulatedCluster.of(1);
+  const { api, time } = cluster.first;
+  await api.deploy('other', HANDLER);
+  const slow = 'if (process.argv[2]) setTimeout(() => {}, 5000); exports.handler = () => 1';
+  const deploy = assert.rejects(
+    api.deploy('shop', slow, { url: 'public', release: 'node main.js slowly' }),
+    /belongs to the route set/,
+  );
+  await time.pass(1000);
+  await api.ok('PUT', '/routes/shop', {
+    routes: [{ method: 'GET', path: '/a', function_name: 'other' }],
+  });
+  await deploy;
+});
