@@ -556,6 +556,18 @@ export type Cluster = {
   health: {
     state: "healthy" | "degraded";
     reasons: Array<string>;
+    /** The first problems that the caller may see. Those of functions, schedules and domains do not change `state`. */
+    problems?: Array<{
+      /** The kind of problem. New codes may be added. */
+      code: string;
+      kind: "function" | "schedule" | "volume" | "trigger" | "destination" | "alias" | "node" | "backup" | "certificate" | "domain" | "cluster";
+      tenant: string | null;
+      name: string | null;
+      /** The peer id of a node, because names of nodes can repeat. */
+      id?: string | undefined;
+      /** The subject, the cause and the remedy. The wording can change. */
+      message: string;
+    }> | undefined;
     /** The reasons that concern the caller's own objects. Only for a token that is bound to a tenant. */
     tenant_reasons?: Array<string> | undefined;
   };
@@ -1756,6 +1768,8 @@ export type FunctionSummary = {
   health: "healthy" | "idle" | "degraded" | "failing";
   /** Why the function is degraded or failing. */
   problems: Array<string>;
+  /** The code of each of `problems`, as far as it has one. */
+  problem_codes?: Array<string> | undefined;
   /** The problems that concern its volumes. Absent without volumes. */
   volume_warnings?: Array<{
     /** The volume, the problem and the remedy. */
@@ -4108,7 +4122,7 @@ export type VolumeRestore = {
 export type Webhook = {
   /** Name of the webhook. */
   name: string;
-  /** HTTP or HTTPS URL that receives events. Redirects are not followed. */
+  /** HTTP or HTTPS URL that receives events. Redirects are not followed. Of a chat service, responses show only the host. */
   url: string;
   function_name: string | null;
   created_at: string;
@@ -4137,7 +4151,7 @@ export type WebhookList = {
 export type WebhookRequest = {
   /** Name of the webhook. */
   name: string;
-  /** HTTP or HTTPS URL that receives events. Redirects are not followed. */
+  /** HTTP or HTTPS URL that receives events. Redirects are not followed. Of a chat service, responses show only the host. */
   url: string;
   function_name?: string | null | undefined;
   /** What the webhook receives: finished runs, problems and their end, or a request every minute. */

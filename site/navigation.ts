@@ -33,7 +33,7 @@ export const SECTIONS: readonly Section[] = Object.entries({
     'operations networking https reverse-proxy tenants dashboard monitoring function-logs tuning',
   ),
   Secure: pagesIn('secure', 'security'),
-  Reference: pagesIn('reference', 'cli settings options limits metrics errors input-formats'),
+  Reference: pagesIn('reference', 'cli settings options limits metrics problems errors input-formats'),
   Internals: pagesIn(
     'internals',
     'architecture life-of-a-call life-of-a-deploy scheduling consensus failures runtime-protocol',

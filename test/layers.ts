@@ -8,6 +8,7 @@ export const ORDER: Readonly<Record<string, readonly string[]>> = {
   'node/': ['daemon', 'api', 'master', 'calls', 'worker', 'code', 'cluster', 'llc', 'base'],
   'node/api/': ['ui', 'service', 'rest', 'health'],
   'node/master/': [
+    'problems',
     'projects',
     'lambda',
     'functions',

@@ -67,6 +67,7 @@ export const TASKS = {
       faults: ['test/model/simulation/main.ts', 'a cluster under random faults; options alone select it'],
       swarm: ['test/model/cluster/main.ts swarm', 'all features together, through the REST API'],
       storms: ['test/model/cluster/main.ts storms', 'whole nodes under faults and concurrent work'],
+      alerts: ['test/model/alerts/main.ts', 'the rule for failing calls, on generated traffic'],
       bugs: ['test/model/simulation/bugs.ts', 'planted bugs that the simulator must find'],
       cluster: ['test/model/simulation/at-scale/main.ts', 'a day of a large cluster'],
       spec: ['test/model/spec/main.ts', 'the TLA+ specification of Raft'],

@@ -3,6 +3,7 @@ import type { Cluster, HealthAnswer, ProcessTypeList, ProcessTypeStatus } from '
 import { describeWorkers } from '../../node/api/health/workers.ts';
 import { cpuUsage } from '../../node/api/ui/shared/cpu-usage.ts';
 import { BASE_LEVEL, FEATURES } from '../../protocols/schema/features.ts';
+import { isProblemCode, PROBLEMS } from '../../protocols/schema/problem-codes.ts';
 import { ApiFailure } from '../api-client.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
@@ -49,11 +50,16 @@ const describeNode = (health: HealthAnswer): readonly Pair[] =>
       ]
     : [];
 
+/** The other problems are the reasons of the health. */
+const isOfApplication = (code: string): boolean =>
+  !isProblemCode(code) || PROBLEMS[code].level === 'application';
+
 function describeCluster(cluster: Cluster): readonly Pair[] {
   const alive = cluster.members.filter((member) => member.alive);
   const sum = (ways: (member: (typeof alive)[number]) => number | null) =>
     alive.reduce((total, member) => total + (ways(member) ?? 0), 0);
   const enforcement = [...new Set(alive.map((member) => member.enforcement ?? 'unknown'))].join(', ');
+  const { state, reasons, problems = [] } = cluster.health;
   const nonVoting = cluster.members.filter((member) => !member.may_vote).length;
   const others = nonVoting === 0 ? '' : `, ${plural(nonVoting, 'non-voting node')}`;
   const master = cluster.members.find((member) => member.id === cluster.master);
@@ -61,7 +67,8 @@ function describeCluster(cluster: Cluster): readonly Pair[] {
     ['master', master === undefined ? (cluster.master ?? 'none now') : `${master.name} (${master.host})`],
     ['term', `${cluster.term}, ${cluster.commit_index} entries committed`],
     ['features', describeLevel(cluster)],
-    ['health', [cluster.health.state, ...cluster.health.reasons].join('; ')],
+    ['health', [state, ...reasons].join('; ')],
+    ...problems.filter(({ code }) => isOfApplication(code)).map(({ message }): Pair => ['problem', message]),
     [
       'members',
       `${alive.length} up, ${cluster.members.length - alive.length} down; ${plural(cluster.voters.length, 'voter')}${others}`,

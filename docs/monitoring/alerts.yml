@@ -68,12 +68,12 @@ groups:
           summary: '{{ $value | humanizePercentage }} of runs are failing'
           description: '`fsched runs --state failed` lists them.'
       - alert: FschedApplicationFailing
-        expr: fsched_problem{kind=~"function|schedule"} == 1
+        expr: fsched_problem{kind=~"function|schedule|domain|trigger|destination|alias"} == 1
         for: 2m
         labels: { severity: critical }
         annotations:
           summary: 'The {{ $labels.kind }} {{ $labels.name }} of {{ $labels.tenant }} keeps failing'
-          description: '`fsched function list` and `fsched schedule list` say why.'
+          description: '`fsched status` says why.'
       - alert: FschedCertificateFailing
         expr: fsched_problem{kind="certificate"} == 1
         for: 5m

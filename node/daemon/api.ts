@@ -1,13 +1,11 @@
 /** Builds authentication, the REST server and the backend behind it. */
 
 import type { NodeId } from '../../protocols/schema/fields.ts';
-import type { Findings } from '../../protocols/schema/problem.ts';
 import { describeHost } from '../api/rest/control/hosts.ts';
 import { LocalCallers, trustedUsers } from '../api/rest/local-callers.ts';
 import { createRestServer } from '../api/rest/server.ts';
 import { createBackend } from '../api/service/backend.ts';
 import { invite } from '../api/service/invitation.ts';
-import { findProblems } from '../api/service/problems.ts';
 import { ruleWarnings } from '../api/service/rule-warnings.ts';
 import { ServedCertificates } from '../api/service/served-certificates.ts';
 import { TokenAuthenticator } from '../api/service/token-auth.ts';
@@ -83,7 +81,7 @@ export function createApi(
     invite: (target) =>
       invite(target, { ...common, master, clusterId, knownPeers, logger: log('membership') }),
     shutdown: () => shutdown.healthWarning ?? parts.stallWarning(),
-    healthWarnings: () => health.warnings(),
+    ownProblems: () => health.problems(),
     diskStatus: () => reserve.status,
     starts: () => executor.starts,
     limits: () => executor.limitStatus,
@@ -130,18 +128,13 @@ export function createApi(
       createGateways: gatewayFactory(context, parts),
     },
   );
-  health.add(() => rest.certificateWarning());
-  health.add(() => rest.gateways.healthWarning);
+  health.add('tls-expiring', () => rest.certificateWarning());
+  health.add('gateway-fallback', () => rest.gateways.healthWarning);
   const namesOf = (nodes: readonly NodeId[]): string[] =>
     nodes.flatMap((node) => parts.stateStore.member(node)?.name ?? []);
-  health.add(() => linkWarning('call link', namesOf(rest.gateways.unresponsive)));
-  health.add(() => linkWarning('mesh link', namesOf(parts.invocations.unresponsive)));
-  const search = async (): Promise<Findings> => {
-    const own = master();
-    if (own === null) throw new Error('this node is no longer the master');
-    return findProblems(own, { backend, functionUrlOf: rest.functionUrlOf });
-  };
-  return { backend, authenticator, rest, certificates, gateways: rest.gateways, findProblems: search };
+  health.add('call-link', () => linkWarning('call link', namesOf(rest.gateways.unresponsive)));
+  health.add('mesh-link', () => linkWarning('mesh link', namesOf(parts.invocations.unresponsive)));
+  return { backend, authenticator, rest, certificates, gateways: rest.gateways };
 }
 
 function serveCertificates(
@@ -170,7 +163,7 @@ function serveCertificates(
     { directory, apiDomain, functionDomain: isPublicDomain(functionDomain) ? functionDomain : null },
     { stateStore, consensus, mesh, keys, clock, isServed, onChange },
   );
-  health.add(() => certificates.healthWarning);
+  health.add('https-unavailable', () => certificates.healthWarning);
   return certificates;
 }
 

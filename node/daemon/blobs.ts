@@ -35,8 +35,8 @@ export function openBlobs(context: Context, parts: StorageParts & ClusterParts, 
   const cache = new BlobCache(config, { ...backends, isDiskShort: () => reserve.shortage !== null });
   startServices(buckets, cache);
 
-  health.add(() => buckets.healthWarning);
-  health.add(() => {
+  health.add('bucket-failing', () => buckets.healthWarning);
+  health.add('blob-setting', () => {
     const used = settingOf(stateStore.blobStorage.current);
     if (config.blobStore === null || config.blobStore === used || !caughtUp()) return null;
     const place = used === QUORUM ? "on the voters' disks" : `in ${used}`;

@@ -107,9 +107,9 @@ export async function openCluster(context: Context, parts: StorageParts, isMaste
   const common = { consensus, stateStore, statusCache, mesh, clock };
   const stallWarning = (): string | null => (statusCache.get(mesh.id)?.isStalled ? STALLED : null);
 
-  health.addFirst(stallWarning);
-  health.addFirst(() => consensus.healthWarning);
-  health.add(() => check.healthWarning);
+  health.add('node-stalled', stallWarning);
+  health.add('raft-impaired', () => consensus.healthWarning);
+  health.add('state-diverged', () => check.healthWarning);
   return {
     common,
     stateStore,

@@ -44,7 +44,7 @@ export function createContext(config: NodeConfig, options: StartOptions, stack: 
     system,
     ports: { clock, random: system.random },
     log: (room: string): Logger => options.logger.child({ room }),
-    health: new Health(),
+    health: new Health(config.name),
     failed,
     onFatal,
     /** Raised when this node's capacity or the leader changes. */

@@ -118,12 +118,13 @@ async function buildParts(context: Context) {
     cluster.stateStore.foundedLevel === undefined && cluster.stateStore.member(cluster.mesh.id) !== undefined;
   const later: LaterParts = {
     clusterId: () => membership.clusterId(),
-    findProblems: () => api.findProblems(),
+    problems: () => api.backend.allProblems(),
+    askOutcomes: (request) => invocations.invocations.activity.outcomes(request),
     checkSource: (access) => sources.check(access),
     sendToQueue: (sending) => sources.sendToQueue(sending),
     unanswered: {
-      has: (taskId) => invocations.invocations.unanswered.has(taskId),
-      record: (taskId, problem) => invocations.invocations.unanswered.record(taskId, problem),
+      has: (taskId) => invocations.invocations.outcomes.unanswered(taskId) !== undefined,
+      record: (taskId, problem) => invocations.invocations.outcomes.recordCheck(taskId, problem),
     },
     probe: (task, signal) =>
       probeServer(task, signal, { ...context.ports, ...invocations, urlOf: api.rest.functionUrlOf }),

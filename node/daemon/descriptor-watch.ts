@@ -1,10 +1,9 @@
 /** Reports that the daemon's file descriptors have run out, which makes unrelated operations fail or wait. */
+import { AFTERMATH_MS } from '../../protocols/schema/problem-codes.ts';
 import { PeriodicService } from '../base/lib/periodic.ts';
 import type { Clock, Logger } from '../base/lib/ports.ts';
 
 const PERIOD_MS = 1000;
-/** The warning outlasts the shortage, during which the node's API cannot show it. */
-const WARNING_MS = 60_000;
 const SHORTAGE = "file descriptors have run out: raise the node's limit on open files";
 
 export interface DescriptorWatchDependencies {
@@ -24,7 +23,7 @@ export class DescriptorWatch extends PeriodicService {
   }
 
   get healthWarning(): string | null {
-    return this.#deps.clock.monotonicMs() - this.#shortAtMs < WARNING_MS ? `its ${SHORTAGE}` : null;
+    return this.#deps.clock.monotonicMs() - this.#shortAtMs < AFTERMATH_MS ? `its ${SHORTAGE}` : null;
   }
 
   protected tick(): void {

@@ -106,8 +106,8 @@ export async function openExecution(
     deliverGivenBack: (attempt) => deliverGivenBack(attempt, common),
     logger: log('worker'),
   });
-  health.add(() => attempts.healthWarning);
-  health.addFirst(() => shutdown.healthWarning);
+  health.add('resources-short', () => attempts.healthWarning);
+  health.add('stopping', () => shutdown.healthWarning);
   return { attempts, sites, volumes, topology, profilers, interpreters, enforcement, shutdown };
 }
 

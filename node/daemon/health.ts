@@ -1,42 +1,46 @@
-/** The health warnings of this node. Each component registers its check where it is created. */
-import { MAX_TROUBLE_LENGTH, MAX_TROUBLES } from '../../protocols/schema/capacity.ts';
+/** The problems that this node finds. Each component registers its check where it is created. */
 import { messageOf } from '../../protocols/schema/outcome.ts';
-import { shortened } from '../../protocols/schema/text.ts';
+import { type Problem, type Subject, THE_CLUSTER } from '../../protocols/schema/problem.ts';
+import { PROBLEMS, type ProblemCode } from '../../protocols/schema/problem-codes.ts';
 
-/** Returns a warning for the operator, or nothing while the component is healthy. */
+/** Returns the details of a problem, or nothing while the component is healthy. */
 type HealthCheck = () => string | null | undefined;
 
-const SEPARATOR = '; ';
-
-/** A check reads the replicated state, so one that throws would end each master in turn. */
-function warningOf(check: HealthCheck): string | null {
-  try {
-    return check() ?? null;
-  } catch (error) {
-    return `a health check failed, so please report this bug: ${messageOf(error)}`;
-  }
-}
-
 export class Health {
-  readonly #checks: HealthCheck[] = [];
+  readonly #self: Subject;
+  readonly #checks: (() => readonly Problem[])[] = [];
 
-  add(check: HealthCheck): void {
+  constructor(name: string) {
+    this.#self = { kind: 'node', tenant: null, name };
+  }
+
+  /** @param subject by default this node, or the cluster if the code says so */
+  add(code: ProblemCode, check: HealthCheck, subject?: Subject): void {
+    const isOwn = PROBLEMS[code].level === 'node' || code === 'node-stalled';
+    this.addAll(() => {
+      const details = check();
+      return details ? [{ code, subject: subject ?? (isOwn ? this.#self : THE_CLUSTER), details }] : [];
+    });
+  }
+
+  addAll(check: () => readonly Problem[]): void {
     this.#checks.push(check);
   }
 
-  /** Registers a check ahead of all others. Use this for a warning that may be the cause of other warnings. */
-  addFirst(check: HealthCheck): void {
-    this.#checks.unshift(check);
-  }
-
-  /** They fit a node's status. If there are too many, the last ones share one entry. */
-  warnings(): string[] {
-    const all = this.#checks.flatMap((check) => warningOf(check) ?? []);
-    if (all.length > MAX_TROUBLES) {
-      const rest = all.splice(MAX_TROUBLES - 1);
-      const share = Math.floor(MAX_TROUBLE_LENGTH / rest.length) - SEPARATOR.length;
-      all.push(rest.map((warning) => shortened(warning, share)).join(SEPARATOR));
-    }
-    return all.map((warning) => shortened(warning, MAX_TROUBLE_LENGTH));
+  /** Those of the node come first, in the order of their codes, which has causes before their effects. */
+  problems(): Problem[] {
+    const all = this.#checks.flatMap((check): readonly Problem[] => {
+      try {
+        return check();
+      } catch (error) {
+        // A check reads the replicated state, so one that throws would end each master in turn.
+        const details = `a health check failed, so please report this bug: ${messageOf(error)}`;
+        return [{ code: 'other', subject: this.#self, details }];
+      }
+    });
+    const codes = Object.keys(PROBLEMS);
+    const rankOf = ({ subject, code }: Problem): number =>
+      subject === this.#self ? codes.indexOf(code) : codes.length;
+    return all.sort((a, b) => rankOf(a) - rankOf(b));
   }
 }

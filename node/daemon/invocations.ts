@@ -4,6 +4,8 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { supports } from '../../protocols/schema/features.ts';
 import { notStarted } from '../../protocols/schema/invocation.ts';
+import { Mutex } from '../base/lib/mutex.ts';
+import { succeeds } from '../base/lib/or-null.ts';
 import { writeDurably } from '../base/os/durable-file.ts';
 import { LocalLinks } from '../calls/gateway/call-links.ts';
 import { FunctionHistory } from '../calls/logs/history.ts';
@@ -11,7 +13,8 @@ import type { OtlpLogs } from '../calls/logs/otlp-logs.ts';
 import { QUEUE_BYTES } from '../calls/logs/writer.ts';
 import { Invocations } from '../calls/routing/invocations.ts';
 import { peerTimeoutMs } from '../calls/routing/node-links.ts';
-import { hasRoomToReload, Reloader } from '../calls/routing/reloader.ts';
+import type { OutcomeLog } from '../calls/routing/outcome-log.ts';
+import { hasRoomToReload, Reloader, SAVE_MS } from '../calls/routing/reloader.ts';
 import { sampleSize } from '../code/runtimes/event-size.ts';
 import { createLocalStarts } from '../master/budgets/local-starts.ts';
 import { textOf, warnOfFiles } from '../master/functions/ephemeral-advice.ts';
@@ -85,6 +88,7 @@ export async function openInvocations(
     sizeOf: sampleSize,
     logger: log('invoke'),
   });
+  await keepOutcomes(context, invocations.outcomes);
   const path = join(config.dataDir, 'recent-functions.json');
   const reloader = new Reloader({
     ...common,
@@ -103,6 +107,25 @@ export async function openInvocations(
   stack.defer(() => reloader.stop());
   shutdown.onDrain((signal) => invocations.drain(signal));
   return { invocations, gatewayAddress };
+}
+
+/** A missing or damaged file costs only the memory of earlier failures. */
+async function keepOutcomes({ config, clock, stack }: Context, outcomes: OutcomeLog): Promise<void> {
+  const path = join(config.dataDir, 'failing-functions.json');
+  outcomes.load(
+    await readFile(path, 'utf8')
+      .then(JSON.parse)
+      .catch(() => null),
+  );
+  let saved = outcomes.save();
+  const writes = new Mutex();
+  const save = (): Promise<void> =>
+    writes.take(async () => {
+      const text = outcomes.save();
+      if (text !== saved && (await succeeds(writeDurably(path, text)))) saved = text;
+    });
+  stack.defer(save);
+  stack.defer(clock.every(SAVE_MS, () => void save()));
 }
 
 /** Opens the OTLP log exporter. Returns null, without loading the library, if no collector is configured. */

@@ -1,4 +1,5 @@
 /** Builds the master role, which is active only while this node leads. */
+
 import { joinKey, tokenId } from '../../protocols/proof/token-keys.ts';
 import type { Output, Run } from '../../protocols/schema/run.ts';
 import { presentEvent } from '../api/rest/schemas/webhooks.ts';
@@ -7,6 +8,7 @@ import { readOutput } from '../api/service/run-output.ts';
 import { EventLoopMonitor } from '../api/service/status/event-loop-monitor.ts';
 import { DialRules } from '../base/net/dial-rules.ts';
 import { optionsWarning, silenceWarning } from '../master/backups/restoration.ts';
+import { aliasProblems } from '../master/functions/pinned-aliases.ts';
 import { Master, type MasterDependencies } from '../master/master.ts';
 import { backupParts } from './backups.ts';
 import type { ClusterParts } from './cluster.ts';
@@ -19,7 +21,7 @@ const WEBHOOK_TIMEOUT_MS = 15_000;
 /** What the master needs from the parts that are built after it. */
 export type LaterParts = Pick<
   MasterDependencies,
-  'checkSource' | 'sendToQueue' | 'probe' | 'unanswered' | 'clusterId' | 'findProblems'
+  'checkSource' | 'sendToQueue' | 'probe' | 'unanswered' | 'clusterId' | 'problems' | 'askOutcomes'
 >;
 export type MasterParts = ReturnType<typeof createMasterRole>;
 
@@ -77,22 +79,26 @@ export function createMasterRole(
     logger: log('service'),
   });
 
-  health.add(() => loop.healthWarning);
-  health.add(() => masterLifecycle.master?.archiver.healthWarning);
-  health.add(() => masterLifecycle.master?.scheduler.healthWarning);
-  health.add(() => masterLifecycle.master?.budgets.healthWarning);
-  health.add(() => masterLifecycle.master?.budgets.workers.healthWarning());
-  health.add(() => masterLifecycle.master?.triggers.healthWarning());
-  health.add(() => masterLifecycle.master?.sources.healthWarning());
-  health.add(() => masterLifecycle.master?.asyncEvents.deliveries.healthWarning());
-  health.add(() => masterLifecycle.master?.aliases.healthWarning());
-  health.add(() => masterLifecycle.master?.certificates.healthWarning);
-  health.add(() => masterLifecycle.master?.problems.healthWarning);
-  health.add(() => masterLifecycle.master?.blobs.healthWarning);
-  health.add(() => masterLifecycle.master?.restores.healthWarning);
-  health.add(() => masterLifecycle.master?.backups.healthWarning);
-  health.add(() => master() && silenceWarning(stateStore, later.clusterId()));
+  const backups = { kind: 'backup', tenant: null, name: null } as const;
   const notices = () => stateStore.members().flatMap(({ id }) => parts.statusCache.get(id)?.notice ?? []);
-  health.add(() => master() && stateStore.restoration && optionsWarning(stateStore, notices()));
+  health.add('overloaded', () => loop.healthWarning);
+  health.add('archive-failing', () => master()?.archiver.healthWarning);
+  health.add('program-missing', () => master()?.scheduler.healthWarning);
+  health.add('node-ejected', () => master()?.budgets.healthWarning);
+  health.add('webhook-failing', () => master()?.notifier.healthWarning);
+  health.add('blob-migration', () => master()?.blobs.healthWarning);
+  health.add('restore-pending', () => master()?.restores.healthWarning, backups);
+  health.add('backup-failing', () => master()?.backups.healthWarning, backups);
+  health.add('restored-copy', () => master() && silenceWarning(stateStore, later.clusterId()));
+  health.add(
+    'restored-options',
+    () => master() && stateStore.restoration && optionsWarning(stateStore, notices()),
+  );
+  health.addAll(() => master()?.certificates.problems() ?? []);
+  health.addAll(() => master()?.budgets.workers.problems() ?? []);
+  health.addAll(() => master()?.triggers.problems() ?? []);
+  health.addAll(() => master()?.sources.problems() ?? []);
+  health.addAll(() => master()?.asyncEvents.deliveries.problems() ?? []);
+  health.addAll(() => (master() ? aliasProblems(stateStore) : []));
   return { masterLifecycle, master, loop };
 }

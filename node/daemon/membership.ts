@@ -53,9 +53,9 @@ export async function openMembership(
   const clusterId = (): string | null => membership.clusterId;
   const knownPeers = membership.knownPeers.bind(membership);
 
-  health.add(() => heldToken.healthWarning);
-  health.add(() => reach.healthWarning);
-  health.add(() => machines.healthWarning);
+  health.add('token-revoked', () => heldToken.healthWarning);
+  health.add('unreachable', () => reach.healthWarning);
+  health.add('addresses-exposed', () => machines.healthWarning);
   return { membership, machines, removalCheck, heldToken, rediscovery, reach, clusterId, knownPeers };
 }
 

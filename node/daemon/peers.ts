@@ -71,7 +71,7 @@ export function createPeerServices(
       lowDisk,
       dataDisk: () => reserve.statusOf(config.dataDir),
       logProgress: () => common.consensus.logProgress(),
-      healthWarnings: () => health.warnings(),
+      ownProblems: () => health.problems(),
       enforcement,
       lastDigest,
       rest,

@@ -106,6 +106,7 @@ export class RpcRouter {
       case 'function-logs':
       case 'function-stats':
       case 'call-overview':
+      case 'call-outcomes':
       case 'process-list':
       case 'tenant-memory':
         return this.#deps.invocations.report(request);

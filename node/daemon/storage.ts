@@ -88,16 +88,16 @@ export async function openStorage(
   const keys = await KeyRing.open(join(config.dataDir, 'cluster-key'));
   const descriptors = new DescriptorWatch({ lacksDescriptors, clock, logger: log('daemon') });
   context.startServices(descriptors);
-  health.add(() => descriptors.healthWarning);
-  health.add(() => reserve.shortage);
-  health.add(() => stepWarning(clock));
-  health.add(() => blobStore.healthWarning);
-  health.add(() => slowness);
-  health.add(() => executor.healthWarning);
-  health.add(() =>
+  health.add('descriptors-short', () => descriptors.healthWarning);
+  health.add('disk-low', () => reserve.shortage);
+  health.add('clock-step', () => stepWarning(clock));
+  health.add('blob-damaged', () => blobStore.healthWarning);
+  health.add('launcher-missing', () => slowness);
+  health.add('sandbox-impaired', () => executor.healthWarning);
+  health.add('builds-unconfined', () =>
     buildNetworkWarning(config, { predatesProxy: predatesProxy(), sandboxed: executor.sandboxed }),
   );
-  health.add(() => disk.watch?.healthWarning);
+  health.add('disk-uncounted', () => disk.watch?.healthWarning);
   return {
     reserve,
     executor,

@@ -37,6 +37,6 @@ export async function openSync(context: Context, parts: StorageParts & ClusterPa
 
   const keySync = new KeySync({ ...common, keys, logger: log('master') });
 
-  health.add(() => keySync.healthWarning);
+  health.add('key-missing', () => keySync.healthWarning);
   return { ...blobs, host, history, blobSync, modelSync, keySync, maxBytes };
 }

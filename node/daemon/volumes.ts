@@ -79,7 +79,7 @@ export function openVolumes(context: Context, parts: StorageParts & ClusterParts
     const { volume, replaces } = command;
     if (replaces !== undefined && store.ids.has(replaces)) restart(volume, () => store.close(replaces));
   });
-  health.add(() => {
+  health.add('volume-leftover', () => {
     // A node that has yet to replay its log knows no volumes.
     if (stateStore.member(mesh.id) === undefined) return null;
     const leftover = store.ids

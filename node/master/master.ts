@@ -72,6 +72,7 @@ import { SandboxSurvey } from './functions/sandbox-survey.ts';
 import { TaskService } from './functions/task-service.ts';
 import { LambdaService } from './lambda/service.ts';
 import { resolveFunction } from './names.ts';
+import { ProblemFinder, type ProblemFinderDependencies } from './problems/finder.ts';
 import { BackgroundProfiler, type BackgroundProfilerOptions } from './profiling/background-profiler.ts';
 import { BenchmarkService } from './profiling/benchmark-service.ts';
 import { createFunctions, type Functions } from './projects/deploy-services.ts';
@@ -119,7 +120,8 @@ export interface MasterOptions
 
 export interface MasterDependencies
   extends Pick<WebhookSenderDependencies, 'post' | 'eventOf'>,
-    Pick<ProblemNotifierDependencies, 'findProblems'>,
+    Pick<ProblemNotifierDependencies, 'problems'>,
+    Pick<ProblemFinderDependencies, 'askOutcomes'>,
     Pick<CertificateServiceDependencies, 'authority'>,
     Pick<TriggerDependencies, 'connectBroker' | 'readOutput'>,
     Pick<DiskSharesDependencies, 'diskStatus'>,
@@ -184,7 +186,8 @@ export class Master {
   readonly tokens: TokenService;
   readonly tenants: TenantService;
   readonly cronRunner: CronRunner;
-  readonly problems: ProblemNotifier;
+  readonly finder: ProblemFinder;
+  readonly notifier: ProblemNotifier;
   readonly schedules: ScheduleService;
   readonly webhookSender: WebhookSender;
   readonly webhooks: WebhookService;
@@ -369,8 +372,14 @@ export class Master {
     });
     this.schedules = new ScheduleService({ ...dependencies, cronRunner: this.cronRunner, propose });
     this.webhookSender = new WebhookSender({ ...dependencies, secretService, propose });
-    this.problems = new ProblemNotifier({
+    this.finder = new ProblemFinder({ ...dependencies, scheduler: this.scheduler });
+    this.notifier = new ProblemNotifier({
       ...dependencies,
+      search: () => this.finder.search(),
+      cluster: () => ({
+        id: dependencies.clusterId(),
+        name: dependencies.stateStore.members()[0]?.name ?? '',
+      }),
       sender: this.webhookSender,
       propose,
       isSilent: () => isSilent(dependencies.stateStore, dependencies.clusterId()),
@@ -412,7 +421,9 @@ export class Master {
       this.#observations,
       new BackgroundProfiler(options, forBenchmarks),
       ...unlessRehearsal(this.cronRunner, this.webhookSender, this.asyncEvents.deliveries),
-      this.problems,
+      this.finder,
+      this.notifier,
+      this.webhooks,
       this.certificates,
       this.blobs,
       pushes,

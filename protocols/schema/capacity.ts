@@ -31,6 +31,7 @@ import {
   whole,
 } from './fields.ts';
 import { Platforms } from './function.ts';
+import { AnyCode, MAX_PROBLEM_LENGTH } from './problem.ts';
 import { NodeOptions } from './restoration.ts';
 import { MAX_OFFERED_INTERPRETERS, OfferedInterpreter } from './runtime-version.ts';
 
@@ -112,7 +113,6 @@ export const NodeEnforcement = oneOf(['enforced', 'emulated', 'unenforced'], {
 export type NodeEnforcement = Value<typeof NodeEnforcement>;
 
 export const MAX_TROUBLES = 16;
-export const MAX_TROUBLE_LENGTH = 1024;
 
 /** The fields that describe a node's hardware, load and capabilities. */
 export const machine = {
@@ -132,7 +132,7 @@ export const machine = {
   takesRuns: Type.Boolean({
     description: 'Whether the node accepts runs. If not, its health warnings give the reason.',
   }),
-  troubles: listOf(sentence({ maxLength: MAX_TROUBLE_LENGTH }), MAX_TROUBLES, {
+  troubles: listOf(sentence({ maxLength: MAX_PROBLEM_LENGTH }), MAX_TROUBLES, {
     description: "Health warnings that need an operator's attention.",
   }),
 };
@@ -219,6 +219,8 @@ export const CapacityNotice = Type.Refine(
       ...machine,
       domains: listOf(DomainCapacity, MAX_DOMAINS),
       runs: listOf(RunShare, 65_536),
+      /** The code of each of `troubles`. Earlier releases omit it. */
+      troubleCodes: Type.Optional(listOf(AnyCode, MAX_TROUBLES)),
     },
     { 'x-expected': 'a capacity notice with unique domains and no more free ways than total ways' },
   ),

@@ -238,7 +238,12 @@ export const Command = Type.Union([
   /** Fails with `EXISTS` if the name is taken, and with `STALE` if the secret is not sealed under the current key. */
   variant('webhook-put', { webhook: Webhook }),
   /** Replaces the webhook's secrets with the same values, sealed under the current cluster key. */
-  variant('webhook-secrets', { id: WebhookId, secrets: SealedSecrets }),
+  variant('webhook-secrets', {
+    id: WebhookId,
+    secrets: SealedSecrets,
+    /** Replaces an address that is now among the secrets. Needs the feature `sealedAddresses`. */
+    url: Type.Optional(Webhook.properties.url),
+  }),
   /** Records that the run's event was delivered or, with `failure`, that delivery was abandoned. */
   variant('webhook-settle', { id: WebhookId, runId: RunId, atMs: moment(), failure: nullable(sentence()) }),
   /** A notification was delivered. A problem without causes has ended. Needs the feature `notifications`. */

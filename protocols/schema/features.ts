@@ -10,7 +10,7 @@ import { whole } from './fields.ts';
  */
 export const BASE_LEVEL = 1;
 /** The highest level that this build supports. */
-export const SUPPORTED_LEVEL = 9;
+export const SUPPORTED_LEVEL = 10;
 
 export const FeatureLevel = whole({ minimum: BASE_LEVEL, maximum: 0xffff });
 
@@ -93,6 +93,8 @@ export const FEATURES = {
   tenantReferences: { level: 9, title: 'permissions that end with the tenant that they name' },
   memberAddresses: { level: 9, title: 'lists of all addresses of a member' },
   answeredStarts: { level: 9, title: 'records of the detected start that last answered' },
+  problemCodes: { level: 10, title: 'notifications about domains, the quorum and nodes of the same name' },
+  sealedAddresses: { level: 10, title: 'encrypted addresses of chat webhooks' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 

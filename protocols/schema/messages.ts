@@ -12,6 +12,7 @@ import {
   WorkerReport,
 } from './budget.ts';
 import { LinkKind, LinkPass } from './call-link.ts';
+import { NodeOutcomes, OutcomeRequest } from './call-outcomes.ts';
 import { NodeOverview } from './call-overview.ts';
 import { WantedCertificates } from './certificate.ts';
 import { EPHEMERAL_LIMITS, EphemeralFile } from './ephemeral-files.ts';
@@ -188,6 +189,8 @@ export const ControlRequest = Type.Union([
    * next two requests.
    */
   variant('call-overview', ofTenant),
+  /** To any member. One of an earlier release refuses it. */
+  variant('call-outcomes', OutcomeRequest.properties),
   variant('process-list', ofTenant),
   /** To any member. Needs the feature `cpuUsage`. */
   variant('tenant-memory', {}),
@@ -239,6 +242,7 @@ export const ControlResponse = Type.Union([
   variant('function-logs', NodeLog.properties),
   variant('function-stats', NodeStats.properties),
   variant('call-overview', NodeOverview.properties),
+  variant('call-outcomes', NodeOutcomes.properties),
   variant('tenant-memory', { tenants: TenantMemory }),
   variant('process-list', { processes: listOf(ProcessReport, MAX_LISTED_PROCESSES) }),
 ]);

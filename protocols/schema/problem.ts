@@ -1,7 +1,12 @@
-/** The problems that webhooks report, and what each webhook has been told. Needs the feature `notifications`. */
+/** Problems, their text, and what each webhook has been told of them. */
 import Type from 'typebox';
-import { listOf, nullable, oneOf, sentence, type Value } from './fields.ts';
-import { TenantName } from './tenant.ts';
+import { listOf, name, nullable, oneOf, sentence, type Value } from './fields.ts';
+import { PROBLEMS, type ProblemCode } from './problem-codes.ts';
+import { DEFAULT_TENANT, isWithin, type QualifiedName, TenantName } from './tenant.ts';
+import { shortened } from './text.ts';
+
+/** In the log, `id` and these kinds need the feature `problemCodes`. */
+export const NEWER_KINDS = ['domain', 'cluster'] as const;
 
 /** What has a problem. */
 export const Subject = Type.Object({
@@ -15,40 +20,110 @@ export const Subject = Type.Object({
     'node',
     'backup',
     'certificate',
+    ...NEWER_KINDS,
   ]),
-  /** Null for what belongs to the whole cluster. */
-  tenant: nullable(TenantName),
-  /** Null if the problem is about all objects of the kind. */
-  name: nullable(sentence({ maxLength: 255 })),
+  tenant: nullable({ ...TenantName, description: 'Null for what belongs to the whole cluster.' }),
+  name: nullable(sentence({ maxLength: 255, description: 'Null for the cluster and its backups.' })),
+  id: Type.Optional(name(255, { description: 'The peer id of a node, because names of nodes can repeat.' })),
 });
 export type Subject = Value<typeof Subject>;
 
-export const keyOfSubject = ({ kind, tenant, name }: Subject): string => JSON.stringify([kind, tenant, name]);
+export const keyOfSubject = ({ kind, tenant, name, id }: Subject): string =>
+  JSON.stringify([kind, tenant, name, id]);
+
+export const THE_CLUSTER: Subject = { kind: 'cluster', tenant: null, name: null };
 
 export const MAX_CAUSES = 16;
-export const MAX_CAUSE_LENGTH = 48;
 /** The most subjects whose problems one webhook follows at a time. */
 export const MAX_REPORTED_PROBLEMS = 1_000;
+export const MAX_PROBLEM_LENGTH = 1024;
+export const MAX_LISTED_PROBLEMS = 100;
 
-export const ReportedProblem = Type.Object({
-  subject: Subject,
-  causes: listOf(sentence({ maxLength: MAX_CAUSE_LENGTH }), MAX_CAUSES),
+/** A code as it is sent and stored. Other releases have other codes. */
+export const AnyCode = sentence({
+  maxLength: 48,
+  description: 'The kind of problem. New codes may be added.',
 });
+
+export const ReportedProblem = Type.Object({ subject: Subject, causes: listOf(AnyCode, MAX_CAUSES) });
 export type ReportedProblem = Value<typeof ReportedProblem>;
 
+export const ListedProblem = Type.Object({
+  code: AnyCode,
+  ...Subject.properties,
+  message: sentence({ description: 'The subject, the cause and the remedy. The wording can change.' }),
+});
+
 export interface Problem {
+  readonly code: ProblemCode;
   readonly subject: Subject;
-  /** Tells the problems of one subject apart. Unlike the message, it stays the same while the problem lasts. */
-  readonly cause: string;
-  readonly message: string;
+  /** The cause, and the remedy if there is one, as clauses for people. It may contain users' text. */
+  readonly details: string;
   /** The function that the subject is, or belongs to. */
   readonly functionName?: string;
-  /** For how long the problem is still found after its cause has gone. */
-  readonly lingersMs?: number;
+  /** The address of a node. */
+  readonly host?: string;
+  /** Whether the function is `failing`, and not only `degraded`. */
+  readonly isOutage?: boolean;
+  /** The evidence is too thin to report the problem, and too thin to end it. */
+  readonly isTentative?: boolean;
 }
 
-export interface Findings {
-  readonly problems: readonly Problem[];
-  /** The subjects of which nothing is known now, such as a function without calls. Their problems do not end. */
-  readonly undecided: readonly Subject[];
+export const ofFunction = (
+  code: ProblemCode,
+  { tenant = DEFAULT_TENANT, name }: { readonly tenant?: string; readonly name: string },
+  details: string,
+): Problem => ({ code, subject: { kind: 'function', tenant, name }, functionName: name, details });
+
+/** Removes the version or alias from a reference. */
+export const functionNameIn = (reference: string): string => reference.replace(/@[\w-]+$/, '');
+
+/** Returns the problem of a RabbitMQ trigger or an event source, if it has an error. */
+export function ofTrigger(
+  { tenant, name, functionName }: QualifiedName & { readonly functionName: string },
+  error: string | null | undefined,
+): Problem[] {
+  const subject = { kind: 'trigger', tenant, name } as const;
+  const details = `it is disconnected or stalled: ${error}`;
+  return error
+    ? [{ code: 'trigger-stalled', subject, functionName: functionNameIn(functionName), details }]
+    : [];
+}
+
+export const concerns = (tenant: string, { subject }: Problem): boolean =>
+  subject.tenant !== null && isWithin(subject.tenant, tenant);
+
+export const degradesCluster = ({ code, isTentative }: Problem): boolean =>
+  !isTentative && ['node', 'cluster'].includes(PROBLEMS[code].level);
+
+export function describeSubject({ kind, tenant, name }: Subject): string {
+  const owner = tenant === null || tenant === DEFAULT_TENANT ? '' : ` of ${tenant}`;
+  return `${kind}${name === null ? '' : ` ${name}`}${owner}`;
+}
+
+/** The details of these kinds name their subject. */
+const SELF_NAMING: readonly Subject['kind'][] = ['volume', 'alias', 'backup', 'cluster'];
+
+/** @param known the subject that the reader already has before them */
+export function describeProblem(problem: Problem, known?: Subject['kind']): string {
+  const { code, subject, details, host, functionName = '' } = problem;
+  const { kind, tenant, name } = subject;
+  const { command } = PROBLEMS[code];
+  const label = kind === 'node' ? `${name} (${host})` : describeSubject(subject);
+  const head = kind === known || SELF_NAMING.includes(kind) ? '' : `${label}: `;
+  const flag = tenant === null || tenant === DEFAULT_TENANT ? '' : ` --tenant ${tenant}`;
+  const word = /^[\w@.][\w@.-]*$/.test(functionName) ? functionName : 'NAME';
+  const more = command ? `; "fsched ${command.replace('FUNCTION', word)}${flag}" shows more` : '';
+  return shortened(head + details + more, MAX_PROBLEM_LENGTH);
+}
+
+/** Returns at most `max` texts. */
+export function describeProblems(
+  problems: readonly Problem[],
+  max: number,
+  known?: Subject['kind'],
+): string[] {
+  const shown = problems.length > max ? problems.slice(0, max - 1) : problems;
+  const texts = shown.map((problem) => describeProblem(problem, known));
+  return shown === problems ? texts : [...texts, `and ${problems.length - shown.length} more problems`];
 }

@@ -33,6 +33,7 @@ import {
 } from './fields.ts';
 import { LimitStatus } from './limits.ts';
 import { Member } from './member.ts';
+import { ListedProblem, MAX_LISTED_PROBLEMS } from './problem.ts';
 
 export const DomainView = Type.Object({
   ...DomainCapacity.properties,
@@ -121,6 +122,12 @@ export const ClusterView = Type.Object({
     reasons: Type.Array(
       sentence({
         description: 'Human-readable problem and remedy. The wording can change between releases.',
+      }),
+    ),
+    problems: Type.Optional(
+      listOf(ListedProblem, MAX_LISTED_PROBLEMS, {
+        description:
+          'The first problems that the caller may see. Those of functions, schedules and domains do not change `state`.',
       }),
     ),
     tenantReasons: Type.Optional(

@@ -29,11 +29,15 @@ export const WebhookFormat = oneOf(['json', 'slack', 'discord', 'ntfy'], {
 });
 export type WebhookFormat = Value<typeof WebhookFormat>;
 
+/** A webhook for runs must have a signing key. The address of a chat is a secret, and `url` then has only its host. */
+export const WEBHOOK_SECRETS = { signing: 'SIGNING', address: 'ADDRESS' } as const;
+
 export const Webhook = Type.Object({
   id: WebhookId,
   name: WebhookName,
   url: name(2048, {
-    description: 'HTTP or HTTPS URL that receives events. Redirects are not followed.',
+    description:
+      'HTTP or HTTPS URL that receives events. Redirects are not followed. Of a chat service, responses show only the host.',
     examples: ['https://example.com/fsched'],
   }),
   functionName: nullable({
@@ -44,7 +48,7 @@ export const Webhook = Type.Object({
   events: Type.Optional(WebhookEvents),
   /** Present for problems. */
   format: Type.Optional(WebhookFormat),
-  /** The single secret with which the webhook's events are signed. Only a webhook for runs must have one. */
+  /** See `WEBHOOK_SECRETS`. */
   secrets: SealedSecrets,
   createdAtMs: moment(),
   createdBy: name(255, { description: 'Creator of the webhook.' }),

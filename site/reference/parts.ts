@@ -5,6 +5,7 @@ import { commandsPart } from './commands.ts';
 import { limitsPart } from './limits.ts';
 import { metricsPart } from './metrics.ts';
 import { optionsPart } from './options.ts';
+import { problemsPart } from './problems.ts';
 import { settingsPart } from './settings.ts';
 
 /** The generator of each page that has a generated part. */
@@ -14,6 +15,7 @@ export const PARTS: Readonly<Record<string, () => string | Promise<string>>> = {
   'docs/reference/options.md': optionsPart,
   'docs/reference/metrics.md': metricsPart,
   'docs/reference/limits.md': limitsPart,
+  'docs/reference/problems.md': problemsPart,
   'docs/README.md': contentsPart,
 };
 

@@ -257,12 +257,13 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
   },
   notifications: {
-    sources: ['node/master/triggers/problems/*.ts'],
-    moreTests: ['node/master/triggers/problem-*'],
-    partly: {
-      sources: ['node/api/service/problems.ts'],
-      mentioning: /warned|lastSkipped|lastRunState|reason|known|paused/,
-    },
+    sources: [
+      'node/api/service/member-problems.ts',
+      'node/calls/routing/{outage-rule,outcome-log}.ts',
+      'node/master/{,triggers/}problems/*.ts',
+      'protocols/schema/problem.ts',
+    ],
+    moreTests: ['node/master/triggers/problem-*', '../model/cluster/features/problems'],
   },
   triggers: {
     sources: ['node/master/triggers/*.ts', 'node/master/triggers/queue/*.ts'],
@@ -333,7 +334,6 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'cli/deploy/probe-report.ts',
       'node/calls/entries/urls/{front-page,probe}.ts',
-      'node/calls/routing/unanswered.ts',
       'node/master/functions/{deploy-probe,deploy-remedies,probe-report,wanted-runtime}.ts',
       'protocols/schema/candidates.ts',
     ],

@@ -258,8 +258,7 @@ export interface LocalHealth {
   readonly removed: string | null;
   /** Why the node should get no more traffic: it is draining, stalled or stopping. Null in normal operation. */
   readonly leaving: string | null;
-  /** Health warnings for the operator, one clause each. */
-  readonly troubles: readonly string[];
+  readonly troubles: readonly Problem[];
   readonly limits?: LimitStatus | null;
   /** Disk space status. Null until it has been measured. */
   readonly room: DiskStatus | null;
@@ -352,8 +351,6 @@ export interface FunctionsBackend {
   withBackups<T>(
     use: (services: Pick<Master, 'backups' | 'restores'>) => Promise<Answer<T>>,
   ): Promise<Answer<T>>;
-  /** The lasting problems, as of the master's latest search. Empty on other nodes. */
-  problems(): readonly Problem[];
   /** Null on other nodes than the master, and if no backups are set up. */
   backupHealth(): { readonly plan: BackupPlan; readonly warning: string | null } | null;
   /** Applies a change to domains or grants. On success, resolves once all reachable nodes have applied the change. */
@@ -464,6 +461,12 @@ export interface ClusterBackend {
   transferMaster(to: NodeId | null): Promise<Answer<Member>>;
   /** @param tenant the tenant that the caller's token is bound to, which hides other tenants' warnings and runs */
   cluster(tenant?: string | null): ClusterView;
+  /** The list behind the cluster's health, with tentative problems and remarks. */
+  allProblems(): readonly Problem[];
+  /** The problems that a webhook would hear of. Empty on other nodes than the master. */
+  problems(): readonly Problem[];
+  /** Searches now, and returns all problems but those of nodes. */
+  searchProblems(): Promise<Answer<readonly Problem[]>>;
   /** Streams a backup of the current cluster state for `fsched restore`. A truncated stream is not a valid backup. */
   backUp(options: { readonly forReleasedCli: boolean }): Promise<Answer<Readable>>;
   blobStorage(): BlobStorageView;

@@ -4,16 +4,20 @@ import { setImmediate } from 'node:timers/promises';
 import pMap from 'p-map';
 import type { FunctionStats, Task as TaskJson } from '../../../client/index.ts';
 import { FEATURES } from '../../../protocols/schema/features.ts';
+import {
+  describeProblem,
+  MAX_LISTED_PROBLEMS,
+  ofFunction,
+  type Problem,
+} from '../../../protocols/schema/problem.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { functionKey, refersTo } from '../../base/lib/function-reference.ts';
 import { unwrap } from '../../calls/http/errors.ts';
-import { shutOutAdvice } from '../../calls/routing/successor.ts';
 import { endedWarnings } from '../../master/functions/ended-references.ts';
-import { isRefused } from '../../master/functions/pinned-aliases.ts';
-import { deletedWarning, stopsFunction } from '../../master/volumes/condition.ts';
+import { deletedWarning } from '../../master/volumes/condition.ts';
 import { isBad } from '../health/run-state.ts';
-import { type Alarm, alarmOf, countBadResponses, healthOf } from '../health/verdict.ts';
+import { countBadResponses, healthOf, remarksOf } from '../health/verdict.ts';
 import { hasOnlyWorkers } from '../health/workers.ts';
 import type { RestBackend } from './backend.ts';
 import { toJson } from './json.ts';
@@ -25,13 +29,6 @@ import { presentTaskDetail } from './schemas/tasks.ts';
 const STATS_AT_ONCE = 8;
 const UNCHECKED = `its workers cannot be checked below feature level ${FEATURES.workHealth.level}`;
 
-export type SummaryContext = Pick<RouteContext, 'backend' | 'functionUrlOf'>;
-
-interface Examined {
-  readonly summary: FunctionSummaryJson;
-  readonly alarm: Alarm;
-}
-
 /**
  * @param newest the newest version of each function
  * @param within the tenant whose functions the caller may see; null for all
@@ -39,20 +36,27 @@ interface Examined {
 export async function examine(
   newest: readonly Task[],
   within: string | null,
-  { backend, functionUrlOf }: SummaryContext,
-): Promise<{ functions: Examined[]; unreachable: string[] }> {
-  const overview = await backend.invoker.activity.overview(within);
+  { backend, functionUrlOf }: Pick<RouteContext, 'backend' | 'functionUrlOf'>,
+): Promise<{ functions: FunctionSummaryJson[]; unreachable: string[] }> {
+  const [overview, found] = await Promise.all([
+    backend.invoker.activity.overview(within),
+    backend.searchProblems(),
+  ]);
   const active = new Set([...overview.functions, ...(overview.refused ?? [])].map(functionKey));
-  const deploys = unwrap(await backend.failedDeploys());
-  const { failed, outlets } = backend.asyncEvents();
-  const failedEvents = Map.groupBy(failed, functionKey);
+  const keyOf = ({ subject, functionName }: Problem): string =>
+    `${subject.kind === 'volume' ? 'volume ' : ''}${subject.tenant}/${functionName ?? (subject.kind === 'volume' ? subject.name : '')}`;
+  const problemsBy = Map.groupBy(unwrap(found), keyOf);
+  const deploys = unwrap(await backend.failedDeploys()).filter(({ superseded }) => !superseded);
+  const failedEvents = Map.groupBy(backend.asyncEvents().failed, functionKey);
   const types = backend.processTypes();
   const isUnchecked = !types.ok && types.error.code === 'CONFLICT';
-  const workers = Map.groupBy(isUnchecked ? [] : unwrap(types), ({ task }) => task.id);
+  const working = new Set(
+    (isUnchecked ? [] : unwrap(types)).flatMap(({ task, running }) => (running > 0 ? task.id : [])),
+  );
   const lastRuns = lastRunsOf(backend);
-  const conditions = backend.volumeConditions();
+  const volumeKeys = new Set(backend.volumeConditions().map(({ volume }) => functionKey(volume)));
 
-  async function summaryOf(stored: Task): Promise<Examined> {
+  async function summaryOf(stored: Task): Promise<FunctionSummaryJson> {
     // Thousands of idle functions must not hold up the event loop.
     await setImmediate();
     const key = functionKey(stored);
@@ -61,54 +65,56 @@ export async function examine(
       functionUrlOf,
     );
     const { tenant, name } = task;
-    const isOwn = (each: { readonly tenant: string; readonly functionName: string }): boolean =>
-      each.tenant === tenant && each.functionName === name;
     const stats: FunctionStats | null = active.has(key)
       ? toJson(await backend.invoker.activity.stats(stored))
       : null;
     const lastRun = lastRuns.get(key);
-    const volumes = stored.settings?.volumes?.flatMap((mount) => {
-      const found = conditions.find(({ volume }) => volume.tenant === tenant && volume.name === mount.name);
-      if (found === undefined) return { message: deletedWarning({ ...mount, tenant }), unavailable: true };
-      return found.warning ? { message: found.warning, unavailable: stopsFunction(found) } : [];
+    const volumes = stored.settings?.volumes?.flatMap(({ name: volume }): readonly Problem[] => {
+      const details = deletedWarning({ tenant, name: volume });
+      if (volumeKeys.has(`${tenant}/${volume}`)) return problemsBy.get(`volume ${tenant}/${volume}`) ?? [];
+      return [{ ...ofFunction('volume-deleted', stored, details), isOutage: true }];
     });
-    const sources = {
+    const listed = [...(volumes ?? []), ...(problemsBy.get(key) ?? [])];
+    const recent = {
       stats,
-      deploys: deploys.filter(isOwn),
-      events: {
-        total: (failedEvents.get(key) ?? []).reduce((sum, { count }) => sum + count, 0),
-        destinations: outlets.filter(({ outlet }) => isOwn(outlet)),
-      },
-      runs: lastRun ? [lastRun] : [],
-      workers: workers.get(stored.id) ?? [],
-      aliases: backend
-        .aliases({ tenant, name })
-        .filter(({ alias }) =>
-          isRefused(alias, { task: (id) => backend.task(id)?.task, taskNamed: () => stored }),
-        )
-        .map(({ alias }) => shutOutAdvice(alias)),
-      references: endedWarnings(stored, (caller) => backend.endedReferences(caller)),
-      volumes,
+      hasFailedDeploy: deploys.some((each) => each.tenant === tenant && each.functionName === name),
+      hasFailedRun: lastRun !== undefined && isBad(lastRun.state),
+      failedEvents: (failedEvents.get(key) ?? []).reduce((sum, { count }) => sum + count, 0),
     };
-    const { health, problems } = healthOf(sources);
+    const problems = [
+      ...listed.slice(0, MAX_LISTED_PROBLEMS),
+      ...endedWarnings(stored, (caller) => backend.endedReferences(caller)).map((details) =>
+        ofFunction('permission-ended', stored, details),
+      ),
+      ...remarksOf(recent, listed).map(({ code, details }) => ofFunction(code, stored, details)),
+    ];
+    const hasWorked = Boolean(stats?.total.calls) || lastRun !== undefined || working.has(stored.id);
     const hasWorkers = Object.values(task.settings?.scale ?? {}).some(Boolean);
     const routeSet = backend
       .routeSets()
       .find((set) => set.tenant === tenant && set.routes.some((route) => refersTo(name, route.functionName)));
-    const summary = {
+    return {
       tenant,
       name,
       version: task.version,
       task_id: task.task_id,
       kind: kindOf(task),
-      health,
-      problems: [...problems, ...(isUnchecked && hasWorkers ? [UNCHECKED] : [])],
-      ...(volumes && { volume_warnings: volumes }),
+      health: healthOf(problems, hasWorked),
+      problems: [
+        ...problems.map((each) => describeProblem(each, 'function')),
+        ...(isUnchecked && hasWorkers ? [UNCHECKED] : []),
+      ],
+      problem_codes: problems.map(({ code }) => code),
+      ...(volumes && {
+        volume_warnings: volumes.map(({ details, isOutage = false }) => ({
+          message: details,
+          unavailable: isOutage,
+        })),
+      }),
       url: task.function_url ?? task.configured_url?.address ?? (routeSet ? functionUrlOf(routeSet) : null),
       calls: stats?.total.calls ?? 0,
       errors: stats ? stats.total.errors + countBadResponses(stats) : 0,
     };
-    return { summary, alarm: alarmOf(sources) };
   }
 
   const functions = await pMap(newest, summaryOf, { concurrency: STATS_AT_ONCE });

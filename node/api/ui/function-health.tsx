@@ -142,8 +142,8 @@ export function Verdict({ row, error, reference }: FunctionHealth & { readonly r
       </strong>
       {status === 'idle' && <span class="soft">no recent calls or runs, and no workers</span>}
       {error !== null && <span class="soft">{error}</span>}
-      {problems.map((problem) => (
-        <a key={problem} href={addressOf(...pathOfTab(reference, tabOfProblem(problem)))}>
+      {problems.map((problem, at) => (
+        <a key={problem} href={addressOf(...pathOfTab(reference, tabOfProblem(row?.codes?.[at])))}>
           {plainText(problem)}
         </a>
       ))}

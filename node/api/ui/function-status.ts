@@ -7,6 +7,7 @@ import type {
   FunctionSummary,
   Task,
 } from '../../../client/index.ts';
+import type { ProblemCode } from '../../../protocols/schema/problem-codes.ts';
 import { plural } from '../../base/lib/format.ts';
 import { functionKey } from '../../base/lib/function-reference.ts';
 import type { Tab } from './function-tabs.ts';
@@ -14,7 +15,10 @@ import type { FunctionCalls } from './shared/call-text.ts';
 
 export type Failure = FailedDeploymentList['failed_deployments'][number];
 type Named = Pick<Failure, 'tenant' | 'function_name'>;
-type Summary = Pick<FunctionSummary, 'tenant' | 'name' | 'task_id' | 'kind' | 'health' | 'problems'>;
+type Summary = Pick<
+  FunctionSummary,
+  'tenant' | 'name' | 'task_id' | 'kind' | 'health' | 'problems' | 'problem_codes'
+>;
 
 /** The health that the master reports. With an error, the value is an earlier response, which may no longer be true. */
 export interface HealthReport {
@@ -44,6 +48,7 @@ export interface FunctionRow {
   readonly taskId: string | null;
   readonly status: Status;
   readonly problems: readonly string[];
+  readonly codes?: readonly string[] | undefined;
   /** The tab that shows the function's output. A plain program has runs instead of a log. */
   readonly outputTab?: Tab;
 }
@@ -66,8 +71,16 @@ export function functionRows(
   for (const { tenant, name, task_id: taskId } of newest)
     put({ tenant, name, taskId, status: 'unknown', problems: [] });
   const summaries = report.error === null ? (report.value?.functions ?? []) : [];
-  for (const { tenant, name, task_id: taskId, kind, health: status, problems } of summaries)
-    put({ tenant, name, taskId, status, problems, outputTab: kind === 'program' ? 'runs' : 'logs' });
+  for (const {
+    tenant,
+    name,
+    task_id: taskId,
+    kind,
+    health: status,
+    problems,
+    problem_codes: codes,
+  } of summaries)
+    put({ tenant, name, taskId, status, problems, codes, outputTab: kind === 'program' ? 'runs' : 'logs' });
   return [...rows.values()].sort((a, b) => a.name.localeCompare(b.name) || a.tenant.localeCompare(b.tenant));
 }
 
@@ -108,16 +121,22 @@ export function headlineOf(rows: readonly FunctionRow[], { value, error }: Healt
   };
 }
 
-/** The API reports a problem as text only. The tests check these patterns against the texts of `healthOf`. */
-const PROBLEM_TABS: readonly (readonly [RegExp, Tab])[] = [
-  [/^no answer since|^\d+ of \d+ calls? /, 'logs'],
-  [/^the last deploy| points to an earlier version/, 'versions'],
-  [/^the last run|^\d+ failed event|^deliveries/, 'runs'],
-];
+/** The tab that has the details of a problem. Capacity, workers and volumes are under the instances. */
+const TAB_OF: Readonly<Record<string, Tab>> = {
+  'calls-failing': 'logs',
+  'calls-failed': 'logs',
+  'deploy-failed': 'versions',
+  'alias-shut-out': 'versions',
+  'events-failing': 'runs',
+  'runs-failing': 'runs',
+  'run-failed': 'runs',
+  'failed-events': 'runs',
+  'deliveries-failing': 'runs',
+  'schedule-failing': 'runs',
+  'work-overdue': 'runs',
+} satisfies Partial<Record<ProblemCode, Tab>>;
 
-/** Returns the tab that has the details of a problem. Capacity, workers and volumes are under the instances. */
-export const tabOfProblem = (problem: string): Tab =>
-  PROBLEM_TABS.find(([pattern]) => pattern.test(problem))?.[1] ?? 'instances';
+export const tabOfProblem = (code = ''): Tab => TAB_OF[code] ?? 'instances';
 
 /** Adds the requests that were not admitted to `rejected`, and lists the functions that had only such requests. */
 export function withRefused(

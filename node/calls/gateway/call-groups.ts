@@ -14,7 +14,8 @@ const REPORTS_PER_PERIOD = 4;
 export const reportPeriodMs = (count: number): number =>
   Math.min(LONGEST_REPORT_MS, REPORT_MS * Math.ceil(count / REPORTS_PER_PERIOD));
 
-export type Result = Omit<CallGroup, 'latencyMs' | 'count' | 'cache'> & {
+export type Result = Omit<CallGroup, 'latencyMs' | 'count' | 'cache' | 'error'> & {
+  readonly error?: CallGroup['error'] | undefined;
   readonly cache?: CallGroup['cache'] | undefined;
 };
 
@@ -32,8 +33,10 @@ class Sums {
   durationMs = 0;
   readonly type: Result['type'];
   readonly cache: Result['cache'];
+  readonly error: Result['error'];
 
-  constructor({ type, cache }: Result) {
+  constructor({ type, cache, error }: Result) {
+    this.error = error;
     this.type = type;
     this.cache = cache;
   }
@@ -65,7 +68,7 @@ export class CallGroups {
 }
 
 const groupOf = (
-  { type, durationMs, cache, timing, coldStartMs }: Result,
+  { type, durationMs, cache, timing, coldStartMs, error }: Result,
   latencyMs: number,
   count: number,
 ): CallGroup => ({
@@ -75,5 +78,6 @@ const groupOf = (
   count,
   ...(cache && { cache }),
   ...(timing && { timing }),
+  ...(error && { error: { type: error.type, message: error.message } }),
   ...(coldStartMs !== undefined && { coldStartMs }),
 });

@@ -143,11 +143,12 @@ export class GatewayService {
 
   #record({ requests, calls, paths, traffic }: GatewayReport): void {
     const { invocations, gatewayCalls, control, charge, onPaths } = this.#deps;
+    // A failed response corrects the outcome of its call, so the calls come first.
+    for (const report of calls) gatewayCalls.record(report);
     for (const { method, route, status, seconds, count, refusal } of requests) {
       if (refusal !== undefined) invocations.recordRefusal(refusal, status, count);
       control.observeRequest(method, route, status, seconds, count);
     }
-    for (const report of calls) gatewayCalls.record(report);
     for (const { usedMs, ...payer } of traffic) charge(payer, usedMs);
     onPaths(paths);
   }

@@ -1,9 +1,11 @@
 /** Collects logs, statistics and instance lists from all members. This works without a master. */
 
 import pMap from 'p-map';
+import type { NodeOutcomes, OutcomeRequest } from '../../../protocols/schema/call-outcomes.ts';
 import type { CallOverview, InstanceList, ListedInstance } from '../../../protocols/schema/call-overview.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import {
+  type CallCounts,
   type FunctionLog,
   type FunctionStats,
   INTERVAL_MS,
@@ -14,6 +16,7 @@ import {
 import type { Member } from '../../../protocols/schema/member.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { sumOf } from '../../../protocols/schema/statistics.ts';
 import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
@@ -35,7 +38,6 @@ import type {
   ResolvedTask,
   TimeRange,
 } from './types.ts';
-import { hasSucceeded } from './unanswered.ts';
 
 const TIMEOUT_MS = 2_000;
 /** The timeout for statistics of a time range, which nodes read from disk. */
@@ -139,6 +141,9 @@ export class ClusterActivity {
       ({ taskId }) => taskId,
     );
     const callsOf = (id: string) => summarize(sums.get(id)?.map(({ sum }) => sum) ?? []);
+    const failedResponses = sumRefusals(parts.flatMap((part) => part.failedResponses ?? []));
+    const hasSucceeded = ({ calls, errors }: CallCounts): boolean =>
+      calls > errors + sumOf(failedResponses, ({ count }) => count);
     const unanswered = parts
       .flatMap((part) => part.unanswered ?? [])
       .find(({ taskId }) => (only?.includes(taskId) ?? true) && !hasSucceeded(callsOf(taskId)));
@@ -160,7 +165,7 @@ export class ClusterActivity {
       ...summarizeTimings(sumTimings(parts.map(({ timings }) => timings))),
       guarantee: sumGuarantees(parts.flatMap(({ guarantee }) => guarantee ?? [])),
       refusals: sumRefusals(parts.flatMap(({ refusals = [] }) => refusals)),
-      failedResponses: sumRefusals(parts.flatMap(({ failedResponses = [] }) => failedResponses)),
+      failedResponses,
       instances: this.#instancesOf(collected).flatMap(
         ({ tenant, functionName: name, taskId, version, ...rest }) =>
           version !== null && (only?.includes(taskId) ?? true) && keyOfFunction({ tenant, name }) === key
@@ -177,6 +182,11 @@ export class ClusterActivity {
       response?.type === 'call-overview' ? { ...response, node: member.name } : [],
     );
     return { ...combineOverviews(parts, this.#deps.stateStore), unreachable: unreachable(collected) };
+  }
+
+  async outcomes(request: OutcomeRequest): Promise<NodeOutcomes[]> {
+    const collected = await this.#collect(() => ({ type: 'call-outcomes', ...request }));
+    return collected.flatMap(({ response }) => (response?.type === 'call-outcomes' ? response : []));
   }
 
   /** The memory of each tenant with its sub-tenants, on the nodes that answer. Null until all members measure it. */

@@ -32,13 +32,13 @@ import { Lease, type LeaseDependencies, type LeaseOptions, NEWS_WAIT_MS, POLL_MS
 import { answerProbe, type LinkWatchOptions, PROBE_TASK } from './link-watch.ts';
 import { type ActivityRequest, answerActivity, type NodeActivityDependencies } from './node-activity.ts';
 import type { Destination } from './node-links.ts';
+import { OutcomeLog } from './outcome-log.ts';
 import { policyOf, TICK_MS } from './policy.ts';
 import { RefusalLog } from './refusal-log.ts';
 import { Relays } from './relays.ts';
 import { onlyWorkers, Resolver } from './resolver.ts';
 import { Router, type RouterDependencies } from './router.ts';
 import type { DroppedLogs, FinishedCall, Refusal, ResolvedTask } from './types.ts';
-import { UNANSWERED_REVIEW_MS, UnansweredVersions } from './unanswered.ts';
 import { UsableBlocks, type UsableBlocksDependencies } from './usable-blocks.ts';
 import { WorkerReporter } from './worker-reporter.ts';
 
@@ -76,7 +76,7 @@ interface Changes {
 
 export class Invocations implements DirectInvocations {
   readonly activity: ClusterActivity;
-  readonly unanswered: UnansweredVersions;
+  readonly outcomes: OutcomeLog;
   readonly lease: Lease;
   readonly gateways: GatewayCalls;
   readonly callMaster: CallMaster;
@@ -108,10 +108,7 @@ export class Invocations implements DirectInvocations {
     this.callMaster = callMaster;
     const common = { ...dependencies, self: mesh.id, callMaster };
     this.activity = new ClusterActivity(dependencies);
-    this.unanswered = new UnansweredVersions({
-      stateStore,
-      callsOf: async (task) => (await this.activity.stats(task)).versions,
-    });
+    this.outcomes = new OutcomeLog(dependencies);
     this.lease = new Lease(options, dependencies);
     this.#blocks = new UsableBlocks({
       ...common,
@@ -218,6 +215,9 @@ export class Invocations implements DirectInvocations {
     this.#stops = [
       stateStore.onApplied((command) => {
         if (changesFunctions(command.type)) followFunctions();
+        if (command.type === 'task-delete' && !stateStore.task(command.taskId))
+          this.outcomes.forget(command.taskId);
+        if (command.type === 'run-finish') this.outcomes.recordRun(stateStore.run(command.runId));
         if (command.type === 'instance-put') this.#followSoon(command.instance);
         else if (/^(instance|task|tenant|profile|observations|feature)-/.test(command.type))
           this.#followSoon();
@@ -227,7 +227,6 @@ export class Invocations implements DirectInvocations {
         this.#followSoon();
       }),
       this.#workers.start(),
-      clock.every(UNANSWERED_REVIEW_MS, () => void this.unanswered.review()),
       clock.every(TICK_MS, () => {
         this.lease.review();
         this.#blocks.review();
@@ -300,11 +299,15 @@ export class Invocations implements DirectInvocations {
     return obstacle === null ? this.#router.invoke(task, call, isAbandoned) : Promise.resolve(fail(obstacle));
   }
 
-  recordRefusal({ reference, tenant, cause, wasCalled }: Refusal, status: number, count: number): void {
+  recordRefusal(refusal: Refusal, status: number, count: number): void {
+    const { reference, tenant, cause, outcome } = refusal;
     const task = this.#resolver.resolve(reference, tenant);
-    const log = wasCalled ? this.#failedResponses : this.#refusals;
-    if (task.ok)
-      log.record(task.value.id, { cause, status, count, lastAtMs: this.#deps.clock.nowMs() }, tenant);
+    if (!task.ok) return;
+    this.outcomes.recordResponse(task.value, refusal, status, count);
+    // The statistics already count a call that failed as an error.
+    if (outcome === 'error') return;
+    const log = outcome === 'value' ? this.#failedResponses : this.#refusals;
+    log.record(task.value.id, { cause, status, count, lastAtMs: this.#deps.clock.nowMs() }, tenant);
   }
 
   onCall(listener: (call: FinishedCall) => void): Cancel {
@@ -356,7 +359,7 @@ export class Invocations implements DirectInvocations {
       stats: this.#stats,
       refusals: this.#refusals,
       failedResponses: this.#failedResponses,
-      unanswered: this.unanswered,
+      outcomes: this.outcomes,
       hosted: this.#host,
     });
   }
@@ -367,7 +370,10 @@ export class Invocations implements DirectInvocations {
     // this function name belong to a deleted function.
     this.#deps.history?.record(finished, nowMs);
     // A call that outlives its version must not count for a later function or tenant with the same name.
-    if (this.#deps.stateStore.task(finished.task.id) !== undefined) this.#stats.record(finished, nowMs);
+    if (this.#deps.stateStore.task(finished.task.id) !== undefined) {
+      this.#stats.record(finished, nowMs);
+      this.outcomes.recordCall(finished);
+    }
     for (const listener of this.#listeners) listener(finished);
   }
 

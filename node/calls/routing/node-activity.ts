@@ -2,11 +2,7 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { TenantMemory } from '../../../protocols/schema/budget.ts';
-import {
-  MAX_OVERVIEW_CLASSES,
-  MAX_OVERVIEW_FUNCTIONS,
-  type NodeOverview,
-} from '../../../protocols/schema/call-overview.ts';
+import { MAX_OVERVIEW_CLASSES, type NodeOverview } from '../../../protocols/schema/call-overview.ts';
 import {
   MAX_LISTED_PROCESSES,
   type NodeStats,
@@ -21,8 +17,8 @@ import { incarnationOf } from '../../cluster/state/tenants.ts';
 import type { HostedProcesses } from '../host/host.ts';
 import type { HostedProcess } from '../host/types.ts';
 import type { CallHistory, CallStats } from './call-stats.ts';
+import type { OutcomeLog } from './outcome-log.ts';
 import type { RefusalLog } from './refusal-log.ts';
-import type { UnansweredVersions } from './unanswered.ts';
 
 /** Reading blocks the event loop, so only this many processes are read in one turn. */
 const READ_AT_ONCE = 4;
@@ -36,6 +32,7 @@ export type ActivityRequest = Extract<
       | 'function-logs'
       | 'function-stats'
       | 'call-overview'
+      | 'call-outcomes'
       | 'process-list'
       | 'process-stop'
       | 'tenant-memory';
@@ -43,11 +40,11 @@ export type ActivityRequest = Extract<
 >;
 
 export interface NodeActivityDependencies {
-  readonly stateStore: Pick<StateStore, 'task' | 'tenants' | 'versionsOf'>;
+  readonly stateStore: Pick<StateStore, 'task' | 'taskNamed' | 'tenants' | 'versionsOf'>;
   readonly stats: CallStats;
   readonly refusals: RefusalLog;
   readonly failedResponses: RefusalLog;
-  readonly unanswered: Pick<UnansweredVersions, 'of' | 'versions'>;
+  readonly outcomes: OutcomeLog;
   readonly history?: CallHistory;
   readonly hosted: HostedProcesses;
   readonly usage?: { memory(): TenantMemory } | undefined;
@@ -73,11 +70,14 @@ export async function answerActivity(
         ...stats.overview(request.within, clock.nowMs()),
         classes: classesOf(processesWithin(request.within, deps)).slice(0, MAX_OVERVIEW_CLASSES),
         refused: refusals.overview(request.within, clock.nowMs(), stateStore),
-        unanswered: deps.unanswered
-          .versions(request.within)
-          .slice(0, MAX_OVERVIEW_FUNCTIONS)
-          .map((task) => ({ tenant: tenantOf(task), name: task.name })),
+        unanswered: deps.outcomes.unansweredIds
+          .flatMap((id) => stateStore.task(id) ?? [])
+          .filter((task) => stateStore.taskNamed(task.name, tenantOf(task))?.id === task.id)
+          .map((task) => ({ tenant: tenantOf(task), name: task.name }))
+          .filter(({ tenant }) => isWithin(tenant, request.within ?? tenant)),
       };
+    case 'call-outcomes':
+      return { type: request.type, ...deps.outcomes.answer(request) };
     case 'tenant-memory':
       return { type: request.type, tenants: deps.usage?.memory() ?? [] };
     case 'process-list': {
@@ -105,9 +105,10 @@ async function statsOf(
   const taskIds = only ?? (task ? stateStore.versionsOf(task.name, tenantOf(task)).map(({ id }) => id) : []);
   const calls =
     range && history ? await history.stats(task, range, only) : key && stats.read(key, clock.nowMs(), only);
-  const unanswered = task && range === undefined ? deps.unanswered.of(task) : undefined;
+  const newestId = (task && stateStore.taskNamed(task.name, tenantOf(task))?.id) ?? '';
+  const problem = range === undefined ? deps.outcomes.unanswered(newestId) : undefined;
   return {
-    ...(unanswered && { unanswered }),
+    ...(problem && { unanswered: { taskId: newestId, problem } }),
     intervals: [],
     ...calls,
     processes: await listed(own, deps),

@@ -1,5 +1,5 @@
 /** The types for invoking functions directly, and for querying their logs and statistics. */
-import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
+import type { Call, ExecutedCall, FailedCall } from '../../../protocols/schema/invocation.ts';
 import type { Answer, ApiFailure } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 
@@ -51,7 +51,7 @@ export interface Invoker {
 
 export interface FinishedCall {
   readonly task: Task;
-  readonly answer: Answer<Pick<ExecutedCall, 'type' | 'durationMs' | 'coldStartMs' | 'cache' | 'timing'>>;
+  readonly answer: Answer<Omit<CallGroup, 'latencyMs' | 'count'>>;
   /**
    * The call's latency, including queueing, the network hop to another node and a cold start. For a streamed response,
    * the latency is measured until the headers arrive.
@@ -67,6 +67,8 @@ export interface FinishedCall {
 /** Calls of a gateway with the same outcome and cache, and nearly the same latency. The times are averages. */
 export interface CallGroup
   extends Pick<ExecutedCall, 'type' | 'durationMs' | 'cache' | 'coldStartMs' | 'timing'> {
+  /** That of the first call, if they failed. */
+  readonly error?: Pick<FailedCall['error'], 'type' | 'message'>;
   readonly latencyMs: number;
   readonly count: number;
 }
@@ -90,13 +92,15 @@ export interface LogQuery extends TimeRange {
   readonly requestId?: string | undefined;
 }
 
-/** A request to a function's URL or route that was not admitted, or that a handler's return value failed. */
+/** A request to a function's URL or route that was not admitted, or that failed. */
 export interface Refusal {
   readonly tenant: string;
   /** The function, in any form that `Invoker.resolve` takes. */
   readonly reference: string;
   /** For the function's owner. It can say more than the response did. */
   readonly cause: string;
-  /** Whether the handler returned, but with a 5xx status or an invalid response. */
-  readonly wasCalled?: boolean;
+  /** How the call ended, if there was one. After a `value`, the status was 5xx or the response was invalid. */
+  readonly outcome?: ExecutedCall['type'];
+  /** Whether a stranger may have caused the failure with an odd request. */
+  readonly isDoubtful?: boolean;
 }

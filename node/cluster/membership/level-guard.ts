@@ -56,7 +56,12 @@ export class LevelGuard {
     const level = advertisedLevel(notice);
     if (level >= featureLevel) return notice;
     const { lowDisk: _, ...rest } = notice;
-    return { ...rest, takesRuns: false, troubles: [upgradeAdvice(level, featureLevel)] };
+    return {
+      ...rest,
+      takesRuns: false,
+      troubles: [upgradeAdvice(level, featureLevel)],
+      troubleCodes: ['outdated'],
+    };
   }
 
   #record(): void {

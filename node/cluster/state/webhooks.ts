@@ -4,7 +4,6 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import { keyOfSubject, MAX_REPORTED_PROBLEMS } from '../../../protocols/schema/problem.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
-import type { SealedSecret } from '../../../protocols/schema/secret.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { MAX_PENDING_EVENTS, type Webhook, type WebhookState } from '../../../protocols/schema/webhook.ts';
 import type { RowOf } from './snapshot.ts';
@@ -63,9 +62,11 @@ export class WebhookTable implements Table {
   }
 
   /** Replaces the secrets with copies that are sealed under the current key. Returns false for an unknown id. */
-  seal(id: string, secrets: readonly SealedSecret[]): boolean {
+  seal({ id, secrets, url }: Extract<Command, { type: 'webhook-secrets' }>): boolean {
     const entry = this.#entries.get(id);
-    if (entry) this.#entries.set(id, { ...entry, webhook: { ...entry.webhook, secrets } });
+    // A rotation that began before the address was sealed would drop it.
+    if (entry && secrets.length >= entry.webhook.secrets.length)
+      this.#entries.set(id, { ...entry, webhook: { ...entry.webhook, secrets, ...(url && { url }) } });
     return entry !== undefined;
   }
 

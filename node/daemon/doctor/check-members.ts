@@ -6,7 +6,7 @@ import type { Credential } from '../../../protocols/proof/index.ts';
 import { joinCredential } from '../../../protocols/proof/token-keys.ts';
 import { isValid } from '../../../protocols/schema/check.ts';
 import { Inspection } from '../../../protocols/schema/views.ts';
-import { SKEW_MS } from '../../api/service/cluster-view.ts';
+import { SKEW_MS } from '../../api/service/member-problems.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { formatHostPort, hostOf, portOf } from '../../base/net/addresses.ts';
 import { configuredCandidate, Discovery } from '../../cluster/membership/discovery.ts';

@@ -6,14 +6,13 @@
 import pMap from 'p-map';
 import { DESTINATION_KEYS, MAX_LISTED_EVENTS, type Outlet } from '../../../protocols/schema/async-event.ts';
 import { fail, messageOf } from '../../../protocols/schema/outcome.ts';
-import { isWithin } from '../../../protocols/schema/tenant.ts';
+import type { Problem } from '../../../protocols/schema/problem.ts';
 import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
-import { plural } from '../../base/lib/format.ts';
 import { type Cancel, type Clock, certainMs, type Logger } from '../../base/lib/ports.ts';
 import { TenantSlots } from '../../base/lib/tenant-shares.ts';
 import type { Sent } from '../../calls/sources/types.ts';
 import { type Backlog, keyOfOutlet } from '../../cluster/state/deliveries.ts';
-import { taskOfOutlet } from '../../cluster/state/event-settings.ts';
+import { referenceOfOutlet, taskOfOutlet } from '../../cluster/state/event-settings.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
@@ -104,15 +103,14 @@ export class DeliveryLoop {
     });
   }
 
-  /** Names no tenant or function, because every caller can read the cluster's health. */
-  healthWarning(within?: string): string | null {
-    const failing = this.#deps.stateStore.deliveries
-      .all()
-      .filter(({ outlet }) => within === undefined || isWithin(outlet.tenant, within))
-      .filter((each) => this.#progressOf(each).failures > 1);
-    return failing.length === 0
-      ? null
-      : `deliveries to ${plural(failing.length, 'destination')} fail; "fsched failed-events" has the cause`;
+  problems(): Problem[] {
+    return this.#deps.stateStore.deliveries.all().flatMap((backlog) => {
+      const { tenant, functionName, kind } = backlog.outlet;
+      const { failures, error } = this.#progressOf(backlog);
+      const subject = { kind: 'destination', tenant, name: referenceOfOutlet(backlog.outlet) } as const;
+      const details = `deliveries to its ${kind} destination fail: ${error}`;
+      return failures > 1 ? { code: 'deliveries-failing', subject, functionName, details } : [];
+    });
   }
 
   /** A function that is created again, perhaps by another owner of the tenant's name, starts with no history. */

@@ -84,7 +84,7 @@ export class BudgetService {
     return this.#autoscaler.healthWarning;
   }
 
-  get workers(): Pick<Autoscaler['workers'], 'healthWarning' | 'statuses'> {
+  get workers(): Pick<Autoscaler['workers'], 'problems' | 'statuses'> {
     return this.#autoscaler.workers;
   }
 

@@ -10,7 +10,7 @@ import {
 } from '../../../protocols/schema/certificate.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
-import type { Findings } from '../../../protocols/schema/problem.ts';
+import type { Problem } from '../../../protocols/schema/problem.ts';
 import { topTenantOf } from '../../../protocols/schema/tenant.ts';
 import { type Cancel, certainMs } from '../../base/lib/ports.ts';
 import type { KeyRing } from '../../base/secrets/key-ring.ts';
@@ -101,23 +101,24 @@ export class CertificateService {
     });
   }
 
-  findings(): Findings {
-    const subjectOf = ({ tenant, name }: ServedName) => ({ kind: 'certificate', tenant, name }) as const;
-    const failing = this.#deps.stateStore.certificates.all().filter(({ failure }) => failure !== null);
-    return {
-      problems: this.#wanted().flatMap((wanted) => {
-        const message = troubleOf(this.#standingOf(wanted), this.#viewOf(wanted), this.#deps.clock.nowMs());
-        return message === null ? [] : { subject: subjectOf(wanted), cause: 'failing', message };
-      }),
-      undecided: this.#isNew ? failing.map(subjectOf) : [],
-    };
-  }
-
-  /** It names no host, because all tenants see it. */
-  get healthWarning(): string | null {
-    return this.findings().problems.length === 0
-      ? null
-      : 'an HTTPS certificate cannot be obtained or renewed: "fsched domains list" shows why';
+  problems(): Problem[] {
+    const problemOf = ({ tenant, name }: ServedName, details: string): Problem => ({
+      code: 'certificate-failing',
+      subject: { kind: 'certificate', tenant, name },
+      details,
+    });
+    const wanted = this.#wanted();
+    const found = wanted.flatMap((each) => {
+      const details = troubleOf(this.#standingOf(each), this.#viewOf(each), this.#deps.clock.nowMs());
+      return details === null ? [] : problemOf(each, details);
+    });
+    const unlisted = (this.#isNew ? this.#deps.stateStore.certificates.all() : []).filter(
+      ({ name, failure }) => failure !== null && !wanted.some((each) => each.name === name),
+    );
+    return [
+      ...found,
+      ...unlisted.map((each) => ({ ...problemOf(each, 'its last order failed'), isTentative: true })),
+    ];
   }
 
   /** A new master may not have every node's list yet, nor every key. */

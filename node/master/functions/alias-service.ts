@@ -21,7 +21,6 @@ import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { type HostState, requireFreeHost } from './host-names.ts';
-import { aliasWarning } from './pinned-aliases.ts';
 
 /**
  * How long moving an alias to another version waits for that version's handler to load. The wait is short, because an
@@ -82,10 +81,6 @@ export class AliasService {
 
   constructor(dependencies: AliasServiceDependencies) {
     this.#deps = dependencies;
-  }
-
-  healthWarning(within?: string): string | null {
-    return aliasWarning(this.#deps.stateStore, within);
   }
 
   async put(key: AliasKey, change: AliasChange): Promise<Answer<AliasView>> {

@@ -10,7 +10,6 @@ import { isBuiltArchive } from '../../../protocols/schema/oci-image.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { Probe } from '../../calls/entries/urls/probe.ts';
-import type { UnansweredVersions } from '../../calls/routing/unanswered.ts';
 import { DEPLOY_INTERRUPTED } from './deploy-interrupted.ts';
 import type { Guess, Pending, ProbeFindings } from './deploy-types.ts';
 import type { VerificationDependencies } from './deploy-verification.ts';
@@ -22,7 +21,10 @@ export interface ProbeStepDependencies extends VerificationDependencies {
   /** Absent in unit tests. */
   readonly probe?: (task: Task, signal: AbortSignal) => Promise<Probe>;
   /** The versions that have passed neither the check of their deploy nor any call. */
-  readonly unanswered?: Pick<UnansweredVersions, 'has' | 'record'>;
+  readonly unanswered?: {
+    has(taskId: string): boolean;
+    record(taskId: string, problem: string | null): void;
+  };
 }
 type Prober = VerificationDependencies & Required<Pick<ProbeStepDependencies, 'probe'>>;
 

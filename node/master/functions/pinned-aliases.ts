@@ -1,7 +1,8 @@
 /** What a new version means for the aliases that point to earlier ones. Pure. */
 import { type Alias, referenceOf } from '../../../protocols/schema/alias.ts';
+import type { Problem } from '../../../protocols/schema/problem.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { isShutOut, shutOutAdvice } from '../../calls/routing/successor.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { isSameVersion } from './task-service.ts';
@@ -19,17 +20,16 @@ export function isRefused(
   return targets.some((task) => isShutOut(task, newest));
 }
 
-/** A health warning, or null. With `within`, it covers only that tenant and its sub-tenants. */
-export function aliasWarning(
-  stateStore: Pick<StateStore, 'task' | 'taskNamed' | 'aliases'>,
-  within?: string,
-): string | null {
-  const [first, ...others] = stateStore.aliases
+export const aliasProblems = (stateStore: Pick<StateStore, 'task' | 'taskNamed' | 'aliases'>): Problem[] =>
+  stateStore.aliases
     .all()
-    .filter((alias) => isWithin(alias.tenant, within ?? alias.tenant) && isRefused(alias, stateStore));
-  if (first === undefined) return null;
-  return `${shutOutAdvice(first)}${others.length > 0 ? `; "fsched function list" shows ${others.length} more` : ''}`;
-}
+    .filter((alias) => isRefused(alias, stateStore))
+    .map((alias) => ({
+      code: 'alias-shut-out',
+      subject: { kind: 'alias', tenant: alias.tenant, name: referenceOf(alias) },
+      functionName: alias.functionName,
+      details: shutOutAdvice(alias),
+    }));
 
 /** Warns of aliases that point to other versions: an update does not reach their callers, and a volume shuts them out. */
 export function pinnedAliases(stateStore: StateStore, task: Task, isUpdate: boolean): string[] {

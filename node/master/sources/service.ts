@@ -23,7 +23,8 @@ import {
   succeed,
   unprocessable,
 } from '../../../protocols/schema/outcome.ts';
-import { isWithin, type QualifiedName } from '../../../protocols/schema/tenant.ts';
+import { ofTrigger, type Problem } from '../../../protocols/schema/problem.ts';
+import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Random } from '../../base/lib/ports.ts';
 import { TenantMutex } from '../../base/lib/tenant-shares.ts';
@@ -77,13 +78,8 @@ export class SourceService {
     this.coordinator = new SourceCoordinator(dependencies);
   }
 
-  /** A warning about the failing sources of a tenant and its sub-tenants, or by default of all tenants. */
-  healthWarning(within?: string): string | null {
-    const count = this.list()
-      .filter(({ source }) => within === undefined || isWithin(source.settings.tenant, within))
-      .filter(({ status }) => status?.error).length;
-    if (count === 0) return null;
-    return `${count === 1 ? '1 event source is' : `${count} event sources are`} disconnected or stalled; "fsched trigger list" shows the cause`;
+  problems(): Problem[] {
+    return this.list().flatMap(({ source, status }) => ofTrigger(source.settings, status?.error));
   }
 
   list(): readonly SourceView[] {

@@ -9,9 +9,10 @@ import pMap from 'p-map';
 import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { TraceParent } from '../../../protocols/schema/trace.ts';
-import type { PendingEvent, Webhook } from '../../../protocols/schema/webhook.ts';
+import { type PendingEvent, WEBHOOK_SECRETS, type Webhook } from '../../../protocols/schema/webhook.ts';
 import { type BackOffRange, backOff, withJitter } from '../../base/lib/back-off.ts';
 import { type Cancel, type Clock, certainMs, type Logger, type Random } from '../../base/lib/ports.ts';
+import { VERSION } from '../../base/lib/version.ts';
 import type { PostFailure } from '../../base/net/http-client.ts';
 import { type Tracing, traced } from '../../base/tracing/tracing.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -188,18 +189,20 @@ export class WebhookSender {
     const opened = secretService.open(`webhook ${webhook.id}`, webhook.secrets);
     if (!opened.ok) return fail(opened.error);
     const timestamp = String(Math.floor(clock.nowMs() / 1000));
-    const [signature] = opened.value.map(({ value }) =>
-      createHmac('sha256', value).update(`${id}.${timestamp}.${body}`).digest('base64'),
-    );
+    const secretOf = (name: string) => opened.value.find((each) => each.name === name)?.value;
+    const key = secretOf(WEBHOOK_SECRETS.signing);
+    const signature = key && createHmac('sha256', key).update(`${id}.${timestamp}.${body}`).digest('base64');
     if (signature === undefined && webhook.events === undefined)
       return fail({ message: 'it has no signing secret: create it again' });
     const standard = {
       'content-type': 'application/json',
+      'user-agent': `fsched/${VERSION}`,
       'webhook-id': id,
       'webhook-timestamp': timestamp,
       ...(signature && { 'webhook-signature': `v1,${signature}` }),
     };
-    return post(webhook.url, { ...standard, ...headers }, body);
+    const address = secretOf(WEBHOOK_SECRETS.address);
+    return post(address ? Buffer.from(address).toString() : webhook.url, { ...standard, ...headers }, body);
   }
 
   async #settle({ id, name, tenant }: Webhook, runId: string, failure: string | null): Promise<void> {

@@ -1,8 +1,11 @@
 /** Creates, shows and deletes webhooks. `WebhookSender` delivers their events. */
 
+import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, badRequest, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Secret } from '../../../protocols/schema/secret.ts';
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { WebhookState } from '../../../protocols/schema/webhook.ts';
+import { WEBHOOK_SECRETS, type Webhook, type WebhookState } from '../../../protocols/schema/webhook.ts';
+import { PeriodicService } from '../../base/lib/periodic.ts';
 import type { Random } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { limitRefusal } from '../access/cluster-limits.ts';
@@ -26,10 +29,13 @@ export interface WebhookServiceDependencies extends ServiceDependencies {
   readonly random: Random;
 }
 
-export class WebhookService {
+const SEAL_MS = 10_000;
+
+export class WebhookService extends PeriodicService {
   readonly #deps: WebhookServiceDependencies;
 
   constructor(dependencies: WebhookServiceDependencies) {
+    super(dependencies.clock, SEAL_MS);
     this.#deps = dependencies;
   }
 
@@ -48,12 +54,11 @@ export class WebhookService {
     const refusal = this.#checkState(request);
     if (refusal !== null) return refusal;
     const id = random.id();
-    const secrets = await secretService.seal(
-      `webhook ${id}`,
-      secret ? [{ name: 'SIGNING', value: secret }] : [],
-    );
+    const { url, hidden } = this.#hideAddress(request);
+    const signing = secret ? [{ name: WEBHOOK_SECRETS.signing, value: secret }] : [];
+    const secrets = await secretService.seal(`webhook ${id}`, [...signing, ...hidden]);
     if (!secrets.ok) return secrets;
-    const webhook = { ...request, id, secrets: secrets.value, createdAtMs: clock.nowMs(), createdBy };
+    const webhook = { ...request, id, url, secrets: secrets.value, createdAtMs: clock.nowMs(), createdBy };
     const outcome = await propose({ type: 'webhook-put', webhook });
     if (!outcome.ok) return unavailable(outcome.error);
     if (outcome.value.ok) return succeed({ ...INITIAL_STATE, webhook });
@@ -69,6 +74,30 @@ export class WebhookService {
     return outcome.ok
       ? succeed({ ...found.value, trouble: webhookSender.lastErrorOf(id) })
       : unavailable(outcome.error);
+  }
+
+  /** Seals the addresses that an earlier release has stored as text. */
+  protected async tick(): Promise<void> {
+    const { stateStore, secretService, propose } = this.#deps;
+    for (const { webhook } of stateStore.webhooks.forNotifications()) {
+      const { id, secrets } = webhook;
+      const { url, hidden } = this.#hideAddress(webhook);
+      if (hidden.length === 0 || secrets.some(({ name }) => name === WEBHOOK_SECRETS.address)) continue;
+      const sealed = await secretService.seal(`webhook ${id}`, hidden);
+      if (sealed.ok)
+        await propose({ type: 'webhook-secrets', id, url, secrets: [...secrets, ...sealed.value] });
+    }
+  }
+
+  /** Whoever knows the address of a chat can post to it. */
+  #hideAddress({ url, format = 'json' }: Pick<Webhook, 'url' | 'format'>): { url: string; hidden: Secret[] } {
+    const isChat = format !== 'json' || formatOf(url) !== 'json';
+    if (!isChat || !supports(this.#deps.stateStore.featureLevel, 'sealedAddresses'))
+      return { url, hidden: [] };
+    return {
+      url: `${new URL(url).origin}/...`,
+      hidden: [{ name: WEBHOOK_SECRETS.address, value: Buffer.from(url) }],
+    };
   }
 
   #checkState(request: Omit<WebhookRequest, 'secret'>): Answer<never> | null {

@@ -3,7 +3,7 @@
  * the marks of volumes whose files have changed, and otherwise nothing.
  */
 import { supports } from '../../../protocols/schema/features.ts';
-import { isWithin } from '../../../protocols/schema/tenant.ts';
+import type { Problem } from '../../../protocols/schema/problem.ts';
 import { MAX_CHECKED_VOLUMES, type Volume, type VolumeReport } from '../../../protocols/schema/volume.ts';
 import { PeriodicService } from '../../base/lib/periodic.ts';
 import type { Clock } from '../../base/lib/ports.ts';
@@ -12,7 +12,7 @@ import { silenceMs } from '../../cluster/membership/pace.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
-import { type Condition, conditionOf, type Facts } from './condition.ts';
+import { type Condition, conditionOf, type Facts, stopsFunction } from './condition.ts';
 
 export const CHECK_MS = 5000;
 /** A node that has restarted is checked this soon, because it may have another disk. */
@@ -56,13 +56,15 @@ export class VolumeHealth extends PeriodicService {
     });
   }
 
-  /** For the cluster's health, in which the warning about an unresponsive member names its volumes. */
-  warnings(tenant: string | null): string[] {
-    return this.conditions()
-      .filter(({ volume, status }) =>
-        tenant === null ? status !== 'node-away' : isWithin(volume.tenant, tenant),
-      )
-      .flatMap(({ warning }) => warning ?? []);
+  problems(): Problem[] {
+    return this.conditions().flatMap((condition) => {
+      const { volume, warning: details } = condition;
+      const isOutage = stopsFunction(condition);
+      const subject = { kind: 'volume', tenant: volume.tenant, name: volume.name } as const;
+      return details === null
+        ? []
+        : { code: isOutage ? 'volume-unavailable' : 'volume-at-risk', subject, details, isOutage };
+    });
   }
 
   factsOf({ id, node }: Volume, isUp: boolean): Facts {

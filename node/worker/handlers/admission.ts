@@ -4,6 +4,7 @@
  */
 
 import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
+import { AFTERMATH_MS } from '../../../protocols/schema/problem-codes.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { UidLease } from '../isolation/types.ts';
@@ -23,7 +24,6 @@ const RETRY_MS = 100;
 const PATIENCE_MS = 25_000;
 /** After an allocation has failed, user ids count as used up for this long. */
 const NO_USERS_MS = 1000;
-const WARNING_MS = 60_000;
 
 export const NO_MEMORY = 'the node has too little free memory for another handler process';
 export const NO_SLOTS = 'the node has too few file descriptors or process ids for another handler process';
@@ -83,7 +83,7 @@ export class Admission {
       [this.#slots, "process slots (raise the node's limit on open files, or kernel.pid_max and pids.max)"],
       [this.#users, 'user ids (widen --run-uids)'],
     ] as const;
-    const sinceMs = this.#deps.clock.monotonicMs() - WARNING_MS;
+    const sinceMs = this.#deps.clock.monotonicMs() - AFTERMATH_MS;
     const short = remedies.flatMap(([{ shortAtMs }, text]) => (shortAtMs > sinceMs ? text : []));
     return short.length === 0
       ? null

@@ -30,9 +30,9 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a long warning makes the status too long to encode',
     on: 'swarm',
-    file: 'node/daemon/health.ts',
-    find: 'shortened(warning, MAX_TROUBLE_LENGTH)',
-    replace: 'warning',
+    file: 'protocols/schema/problem.ts',
+    find: 'shortened(head + details + more, MAX_PROBLEM_LENGTH)',
+    replace: 'head + details + more',
     also: [{ file: 'protocols/wire/codec.ts', find: 'fit(schema, value)', replace: 'check(schema, value)' }],
   },
   {

@@ -145,7 +145,7 @@ test('webhooks are added, delivered to and deleted for one tenant', async (conte
     type: 'run.succeeded',
     data: { run_id },
   });
-  assert.equal(received['/all'], 'fsched will report problems here');
+  assert.match(received['/all'] ?? '', /^fsched cluster .* will report problems here$/);
   assert.deepEqual(tenantsOf((await webhook('list --tenant blue')).webhooks), ['blue']);
   assert.equal((await webhook('delete ci')).tenant, null);
   await assert.rejects(webhook('delete ci'), NOT_FOUND);

@@ -125,7 +125,7 @@ test("a function's page", { skip: WITHOUT_BROWSER }, async (t) => {
     for (let count = 0; count < 3; count++) assert.equal(await statusOf(new URL(down.function_url)), 500);
     await page.goto(`${node.rest}/ui#/functions/${down.task_id}`);
     await page.getByRole('heading', { name: 'down@1 (other)' }).waitFor();
-    await region('Health').getByText('3 of 3 calls returned a 5xx status').waitFor();
+    await region('Health').getByText('3 of 3 calls failed; the last: HTTP 5').waitFor();
     await region('Last failure').getByText('Status 500: the handler returned this status').waitFor();
     await page.locator('dt:text-is("Rejected") + dd').getByText('0', { exact: true }).waitFor();
     assert.match(await user.ok('stats', 'down', '--tenant', 'other'), /5xx responses +3 with status 500/);

@@ -41,7 +41,7 @@ export function functionRoutes(app: App, context: RouteContext): void {
       const { functions, unreachable } = await examine(items, within, context);
       if (within && page.total === 0 && !backend.tenants().some(({ tenant }) => tenant.name === within))
         unwrap(unknownTenant(within));
-      return { functions: functions.map(({ summary }) => summary), unreachable, ...page };
+      return { functions, unreachable, ...page };
     },
   });
 

@@ -1,5 +1,7 @@
 /** Routes that every node serves locally: health, metrics, the OpenAPI document and an index. */
+
 import Type from 'typebox';
+import { concerns } from '../../../../protocols/schema/problem.ts';
 import { VERSION } from '../../../base/lib/version.ts';
 import { needsToken } from '../../../calls/http/auth.ts';
 import { ApiError, noMaster } from '../../../calls/http/errors.ts';
@@ -58,10 +60,15 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     handler: async ({ principal }) => {
       const health = backend.localHealth();
       if (principal === null) return presentBriefly(health);
-      if (principal.tenant === null) return presentHealth(health);
-      // A node's warnings and volumes can concern any tenant.
+      const { tenant } = principal;
+      if (tenant === null) return presentHealth(health);
+      // The advice after a removal names the volumes of all tenants.
       const removed = health.removed && 'this node was removed from its cluster';
-      return presentHealth({ ...health, troubles: [], removed });
+      return presentHealth({
+        ...health,
+        troubles: health.troubles.filter((each) => concerns(tenant, each)),
+        removed,
+      });
     },
   });
 

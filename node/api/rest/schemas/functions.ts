@@ -25,6 +25,7 @@ const FunctionSummary = named('FunctionSummary', {
   kind: Type.Enum(['handler', 'server', 'workers', 'program']),
   health: Type.Enum(['healthy', 'idle', 'degraded', 'failing']),
   problems: textList('Why the function is degraded or failing.'),
+  problem_codes: Type.Optional(textList('The code of each of `problems`, as far as it has one.')),
   volume_warnings: Type.Optional(
     Type.Array(
       Type.Object({

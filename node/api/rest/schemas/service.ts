@@ -1,7 +1,9 @@
 /** A node's own health status, which needs no master. */
+
 import Type, { type Static } from 'typebox';
 import { nullable } from '../../../../protocols/schema/fields.ts';
 import { LimitStatus } from '../../../../protocols/schema/limits.ts';
+import { describeProblems, MAX_LISTED_PROBLEMS } from '../../../../protocols/schema/problem.ts';
 import { TenantName } from '../../../../protocols/schema/tenant.ts';
 import { Scope } from '../../../../protocols/schema/token.ts';
 import type { Principal } from '../../../calls/http/principal.ts';
@@ -112,7 +114,7 @@ export function presentHealth(health: LocalHealth): HealthJson {
     term: consensus.term,
     master: consensus.leader,
     enforcement: health.enforcement,
-    troubles: [...troubles],
+    troubles: describeProblems(troubles, MAX_LISTED_PROBLEMS, 'node'),
     ...(health.limits && { limits: health.limits }),
     disk: room && { free_bytes: room.freeBytes, reserve_bytes: room.reserveBytes },
     uptime_seconds: health.uptimeSeconds,
@@ -122,7 +124,11 @@ export function presentHealth(health: LocalHealth): HealthJson {
 function judge({ removed, room, troubles, consensus }: LocalHealth): Pick<HealthJson, 'status' | 'message'> {
   if (removed !== null) return { status: 'removed', message: removed };
   // Report a full disk first, because it may be the reason why there is no master.
-  if (room?.isLow === true) return { status: 'disk_full', message: troubles[0] ?? null };
+  if (room?.isLow === true)
+    return {
+      status: 'disk_full',
+      message: troubles.find(({ code }) => code === 'disk-low')?.details ?? null,
+    };
   if (consensus.leader === null) return { status: 'no_master', message: NO_MASTER_YET };
   return { status: 'ok', message: null };
 }

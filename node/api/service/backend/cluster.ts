@@ -3,29 +3,33 @@
 import type { LogLevel } from '../../../../protocols/schema/fields.ts';
 import type { Member } from '../../../../protocols/schema/member.ts';
 import { type Answer, fail, notFound, succeed } from '../../../../protocols/schema/outcome.ts';
+import type { Problem } from '../../../../protocols/schema/problem.ts';
 import type { ClusterView } from '../../../../protocols/schema/views.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
 import type { BlobStorageView, ClusterBackend } from '../../rest/backend.ts';
 import { openBackup } from '../backup.ts';
-import { viewCluster } from '../cluster-view.ts';
+import { listProblems, viewCluster } from '../cluster-view.ts';
 import type { BackendDependencies } from './dependencies.ts';
 import type { MasterAccess } from './master-access.ts';
 
 export function clusterBackend(deps: BackendDependencies, access: MasterAccess): ClusterBackend {
+  function ofMaster(): Problem[] | undefined {
+    const master = deps.master();
+    if (master === null) return undefined;
+    // The master's own node reports its problems like any other.
+    const ofServices = deps.ownProblems().filter(({ subject }) => subject.kind !== 'node');
+    return [...ofServices, ...master.volumes.health.problems(), ...master.finder.found];
+  }
+
   return {
-    cluster(tenant = null): ClusterView {
-      const master = deps.master();
-      const volumeWarnings = (): string[] => master?.volumes.health.warnings(tenant) ?? [];
-      if (tenant === null) return viewCluster({ ...deps, volumeWarnings });
-      const warnings = [
-        master?.triggers,
-        master?.sources,
-        master?.asyncEvents.deliveries,
-        master?.budgets.workers,
-        master?.aliases,
-      ].flatMap((each) => each?.healthWarning(tenant) ?? []);
-      return viewCluster(deps, { tenant, warnings: [...warnings, ...volumeWarnings()] });
-    },
+    cluster: (tenant = null): ClusterView => viewCluster(deps, ofMaster(), tenant),
+    allProblems: () => listProblems(deps, ofMaster()),
+    problems: () => deps.master()?.notifier.confirmed ?? [],
+    searchProblems: () =>
+      access.run(async (master) => {
+        await master.finder.search();
+        return succeed(ofMaster() ?? []);
+      }),
 
     addWorker(host: string): Promise<Answer<Member>> {
       return access.run(() => deps.invite(host));

@@ -5,6 +5,7 @@ import type { BlobTransferStore } from '../../../../protocols/blob/index.ts';
 import type { LimitStatus } from '../../../../protocols/schema/limits.ts';
 import type { Member } from '../../../../protocols/schema/member.ts';
 import type { Answer } from '../../../../protocols/schema/outcome.ts';
+import type { Problem } from '../../../../protocols/schema/problem.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
 import type { Signal } from '../../../base/lib/signal.ts';
 import type { DiskStatus } from '../../../base/os/disk-space.ts';
@@ -53,8 +54,7 @@ export interface BackendDependencies extends ClusterViewDependencies, Pick<Backu
   readonly staleMs: () => number | null;
   /** Describes the graceful shutdown or this node's stall while either lasts. Otherwise null. */
   readonly shutdown: () => string | null;
-  /** Health warnings for the operator of this node. */
-  readonly healthWarnings: () => readonly string[];
+  readonly ownProblems: () => readonly Problem[];
   readonly limits?: () => LimitStatus | null;
   /** Free space on the node's disk, or null until it has been measured. */
   readonly diskStatus: () => DiskStatus | null;

@@ -127,7 +127,6 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
     volumeConditions: () => deps.master()?.volumes.health.conditions() ?? [],
     withVolumes: (use) => access.run(use),
     withBackups: (use) => access.run(use),
-    problems: () => deps.master()?.problems.watch() ?? [],
     backupHealth() {
       const plan = deps.stateStore.backupPlan;
       const backups = deps.master()?.backups;

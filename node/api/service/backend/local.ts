@@ -1,6 +1,7 @@
 /** The REST backend for this node itself: the master's location, the node's health, events and direct calls. */
 
 import type { Duplex } from 'node:stream';
+import { degradesCluster } from '../../../../protocols/schema/problem.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
 import { REMOVED } from '../../../cluster/membership/membership.ts';
@@ -68,7 +69,7 @@ export function localBackend(
         modelVersion: deps.host.info().version,
         removed: deps.isRemoved() ? (deps.removalAdvice?.() ?? REMOVED) : null,
         leaving: deps.shutdown() ?? (deps.stateStore.isDrained(deps.mesh.id) ? DRAINED : null),
-        troubles: deps.healthWarnings(),
+        troubles: deps.ownProblems().filter(degradesCluster),
         limits: deps.limits?.() ?? null,
         room: deps.diskStatus(),
         starts: deps.starts(),

@@ -3,6 +3,7 @@
  * a master transfers leadership first, which avoids the downtime of an election.
  */
 
+import { AFTERMATH_MS } from '../../../../protocols/schema/problem-codes.ts';
 import { PeriodicService } from '../../../base/lib/periodic.ts';
 import type { Clock, Logger } from '../../../base/lib/ports.ts';
 
@@ -12,9 +13,6 @@ const PERIOD_MS = 1_000;
  */
 const PERIODS = 10;
 const LATE_PERIODS = 3;
-/** How long the health warning lasts after the event loop has lagged. */
-export const WARNING_MS = 60_000;
-export const OVERLOADED = 'it is overloaded';
 /** Minimum time between transfers. If every machine is overloaded, repeated transfers only add load. */
 const MIN_TRANSFER_INTERVAL_MS = 300_000;
 
@@ -56,8 +54,8 @@ export class EventLoopMonitor extends PeriodicService {
   /** A health warning for the operator, or null. */
   get healthWarning(): string | null {
     const last = this.#late.at(-1);
-    if (last === undefined || this.#deps.clock.monotonicMs() - last > WARNING_MS) return null;
-    return `${OVERLOADED}: its event loop was blocked for ${Math.round(this.#worstMs)} ms, and late heartbeats can cause an election`;
+    if (last === undefined || this.#deps.clock.monotonicMs() - last > AFTERMATH_MS) return null;
+    return `it is overloaded: its event loop was blocked for ${Math.round(this.#worstMs)} ms, and late heartbeats can cause an election`;
   }
 
   protected tick(): void {
@@ -68,7 +66,7 @@ export class EventLoopMonitor extends PeriodicService {
     if (this.healthWarning === null) this.#worstMs = 0;
     this.#worstMs = Math.max(this.#worstMs, lagMs);
     this.#late = [...this.#late.filter((at) => now - at < PERIODS * PERIOD_MS), now];
-    if (now - this.#warnedAtMs >= WARNING_MS) {
+    if (now - this.#warnedAtMs >= AFTERMATH_MS) {
       this.#warnedAtMs = now;
       logger.warn({ ms: Math.round(lagMs) }, 'the event loop was blocked');
     }

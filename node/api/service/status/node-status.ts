@@ -10,8 +10,10 @@ import type {
   LogProgress,
   NodeEnforcement,
 } from '../../../../protocols/schema/capacity.ts';
+import { MAX_TROUBLES } from '../../../../protocols/schema/capacity.ts';
 import { LEGACY_FLAGS, SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
 import type { LimitStatus } from '../../../../protocols/schema/limits.ts';
+import { degradesCluster, describeProblems, type Problem } from '../../../../protocols/schema/problem.ts';
 import type { NodeOptions } from '../../../../protocols/schema/restoration.ts';
 import type { Inspection } from '../../../../protocols/schema/views.ts';
 import type { InterpreterOffers } from '../../../base/lib/interpreter-choice.ts';
@@ -66,8 +68,7 @@ export interface NodeStatusReporterDependencies extends ClusterViewDependencies 
   readonly lowDisk?: () => CapacityNotice['lowDisk'];
   readonly dataDisk?: () => DiskStatus | null;
   readonly logProgress: () => LogProgress;
-  /** Health warnings for the operator, one clause each. */
-  readonly healthWarnings: () => readonly string[];
+  readonly ownProblems: () => readonly Problem[];
   /** How this node confines runs to their cache ways. */
   readonly enforcement: () => NodeEnforcement;
   /** The last cluster summary (digest) that the master gossiped, or null. */
@@ -92,11 +93,12 @@ export class NodeStatusReporter {
   }
 
   capacity(): Omit<CapacityNotice, 'sequence'> {
-    const { mesh, topology, attempts, profilers, host, enforcement, readMachine, takesRuns, healthWarnings } =
+    const { mesh, topology, attempts, profilers, host, enforcement, readMachine, takesRuns, ownProblems } =
       this.#deps;
     const { version: modelVersion } = host.info();
     const { name, version, labels, memoryLimit } = this.#options;
     const blobStore = this.#deps.blobStoreSetting?.();
+    const problems = ownProblems().filter(degradesCluster);
     const lowDisk = this.#deps.lowDisk?.();
     const disk = this.#deps.dataDisk?.();
     return {
@@ -127,7 +129,8 @@ export class NodeStatusReporter {
       ...(disk?.isLow === false && { spareDiskBytes: spareBytesOf(disk) }),
       logProgress: this.#deps.logProgress(),
       nodeOptions: this.#deps.nodeOptions?.() ?? {},
-      troubles: healthWarnings(),
+      troubles: describeProblems(problems, MAX_TROUBLES, 'node'),
+      troubleCodes: problems.slice(0, MAX_TROUBLES).map(({ code }) => code),
     };
   }
 

@@ -173,14 +173,16 @@ class UrlEntry implements Entry {
       const response = yield* this.#responseTo(task, result);
       this.#send({ ...response, headers: [...response.headers, ...Object.entries(cacheHeader(result))] });
     }
-    // A call that failed is already counted as an error.
-    if (result.type === 'value' && (this.#exchange.status ?? 0) >= 500)
-      this.refusal = {
-        tenant: this.#endpoint.tenant,
-        reference: task.id,
-        cause: this.#fault,
-        wasCalled: true,
-      };
+    if ((this.#exchange.status ?? 0) < 500) return;
+    const { method, url } = this.#exchange.head;
+    const isPlain = url === '/' && (method === 'GET' || method === 'HEAD');
+    this.refusal = {
+      tenant: this.#endpoint.tenant,
+      reference: task.id,
+      cause: this.#fault,
+      outcome: result.type,
+      isDoubtful: !isPlain && this.#principal === null && this.#grant === null,
+    };
   }
 
   /** Errors also get CORS headers, so that a page can read them. */

@@ -12,8 +12,8 @@ import type { Clock, Random } from '../../../base/lib/ports.ts';
 import { LATE_OUTPUT_MS } from '../../host/server-log.ts';
 import { shortLine } from '../../host/site-health.ts';
 import type { ClusterActivity } from '../../routing/activity.ts';
+import type { OutcomeLog } from '../../routing/outcome-log.ts';
 import type { Invoker } from '../../routing/types.ts';
-import type { UnansweredVersions } from '../../routing/unanswered.ts';
 import { type Flaw, flawOf, follow, isHtml, type Page, type Response, type Visit } from './front-page.ts';
 
 /** The usual patience of a reverse proxy. A first request may compile templates or load a model. */
@@ -52,7 +52,7 @@ export interface ProbeDependencies {
   readonly invocations: {
     readonly invokeUncounted: Invoker['invoke'];
     readonly activity: { logs(...query: Parameters<ClusterActivity['logs']>): Promise<Log> };
-    readonly unanswered: Pick<UnansweredVersions, 'record'>;
+    readonly outcomes: Pick<OutcomeLog, 'recordCheck'>;
   };
   /** The function's URL at this node, or null if this node serves none. */
   readonly urlOf: (task: Task) => string | null;
@@ -102,7 +102,7 @@ export async function probeServer(
   const problem = failure && `GET /${page.isRedirected ? ' redirects to a page that' : ''} ${failure}`;
   const reply = { status, problem, wasSent, body: problem ? page.reply.body : '' };
   if (!wasSent) return { ...reply, output: '' };
-  invocations.unanswered.record(task.id, problem);
+  invocations.outcomes.recordCheck(task.id, problem);
   const endMs = clock.monotonicMs() + ASSETS_LIMIT_MS;
   const get = (each: Visit): Promise<Reply> =>
     request(task, each, Math.max(0, endMs - clock.monotonicMs()), signal, deps);

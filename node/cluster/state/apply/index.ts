@@ -168,7 +168,7 @@ const HANDLERS: Handlers = {
   },
   'webhook-secrets': (state, command) => {
     if (!state.clusterKeys.accepts(command.secrets)) return STALE;
-    return state.webhooks.seal(command.id, command.secrets) ? changed(state, 'tasks') : NOT_FOUND;
+    return state.webhooks.seal(command) ? changed(state, 'tasks') : NOT_FOUND;
   },
   'webhook-settle': (state, command) => (state.webhooks.settle(command) ? changed(state, 'tasks') : STALE),
   'webhook-notified': (state, command) =>

@@ -6,9 +6,9 @@
 
 import type { BudgetBlock, WorkerReport } from '../../../../protocols/schema/budget.ts';
 import { supports } from '../../../../protocols/schema/features.ts';
+import type { Problem } from '../../../../protocols/schema/problem.ts';
 import { WORKER_GRACE_MS } from '../../../../protocols/schema/process-types.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
-import { isWithin, tenantOf } from '../../../../protocols/schema/tenant.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
 import type { FunctionScalerDependencies } from '../function-budget.ts';
 import type { FunctionScaler } from '../function-scaler.ts';
@@ -25,7 +25,7 @@ import {
 import { type Verdict, WorkerHealth } from './health.ts';
 import { keyOfBlock, type Obstacle, WorkerPlacer, type WorkerPlacerDependencies } from './placer.ts';
 import { type PlannedWorker, workersToStart, workersToStop } from './plan.ts';
-import { describeShortfalls, statusOf, WARN_AFTER_MS, type WorkerStatus } from './status.ts';
+import { statusOf, WARN_AFTER_MS, type WorkerStatus, workerProblems } from './status.ts';
 
 /** A worker counts as ended this long after its grace period, even if its node cannot confirm that. */
 const UNCONFIRMED_MS = 15_000;
@@ -108,12 +108,8 @@ export class WorkerScaler {
     });
   }
 
-  /** Names a function only to a caller who may see its tenant. */
-  healthWarning(within?: string): string | null {
-    return describeShortfalls(
-      this.statuses().filter(({ task }) => within === undefined || isWithin(tenantOf(task), within)),
-      this.#isReported,
-    );
+  problems(): Problem[] {
+    return workerProblems(this.statuses(), this.#isReported);
   }
 
   forgetTasks(): void {

@@ -1,6 +1,7 @@
 /** Summarizes the workers of a process type for users. Pure. */
 
 import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
+import { ofFunction, type Problem } from '../../../../protocols/schema/problem.ts';
 import { plural } from '../../../base/lib/format.ts';
 import { requireFeature } from '../../cluster/feature-level.ts';
 import { type Group, type Kind, scaleOf } from './groups.ts';
@@ -65,11 +66,13 @@ export function checkedStatuses(
   return reported.ok || statuses.length === 0 ? succeed(statuses) : reported;
 }
 
-export function describeShortfalls(statuses: readonly WorkerStatus[], isReported: boolean): string | null {
-  const short = statuses.filter(({ reason }) => reason !== null);
-  const [first] = short;
-  if (first === undefined) return null;
-  const { task, type, running, wanted, failing, reason } = first;
-  const counts = `${running} of ${wanted} ${isReported ? 'running' : 'placed'}${failing > 0 ? `, ${failing} in a crash loop` : ''}`;
-  return `${plural(short.length, 'process type')} cannot reach the scale, such as ${type} of ${task.name}: ${counts}; ${reason}`;
+/** Returns a problem for each process type that something keeps from its scale, and a remark while it starts. */
+export function workerProblems(statuses: readonly WorkerStatus[], isReported: boolean): Problem[] {
+  return statuses.flatMap(({ task, type, running, wanted, failing, reason }) => {
+    const counts = `${running} of ${plural(wanted, 'worker')} of type ${type} ${isReported ? 'running' : 'placed'}`;
+    if (reason === null && failing === 0)
+      return running < wanted ? ofFunction('workers-starting', task, counts) : [];
+    const details = `${counts}${failing > 0 ? `, ${failing} in a crash loop` : ''}${reason === null ? '' : `; ${reason}`}`;
+    return { ...ofFunction('workers-short', task, details), isOutage: running === 0 && failing > 0 };
+  });
 }

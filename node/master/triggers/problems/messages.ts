@@ -1,18 +1,35 @@
 /** Writes notifications as JSON, or as the messages of chat services. Names and errors in them stay plain text. Pure. */
-import type { Subject } from '../../../../protocols/schema/problem.ts';
-import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
-import { printable } from '../../../../protocols/schema/text.ts';
+import {
+  describeProblem,
+  describeSubject,
+  type Problem,
+  type Subject,
+} from '../../../../protocols/schema/problem.ts';
+import { printable, shortened } from '../../../../protocols/schema/text.ts';
 import type { WebhookFormat } from '../../../../protocols/schema/webhook.ts';
-import { formatIso } from '../../../base/lib/format.ts';
+import { formatIso, plural } from '../../../base/lib/format.ts';
 import type { Message } from '../webhook-sender.ts';
 
 export type Notification =
   | { readonly type: 'webhook.created' | 'heartbeat' }
-  | { readonly type: 'problem.started'; readonly subject: Subject; readonly message: string }
-  | { readonly type: 'problem.ended'; readonly subject: Subject };
+  | { readonly type: 'problem.started'; readonly problem: Problem }
+  /** `others` counts the problems of the subject that last. */
+  | {
+      readonly type: 'problem.ended';
+      readonly subject: Subject;
+      readonly code: string;
+      readonly others: number;
+    };
+
+/** A cluster has no name of its own, so it goes by that of its oldest member. */
+export interface ClusterName {
+  readonly id: string | null;
+  readonly name: string;
+}
 
 /** Discord takes 2,000 characters, and escapes can double a text. ntfy takes 4,096 bytes. */
 const MAX_TEXT_LENGTH = 1_000;
+const MENTION = /(?<![a-z\d])@(?=\w)|@(?=everyone|here)/gi;
 /** Discord's message flag SUPPRESS_EMBEDS. */
 const NO_LINK_PREVIEWS = 4;
 
@@ -24,26 +41,38 @@ export function formatOf(url: string): WebhookFormat {
   return hostname.startsWith('ntfy.') ? 'ntfy' : 'json';
 }
 
-function describe({ kind, tenant, name }: Subject): string {
-  const owner = tenant === null || tenant === DEFAULT_TENANT ? '' : ` of ${tenant}`;
-  return `${kind}${name === null ? '' : ` ${name}`}${owner}`;
+function textOf(notification: Notification, { id, name }: ClusterName): string {
+  const sender = `fsched cluster ${name} (${id?.slice(0, 8)})`;
+  if (notification.type === 'problem.started') {
+    const { subject } = notification.problem;
+    return `${sender}: problem with ${describeSubject(subject)}: ${describeProblem(notification.problem, subject.kind)}`;
+  }
+  if (notification.type !== 'problem.ended') return `${sender} will report problems here`;
+  const { subject, code, others } = notification;
+  const rest = others > 0 ? `, but it has ${plural(others, 'other problem')}` : '';
+  return `${sender}: the problem with ${describeSubject(subject)} has ended (${code})${rest}`;
 }
 
-function textOf(notification: Notification): string {
-  switch (notification.type) {
-    case 'problem.started':
-      return `fsched: problem with ${describe(notification.subject)}: ${notification.message}`;
-    case 'problem.ended':
-      return `fsched: the problem with ${describe(notification.subject)} has ended`;
-    default:
-      return 'fsched will report problems here';
-  }
+function dataOf(notification: Notification): object {
+  if (notification.type === 'problem.ended') return { ...notification.subject, code: notification.code };
+  if (notification.type !== 'problem.started') return {};
+  const { subject, code } = notification.problem;
+  return { ...subject, code, message: describeProblem(notification.problem, subject.kind) };
 }
 
 const json = (value: object): Message => ({ headers: {}, body: JSON.stringify(value) });
 
-export function messageOf(notification: Notification, format: WebhookFormat, atMs: number): Message {
-  const text = printable(textOf(notification)).slice(0, MAX_TEXT_LENGTH).toWellFormed();
+export function messageOf(
+  notification: Notification,
+  format: WebhookFormat,
+  cluster: ClusterName,
+  atMs: number,
+): Message {
+  // Mattermost, and Discord's Slack endpoint, find mentions in plain text. A zero-width space breaks them.
+  const text = shortened(
+    printable(textOf(notification, cluster)).replace(MENTION, '@\u200b'),
+    MAX_TEXT_LENGTH,
+  );
   switch (format) {
     case 'slack':
       return json({
@@ -63,8 +92,7 @@ export function messageOf(notification: Notification, format: WebhookFormat, atM
       return { headers: { 'content-type': 'text/plain; charset=utf-8', 'x-priority': priority }, body: text };
     }
     case 'json': {
-      const message = 'message' in notification && { message: notification.message };
-      const data = { ...('subject' in notification && notification.subject), ...message };
+      const data = { ...dataOf(notification), cluster_id: cluster.id, cluster_name: cluster.name };
       return json({ type: notification.type, timestamp: formatIso(atMs), data });
     }
   }

@@ -3,15 +3,18 @@
  * webhook was told, and the master sends the difference to what it finds. So a new master repeats at most the message
  * that was in flight, and a receiver that was down learns the present.
  */
+
 import { hash } from 'node:crypto';
+import { supports } from '../../../../protocols/schema/features.ts';
 import {
-  type Findings,
   keyOfSubject,
   MAX_CAUSES,
   MAX_REPORTED_PROBLEMS,
+  NEWER_KINDS,
   type Problem,
   type ReportedProblem,
 } from '../../../../protocols/schema/problem.ts';
+import { isProblemCode } from '../../../../protocols/schema/problem-codes.ts';
 import type { Webhook, WebhookState } from '../../../../protocols/schema/webhook.ts';
 import { type BackOffRange, backOff } from '../../../base/lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../../../base/lib/ports.ts';
@@ -19,19 +22,20 @@ import type { StateStore } from '../../../cluster/state/state-store.ts';
 import { receives } from '../../../cluster/state/webhooks.ts';
 import type { Propose } from '../../propose.ts';
 import type { WebhookSender } from '../webhook-sender.ts';
-import { messageOf, type Notification } from './messages.ts';
+import { type ClusterName, messageOf, type Notification } from './messages.ts';
 import { ProblemTracker } from './tracker.ts';
 
 export const PERIOD_MS = 10_000;
 export const HEARTBEAT_MS = 60_000;
-/** The search asks every node, so without a webhook it runs only for this long after metrics were read. */
-const WANTED_MS = 600_000;
 const RETRY: BackOffRange = { firstMs: PERIOD_MS / 2, longestMs: 300_000 };
 export const WARNED_FAILURES = 3;
 
 export interface ProblemNotifierDependencies {
-  readonly stateStore: Pick<StateStore, 'webhooks'>;
-  readonly findProblems: () => Promise<Findings>;
+  readonly stateStore: Pick<StateStore, 'webhooks' | 'featureLevel'>;
+  /** Brings `problems` up to date. */
+  readonly search: () => Promise<void>;
+  readonly problems: () => readonly Problem[];
+  readonly cluster: () => ClusterName;
   readonly sender: Pick<WebhookSender, 'notify'>;
   /** A restored copy must not tell the original's monitors that the original is up, or that it has problems. */
   readonly isSilent?: () => boolean;
@@ -55,19 +59,46 @@ function nextStep(
 ): Step | null {
   if (lastSentAtMs === null) return { notification: { type: 'webhook.created' }, problem: null };
   const known = new Map(reported.map(({ subject, causes }) => [keyOfSubject(subject), causes]));
-  for (const { subject, cause, message } of tracker.confirmed.filter((each) => isFor(webhook, each))) {
+  const confirmed = tracker.confirmed.filter((each) => isFor(webhook, each));
+  for (const problem of confirmed) {
+    const { subject, code } = problem;
     const causes = known.get(keyOfSubject(subject)) ?? [];
     const hasRoom = causes.length > 0 ? causes.length < MAX_CAUSES : known.size < MAX_REPORTED_PROBLEMS;
-    if (hasRoom && !causes.includes(cause))
+    // The next success may end a problem that the webhook has missed so far.
+    if (hasRoom && !causes.includes(code) && !problem.isTentative)
       return {
-        notification: { type: 'problem.started', subject, message },
-        problem: { subject, causes: [...causes, cause] },
+        notification: { type: 'problem.started', problem },
+        problem: { subject, causes: [...causes, code] },
       };
   }
-  const { subject } = reported.find((each) => tracker.hasEnded(each.subject)) ?? {};
-  return subject
-    ? { notification: { type: 'problem.ended', subject }, problem: { subject, causes: [] } }
-    : null;
+  for (const { subject, causes } of reported) {
+    // An earlier release stored texts and no ids. Such a record lasts while its object has a problem.
+    const continues = (code: string): boolean =>
+      tracker.lasting.some(
+        (each) =>
+          (each.code === code || !isProblemCode(code)) &&
+          subject.id === undefined &&
+          each.subject.kind === subject.kind &&
+          each.subject.tenant === subject.tenant &&
+          each.subject.name === (subject.name ?? each.subject.name),
+      );
+    const code = causes.find((each) => tracker.hasEnded(subject, each) && !continues(each));
+    if (code !== undefined) {
+      const others = causes.filter((each) => each !== code);
+      return {
+        notification: { type: 'problem.ended', subject, code, others: others.length },
+        problem: { subject, causes: others },
+      };
+    }
+  }
+  return null;
+}
+
+/** Returns a problem as the log can record it, if it can. */
+function storable(problem: Problem, featureLevel: number): Problem[] {
+  if (supports(featureLevel, 'problemCodes')) return [problem];
+  const { id: _, ...subject } = problem.subject;
+  return NEWER_KINDS.some((kind) => kind === subject.kind) ? [] : [{ ...problem, subject }];
 }
 
 export class ProblemNotifier {
@@ -75,7 +106,6 @@ export class ProblemNotifier {
   readonly #tracker = new ProblemTracker();
   /** When each webhook may get its next request, which is never while it has one in flight. */
   readonly #turns = new Map<string, { readonly atMs: number; readonly failures: number }>();
-  #wantedUntilMs = Number.NEGATIVE_INFINITY;
   #isSearching = false;
   #cancel: Cancel | null = null;
 
@@ -92,32 +122,30 @@ export class ProblemNotifier {
     this.#cancel = null;
   }
 
-  /** It names no webhook, because all tenants see it. */
   get healthWarning(): string | null {
     return [...this.#turns.values()].some(({ failures }) => failures >= WARNED_FAILURES)
       ? 'a webhook for problems or heartbeats takes no messages: "fsched webhook list" shows why'
       : null;
   }
 
-  /** The lasting problems that the latest search has found. This keeps the searches going. */
-  watch(): readonly Problem[] {
-    const nowMs = this.#deps.clock.monotonicMs();
-    const isFresh = nowMs < this.#wantedUntilMs;
-    this.#wantedUntilMs = nowMs + WANTED_MS;
-    return isFresh ? this.#tracker.confirmed : [];
+  /** The problems that a webhook would hear of, as of the latest search. */
+  get confirmed(): readonly Problem[] {
+    return this.#tracker.confirmed;
   }
 
   async #tick(): Promise<void> {
-    const { stateStore, findProblems, clock, logger } = this.#deps;
+    const { stateStore, search, problems, clock, logger } = this.#deps;
     const webhooks = stateStore.webhooks.forNotifications().map(({ webhook }) => webhook);
-    const isWanted =
-      webhooks.some(({ events }) => events === 'problems') || clock.monotonicMs() < this.#wantedUntilMs;
     for (const id of this.#turns.keys()) if (!stateStore.webhooks.get(id)) this.#turns.delete(id);
     for (const { id, events } of webhooks) if (events === 'heartbeat') void this.#serve(id);
-    if (!isWanted || this.#isSearching) return;
+    if (this.#isSearching) return;
     this.#isSearching = true;
     try {
-      this.#tracker.observe(await findProblems(), clock.monotonicMs());
+      await search();
+      this.#tracker.observe(
+        problems().flatMap((each) => storable(each, stateStore.featureLevel)),
+        clock.monotonicMs(),
+      );
       for (const { id, events } of webhooks) if (events === 'problems') void this.#serve(id);
     } catch (err) {
       if (this.#cancel !== null) logger.warn({ err }, 'the search for problems failed');
@@ -162,7 +190,7 @@ export class ProblemNotifier {
     const { webhook, lastSentAtMs } = state;
     // A message that is sent again has the same id.
     const messageId = hash('sha256', JSON.stringify([id, lastSentAtMs, problem])).slice(0, 32);
-    const message = messageOf(notification, webhook.format ?? 'json', clock.nowMs());
+    const message = messageOf(notification, webhook.format ?? 'json', this.#deps.cluster(), clock.nowMs());
     if (!(await sender.notify(webhook, messageId, message))) return false;
     const outcome = await propose({ type: 'webhook-notified', id, atMs: clock.nowMs(), problem });
     return outcome.ok && outcome.value.ok;

@@ -2,7 +2,8 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { type Answer, conflict, fail, succeed, unprocessable } from '../../../../protocols/schema/outcome.ts';
-import { isWithin, type QualifiedName } from '../../../../protocols/schema/tenant.ts';
+import { ofTrigger, type Problem } from '../../../../protocols/schema/problem.ts';
+import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import type { Trigger, TriggerSettings } from '../../../../protocols/schema/trigger.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
 import { type Credentials, reasonOf } from '../../../base/net/broker.ts';
@@ -57,14 +58,9 @@ export class TriggerService {
     this.#consumers.clear();
   }
 
-  /** A warning about the failing triggers of a tenant and its sub-tenants, or by default of all tenants. */
-  healthWarning(within?: string): string | null {
-    const count = this.#deps.stateStore.triggers
-      .all()
-      .filter(({ settings }) => within === undefined || isWithin(settings.tenant, within))
-      .filter((trigger) => this.view(trigger).status?.error != null).length;
-    if (count === 0) return null;
-    return `${count === 1 ? '1 trigger is' : `${count} triggers are`} disconnected or stalled; "fsched trigger list" shows the cause`;
+  problems(): Problem[] {
+    const all = this.#deps.stateStore.triggers.all();
+    return all.flatMap((trigger) => ofTrigger(trigger.settings, this.view(trigger).status?.error));
   }
 
   view(trigger: Trigger): TriggerView {

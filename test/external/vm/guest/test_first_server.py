@@ -155,7 +155,7 @@ class FirstServer(unittest.TestCase):
         self.assertEqual([reason for reason in reasons if "it is overloaded" not in reason], [])
 
         messages = OUTSIDE / "messages"
-        self.assertRegex(messages.read_text(), "^/TOPIC fsched will report problems here\n")
+        self.assertRegex(messages.read_text(), "^/TOPIC fsched cluster .* will report problems here\n")
         self.assertNotIn("shop", messages.read_text())
         shell("fsched backups now")
         self.restore(browser)

@@ -58,7 +58,7 @@ test('failed events and their deliveries survive the loss of the master, and eac
   await time.until('a warning about the queue', async () => {
     const { destinations } = await api.ok('GET', '/failed-events');
     assert.partialDeepStrictEqual(destinations, [{ pending: 100, error: 'the queue is down' }]);
-    return /deliveries to 1 destination fail/.test((await api.request('GET', '/cluster')).text);
+    return /deliveries-failing/.test((await api.request('GET', '/cluster')).text);
   });
   master.crash();
   outside.fault = () => null;

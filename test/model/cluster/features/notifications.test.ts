@@ -66,7 +66,7 @@ test('problems are reported once, also across a failover, and so is their end', 
   await time.pass(1000);
   assert.deepEqual(
     eventsOf(ALL)
-      .filter((event) => !event.includes(' node '))
+      .filter((event) => !/ node | cluster$/.test(event))
       .sort(),
     [
       'problem.ended function shop',
@@ -79,7 +79,7 @@ test('problems are reported once, also across a failover, and so is their end', 
   assert.deepEqual(
     bodiesOf(SLACK)
       .slice(3)
-      .map(({ text }) => text),
-    ['fsched: the problem with function shop of acme has ended'],
+      .map(({ text }) => text.replace(/^.*?: /, '')),
+    ['the problem with function shop of acme has ended (calls-failing)'],
   );
 });

@@ -81,9 +81,7 @@ function checkSecrets(session: Session): true {
   return true;
 }
 
-/** Returns the functions that have failed all their calls. */
-async function checkFunctions(session: Session): Promise<string[]> {
-  const failing: string[] = [];
+async function checkFunctions(session: Session): Promise<void> {
   const list = async () => (await session.cluster.first.api.ok('GET', '/functions')).functions;
   for (const { tenant, name, kind, url, task_id: id } of await list()) {
     const { secrets = [], settings } = session.cluster.first.parts.stateStore.task(id) ?? {};
@@ -108,36 +106,26 @@ async function checkFunctions(session: Session): Promise<string[]> {
       'a function that fails has a problem',
       `${what}, and is ${health}`,
     );
-    if (health === 'failing') failing.push(`function ${tenant}/${name}`);
   }
-  return failing;
 }
 
-/** Each problem that `status` shows, and each function in `failing`, has started at the monitor, and has not ended there. */
-async function checkMonitor(
-  { cluster: { first, world } }: Session,
-  failing: readonly string[],
-): Promise<true> {
-  const open = new Map<string, string>();
-  for (const { type, data } of world.outside.posts
-    .filter(({ url }) => url === MONITOR)
-    .map(({ body }) => JSON.parse(body))) {
-    const key = `${data.kind} ${data.tenant}/${data.name}`;
-    if (type === 'problem.started') open.set(key, `${open.get(key) ?? ''} ${data.message}`);
-    else open.delete(key);
+/** The problems that have started at the monitor, and not ended, are those that `status` shows. */
+async function checkMonitor({ cluster }: Session): Promise<true> {
+  const { first, world } = cluster;
+  const keyOf = ({ code, kind, tenant, name, id }: Record<string, string>): string =>
+    `${code} ${kind} ${tenant}/${name} ${id}`;
+  const open = new Set<string>();
+  for (const { url, body } of world.outside.posts) {
+    const { type, data } = url === MONITOR ? JSON.parse(body) : { type: '', data: {} };
+    if (type === 'problem.started') open.add(keyOf(data));
+    else open.delete(keyOf(data));
   }
-  const wordsOf = (text: string): string[] => text.match(/[a-z]{3,}/g) ?? [];
-  const told = [...open].map((entry) => new Set(wordsOf(entry.join(' '))));
-  for (const key of failing) expect(open.has(key), TOLD, key);
-  for (const reason of (await first.api.ok('GET', '/cluster')).health.reasons) {
-    const words = wordsOf(reason).slice(0, 12);
-    const isTold = told.some((each) => words.filter((word) => each.has(word)).length >= 0.6 * words.length);
-    // These two are told under their own subjects, in other words.
-    const isOfOther = [...open.keys()].some((key) =>
-      reason.includes(key.startsWith('certificate ') ? 'HTTPS certificate' : ` of ${key.split('/')[1]}:`),
-    );
-    expect(isTold || isOfOther, TOLD, reason);
-  }
+  const shown: string[] = (await first.api.ok('GET', '/cluster')).health.problems.map(keyOf);
+  for (const key of shown) expect(open.has(key), TOLD, key);
+  const known = (await cluster.master()).parts.backend
+    .allProblems()
+    .map(({ code, subject }) => keyOf({ code, ...(subject as object) }));
+  for (const key of open) expect(known.includes(key), TOLD, `${key} has no end`);
   return true;
 }
 
@@ -148,10 +136,10 @@ export async function checkSettled(session: Session, withHealth: boolean): Promi
   await recovers(session, 'the end of what was deleted', () => checkNoOrphans(session.state.rows) ?? true);
   await recovers(session, 'the rotation of the key', () => checkSecrets(session));
   if (!withHealth) return;
-  const failing = await checkFunctions(session);
+  await checkFunctions(session);
   const { rows } = session.state;
   const isSilent = rowsOf(rows, 'restoration').some(({ restoration }) => restoration.role === 'copy');
   if (!isSilent && rowsOf(rows, 'webhook').some(({ state }) => state.webhook.url === MONITOR))
-    await recovers(session, 'the notifications', () => checkMonitor(session, failing));
+    await recovers(session, 'the notifications', () => checkMonitor(session));
   session.checkNodes();
 }

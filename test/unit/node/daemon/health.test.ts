@@ -1,39 +1,36 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Health } from '../../../../node/daemon/health.ts';
-import { MAX_TROUBLE_LENGTH, MAX_TROUBLES, machine } from '../../../../protocols/schema/capacity.ts';
+import { MAX_TROUBLES, machine } from '../../../../protocols/schema/capacity.ts';
 import { isValid } from '../../../../protocols/schema/check.ts';
-
-function warningsOf(texts: readonly (string | null)[]) {
-  const health = new Health();
-  for (const text of texts) health.add(() => text);
-  return health.warnings();
-}
+import { describeProblems, ofFunction } from '../../../../protocols/schema/problem.ts';
 
 test('a long warning fits the status, and keeps its subject and its remedy', () => {
-  const warnings = warningsOf([null, `the backup failed: ${'😀/'.repeat(5000)}; try again`]);
+  const health = new Health('alpha');
+  health.add('disk-low', () => null);
+  health.add('backup-failing', () => `the backup failed: ${'😀/'.repeat(5000)}; try again`);
+  const warnings = describeProblems(health.problems(), MAX_TROUBLES, 'node');
   assert.ok(isValid(machine.troubles, warnings));
   assert.match(warnings.join(), /^the backup failed: .+….+; try again$/u);
   assert.ok(warnings.join().isWellFormed());
 });
 
-test('as many warnings as fit, each of the greatest length, stay whole', () => {
-  const texts = Array.from({ length: MAX_TROUBLES }, (_, at) => `${at}`.padEnd(MAX_TROUBLE_LENGTH, 'x'));
-  assert.deepEqual(warningsOf(texts), texts);
+test("any number of other problems leaves room for the node's own", () => {
+  const health = new Health('alpha');
+  health.addAll(() => Array.from({ length: 60 }, () => ofFunction('workers-short', { name: 'f' }, 'none')));
+  health.add('disk-low', () => 'the disk is full');
+  const warnings = describeProblems(health.problems(), MAX_TROUBLES, 'node');
+  assert.equal(warnings.length, MAX_TROUBLES);
+  assert.equal(warnings[0], 'the disk is full');
+  assert.equal(warnings.at(-1), 'and 46 more problems');
 });
 
-test('more warnings than fit are all still named', () => {
-  for (const count of [MAX_TROUBLES + 1, 60]) {
-    const subjects = Array.from({ length: count }, (_, at) => `part ${at}:`);
-    const warnings = warningsOf(subjects.map((subject) => subject.padEnd(3000, 'x')));
-    assert.ok(isValid(machine.troubles, warnings));
-    assert.deepEqual(warnings.join().match(/part \d+:/g), subjects);
-  }
-});
-
-test('a check that throws is a warning, and hides no other', () => {
-  const health = new Health();
-  health.add(() => 'the disk is full');
-  health.addFirst(() => assert.fail('no such row'));
-  assert.match(health.warnings().join('\n'), /^a health check failed.*no such row\nthe disk is full$/);
+test('a check that throws is a problem, and hides no other', () => {
+  const health = new Health('alpha');
+  health.add('overloaded', () => assert.fail('no such row'));
+  health.add('disk-low', () => 'the disk is full');
+  assert.deepEqual(
+    health.problems().map(({ code }) => code),
+    ['disk-low', 'other'],
+  );
 });

@@ -43,6 +43,7 @@ import { DEFAULT_STORAGE } from '../../../../../protocols/schema/blob-storage.ts
 import type { Member } from '../../../../../protocols/schema/member.ts';
 import type { LearnedFrom } from '../../../../../protocols/schema/model.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../../../protocols/schema/outcome.ts';
+import type { Problem } from '../../../../../protocols/schema/problem.ts';
 import type { Mode, Run } from '../../../../../protocols/schema/run.ts';
 import type { Secret } from '../../../../../protocols/schema/secret.ts';
 import type { Profile, Task } from '../../../../../protocols/schema/task.ts';
@@ -205,7 +206,7 @@ export class FakeBackend implements RestBackend {
 
   removed: string | null = null;
   leaving: string | null = null;
-  troubles: readonly string[] = [];
+  troubles: readonly Problem[] = [];
   room: DiskStatus | null = null;
 
   readonly #runListeners = new Set<(progress: RunProgress) => void>();
@@ -440,6 +441,8 @@ export class FakeBackend implements RestBackend {
   domain: RestBackend['domain'] = () => undefined;
   withBackups: RestBackend['withBackups'] = async () => fail({ code: 'NOT_FOUND', message: 'no backups' });
   problems: RestBackend['problems'] = () => [];
+  allProblems: RestBackend['allProblems'] = () => [];
+  searchProblems: RestBackend['searchProblems'] = async () => succeed(this.allProblems());
   backupHealth: RestBackend['backupHealth'] = () => null;
   volumeConditions: RestBackend['volumeConditions'] = () => [];
   withVolumes: RestBackend['withVolumes'] = async () => fail({ code: 'NOT_FOUND', message: 'no volume' });

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import type { FunctionList } from '../../../../../client/index.ts';
 import { unwrap } from '../../../../../node/calls/http/errors.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { ofFunction } from '../../../../../protocols/schema/problem.ts';
 import type { Run } from '../../../../../protocols/schema/run.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
@@ -62,11 +63,10 @@ test('the list has the newest version, kind, health, URL and calls of each funct
   const failed = [1, 2].map((count) => ({ tenant: 'default', name: 'events', count }));
   backend.asyncEvents = () => ({ failed, outlets: [] });
   const failure = { id: 'd', failedAtMs: 1, summary: '', output: '', superseded: false, runId: null };
-  const counts = { wanted: 1, running: 0, outdated: 0, failing: 0 };
-  backend.processTypes = () =>
-    succeed([
-      { key: '', task: server('jobs', {}), type: 'mail', state: 'starting', reason: null, ...counts },
-    ]);
+  backend.allProblems = () => [
+    ofFunction('workers-starting', { name: 'jobs' }, ''),
+    { ...ofFunction('calls-failing', { name: 'busy' }, ''), isOutage: true },
+  ];
   backend.failedDeploys = async () =>
     succeed([{ ...failure, stage: 'verify', tenant: 'acme', functionName: 'busy' }]);
   backend.routeSets = () => [
@@ -89,7 +89,7 @@ test('the list has the newest version, kind, health, URL and calls of each funct
       'broken program degraded 1  0 0',
       'jobs workers degraded 1  0 0',
       'web server idle 0 web.localhost 0 0',
-      'busy handler failing 2 shop.localhost 6 3',
+      'busy handler failing 1 shop.localhost 6 3',
     ],
   );
   assert.deepEqual(functions[1]?.problems, ['3 failed events']);
@@ -187,11 +187,19 @@ test('a function that nobody calls has the health of its own volumes', async () 
   backend.stateStore.tasks = ['well', 'full', 'damaged', 'deleted'].map((name) =>
     mounting({ id: name, name }, [`${name}:/data`]),
   );
-  backend.volumeConditions = () => [
-    { volume: aVolume({ name: 'well', tenant: 'red' }), status: 'damaged', warning: 'foreign', usedShare: 0 },
-    { volume: aVolume({ name: 'well' }), status: 'ready', warning: null, usedShare: 0 },
-    { volume: aVolume({ name: 'full' }), status: 'full', warning: 'no room', usedShare: 1 },
-    { volume: aVolume({ name: 'damaged' }), status: 'damaged', warning: 'broken', usedShare: undefined },
+  backend.volumeConditions = () =>
+    ['well', 'full', 'damaged'].map((name) => ({
+      volume: aVolume({ name }),
+      status: 'ready',
+      warning: null,
+      usedShare: 0,
+    }));
+  const ofVolume = (tenant: string, name: string, details: string, isOutage: boolean) =>
+    ({ code: 'volume-at-risk', subject: { kind: 'volume', tenant, name }, details, isOutage }) as const;
+  backend.allProblems = () => [
+    ofVolume('red', 'well', 'foreign', true),
+    ofVolume('default', 'full', 'no room', false),
+    ofVolume('default', 'damaged', 'broken', true),
   ];
   await using rest = await startRest({}, backend);
   const { functions } = (await rest.call('GET', '/functions')).json as FunctionList;

@@ -123,7 +123,7 @@ test('the Grafana dashboard and the alerts use only metrics that exist', async (
   rest.backend.volumeConditions = () => [{ volume: aVolume(), status: 'ready', warning: null, usedShare: 0 }];
   rest.backend.backupHealth = () => ({ plan: aPlan(), warning: null });
   rest.backend.problems = () => [
-    { subject: { kind: 'node', tenant: null, name: 'a' }, cause: '', message: '' },
+    { subject: { kind: 'node', tenant: null, name: 'a' }, code: 'node-down', details: '' },
   ];
   // The first scrape creates the request metrics that the second one reports.
   await scrape(rest);

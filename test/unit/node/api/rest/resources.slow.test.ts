@@ -453,7 +453,9 @@ test('endpoints that each node serves itself, such as /healthz, respond at once 
   assert.deepEqual([removed.status, removed.message], ['removed', 'removed; start anew']);
   rest.backend.removed = null;
   rest.backend.room = { directory: '/d', freeBytes: 1, reserveBytes: 2, isLow: true };
-  rest.backend.troubles = ['the disk is full'];
+  rest.backend.troubles = [
+    { code: 'disk-low', subject: { kind: 'node', tenant: null, name: 'a' }, details: 'the disk is full' },
+  ];
   const full = (await rest.call('GET', '/healthz')).json;
   assert.deepEqual(
     [full.status, full.message, full.troubles, full.disk],

@@ -95,7 +95,12 @@ test("a run's retry, label and memory options reach the master if valid, and are
 
 test("a node's warnings are withheld from a tenant's token, but not from an operator who acts for it", async (t) => {
   await using rest = await startRest();
-  const health = { ...rest.backend.localHealth(), troubles: ['secret'] };
+  const health = {
+    ...rest.backend.localHealth(),
+    troubles: [
+      { code: 'other', subject: { kind: 'node', tenant: null, name: 'a' }, details: 'secret' } as const,
+    ],
+  };
   t.mock.method(rest.backend, 'localHealth', () => health);
   const { mock } = t.mock.method(rest.backend, 'cluster');
   const seenWith = async (headers: Record<string, string>) => {

@@ -6,6 +6,7 @@ import { emptyStatus } from '../../../../../node/cluster/consensus/status-view.t
 import { NodeStatusCache } from '../../../../../node/cluster/membership/node-status-cache.ts';
 import { STALLED } from '../../../../../node/cluster/membership/stall.ts';
 import { FEATURES } from '../../../../../protocols/schema/features.ts';
+import { ofFunction, type Problem } from '../../../../../protocols/schema/problem.ts';
 import type { PeerView } from '../../../../../protocols/schema/views.ts';
 import { MOVE_AWAY } from '../../../../../protocols/schema/volume-advice.ts';
 import { memberOf, noticeOf, peerId, shareOf } from '../../../../support/builders/entities.ts';
@@ -37,7 +38,7 @@ test('cluster health reports a member that recently violated the Raft protocol, 
   });
   const named = health.reasons.filter((reason) => reason.includes('examine it'));
   assert.deepEqual(named, [
-    `mallory ${VIOLATIONS['second-leader'].says}: examine it, or remove it with: fsched node remove ${liar}`,
+    `mallory (127.0.0.1): it ${VIOLATIONS['second-leader'].says}: examine it, or remove it with: fsched node remove ${liar}`,
   ]);
 });
 
@@ -59,7 +60,7 @@ test('cluster health reports a member that runs as two processes, with both addr
     }).health.reasons.filter((reason) => reason.includes('twice'));
   assert.deepEqual(reasonsAt(clock.monotonicMs() - 3_600_000), []);
   assert.deepEqual(reasonsAt(clock.monotonicMs()), [
-    `alice (${id}) runs twice, at ${twins.kept} and ${twins.refused}, and the second is refused: stop the one that has the older data, ${MOVE_AWAY}, and let it join as a new node`,
+    `alice (127.0.0.1): it runs twice, at ${twins.kept} and ${twins.refused}, and the second is refused: stop the one that has the older data, ${MOVE_AWAY}, and let it join as a new node`,
   ]);
 });
 
@@ -158,27 +159,37 @@ test("a tenant's view has its own warnings and run ids, and no node's warnings",
   for (const [runId, tenant] of Object.entries({ own: 'red.a', foreign: 'reds' }))
     apply({ type: 'run-create', spec: spec(runId, { tenant }), assignment: assignment({ node: id }) });
   const runs = ['own', 'foreign', 'unknown'].map((runId) => shareOf({ runId }));
-  const view = (takesRuns: boolean, troubles: string[], warnings: string[] = []) => {
+  const view = (takesRuns: boolean, troubles: string[], problems: Problem[] = []) => {
     const statusCache = new NodeStatusCache({ clock, logger: silentLogger });
     statusCache.receive(noticeOf(id, { runs, takesRuns, troubles }));
     const consensus = { status: () => ({ ...emptyStatus(id), leader: id }), violations: () => [] };
     const mesh = { id, peers: () => [], duplicatePeers: () => [] };
     return viewCluster(
       { consensus, stateStore, statusCache, mesh, clusterId: () => null, clock },
-      { tenant: 'red', warnings },
+      problems,
+      'red',
     );
   };
   const { health, members } = view(true, ['secret']);
-  assert.deepEqual(health, { state: 'healthy', reasons: [], tenantReasons: [] });
+  assert.deepEqual(health, { state: 'healthy', reasons: [], problems: [], tenantReasons: [] });
   assert.deepEqual(
     members[0]?.capacity?.domains[0]?.runs.map(({ runId }) => runId),
     ['own', 'other1', 'other2'],
   );
-  assert.deepEqual(view(false, [], ['mine']).health, {
-    state: 'degraded',
-    reasons: ['mine'],
-    tenantReasons: ['mine'],
-  });
+  const of = (code: 'workers-short' | 'calls-failing', tenant: string) =>
+    ofFunction(code, { tenant, name: 'f' }, 'why');
+  const own = view(
+    false,
+    [],
+    [of('workers-short', 'red.a'), of('workers-short', 'reds'), of('calls-failing', 'red')],
+  ).health;
+  assert.deepEqual(
+    own.problems?.map(({ tenant }) => tenant),
+    ['red.a', 'red'],
+  );
+  assert.match(own.reasons.join('\n'), /^function f of red.a: why;[^\n]*$/);
+  assert.deepEqual(own.tenantReasons, own.reasons);
+  assert.equal(view(true, [], [of('calls-failing', 'red')]).health.state, 'healthy');
   const impaired = view(false, ['secret']);
   assert.equal(impaired.health.state, 'degraded');
   assert.deepEqual(impaired.health.tenantReasons, []);
@@ -198,7 +209,14 @@ test('cluster health names a stalled voter once, and counts it against the quoru
   });
   const configuration = { voters: [self, 'b', 'c'], learners: [] };
   for (const [sequence, troubles] of [[], [STALLED]].entries()) {
-    statusCache.receive(noticeOf(self, { sequence, troubles, logProgress: { index: 0, chunks: 0 } }));
+    statusCache.receive(
+      noticeOf(self, {
+        sequence,
+        troubles,
+        troubleCodes: ['node-stalled'],
+        logProgress: { index: 0, chunks: 0 },
+      }),
+    );
     const { reasons } = viewCluster({
       consensus: {
         status: () => ({ ...emptyStatus(self), leader: 'b', configuration }),
@@ -240,8 +258,5 @@ test('each warning that may end a member names its volumes, but not those of oth
     reasons.map((each) => /the volume (\w+)/.exec(each)?.[1]),
     ['orders', 'orders', 'orders'],
   );
-  assert.doesNotMatch(
-    viewCluster(dependencies, { tenant: 'red', warnings: [] }).health.reasons.join(),
-    /orders/,
-  );
+  assert.doesNotMatch(viewCluster(dependencies, [], 'red').health.reasons.join(), /orders/);
 });

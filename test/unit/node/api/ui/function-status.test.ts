@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { FunctionSummary } from '../../../../../client/index.ts';
-import { type HealthSources, healthOf } from '../../../../../node/api/health/verdict.ts';
 import {
   filterRows,
   functionRows,
@@ -103,24 +102,10 @@ test('an idle function is not called healthy', () => {
 });
 
 test('each problem that the master reports leads to the tab with its details', () => {
-  const quiet = { stats: null, deploys: [], events: { total: 0, destinations: [] }, runs: [], workers: [] };
-  const tabOf = (sources: Partial<HealthSources>) =>
-    healthOf({ ...quiet, ...sources })
-      .problems.map(tabOfProblem)
-      .join();
-  const total = { calls: 1, errors: 0, rejected: 0 };
-  const responses = [{ status: 500, cause: '', count: 1, last_at: '' }];
-  const workers = [{ type: 'calls', running: 0, wanted: 1, failing: 1, outdated: 0 }];
-  assert.equal(tabOf({ stats: { total: { ...total, errors: 1 } } }), 'logs');
-  assert.equal(tabOf({ stats: { total, failed_responses: responses } }), 'logs');
-  assert.equal(tabOf({ stats: { total, unanswered: 'status 500' } }), 'logs');
-  assert.equal(tabOf({ stats: { total: { ...total, rejected: 2 } } }), 'instances');
-  assert.equal(tabOf({ stats: { total, target: { missed: 1 } } }), 'instances');
-  assert.equal(tabOf({ workers }), 'instances');
-  assert.equal(tabOf({ deploys: [{ superseded: false }] }), 'versions');
-  assert.equal(tabOf({ aliases: ['shop@prod points to an earlier version, but'] }), 'versions');
-  assert.equal(tabOf({ runs: [{ state: 'failed' }] }), 'runs');
-  assert.equal(tabOf({ events: { total: 2, destinations: [{ error: 'gone' }] } }), 'runs,runs');
+  assert.deepEqual(
+    ['calls-failing', 'deploy-failed', 'schedule-failing', 'workers-short', undefined].map(tabOfProblem),
+    ['logs', 'versions', 'runs', 'instances', 'instances'],
+  );
 });
 
 test('the filter needs every word in the name, the tenant or the status', () => {

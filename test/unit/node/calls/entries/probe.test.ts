@@ -47,7 +47,7 @@ async function probe(servers: Server[], { task = STAGED, entries = [] as Log, is
         return server?.(stream) ?? new Promise(() => {});
       },
       activity: { logs: async () => ({ entries }) },
-      unanswered: { record: (_id, problem) => void seen.recorded.push(problem) },
+      outcomes: { recordCheck: (_id, problem) => void seen.recorded.push(problem) },
     },
   });
   for (;;) {

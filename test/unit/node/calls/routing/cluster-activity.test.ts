@@ -6,17 +6,14 @@ import type { HostedProcess } from '../../../../../node/calls/host/types.ts';
 import { ClusterActivity } from '../../../../../node/calls/routing/activity.ts';
 import { CallStats } from '../../../../../node/calls/routing/call-stats.ts';
 import { type ActivityRequest, answerActivity } from '../../../../../node/calls/routing/node-activity.ts';
+import { OutcomeLog } from '../../../../../node/calls/routing/outcome-log.ts';
 import { RefusalLog } from '../../../../../node/calls/routing/refusal-log.ts';
-import { UnansweredVersions } from '../../../../../node/calls/routing/unanswered.ts';
 import type { Mesh } from '../../../../../node/cluster/mesh/types.ts';
 import {
   MAX_OVERVIEW_CLASSES,
   MAX_OVERVIEW_FUNCTIONS,
 } from '../../../../../protocols/schema/call-overview.ts';
-import {
-  type FunctionStats,
-  MAX_LISTED_PROCESSES,
-} from '../../../../../protocols/schema/function-activity.ts';
+import { MAX_LISTED_PROCESSES } from '../../../../../protocols/schema/function-activity.ts';
 import { type CallCache, NODE_LOST } from '../../../../../protocols/schema/invocation.ts';
 import { ControlRequest, ControlResponse } from '../../../../../protocols/schema/messages.ts';
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
@@ -24,7 +21,7 @@ import type { Task } from '../../../../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { decode, encode } from '../../../../../protocols/wire/codec.ts';
 import { memberOf, peerId } from '../../../../support/builders/entities.ts';
-import { assignment, finish, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
+import { assignment, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 
 const SHARED: CallCache = { class: 'shared', ways: 10, mask: 0xffc0, enforcement: 'shared' };
 const OWN: CallCache = { class: 'guaranteed', ways: 4, mask: 0x3c, enforcement: 'enforced' };
@@ -52,15 +49,13 @@ const codeOf = (answer: Answer<unknown>) => (answer.ok ? 'ok' : answer.error.cod
 function setUp(level = 4) {
   const { stateStore, apply } = stateWithTask();
   const time = { ms: 1_000_000 };
-  const callsOf = async (task: Task): Promise<FunctionStats['versions']> =>
-    (await activity.stats(task)).versions;
   const nodeOf = (name: string) => {
     const node = {
       id: peerId(name),
       name,
       kind: 'current' as 'current' | 'old' | 'down',
       stats: new CallStats(),
-      unanswered: new UnansweredVersions({ stateStore, callsOf }),
+      outcomes: new OutcomeLog({ stateStore, clock: { nowMs: () => time.ms } }),
       processes: [] as HostedProcess[],
       memory: [] as { tenant: string; bytes: number }[],
       served: (count: number, task: Task, cache?: CallCache, type: 'value' | 'error' = 'value') => {
@@ -98,7 +93,7 @@ function setUp(level = 4) {
       stats: node.stats,
       refusals: new RefusalLog(),
       failedResponses: new RefusalLog(),
-      unanswered: node.unanswered,
+      outcomes: node.outcomes,
       hosted,
       usage: { memory: () => node.memory },
       clock: { nowMs: () => time.ms },
@@ -322,45 +317,26 @@ test('a tenant does not see the last processes of a deleted tenant with its name
 test('an unanswered probe outlasts the statistics, and ends with a successful call of that version on any node', async () => {
   const { a, b, time, activity } = setUp();
   const unanswered = async () => (await activity.stats(f2)).unanswered;
-  a.unanswered.record(f2.id, 'GET / returned 500');
+  a.outcomes.recordCheck(f2.id, 'GET / returned 500');
   time.ms += 3_600_000;
   b.served(1, f1);
   b.served(1, f2, SHARED, 'error');
-  await a.unanswered.review();
   assert.equal(await unanswered(), 'GET / returned 500');
   assert.equal((await activity.stats(f2, { sinceMs: 0 })).unanswered, undefined, 'for a time range');
   b.served(1, f2);
   assert.equal(await unanswered(), undefined, 'after a success');
-  await a.unanswered.review();
-  time.ms += 3_600_000;
-  assert.equal(await unanswered(), undefined, 'after that success has expired');
-});
-
-test('an unanswered version counts as working after one of its runs has succeeded', async () => {
-  const { a, apply, activity } = setUp();
-  a.unanswered.record(f2.id, 'its handler failed to load');
-  for (const [id, taskId, purpose, state, isUnanswered] of [
-    ['earlier', f1.id, 'run', 'succeeded', true],
-    ['command', f2.id, 'exec', 'succeeded', true],
-    ['failed', f2.id, 'run', 'failed', true],
-    ['served', f2.id, 'run', 'succeeded', false],
-  ] as const) {
-    apply({ type: 'run-create', spec: spec(id, { taskId, purpose }), assignment: assignment() });
-    assert.ok(apply({ ...finish(id), state }).ok);
-    assert.equal((await activity.stats(f2)).unanswered !== undefined, isUnanswered, id);
-  }
 });
 
 test("the overview lists a function whose newest version is unanswered, within the caller's tenant", async () => {
   const { a, activity } = setUp();
   const listed = async (within: string | null) =>
     (await activity.overview(within)).functions.map(({ taskId }) => taskId);
-  a.unanswered.record(f1.id, 'GET / returned 500');
+  a.outcomes.recordCheck(f1.id, 'GET / returned 500');
   assert.deepEqual(await listed(null), [], 'a replaced version');
-  a.unanswered.record(f2.id, 'GET / returned 500');
+  a.outcomes.recordCheck(f2.id, 'GET / returned 500');
   assert.deepEqual(await listed(null), [f2.id]);
   assert.deepEqual(await listed('acme'), [], 'another tenant');
-  a.unanswered.record(f2.id, null);
+  a.outcomes.recordCheck(f2.id, null);
   assert.deepEqual(await listed(null), [], 'a later probe was answered');
 });
 

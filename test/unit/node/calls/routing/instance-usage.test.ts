@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CallStats } from '../../../../../node/calls/routing/call-stats.ts';
 import { answerActivity, withUsage } from '../../../../../node/calls/routing/node-activity.ts';
+import { OutcomeLog } from '../../../../../node/calls/routing/outcome-log.ts';
 import { RefusalLog } from '../../../../../node/calls/routing/refusal-log.ts';
 import type { ProcessReport } from '../../../../../protocols/schema/function-activity.ts';
 import { aHistory, unexpected } from '../../../../support/builders/calls.ts';
@@ -55,13 +56,14 @@ test("a node lists a tenant's processes oldest first, and a function's with its 
   const node = {
     stateStore: {
       versionsOf: () => [],
+      taskNamed: () => undefined,
       tenants: stateWithTask().stateStore.tenants,
       task: (id: string) => (id === 'f' ? { ...handlerTask('f'), tenant: 'a' } : undefined),
     },
     stats: new CallStats(),
     refusals: new RefusalLog(),
     failedResponses: new RefusalLog(),
-    unanswered: { of: () => undefined, versions: () => [] },
+    outcomes: new OutcomeLog({ stateStore: { task: () => undefined }, clock: { nowMs: () => 0 } }),
     hosted: {
       stopProcess: unexpected,
       processes: () => [process(1, 'a', 'f'), process(2, 'b', 'f'), process(3, 'a.x', 'g')],

@@ -111,7 +111,7 @@ test('a node serves calls only while its state is recent, and waits two seconds 
 test("strangers' refusals do not displace a handler's failed responses", async () => {
   const { node } = entryNode();
   const callee = { tenant: 'default', reference: 'f' };
-  node.recordRefusal({ ...callee, cause: 'returned', wasCalled: true }, 500, 1);
+  node.recordRefusal({ ...callee, cause: 'returned', outcome: 'value' }, 500, 1);
   for (let index = 0; index < 40; index++) node.recordRefusal({ ...callee, cause: `key ${index}` }, 401, 2);
   const stats = await node.report({ type: 'function-stats', taskId: 'f' });
   assert(stats.type === 'function-stats');

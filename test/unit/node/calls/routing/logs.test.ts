@@ -12,6 +12,7 @@ import {
   sumGaps,
 } from '../../../../../node/calls/routing/log-pages.ts';
 import { type ActivityRequest, answerActivity } from '../../../../../node/calls/routing/node-activity.ts';
+import { OutcomeLog } from '../../../../../node/calls/routing/outcome-log.ts';
 import { RefusalLog } from '../../../../../node/calls/routing/refusal-log.ts';
 import type { Mesh } from '../../../../../node/cluster/mesh/types.ts';
 import {
@@ -196,7 +197,7 @@ test('a node reads its disk only for logs and time ranges, and lists its oldest 
     stats: new CallStats(),
     refusals: new RefusalLog(),
     failedResponses: new RefusalLog(),
-    unanswered: { of: () => undefined, versions: () => [] },
+    outcomes: new OutcomeLog({ stateStore: { task: () => undefined }, clock: { nowMs: () => 0 } }),
     hosted: { processes: () => processes, stopProcess: unexpected },
     clock: { nowMs: () => 0 },
   };

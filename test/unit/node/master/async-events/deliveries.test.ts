@@ -156,10 +156,9 @@ test('an outage backs off, keeps its events from expiry and replay, and raises a
   await all.wait(300);
   assert.ok(all.world.sent.length <= 2 * 11, `${all.world.sent.length} attempts`);
   assert.partialDeepStrictEqual(all.status(), { pending: 2, error: 'connection refused' });
-  assert.deepEqual(
-    [undefined, 'default', 'acme'].map((tenant) => all.deliveries.healthWarning(tenant) !== null),
-    [true, true, false],
-  );
+  assert.partialDeepStrictEqual(all.deliveries.problems(), [
+    { code: 'deliveries-failing', subject: { tenant: 'default' } },
+  ]);
   await all.failed.handle([archived, recent], { type: 'discard' });
   const options = { keepRuns: 0, keepRunsFor: 1, keepRunsBytes: 0, runsInMemory: 10 };
   const archiver = new Archiver(options, { ...all, logger: silentLogger });
@@ -168,7 +167,7 @@ test('an outage backs off, keeps its events from expiry and replay, and raises a
   all.world.sent.length = 0;
   all.world.queue = () => succeed(undefined);
   await all.clock.until(() => all.stateStore.deliveries.isEmpty, 70_000);
-  assert.deepEqual([all.bodies().sort(), all.deliveries.healthWarning()], [['1', '2'], null]);
+  assert.deepEqual([all.bodies().sort(), all.deliveries.problems()], [['1', '2'], []]);
   assert.equal(all.current(recent.spec.id).spec.parameters, null);
 });
 

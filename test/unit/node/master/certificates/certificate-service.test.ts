@@ -173,14 +173,12 @@ test('a missing certificate is a problem while a node wants it, and a new master
   world.onComplete = () => Promise.reject(refusal('ORDER_LOST'));
   await want(A, DAY_MS);
   const subject = { kind: 'certificate', tenant: 'default', name: 'a.test' };
-  assert.deepEqual(service.findings(), {
-    problems: [{ subject, cause: 'failing', message: 'it cannot be obtained: no' }],
-    undecided: [],
-  });
-  assert.match(service.healthWarning ?? '', /fsched domains list/);
-  assert.deepEqual(newMaster().service.findings(), { problems: [], undecided: [subject] });
+  assert.deepEqual(service.problems(), [
+    { code: 'certificate-failing', subject, details: 'it cannot be obtained: no' },
+  ]);
+  assert.partialDeepStrictEqual(newMaster().service.problems(), [{ subject, isTentative: true }]);
   clock.advance(6 * ASK_MS);
-  assert.equal(service.healthWarning, null);
+  assert.deepEqual(service.problems(), []);
   assert.deepEqual(service.views(), []);
 });
 
@@ -191,9 +189,9 @@ test('a renewal is a problem once it keeps failing, or is late, and the old cert
   world.onComplete = () => Promise.reject(refusal('ORDER_LOST'));
   await want([], 60 * DAY_MS);
   for (let count = 0; count < TOLERATED_FAILURES; count++) await want(A, DAY_MS);
-  assert.deepEqual(service.findings().problems, []);
+  assert.deepEqual(service.problems(), []);
   await want(A, DAY_MS);
-  assert.match(service.findings().problems[0]?.message ?? '', /^it expires at .* not been renewed: no$/);
+  assert.match(service.problems()[0]?.details ?? '', /^it expires at .* not been renewed: no$/);
   assert.deepEqual(record('a.test')?.issued, issued);
   assert.deepEqual(record('a.test')?.secrets, secrets);
   await want(A, 26 * DAY_MS);
@@ -204,9 +202,9 @@ test('a renewal is a problem once it keeps failing, or is late, and the old cert
   await late.want(A);
   late.world.onComplete = never;
   await late.want(A, 75 * DAY_MS - 1);
-  assert.equal(late.service.healthWarning, null);
+  assert.deepEqual(late.service.problems(), []);
   await late.want(A, 1);
-  assert.notEqual(late.service.healthWarning, null);
+  assert.equal(late.service.problems().length, 1);
 });
 
 test("a removed domain's certificate is hidden, used again, and deleted after it has expired", async () => {

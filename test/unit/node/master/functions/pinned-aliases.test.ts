@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { aliasesOfOriginal, aliasWarning } from '../../../../../node/master/functions/pinned-aliases.ts';
+import { aliasesOfOriginal, aliasProblems } from '../../../../../node/master/functions/pinned-aliases.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { aliasOf } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { mounting } from '../../../../support/builders/volumes.ts';
+import { textOf } from '../../../../support/problems.ts';
 import { stateAtLevel } from '../../cluster/state/fixtures.ts';
 
 function stateOf(versions: readonly Task[], ...alias: Parameters<typeof aliasOf>) {
@@ -16,6 +17,7 @@ function stateOf(versions: readonly Task[], ...alias: Parameters<typeof aliasOf>
 }
 
 const VERSIONS = [handlerTask('f'), mounting({ id: 'v2' }), mounting({ id: 'v3' })];
+const aliasWarning = (state: ReturnType<typeof stateOf>) => textOf(aliasProblems(state));
 const canary = { taskId: 'v2', weight: 0.1 };
 
 test('health names an alias whose main version or canary has lost its volume', () => {
@@ -24,11 +26,11 @@ test('health names an alias whose main version or canary has lost its volume', (
   assert.match(aliasWarning(stateOf(VERSIONS, 'f', 'v3', { canary })) ?? '', /f@live/);
 });
 
-test('a tenant is not warned of the aliases of another', () => {
+test('the problem of an alias belongs to its tenant', () => {
   const own = VERSIONS.map((task) => ({ ...task, tenant: 'red' }));
   const stateStore = stateOf(own, 'f', 'v2', { tenant: 'red' });
-  assert.match(aliasWarning(stateStore, 'red') ?? '', /latest --tenant red"/);
-  assert.equal(aliasWarning(stateStore, 'blue'), null);
+  assert.match(aliasWarning(stateStore) ?? '', /latest --tenant red"/);
+  assert.equal(aliasProblems(stateStore)[0]?.subject.tenant, 'red');
 });
 
 test('an alias follows only an exact copy of a version with a volume', () => {

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { SILENCE_MS } from '../../../../../node/master/sources/coordinator.ts';
 import { PLACEMENT_MS } from '../../../../../node/master/sources/placement.ts';
 import type { ConsumerReport } from '../../../../../protocols/schema/event-source.ts';
+import { textOf } from '../../../../support/problems.ts';
 import { aSource, SQS, settingsOf } from '../../calls/sources/fixtures.ts';
 import { JOBS, setUp } from './master-fixture.ts';
 
@@ -51,9 +52,9 @@ test('the status sums the consumers across restarts, and shows the worst of them
   const { sync, status } = elect();
   const counts = (succeeded: number) => ({ counts: { succeeded, failed: 1, filtered: 0, deadLettered: 0 } });
   world.hasKey = false;
-  assert.match(`${status().error} ${service.healthWarning()}`, /cannot be unsealed.* 1 event source is/);
+  assert.match(textOf(service.problems()) ?? '', /^trigger .*cannot be unsealed/);
   world.hasKey = true;
-  assert.deepEqual([status().state, service.healthWarning()], ['connecting', null]);
+  assert.deepEqual([status().state, service.problems()], ['connecting', []]);
   for (const report of [
     counts(5),
     { ...counts(7), lastFailure: { message: 'new', atMs: 9 } },

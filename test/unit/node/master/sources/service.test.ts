@@ -104,10 +104,9 @@ test('a new source is tried even if it is paused, and a repeated pause commits n
   assert.equal(stateStore.eventSources.named(JOBS)?.revision, 1);
   world.hasKey = false;
   assert.equal(await put(), 'UNPROCESSABLE');
-  assert.match(service.healthWarning() ?? '', /^2 event sources are /);
   assert.deepEqual(
-    [service.healthWarning('default'), service.healthWarning('other')],
-    [service.healthWarning(), null],
+    service.problems().map(({ code }) => code),
+    ['trigger-stalled', 'trigger-stalled'],
   );
 });
 

@@ -1,11 +1,21 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { formatOf, messageOf } from '../../../../../node/master/triggers/problems/messages.ts';
+import {
+  formatOf,
+  messageOf,
+  type Notification,
+} from '../../../../../node/master/triggers/problems/messages.ts';
+import { ofFunction } from '../../../../../protocols/schema/problem.ts';
+import type { WebhookFormat } from '../../../../../protocols/schema/webhook.ts';
 
 const subject = { kind: 'function', tenant: 'acme', name: 'shop' } as const;
-const started = (message: string) => ({ type: 'problem.started', subject, message }) as const;
-const bodyOf = (...given: Parameters<typeof messageOf>) => JSON.parse(messageOf(...given).body);
-const PREFIX = 'fsched: problem with function shop of acme: ';
+const started = (details: string) =>
+  ({ type: 'problem.started', problem: { code: 'calls-failed', subject, details } }) as const;
+const CLUSTER = { id: '3f1c9a52d0e8', name: 'alpha' };
+const write = (notification: Notification, format: WebhookFormat) =>
+  messageOf(notification, format, CLUSTER, 0);
+const bodyOf = (...given: Parameters<typeof write>) => JSON.parse(write(...given).body);
+const PREFIX = 'fsched cluster alpha (3f1c9a52): problem with function shop of acme: ';
 
 test('the format follows from the address', () => {
   for (const [url, format] of Object.entries({
@@ -22,7 +32,7 @@ test('the format follows from the address', () => {
 });
 
 test('Slack gets no mention, link or markup', () => {
-  assert.deepEqual(bodyOf(started('<!channel> & <http://a|b>'), 'slack', 0), {
+  assert.deepEqual(bodyOf(started('<!channel> & <http://a|b>'), 'slack'), {
     text: `${PREFIX}&lt;!channel&gt; &amp; &lt;http://a|b&gt;`,
     mrkdwn: false,
     unfurl_links: false,
@@ -31,28 +41,48 @@ test('Slack gets no mention, link or markup', () => {
 });
 
 test('Discord gets no mention, link or markup, and at most 2,000 characters', () => {
-  assert.deepEqual(bodyOf(started('@everyone [a](b) *c* \\'), 'discord', 0), {
-    content: `${PREFIX}\\@everyone \\[a\\](b) \\*c\\* \\\\`,
+  assert.deepEqual(bodyOf(started('@everyone [a](b) *c* \\'), 'discord'), {
+    content: `${PREFIX}\\@\u200beveryone \\[a\\](b) \\*c\\* \\\\`,
     allowed_mentions: { parse: [] },
     flags: 4,
   });
-  assert.ok(bodyOf(started('*'.repeat(5000)), 'discord', 0).content.length <= 2000);
+  assert.ok(bodyOf(started('*'.repeat(5000)), 'discord').content.length <= 2000);
+});
+
+test('no text mentions anyone, and references to aliases stay whole', () => {
+  const { text } = bodyOf(started('@channel (@all) x@everyone shop@live'), 'slack');
+  assert.equal(text, `${PREFIX}@\u200bchannel (@\u200ball) x@\u200beveryone shop@live`);
+});
+
+test('a message has the command that shows more, with no name that a shell would interpret', () => {
+  const commandOf = (name: string) => {
+    const problem = ofFunction('calls-failing', { tenant: 'acme', name }, 'it fails');
+    return /"(.*)" shows more$/.exec(bodyOf({ type: 'problem.started', problem }, 'json').data.message)?.[1];
+  };
+  assert.equal(commandOf('shop'), 'fsched logs shop --tenant acme');
+  assert.equal(commandOf('$(reboot)'), 'fsched logs NAME --tenant acme');
 });
 
 test('ntfy gets one line of at most 4,096 bytes, with a high priority only for a problem', () => {
-  const { headers, body } = messageOf(started(`a\r\nTitle: ${'€'.repeat(5000)}`), 'ntfy', 0);
+  const { headers, body } = write(started(`a\r\nTitle: ${'€'.repeat(5000)}`), 'ntfy');
   assert.deepEqual(headers, { 'content-type': 'text/plain; charset=utf-8', 'x-priority': 'high' });
   assert.doesNotMatch(body, /[\r\n]/);
   assert.ok(Buffer.byteLength(body) <= 4096);
-  const ended = messageOf({ type: 'problem.ended', subject: { ...subject, tenant: 'default' } }, 'ntfy', 0);
-  assert.equal(ended.body, 'fsched: the problem with function shop has ended');
+  const ended = write(
+    { type: 'problem.ended', subject: { ...subject, tenant: 'default' }, code: 'calls-failing', others: 1 },
+    'ntfy',
+  );
+  assert.equal(
+    ended.body,
+    'fsched cluster alpha (3f1c9a52): the problem with function shop has ended (calls-failing), but it has 1 other problem',
+  );
   assert.equal(ended.headers['x-priority'], 'default');
 });
 
 test('other receivers get the fields as JSON', () => {
-  assert.deepEqual(bodyOf(started('<b>'), 'json', 0), {
+  assert.deepEqual(bodyOf(started('<b>'), 'json'), {
     type: 'problem.started',
     timestamp: '1970-01-01T00:00:00.000Z',
-    data: { ...subject, message: '<b>' },
+    data: { ...subject, code: 'calls-failed', message: '<b>', cluster_id: CLUSTER.id, cluster_name: 'alpha' },
   });
 });

@@ -7,23 +7,34 @@ import {
   ProblemNotifier,
   WARNED_FAILURES,
 } from '../../../../../node/master/triggers/problems/notifier.ts';
-import { HOLD_MS, ProblemTracker, QUIET } from '../../../../../node/master/triggers/problems/tracker.ts';
+import { ProblemTracker, QUIET } from '../../../../../node/master/triggers/problems/tracker.ts';
+import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import {
   MAX_CAUSES,
   MAX_REPORTED_PROBLEMS,
   type Problem,
-  type Subject,
+  THE_CLUSTER,
 } from '../../../../../protocols/schema/problem.ts';
+import {
+  HOLD_MS,
+  isProblemCode,
+  PROBLEMS,
+  type ProblemCode,
+} from '../../../../../protocols/schema/problem-codes.ts';
 import type { Webhook } from '../../../../../protocols/schema/webhook.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
 import { assignment, finish, spec, stateWithTask } from '../../cluster/state/fixtures.ts';
 
-const problem = (name: string, tenant: string | null = 'acme', cause = 'failing'): Problem => ({
+const problem = (
+  name: string,
+  tenant: string | null = 'acme',
+  code: ProblemCode = 'calls-failing',
+): Problem => ({
   subject: { kind: tenant === null ? 'node' : 'function', tenant, name },
-  cause,
-  message: cause,
+  code,
+  details: code,
   functionName: name,
 });
 const SHOP = problem('shop');
@@ -41,7 +52,6 @@ function setUp(...hooks: Partial<Webhook>[]) {
   }
   const world = {
     problems: [] as Problem[],
-    undecided: [] as Subject[],
     searches: 0,
     isDown: false,
     hangs: false,
@@ -60,11 +70,12 @@ function setUp(...hooks: Partial<Webhook>[]) {
       clock,
       logger,
       isSilent: () => world.isSilent,
-      async findProblems() {
+      cluster: () => ({ id: 'c', name: 'a' }),
+      problems: () => world.problems,
+      async search() {
         world.searches += 1;
         if (world.hangs) await new Promise(() => {});
         if (world.fails) throw new Error('no longer the master');
-        return world;
       },
       sender: {
         async notify({ name: hook }, id, { body }) {
@@ -131,28 +142,67 @@ test('a problem does not end while nothing shows that its subject works', async 
   const { world, pass } = setUp({});
   world.problems = [SHOP];
   await pass(CONFIRMED_MS);
-  Object.assign(world, { problems: [], undecided: [SHOP.subject] });
+  world.problems = [{ ...SHOP, isTentative: true }];
   assert.deepEqual(await pass(3 * QUIET.longestMs), []);
-  world.undecided = [];
-  assert.deepEqual(await pass(PERIOD_MS), ['problem.ended shop']);
+  world.problems = [];
+  assert.deepEqual(await pass(QUIET.firstMs), ['problem.ended shop']);
 });
 
-test('the time without knowledge does not interrupt a problem, and does not confirm it', async () => {
+test('a tentative problem lasts, but does not start', async () => {
   const { world, pass } = setUp({});
   world.problems = [SHOP];
   await pass(PERIOD_MS);
-  Object.assign(world, { problems: [], undecided: [SHOP.subject] });
+  world.problems = [{ ...SHOP, isTentative: true }];
   assert.deepEqual(await pass(HOLD_MS), []);
-  Object.assign(world, { problems: [SHOP], undecided: [] });
+  world.problems = [SHOP];
   assert.deepEqual(await pass(PERIOD_MS), ['problem.started shop']);
 });
 
-test('another cause gets a message, and does not end the first', async () => {
+test('each problem of a subject has its own start and end, up to a limit', async () => {
   const { world, pass } = setUp({});
-  for (let cause = 0; cause <= MAX_CAUSES; cause++) {
-    world.problems = [problem('a', null, `cause ${cause}`)];
-    assert.deepEqual(await pass(2 * QUIET.firstMs), cause < MAX_CAUSES ? ['problem.started a'] : []);
-  }
+  const codes = Object.keys(PROBLEMS)
+    .filter(isProblemCode)
+    .filter((code) => (PROBLEMS[code].holdMs ?? HOLD_MS) === HOLD_MS);
+  world.problems = codes.map((code) => problem('a', null, code));
+  assert.equal((await pass(QUIET.longestMs)).length, MAX_CAUSES);
+  world.problems = world.problems.slice(1, MAX_CAUSES);
+  assert.deepEqual(await pass(QUIET.longestMs), ['problem.ended a']);
+});
+
+test('a remark is never reported, and a lost node only after the time of a restart', async () => {
+  const { world, pass } = setUp({});
+  world.problems = [problem('a', null, 'node-down'), problem('shop', 'acme', 'calls-failed')];
+  assert.deepEqual(await pass(60_000), []);
+  assert.deepEqual(await pass(QUIET.longestMs), ['problem.started a']);
+});
+
+test('nodes of one name, and the cluster, are reported once the log can tell them apart', async () => {
+  const { world, pass, apply } = setUp({});
+  const twins = ['1', '2'].map(
+    (id): Problem => ({ ...SHOP, subject: { kind: 'node', tenant: null, name: 'a', id } }),
+  );
+  world.problems = [...twins, { ...SHOP, subject: THE_CLUSTER }];
+  assert.deepEqual(await pass(CONFIRMED_MS), ['problem.started a']);
+  apply({ type: 'feature-level', level: FEATURES.problemCodes.level, members: [] });
+  assert.deepEqual(await pass(QUIET.longestMs), [
+    'problem.started a',
+    'problem.started a',
+    'problem.started',
+  ]);
+});
+
+test('what an earlier release has reported ends only with the problems of its object', async () => {
+  const { world, pass, apply } = setUp({});
+  apply({
+    type: 'webhook-notified',
+    id: 'w0',
+    atMs: 1,
+    problem: { subject: SHOP.subject, causes: ['failing'] },
+  });
+  world.problems = [{ ...SHOP, isTentative: true }];
+  assert.deepEqual(await pass(QUIET.longestMs), []);
+  world.problems = [];
+  assert.deepEqual(await pass(PERIOD_MS), ['problem.ended shop']);
 });
 
 test('a new master repeats nothing, and reports the end of what the old one reported', async () => {
@@ -198,16 +248,13 @@ test('a heartbeat is sent every minute, even while a search hangs, and a failed 
   assert.equal((await pass(3 * HEARTBEAT_MS)).length, 3);
 });
 
-test('without a webhook for problems, the search runs only while the metrics are read', async () => {
-  const { world, pass, notifier } = setUp({ events: 'heartbeat' });
+test('problems are confirmed without a webhook too, and stay so while they are tentative', async () => {
+  const { world, pass, notifier } = setUp();
   world.problems = [SHOP];
   await pass(CONFIRMED_MS);
-  assert.equal(world.searches, 0);
-  notifier.watch();
-  await pass(CONFIRMED_MS);
-  assert.deepEqual(notifier.watch(), [SHOP]);
-  await pass(QUIET.longestMs);
-  assert.deepEqual(notifier.watch(), [], 'the last search is outdated');
+  world.problems = [{ ...SHOP, isTentative: true }];
+  await pass(PERIOD_MS);
+  assert.deepEqual(notifier.confirmed, world.problems);
 });
 
 test('a webhook for problems gets no runs', () => {
@@ -225,8 +272,7 @@ test('each heartbeat has its own id, so that no receiver drops it as a duplicate
 
 test('a problem that the state has no room for is not sent', async () => {
   const { world, pass, apply } = setUp({});
-  world.undecided = Array.from({ length: MAX_REPORTED_PROBLEMS }, (_, at) => problem(`f${at}`).subject);
-  for (const subject of world.undecided)
+  for (const { subject } of Array.from({ length: MAX_REPORTED_PROBLEMS }, (_, at) => problem(`f${at}`)))
     apply({ type: 'webhook-notified', id: 'w0', atMs: 1, problem: { subject, causes: ['failing'] } });
   // A message that is accepted but not stored would be repeated without end.
   Object.assign(world, { problems: [SHOP], isDown: true });
@@ -265,9 +311,9 @@ test('a failed search does not stop the next ones', async () => {
 test('the quiet time of a problem that keeps returning has a limit', () => {
   const tracker = new ProblemTracker();
   for (let round = 0; round < 10; round++) {
-    tracker.observe({ problems: [SHOP], undecided: [] }, round * QUIET.longestMs);
-    tracker.observe({ problems: [], undecided: [] }, (round + 1) * QUIET.longestMs);
-    assert.ok(tracker.hasEnded(SHOP.subject), `round ${round}`);
+    tracker.observe([SHOP], round * QUIET.longestMs);
+    tracker.observe([], (round + 1) * QUIET.longestMs);
+    assert.ok(tracker.hasEnded(SHOP.subject, SHOP.code), `round ${round}`);
   }
 });
 

@@ -95,11 +95,9 @@ test('a consumer tells a blocked broker from a lost broker, and backs off until 
   apply(finish('run1'));
   world.blocked = 'memory';
   assert.equal(state(), 'stalled memory');
-  assert.match(service.healthWarning() ?? '', /^1 trigger /);
-  assert.deepEqual(
-    [service.healthWarning('default'), service.healthWarning('other')],
-    [service.healthWarning(), null],
-  );
+  assert.partialDeepStrictEqual(service.problems(), [
+    { code: 'trigger-stalled', subject: { tenant: 'default' } },
+  ]);
   world.blocked = null;
   const delays: number[] = [];
   for (const fault of [new Error('down'), new Error('down'), null, null]) {

@@ -13,7 +13,7 @@ test('triggers need feature level 3', async () => {
 
 test('a message is acknowledged only after its run has finished and its reply is confirmed', async () => {
   const { apply, service, world, events, deliver, pass, runCount } = await setUp();
-  const state = () => [runCount(), events, service.healthWarning() !== null];
+  const state = () => [runCount(), events, service.problems().length > 0];
   world.queueFull = true;
   await deliver();
   assert.deepEqual(state(), [0, [], true]);
@@ -100,10 +100,10 @@ test('a trigger starts no broker session while its function is missing', async (
   assert.ok(apply({ type: 'task-delete', taskId: TASK.id }).ok);
   world.disconnect();
   await pass();
-  assert.deepEqual([world.sessions, service.healthWarning() !== null], [1, true]);
+  assert.deepEqual([world.sessions, service.problems().length > 0], [1, true]);
   apply({ type: 'task-create', task: TASK });
   await pass();
-  assert.deepEqual([world.sessions, service.healthWarning()], [2, null]);
+  assert.deepEqual([world.sessions, service.problems()], [2, []]);
 });
 
 test("a trigger does not reconnect while an unfinished message is near the broker's delivery limit", async () => {

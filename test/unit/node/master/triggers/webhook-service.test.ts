@@ -17,9 +17,10 @@ function setUp(proposals: Awaited<ReturnType<Propose>>[] = []) {
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'cluster-key-put', id: keyIdOf(KEY), removals: 0 });
   let ids = 0;
+  const clock = new FakeClock();
   const service = new WebhookService({
     stateStore,
-    clock: new FakeClock(),
+    clock,
     random: { next: () => 0, id: () => `w${++ids}` },
     webhookSender: { lastErrorOf: () => null },
     secretService: {
@@ -33,7 +34,7 @@ function setUp(proposals: Awaited<ReturnType<Propose>>[] = []) {
       { name: 'ci', url: 'https://x.y', functionName: null, secret: SECRET, ...changes },
       'root',
     );
-  return { stateStore, apply, service, create };
+  return { stateStore, apply, service, create, clock };
 }
 const codeOf = (answer: Answer<unknown>) => (answer.ok ? null : answer.error.code);
 
@@ -120,5 +121,31 @@ test('a webhook for problems needs its feature level but no secret, and takes it
   assert.deepEqual(
     stateStore.webhooks.all().map(({ webhook }) => webhook.format),
     ['ntfy', 'json'],
+  );
+});
+
+test('the address of a chat is sealed, also one that an earlier release has stored', async () => {
+  const { create, apply, stateStore, service, clock } = setUp();
+  const url = 'https://hooks.slack.com/services/T0/B0/KEY';
+  apply({ type: 'feature-level', level: FEATURES.notifications.level, members: [] });
+  await create({ name: 'old', events: 'problems', url });
+  const before = stateStore.webhooks.all()[0]?.webhook ?? assert.fail();
+  assert.equal(before.url, url);
+  apply({ type: 'feature-level', level: FEATURES.sealedAddresses.level, members: [] });
+  await create({ name: 'new', events: 'problems', url });
+  await create({ name: 'json', events: 'problems', url: 'https://x.y/hook' });
+  service.start();
+  await clock.pass(30_000);
+  // A key rotation has read the webhook before its address was sealed.
+  apply({ type: 'webhook-secrets', id: before.id, secrets: before.secrets });
+  assert.deepEqual(
+    stateStore.webhooks
+      .all()
+      .map(({ webhook }) => [webhook.url, ...webhook.secrets.map(({ name }) => name)].join(' ')),
+    [
+      'https://hooks.slack.com/... SIGNING ADDRESS',
+      'https://hooks.slack.com/... SIGNING ADDRESS',
+      'https://x.y/hook SIGNING',
+    ],
   );
 });

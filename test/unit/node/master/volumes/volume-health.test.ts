@@ -6,6 +6,7 @@ import { SWEEP_MS } from '../../../../../node/master/volumes/volume-service.ts';
 import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { putTenant } from '../../../../support/builders/tenants.ts';
 import { aVolume, putVolume } from '../../../../support/builders/volumes.ts';
+import { textOf } from '../../../../support/problems.ts';
 import { NODE_A, NODE_B } from '../runs/scheduling-fixture.ts';
 import { codeOf, problemOf, volumeCluster } from './fixture.ts';
 
@@ -72,8 +73,9 @@ for (const { status, cause, remedy, stops, keeps } of CASES) {
     assert.equal(stopsFunction(condition), stops);
     assert.equal(view.status, status);
     assert.equal(view.warning, condition.warning);
-    assert.deepEqual(service.health.warnings('default'), [condition.warning]);
-    assert.equal(service.health.warnings(null).length, status === 'node-away' ? 0 : 1);
+    assert.partialDeepStrictEqual(service.health.problems(), [
+      { details: condition.warning, isOutage: stops },
+    ]);
   });
 
   test(`an import ${keeps ? 'keeps' : 'deletes'} the files of a volume that is ${status}`, async () => {
@@ -86,17 +88,20 @@ for (const { status, cause, remedy, stops, keeps } of CASES) {
   });
 }
 
-test('a volume with room has no warning, and a tenant gets only its own', async () => {
+test('a volume with room has no warning, and each problem has its tenant', async () => {
   const { service, apply, found, clock } = setUp();
   apply(putTenant('red'));
   apply(putVolume({ id: 'v2', tenant: 'red' }));
   found.usedShare = 0.89;
   await clock.block(TICK_MS);
-  assert.deepEqual(service.health.warnings(null), []);
+  assert.deepEqual(service.health.problems(), []);
   found.problem = 'broken';
   await clock.block(CHECK_MS);
-  assert.equal(service.health.warnings('red').length, 1);
-  assert.match(service.health.warnings('red').join(), /restore data --force --tenant red/);
+  assert.deepEqual(
+    service.health.problems().map(({ subject }) => subject.tenant),
+    ['default', 'red'],
+  );
+  assert.match(textOf(service.health.problems()) ?? '', /restore data --force --tenant red/);
 });
 
 test('a mark is committed only when it rises, and growing does not lower it', async () => {
@@ -132,7 +137,7 @@ test('accepting ends the warning, but fails while the node is away', async () =>
   const { service, found } = cluster;
   found.wentBack = true;
   assert.equal(codeOf(await service.accept(aVolume())), 'OK');
-  assert.deepEqual(service.health.warnings(null), []);
+  assert.deepEqual(service.health.problems(), []);
   assert.equal(codeOf(await service.accept(aVolume({ name: 'other' }))), 'NOT_FOUND');
   silence(cluster);
   assert.equal(codeOf(await service.accept(aVolume())), 'CONFLICT');
@@ -146,7 +151,7 @@ test('older nodes get no check and no new command, but a removed node is reporte
   assert.equal(codeOf(await service.accept(aVolume())), 'CONFLICT');
   assert.equal(apply({ type: 'volume-marks', marks: [{ id: 'v1', mark: 1 }] }).ok, false);
   removeNode(cluster);
-  assert.match(service.health.warnings(null).join(), ADOPT);
+  assert.match(textOf(service.health.problems()) ?? '', ADOPT);
   assert.match(problemOf(await service.open(aVolume()).ask({ type: 'pack' })), /not in this cluster/);
 });
 
@@ -183,5 +188,5 @@ test("a node's report about another node's volume is ignored", async () => {
   Object.assign(found, { id: 'v2', mark: 5, problem: 'broken' });
   await service.health.check(NODE_A, [aVolume()]);
   assert.equal(stateStore.volumes.get({ id: 'v2' })?.mark, undefined);
-  assert.deepEqual(service.health.warnings(null), []);
+  assert.deepEqual(service.health.problems(), []);
 });

@@ -1,6 +1,8 @@
 /** Workers leave the nodes that cannot start or keep them. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { textOf } from '../../../../../support/problems.ts';
 import { IDS, version, workerCluster } from './fixture.ts';
 
 const one = version('v1', { scale: { worker: 1 } });
@@ -43,7 +45,10 @@ test('code that fails everywhere, early or late, marks no node and stops moving'
     }
     assert.equal(journey(), 'abc');
     assert.partialDeepStrictEqual(status(), { state: 'failing', running: 0, failing: 1 });
-    assert.match(master.workers.healthWarning() ?? '', /0 of 1 running, 1 in a crash loop; it exited/);
+    assert.match(
+      textOf(master.workers.problems()) ?? '',
+      /0 of 1 worker of type \w+ running, 1 in a crash loop; it exited/,
+    );
   }
 });
 

@@ -28,7 +28,11 @@ function rig(scale: Record<string, number>, more: Partial<Task> = {}) {
     /** The oldest draining worker exits. */
     exit: () =>
       all.tell('instance-released', records().find(({ state }) => state === 'draining')?.spec.id ?? ''),
-    warning: (tenant?: string) => all.master().workers.healthWarning(tenant),
+    warning: () =>
+      all
+        .master()
+        .workers.problems()
+        .find(({ code }) => code === 'workers-short')?.details ?? null,
   };
 }
 
@@ -96,8 +100,7 @@ test("workers count against their tenant's limit, leave one process of it, and a
   assert.equal((await workers()).length, 3);
   assert.deepEqual([[...world.counted.values()], warning()], [[1, 1, 1], null]);
   await workers(WARN_AFTER_MS);
-  assert.match(warning('default') ?? '', /worker of shop: .* one process of the quota of default/);
-  assert.equal(warning('acme'), null);
+  assert.match(warning() ?? '', /of type worker .* one process of the quota of default/);
   assert.ok(world.commits.some(({ type }) => type === 'call-usage'));
   quota('default', 3);
   assert.deepEqual(await workers(), ['v1 worker a', 'v1 worker b', 'v1 worker a draining']);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { checkedStatuses, describeShortfalls } from '../../../../../../node/master/budgets/workers/status.ts';
+import { checkedStatuses, workerProblems } from '../../../../../../node/master/budgets/workers/status.ts';
 import { fail, succeed } from '../../../../../../protocols/schema/outcome.ts';
 import { stateWithTask, TASK } from '../../../cluster/state/fixtures.ts';
 
@@ -14,7 +14,7 @@ test('below feature level 7, placed workers are not reported as running', () => 
   apply({ type: 'feature-level', level: 6, members: [] });
   assert.partialDeepStrictEqual(checkedStatuses(statuses, cluster), fail({ code: 'CONFLICT' }));
   assert.deepEqual(checkedStatuses([], cluster), succeed([]));
-  assert.match(describeShortfalls(statuses, false) ?? '', /1 of 2 placed/);
+  assert.match(workerProblems(statuses, false)[0]?.details ?? '', /1 of 2 workers of type mail placed/);
   apply({ type: 'feature-level', level: 7, members: [] });
   assert.deepEqual(checkedStatuses(statuses, cluster), succeed(statuses));
 });

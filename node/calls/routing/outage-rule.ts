@@ -1,0 +1,134 @@
+/**
+ * Decides from a history of successes and failures whether a problem lasts. Like the burn-rate alerts of the SRE
+ * workbook (chapter 5), a problem starts only if a long and a short window both have too many failures. The windows are
+ * counted in samples, which are intervals with calls, and each sample weighs the same. So one rule serves one call an
+ * hour and thousands a second, and a flood of requests counts only for the time that it lasts. Pure.
+ */
+import type { Sample } from '../../../protocols/schema/call-outcomes.ts';
+import { sumOf } from '../../../protocols/schema/statistics.ts';
+
+/** A sample with a smaller share of failures is background noise. */
+const NOISE = 0.05;
+/** The shares of failures must add up to `sum` in the last `samples`. The longest windows come first. */
+const RULES = [
+  { long: { samples: 90, sum: 9 }, short: { samples: 18, sum: 1.8 } },
+  { long: { samples: 7, sum: 3 }, short: { samples: 7, sum: 3 } },
+];
+/** So many failures in a row need no window, unless a stranger may have caused them. */
+const REPEATED = 3;
+/** A failure that is final, such as a dead letter, joins those in this many samples before it. */
+const JOINED_SAMPLES = 6;
+/** A problem ends once its latest successes would be this unlikely if it still lasted. */
+const UNLIKELY = 1e-3;
+/** A single success soon after a single final failure may be part of a pattern. */
+const LONE_FAILURE_MS = 15 * 60_000;
+/** From this share of failures on, a problem is an outage. */
+const OUTAGE = 0.4;
+
+export interface Episode {
+  readonly calls: number;
+  readonly failures: number;
+  readonly isOutage: boolean;
+  /** The latest call has succeeded, or there are too few calls. */
+  readonly isTentative: boolean;
+}
+
+export interface Verdict {
+  readonly episode: Episode | null;
+  /** The sample with which the last episode ended. */
+  readonly end: Sample | null;
+}
+
+const shareOf = ({ calls, failures }: Sample): number => failures / Math.max(1, calls, failures);
+export const isBadSample = (sample: Sample): boolean => shareOf(sample) >= NOISE;
+const certainIn = (samples: readonly Sample[]): number =>
+  sumOf(samples, (each) => each.failures - each.doubtful);
+
+/** @param isFinal whether each failure is a loss, as for events after their retries, and so starts a problem */
+export function judge(history: readonly Sample[], isFinal = false): Verdict {
+  const samples = history.filter(({ calls, failures, isEnd }) => calls + failures > 0 || isEnd);
+  let first: number | null = null;
+  let last = 0;
+  let ended = -1;
+  for (const [at, sample] of samples.entries()) {
+    if (isBadSample(sample)) {
+      first ??= startOf(samples.slice(0, at + 1), ended, isFinal);
+      last = at;
+    }
+    if (first === null) continue;
+    const isMarked = sample.isEnd && (at > last || sample.streak > 0);
+    if (!isMarked && !hasRecovered(samples.slice(first, last + 1), samples.slice(last + 1, at + 1), isFinal))
+      continue;
+    first = null;
+    ended = at;
+  }
+  const end = samples[ended] ?? null;
+  const hasNeverWorked = certainIn(samples) > 0 && samples.every((each) => shareOf(each) === 1);
+  if (first === null && !hasNeverWorked) return { episode: null, end };
+  const since = samples.slice(first ?? 0);
+  const episode = {
+    calls: sumOf(since, ({ calls, failures }) => Math.max(calls, failures)),
+    failures: sumOf(since, ({ failures }) => failures),
+    isOutage: rateOf(samples.slice(first ?? 0, last + 1)) >= OUTAGE,
+    isTentative: first === null || last < samples.length - 1 || (samples[last]?.streak ?? 0) > 0,
+  };
+  return { episode, end };
+}
+
+/**
+ * Returns the index of the first failure of a problem that starts with the last sample, or null.
+ * @param ended the index at which the previous problem ended. Its failures do not count in a short window.
+ */
+function startOf(samples: readonly Sample[], ended: number, isFinal: boolean): number | null {
+  const firstBadIn = (count: number, after = -1): number =>
+    samples.findIndex((each, at) => at > after && at >= samples.length - count && isBadSample(each));
+  if (isFinal) return firstBadIn(JOINED_SAMPLES);
+  const recent = samples.slice(ended + 1);
+  for (const { long, short } of RULES)
+    if (
+      sumOf(samples.slice(-long.samples), shareOf) >= long.sum &&
+      sumOf(recent.slice(-short.samples), shareOf) >= short.sum
+    )
+      return firstBadIn(long.samples, long.samples === short.samples ? ended : -1);
+  const run = recent.slice(recent.findLastIndex((each) => shareOf(each) < 0.5) + 1);
+  return certainIn(run) >= REPEATED ? samples.length - run.length : null;
+}
+
+/** The share of failures while a problem lasted. Its first sample and its last successes are not part of that time. */
+function rateOf(span: readonly Sample[]): number {
+  const shares = span.map((each, at) =>
+    shareOf(at === span.length - 1 ? { ...each, calls: each.calls - each.streak } : each),
+  );
+  const inner = shares.length > 1 ? shares.slice(1) : shares;
+  return sumOf(inner, (share) => share) / inner.length;
+}
+
+function hasRecovered(span: readonly Sample[], after: readonly Sample[], isFinal: boolean): boolean {
+  const last = span.at(-1) as Sample;
+  const successes = last.streak + sumOf(after, ({ calls, failures }) => calls - failures);
+  const isLone = isFinal && span.length === 1 && last.failures === 1;
+  if (isLone && successes === 1) return (after.at(-1)?.atMs ?? 0) - last.atMs >= LONE_FAILURE_MS;
+  const rate = rateOf(span);
+  // Within a sample, a run of successes is expected by chance among so many calls.
+  return (1 - rate) ** successes <= (after.length > 0 ? UNLIKELY : 0);
+}
+
+/** Sums the samples of several nodes or versions. */
+export function mergeSamples(samples: readonly Sample[]): Sample[] {
+  return [...Map.groupBy(samples, ({ atMs }) => atMs)]
+    .sort(([a], [b]) => a - b)
+    .map(([atMs, same]) => {
+      const calls = sumOf(same, (each) => each.calls);
+      // The order of calls on different nodes is unknown, so only those behind a failure count as later.
+      const streaks = same.flatMap(({ failures, streak }) => (failures > 0 ? streak : []));
+      const ends = same.filter(({ isEnd }) => isEnd);
+      return {
+        atMs,
+        calls,
+        failures: sumOf(same, ({ failures }) => failures),
+        doubtful: sumOf(same, ({ doubtful }) => doubtful),
+        streak: Math.min(calls, ...streaks),
+        ...(ends.length > 0 && { isEnd: true as const }),
+      };
+    });
+}

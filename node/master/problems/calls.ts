@@ -1,0 +1,120 @@
+/** Finds the functions whose calls fail. It asks each node for its suspects, and then for the samples of those. */
+
+import {
+  MAX_OUTCOME_VERSIONS,
+  type NodeOutcomes,
+  OUTCOMES_AT_ONCE,
+  type OutcomeRequest,
+} from '../../../protocols/schema/call-outcomes.ts';
+import { INTERVAL_MS } from '../../../protocols/schema/function-activity.ts';
+import { ofFunction, type Problem } from '../../../protocols/schema/problem.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { plural } from '../../base/lib/format.ts';
+import { functionKey } from '../../base/lib/function-reference.ts';
+import { type Episode, judge, mergeSamples } from '../../calls/routing/outage-rule.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+
+export type FunctionState = Pick<StateStore, 'task' | 'taskNamed' | 'aliases'>;
+/** Returns the responses of the members that have answered. */
+export type AskOutcomes = (request: OutcomeRequest) => Promise<readonly NodeOutcomes[]>;
+
+/** Calls that were in progress during a deploy end within this time. */
+const REPLACED_MS = 60_000;
+
+/** The version that calls get by default, and those that aliases point to. */
+export function servingIds(stateStore: FunctionState, { tenant, name }: QualifiedName): string[] {
+  const pinned = stateStore.aliases
+    .ofFunction(name, tenant)
+    .flatMap((each) => [each.taskId, each.canary?.taskId]);
+  return [...new Set([stateStore.taskNamed(name, tenant)?.id, ...pinned])].flatMap((id) => id ?? []);
+}
+
+export function describeEpisode({ calls, failures }: Episode, noun: string, cause: string): string {
+  return `${failures} of ${plural(calls, noun)} failed${cause && `; the last: ${cause}`}`;
+}
+
+/** What is known of one subject. Undefined means that it works, and null that nothing is known. */
+export type Finding = Problem | null | undefined;
+
+/** @param open the functions that had this problem, and are examined even if no node suspects them */
+export async function findFailingCalls(
+  open: readonly QualifiedName[],
+  stateStore: FunctionState,
+  ask: AskOutcomes,
+): Promise<Map<string, Finding>> {
+  const listed = (await ask({ taskIds: [], recovered: [] })).flatMap(({ suspects }) => suspects);
+  const suspects = Map.groupBy(
+    listed.flatMap((id) => stateStore.task(id) ?? []).filter(({ staged }) => !staged),
+    functionKey,
+  );
+  const named = [
+    ...open,
+    ...[...suspects.values()].flat().map((task) => ({ ...task, tenant: tenantOf(task) })),
+  ];
+  const functions = [...new Map(named.map((each) => [functionKey(each), each]))].map(([key, each]) => {
+    const serving = servingIds(stateStore, each);
+    const ids = new Set([...serving, ...(suspects.get(key) ?? []).map(({ id }) => id)]);
+    return { key, serving, ids: [...ids], newest: stateStore.taskNamed(each.name, each.tenant) };
+  });
+  const wanted = functions.flatMap(({ ids }) => ids);
+  const responses = [];
+  for (let at = 0; at < wanted.length; at += OUTCOMES_AT_ONCE)
+    responses.push(...(await ask({ taskIds: wanted.slice(at, at + OUTCOMES_AT_ONCE), recovered: [] })));
+  const byId = Map.groupBy(
+    responses.flatMap(({ versions }) => versions),
+    ({ taskId }) => taskId,
+  );
+  const findings = new Map<string, Finding>();
+  const recovered: OutcomeRequest['recovered'][number][] = [];
+  for (const { key, serving, ids, newest } of functions) {
+    // The function may have been deleted while the nodes answered.
+    if (newest === undefined || stateStore.task(newest.id) === undefined) continue;
+    // An earlier version counts while callers still name it.
+    const parts = [];
+    for (const part of ids.flatMap((id) => byId.get(id) ?? [])) {
+      const atMs = part.samples.findLast(({ calls }) => calls > 0)?.atMs ?? 0;
+      if (serving.includes(part.taskId) || atMs > newest.createdAtMs + REPLACED_MS) parts.push(part);
+      else recovered.push({ taskId: part.taskId, atMs: atMs + INTERVAL_MS });
+    }
+    findings.set(key, examine(newest, parts, recovered));
+  }
+  if (recovered.length > 0) await ask({ taskIds: [], recovered: recovered.slice(0, MAX_OUTCOME_VERSIONS) });
+  return findings;
+}
+
+/** @param recovered takes the ends that the nodes must remember, because the node with the successes may be lost */
+function examine(
+  newest: Task,
+  parts: NodeOutcomes['versions'],
+  recovered: OutcomeRequest['recovered'][number][],
+): Finding {
+  const own = parts.filter(({ taskId }) => taskId === newest.id);
+  const unanswered = own.find((each) => each.unanswered !== undefined)?.unanswered;
+  if (unanswered !== undefined) {
+    const answer = mergeSamples(own.flatMap(({ samples }) => samples)).findLast(
+      ({ atMs, streak }) => streak > 0 && atMs >= unanswered.atMs,
+    );
+    if (answer === undefined)
+      return {
+        ...ofFunction('calls-failing', newest, `no answer since its deploy: ${unanswered.problem}`),
+        isOutage: true,
+      };
+    recovered.push({ taskId: newest.id, atMs: answer.atMs });
+  }
+  const samples = mergeSamples(parts.flatMap((each) => each.samples));
+  const { episode, end } = judge(samples);
+  if (end !== null && !end.isEnd)
+    for (const taskId of new Set(parts.map((each) => each.taskId)))
+      recovered.push({ taskId, atMs: end.atMs });
+  if (episode === null) return samples.some(({ streak }) => streak > 0) ? undefined : null;
+  const failedAtMs = (each: (typeof parts)[number]): number =>
+    each.samples.findLast(({ failures }) => failures > 0)?.atMs ?? 0;
+  const { cause } = parts.reduce((last, each) => (failedAtMs(each) > failedAtMs(last) ? each : last));
+  const { isOutage, isTentative } = episode;
+  return {
+    ...ofFunction('calls-failing', newest, describeEpisode(episode, 'call', cause)),
+    isOutage,
+    isTentative,
+  };
+}

@@ -1,0 +1,104 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { OutcomeLog } from '../../../../../node/calls/routing/outcome-log.ts';
+import type { Refusal } from '../../../../../node/calls/routing/types.ts';
+import { KEPT_SAMPLES } from '../../../../../protocols/schema/call-outcomes.ts';
+import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { runOf } from '../../../../support/builders/scheduling.ts';
+
+const task = handlerTask('f');
+
+function setUp() {
+  const time = { ms: 0 };
+  const open = () => new OutcomeLog({ stateStore: { task: () => task }, clock: { nowMs: () => time.ms } });
+  const log = open();
+  const error = { type: 'TypeError', message: 'no row' };
+  return {
+    time,
+    log,
+    open,
+    call: (type: 'value' | 'error') =>
+      log.recordCall({
+        task,
+        answer: succeed({ type, durationMs: 1, ...(type === 'error' && { error }) }),
+        latencyMs: 1,
+      }),
+    respond: (status: number, more: Partial<Refusal>) =>
+      log.recordResponse(task, { tenant: 'default', reference: 'f', cause: 'returned', ...more }, status, 1),
+    read: (from = log) => from.answer({ taskIds: [task.id], recovered: [] }).versions[0],
+    suspects: () => log.answer({ taskIds: [], recovered: [] }).suspects,
+  };
+}
+
+test('a 5xx response turns its call into a failure, also in the next interval', () => {
+  const { time, call, respond, read } = setUp();
+  call('value');
+  time.ms = 10_000;
+  respond(500, { outcome: 'value' });
+  assert.deepEqual(read()?.samples, [{ atMs: 0, calls: 1, failures: 1, doubtful: 0, streak: 0 }]);
+  assert.equal(read()?.cause, 'HTTP 500, returned');
+});
+
+test('501 is neither a success nor a failure, and neither is a refused token', () => {
+  const { call, respond, read, suspects } = setUp();
+  call('value');
+  respond(501, { outcome: 'value', isDoubtful: true });
+  respond(401, {});
+  assert.deepEqual(read()?.samples, [{ atMs: 0, calls: 0, failures: 0, doubtful: 0, streak: 0 }]);
+  assert.deepEqual(suspects(), []);
+});
+
+test("a stranger's error is counted once, and keeps its exception", () => {
+  const { call, respond, read } = setUp();
+  call('error');
+  respond(502, { outcome: 'error', isDoubtful: true });
+  assert.partialDeepStrictEqual(read(), {
+    cause: 'TypeError: no row',
+    samples: [{ failures: 1, doubtful: 1 }],
+  });
+});
+
+test('calls that did not start are doubtful failures', () => {
+  const { log, respond, read } = setUp();
+  log.recordCall({ task, answer: fail({ code: 'QUEUE_FULL', message: 'full' }), latencyMs: 0 });
+  respond(503, {});
+  assert.partialDeepStrictEqual(read()?.samples, [{ calls: 2, failures: 2, doubtful: 2 }]);
+});
+
+test('failures outlast a restart until the master has seen a recovery', () => {
+  const { log, open, call, read, suspects } = setUp();
+  call('error');
+  const restarted = open();
+  restarted.load(JSON.parse(log.save()));
+  assert.deepEqual(read(restarted), read());
+  log.answer({ taskIds: [], recovered: [{ taskId: task.id, atMs: 10_000 }] });
+  assert.deepEqual(suspects(), []);
+  assert.equal(log.save(), '[]');
+});
+
+test('the samples are bounded, and stay in order when the clock is set back', () => {
+  const { time, call, read } = setUp();
+  for (time.ms = 0; time.ms <= 10_000 * KEPT_SAMPLES; time.ms += 10_000) call('value');
+  assert.equal(read()?.samples.length, KEPT_SAMPLES);
+  time.ms = 20_000;
+  call('value');
+  assert.deepEqual(
+    read()?.samples.map(({ atMs }) => atMs),
+    [10_000, 20_000],
+  );
+});
+
+test('only a successful run of the version itself answers for a failed check', () => {
+  const { log } = setUp();
+  log.recordCheck(task.id, 'its handler failed to load');
+  for (const [taskId, purpose, state, isUnanswered] of [
+    ['earlier', 'run', 'succeeded', true],
+    [task.id, 'exec', 'succeeded', true],
+    [task.id, 'run', 'failed', true],
+    [task.id, 'run', 'succeeded', false],
+  ] as const) {
+    log.recordRun(runOf({ state, spec: { ...runOf().spec, taskId, purpose } }));
+    assert.equal(log.unanswered(task.id) !== undefined, isUnanswered, `${taskId} ${purpose} ${state}`);
+  }
+});
