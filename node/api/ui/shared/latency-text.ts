@@ -13,6 +13,9 @@ const LABELS = {
   own_wait: 'own waiting',
   unknown: 'not attributable',
 } as const;
+type Phase = keyof typeof LABELS;
+const HANDLER_PHASES: readonly Phase[] = ['cpu_wait', 'compute', 'own_wait'];
+const UNKNOWN_CAUSES = 'short-lived threads, work that overlaps, or unusual overhead';
 /** Samples that stand for less than this share of the calls leave out more than chance usually does. */
 const COVERED = 0.75;
 
@@ -20,8 +23,12 @@ export const TARGET_METHOD =
   "Compares each sampled call's latency with that latency less queue, cold start and waiting for a CPU. Computing that cache contention slowed is not seen.";
 
 export function phaseRows(split: Split): { label: string; time: string; share: number }[] {
-  const phases = (Object.keys(LABELS) as (keyof typeof LABELS)[])
-    .filter((phase) => (phase === 'unknown' ? split.unknown_ms > 0 : `${phase}_ms` in split))
+  // Time that is not attributable belongs to the handler's phases, so a zero among them is no measurement.
+  const hiddenAtZero: readonly Phase[] = split.unknown_ms > 0 ? HANDLER_PHASES : ['unknown'];
+  const phases = (Object.keys(LABELS) as Phase[])
+    .filter(
+      (phase) => `${phase}_ms` in split && !(split[`${phase}_ms`] === 0 && hiddenAtZero.includes(phase)),
+    )
     .map((phase) => ({ label: LABELS[phase], ms: split[`${phase}_ms`] ?? 0 }));
   const totalMs = phases.reduce((sum, { ms }) => sum + ms, 0);
   return phases.map(({ label, ms }) => ({
@@ -39,15 +46,14 @@ export function describeSamples(split: Split | undefined, calls: number): string
 }
 
 export function describeTarget(target: FunctionStats['target']): string {
-  if (target === undefined) return 'outcome unknown: no call with a target was sampled';
+  if (target === undefined) return 'unknown: no call with a target was sampled';
   const { kept, missed, unknown, main_cause: cause, samples } = target;
-  return [
-    `kept by about ${formatShare(kept)} of calls (${plural(samples, 'sample')})`,
+  const basis = plural(samples, 'sample');
+  if (kept + missed === 0) return `unknown: ${basis} could not be judged (${UNKNOWN_CAUSES})`;
+  const [first, ...others] = [
+    ...(kept > 0 ? [`kept by about ${formatShare(kept)} of calls`] : []),
     ...(cause === null ? [] : [`missed by ${formatShare(missed)}, main cause: ${LABELS[cause]}`]),
-    ...(unknown > 0
-      ? [
-          `cannot tell for ${formatShare(unknown)} (short-lived threads, work that overlaps, or unusual overhead)`,
-        ]
-      : []),
-  ].join('; ');
+    ...(unknown > 0 ? [`unknown for ${formatShare(unknown)} (${UNKNOWN_CAUSES})`] : []),
+  ];
+  return [`${first} (${basis})`, ...others].join('; ');
 }

@@ -108,7 +108,11 @@ test('the text shows what is unknown, and never rounds a share to all or none', 
     [0.25, 0, 0, 0.75, 0],
   );
   assert.equal(phaseRows({ ...split, platform_ms: 4 })[0]?.share, 0.5);
-  assert.equal(phaseRows({ ...split, unknown_ms: 4 })[5]?.time, '4.00 ms');
+  assert.deepEqual(
+    phaseRows({ ...split, unknown_ms: 4 }).map(({ label }) => label),
+    ['queue', 'cold start', 'computing', 'not attributable'],
+  );
+  assert.equal(phaseRows({ ...split, unknown_ms: 4 }).at(-1)?.time, '4.00 ms');
   assert.deepEqual(
     [55, 200].map((calls) => numbers(describeSamples(split, calls))),
     ['3', '3 25'],
@@ -121,4 +125,11 @@ test('the text shows what is unknown, and never rounds a share to all or none', 
   const counts = { enforced: 0, emulated: 0, missed: 9, time_shared: 4 };
   assert.equal(numbers(describeGuarantee(counts)), '0 9 4');
   assert.deepEqual([counts, { ...counts, enforced: 1 }].map(lacksWays), [false, true]);
+});
+
+test('no share of kept targets is shown for calls that could not be judged', () => {
+  const unjudged = { samples: 3, kept: 0, missed: 0, unknown: 1, main_cause: null };
+  assert.match(describeTarget(unjudged), /^unknown[^%]*$/);
+  const partly = describeTarget({ ...unjudged, missed: 0.1, unknown: 0.9, main_cause: 'queue' });
+  assert.deepEqual(partly.match(/\d+%/g), ['10%', '90%']);
 });
