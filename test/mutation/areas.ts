@@ -694,7 +694,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   dashboard: {
     sources: [
-      'node/api/ui/{cache-text,cpu-rates,function-status,plain-text}.ts',
+      'node/api/ui/{cache-text,cpu-rates,event-order,function-status,plain-text}.ts',
       'node/master/functions/failed-deploys.ts',
     ],
   },

@@ -6,6 +6,7 @@ import { batch } from '@preact/signals';
 import type { Event } from '../../../client/index.ts';
 import { backOff } from '../../base/lib/back-off.ts';
 import { ApiFailure, bodyOf, clusterNow, fsched, messageOf, useToken } from './api.ts';
+import { withEvent } from './event-order.ts';
 import { readEventPieces } from './shared/sse-reader.ts';
 import {
   caller,
@@ -204,7 +205,7 @@ let received: readonly Event[] = [];
 const isSeen = (): boolean => !document.hidden && !isPaused.value && Boolean(caller.value);
 
 function onEvent(event: Event): void {
-  received = [event, ...received].slice(0, MAX_EVENTS);
+  received = withEvent(received, event).slice(0, MAX_EVENTS);
   if (!isSeen()) return;
   events.value = received;
   const [entity] = event.type.split('-');
