@@ -1441,7 +1441,7 @@ export type Explanation = {
     max_slowdown: number | null;
     /** The recommended memory, if warm calls were timed. */
     memory_bytes?: number | undefined;
-    /** The recommended concurrency, if warm calls were timed. */
+    /** The recommended concurrency, if warm calls were timed on an idle node. */
     concurrency?: number | undefined;
     ways: number | null;
     /** Whether any of the evidence is simulated. */

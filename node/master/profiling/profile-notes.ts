@@ -22,7 +22,7 @@ export function describeColdCalls(calls: number | undefined): string | null {
 
 export const OBSTACLES: Readonly<Record<Obstacle, string>> = {
   'one-core': 'no second core shares its cache',
-  busy: 'the node was busy with other work; benchmark again when it is idle',
+  busy: 'the node was busy with other work, so the times of this benchmark support no advice; benchmark again when it is idle',
   'few-calls': 'too few calls were allowed; add --rounds 20, which calls it 81 times',
   'long-calls': 'its calls take too long; benchmark a smaller event',
   'call-failed': 'a repeated call failed or timed out; benchmark an event that can be repeated',

@@ -17,6 +17,7 @@ export interface Recommendation {
   /** The verdict of the trials alone. This field, `memoryBytes` and `concurrency` are absent without trials. */
   readonly measuredVerdict?: Verdict;
   readonly memoryBytes?: number;
+  /** Also absent if the trials ran on a busy node. */
   readonly concurrency?: number;
   readonly message: string;
   /** The CLI command that applies all of the advice. Absent if there is nothing to change. */
@@ -51,6 +52,8 @@ export interface RecommendationInput {
   readonly plan: (maxSlowdown: number) => PlannedWays;
 }
 
+const NO_TARGET = { text: '', flags: [], maxSlowdown: null, ways: null } as const;
+
 export function recommend(input: RecommendationInput): Recommendation {
   const { task, enforced } = input;
   const limit = input.maxSlowdown ?? task.settings?.maxSlowdown ?? DEFAULT_MAX_SLOWDOWN;
@@ -73,12 +76,15 @@ export function recommend(input: RecommendationInput): Recommendation {
   ].filter((note) => note !== false);
   const trials = timed?.interference;
   const measured = trials && measuredFinding(task.name, trials, limit);
+  const wasBusy = trials?.obstacle === 'busy';
+  // A simulated or observed curve does not depend on the node's load, but one that resctrl has timed does.
+  const isDistorted = wasBusy && profiles.some((each) => each === timed && !isSimulated(each));
   // Timed calls say more than footprints do, so an observed curve decides only what they leave open.
   const isDecided = measured && (plan.choice === null || (isObserved && measured.verdict !== 'cannot-tell'));
-  const byCurve = isDecided ? undefined : curveFinding(task, plan, limit, isCold);
+  const byCurve = isDecided || isDistorted ? undefined : curveFinding(task, plan, limit, isCold);
   const verdict = verdictOf(byCurve, measured);
   const matters = verdict === 'cache-matters';
-  const target = adviseTarget(input, plan, limit, matters);
+  const target = wasBusy && verdict === 'cannot-tell' ? NO_TARGET : adviseTarget(input, plan, limit, matters);
   const resources = trials && adviseResources(task, trials);
   const flags = [...target.flags, ...(resources?.flags ?? [])].join(' ');
   const tenant = tenantOf(task);

@@ -15,13 +15,15 @@ const MIN_WAITING_SECONDS = 0.01;
 
 export function adviseResources(
   { settings, needs, deployment }: Pick<Task, 'settings' | 'needs' | 'deployment'>,
-  { aloneSeconds, cpuShare, memoryBytes: peak }: Interference,
+  { aloneSeconds, cpuShare, memoryBytes: peak, obstacle }: Interference,
 ) {
   if (cpuShare === null || peak === 0) return undefined;
   const current = (settings?.scaling ?? DEFAULT_SCALING).concurrency;
   const mayOverlap = ['python', 'node'].includes(deployment?.handler?.runtime ?? '');
+  // Other work distorts the times of calls, but not their memory.
+  const isTimed = obstacle !== 'busy';
   const isRaised =
-    mayOverlap && current === 1 && cpuShare <= 0.5 && median(aloneSeconds) >= MIN_WAITING_SECONDS;
+    isTimed && mayOverlap && current === 1 && cpuShare <= 0.5 && median(aloneSeconds) >= MIN_WAITING_SECONDS;
   const concurrency = isRaised ? Math.min(MAX_CONCURRENCY, Math.floor(1 / cpuShare)) : current;
   const wanted = peak * HEADROOM[concurrency === 1 ? 'serial' : 'concurrent'];
   const declared = needs?.memoryBytes ?? 0;
@@ -30,9 +32,10 @@ export function adviseResources(
   const overlap = isRaised
     ? `so one process can serve ${concurrency} calls at once, if the code allows that`
     : `and its concurrency can stay at ${current}`;
+  const computing = `It computes for ${Math.round(100 * Math.min(1, cpuShare))} % of a call, ${overlap}. `;
   return {
-    settings: { memoryBytes, concurrency },
-    text: `It computes for ${Math.round(100 * Math.min(1, cpuShare))} % of a call, ${overlap}. It used ${formatBytes(peak)} of memory, so ${formatBytes(memoryBytes)} suits events like this one.`,
+    settings: { memoryBytes, ...(isTimed && { concurrency }) },
+    text: `${isTimed ? computing : ''}It used ${formatBytes(peak)} of memory, so ${formatBytes(memoryBytes)} suits events like this one.`,
     flags: [
       ...(memoryBytes === declared ? [] : [`--memory ${memoryBytes / MIB}MiB`]),
       ...(isRaised ? [`--concurrency ${concurrency}`] : []),

@@ -157,10 +157,9 @@ test('a benchmark times warm calls within its executions, and its advice keeps t
   const { task_id, run_id } = (await node.get('/runs')).json.runs[0];
   assert.equal((await node.get(`/runs?task_id=${task_id}`)).json.runs.length, 1);
   assert.equal((await node.get(`/runs/${run_id}`)).json.result.stdout, 'called\n'.repeat(3));
-  assert.deepEqual(
-    [profile.calls, profile.interference.obstacle, profile.points[0].seconds.length],
-    [3, 'few-calls', 2],
-  );
+  assert.deepEqual([profile.calls, profile.points[0].seconds.length], [3, 2]);
+  // Other tests may keep the machine busy, which a benchmark reports first.
+  assert.match(profile.interference.obstacle, /^(few-calls|busy)$/);
   assert.ok(profile.points[0].mean_seconds < 1);
   const updated = await user.json(...recommendation.full_command.split(' ').slice(1));
   assert.deepEqual((await node.get(`/tasks/${updated.task_id}`)).json.profiles, [profile]);

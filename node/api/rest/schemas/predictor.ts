@@ -190,7 +190,9 @@ const Recommendation = Type.Object(
     ),
     max_slowdown: nullable(decimal('The recommended limit. Null unless cache matters.')),
     memory_bytes: Type.Optional(integer('The recommended memory, if warm calls were timed.')),
-    concurrency: Type.Optional(integer('The recommended concurrency, if warm calls were timed.')),
+    concurrency: Type.Optional(
+      integer('The recommended concurrency, if warm calls were timed on an idle node.'),
+    ),
     ways: nullable(integer('Ways that this limit takes for one call at a time.')),
     simulated: flag('Whether any of the evidence is simulated.'),
     enforced: flag('Whether any node enforces partitions.'),

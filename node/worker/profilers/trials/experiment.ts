@@ -83,10 +83,10 @@ export class Experiment {
   async #compare(): Promise<Result['measured']> {
     const { clock, random, sleep, startNeighbours } = this.#deps;
     const { alone, compute, fill, stream } = this.#times;
-    if (this.#callsLeft < MIN_TRIAL_ROUNDS * CONDITIONS.length) throw new TrialError('few-calls');
-    // No neighbour starts on a domain that is already busy.
+    // This check comes first: no neighbour may start on a busy domain, and calls without neighbours are distorted too.
     do await sleep(BUSY_WINDOW_MS);
     while (!this.#checkIdle());
+    if (this.#callsLeft < MIN_TRIAL_ROUNDS * CONDITIONS.length) throw new TrialError('few-calls');
     using neighbours = await startNeighbours();
     const endMs = clock.monotonicMs() + MAX_TOTAL_MS;
     const hasTime = (): boolean => alone.length < MIN_TRIAL_ROUNDS || clock.monotonicMs() < endMs;

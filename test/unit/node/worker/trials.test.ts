@@ -81,6 +81,10 @@ test('no neighbour starts with too few calls or on a busy domain, but the functi
   );
 });
 
+test('a busy domain is reported even if the calls are too few for rounds', async () => {
+  assert.equal((await experiment(2, { isBusy: () => true })).obstacle, 'busy');
+});
+
 test('neighbours end soon after other work arrives, but tolerate a short burst', async () => {
   const { obstacle, measured, neighbours, ms } = await experiment(800, { isBusy: (atMs) => atMs > 5000 });
   assert.deepEqual([obstacle, measured, neighbours, ms < 7000], ['busy', null, ['started', 'ended'], true]);

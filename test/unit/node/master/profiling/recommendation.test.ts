@@ -155,10 +155,10 @@ test('a limit is advised only where it has an effect, and the advice names that 
 test('the advice raises memory to fit, and the concurrency of a handler that mostly waits', () => {
   const settings = { maxSlowdown: 1.1 };
   const flags = (trials: Partial<Interference>, task: Partial<RecommendationInput['task']> = {}) =>
-    timed({ ...BUSY, ...trials }, { task: { ...TASK, settings, ...task } }).fullCommand?.replace(
-      'fsched update f ',
-      '',
-    );
+    timed(
+      { ...BUSY, obstacle: 'one-core', ...trials },
+      { task: { ...TASK, settings, ...task } },
+    ).fullCommand?.replace('fsched update f ', '');
   assert.equal(flags({}), '--memory 256MiB');
   assert.equal(flags({ cpuShare: 0.25 }), '--memory 512MiB --concurrency 4');
   assert.equal(flags({ cpuShare: 0 }), '--memory 512MiB --concurrency 16');
@@ -198,4 +198,23 @@ test('an observed curve is not called simulated, and its command runs without a 
 test('an observed curve decides only what timed calls leave open', () => {
   assert.equal(timed(trialsOf([1, 1, 1]), { isObserved: true }, STEEP).verdict, 'cache-does-not-matter');
   assert.equal(timed(BUSY, { isObserved: true }, STEEP).verdict, 'cache-matters');
+});
+
+test("a busy node's times give no target, ways or concurrency, but the memory is still advised", () => {
+  const interference = { ...BUSY, cpuShare: 0.25 };
+  const measuredBy = (profiler: ProfilerName, curve: number[]) =>
+    advice(curve, { profiles: [profileOf({ taskId: 't', inputSize: 5, calls: 2, profiler, interference })] });
+  for (const found of [
+    measuredBy('wallclock', []),
+    measuredBy('resctrl', STEEP),
+    measuredBy('resctrl', FLAT),
+  ]) {
+    assert.equal(found.verdict, 'cannot-tell');
+    assert.equal(found.ways, null);
+    assert.equal(found.concurrency, undefined);
+    assert.equal(found.fullCommand, 'fsched update f --memory 256MiB');
+    assert.match(found.message, /busy.*benchmark again/);
+    assert.doesNotMatch(found.message, /computes|target|ways/);
+  }
+  assert.equal(measuredBy('cachegrind', STEEP).command, 'fsched update f --max-slowdown 1.05');
 });
