@@ -242,7 +242,7 @@ export type AuditTrail = {
     token_id: string | null;
     /** Peer id of the node that received the request. */
     node: string;
-    /** The client's IP address, if the request came through a trusted proxy. */
+    /** The client's IP address. Older releases record it only behind a trusted proxy. */
     client_address?: string | undefined;
     /** The action, such as `DELETE /cluster/workers/:id`. */
     action: string;

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { AuditTrail } from '../../client/index.ts';
+import { isLoopback } from '../../node/base/net/addresses.ts';
 import { type ApiFlags, ageMs, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
 import { formatMoment } from '../format.ts';
 import { firstOf, nodeNames, truncationNote } from '../lookup.ts';
@@ -26,7 +27,10 @@ const CLIENT: Column<Entry> = { title: 'CLIENT', value: ({ client_address }) => 
 const columnsOf = (entries: readonly Entry[], nameOf: (node: string) => string): readonly Column<Entry>[] => [
   { title: 'TIME', value: ({ at }) => formatMoment(at) },
   { title: 'CALLER', value: ({ who, token_id: id }) => (id === null ? who : `${who} (${id})`), cut: 'end' },
-  ...(entries.some(({ client_address }) => client_address !== undefined) ? [CLIENT] : []),
+  // Local callers alone do not justify the width that the column takes from the others.
+  ...(entries.some(({ client_address: address }) => address !== undefined && !isLoopback(address))
+    ? [CLIENT]
+    : []),
   { title: 'NODE', value: ({ node }) => nameOf(node), cut: 'end' },
   { title: 'ACTION', value: ({ action }) => action, cut: 'end' },
   { title: 'TARGET', value: ({ subject }) => subject, cut: 'middle' },

@@ -113,7 +113,9 @@ export const AuditEntry = Type.Object({
   tokenId: nullable(TokenId),
   node: name(128, { description: 'Peer id of the node that received the request.' }),
   clientAddress: Type.Optional(
-    name(45, { description: "The client's IP address, if the request came through a trusted proxy." }),
+    name(45, {
+      description: "The client's IP address. Older releases record it only behind a trusted proxy.",
+    }),
   ),
   action: name(128, { description: 'The action, such as `DELETE /cluster/workers/:id`.' }),
   subject: name(MAX_SUBJECT, { description: 'The target of the action.' }),

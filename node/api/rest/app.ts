@@ -8,7 +8,7 @@ import type { Logger } from '../../base/lib/ports.ts';
 import { VERSION } from '../../base/lib/version.ts';
 import type { Tracing } from '../../base/tracing/tracing.ts';
 import { checkScope, identify, needsToken } from '../../calls/http/auth.ts';
-import { proxiedAddress } from '../../calls/http/client.ts';
+import { loggedAddress } from '../../calls/http/client.ts';
 import {
   ApiError,
   brokenRequest,
@@ -208,7 +208,7 @@ function admission(context: AppContext): Admission {
       const line = {
         method: request.method,
         url: loggable(request.url),
-        client: proxiedAddress(client),
+        client: loggedAddress(client),
         status,
         seconds,
         trace_id: traceIdOfRequest(request),
@@ -333,7 +333,7 @@ function refuse(
         err: error,
         method: request.method,
         url: loggable(request.url),
-        client: proxiedAddress(context.clientOf(request)),
+        client: loggedAddress(context.clientOf(request)),
         trace_id: traceIdOfRequest(request),
       },
       'request failed',

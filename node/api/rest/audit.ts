@@ -4,6 +4,7 @@ import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { printable } from '../../../protocols/schema/text.ts';
 import { MAX_SUBJECT } from '../../../protocols/schema/token.ts';
 import { scopeProblem } from '../../calls/http/auth.ts';
+import { loggedAddress } from '../../calls/http/client.ts';
 import { unwrap } from '../../calls/http/errors.ts';
 import { isRead } from '../../calls/http/http-headers.ts';
 import type { Principal } from '../../calls/http/principal.ts';
@@ -83,13 +84,14 @@ function auditEventOf(
   subject: string,
   { backend, clientOf }: AuditContext,
 ): AuditEvent {
-  const { member, address, isProxied } = clientOf(request);
+  const client = clientOf(request);
+  const clientAddress = loggedAddress(client);
   return {
     who,
     tokenId,
     ...(tenant !== null && { tenant }),
-    node: member ?? backend.localHealth().id,
-    ...(isProxied && { clientAddress: address }),
+    node: client.member ?? backend.localHealth().id,
+    ...(clientAddress !== undefined && { clientAddress }),
     action: `${request.method} ${request.routeOptions.url}`,
     subject: boundedSubject(subject),
   };

@@ -7,7 +7,7 @@
 import { type Duplex, Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
-import { type Client, encodeClaim, proxiedAddress } from '../../calls/http/client.ts';
+import { type Client, encodeClaim, loggedAddress } from '../../calls/http/client.ts';
 import { ApiError, noMaster } from '../../calls/http/errors.ts';
 import {
   CLAIM_HEADER,
@@ -132,7 +132,7 @@ export class Forwarder {
     const { request, reply } = forwarded;
     const { stream: opening, unwatch } = this.#open(master, forwarded.repeatable, hungUp);
     const client = this.#deps.clientOf(request);
-    const address = proxiedAddress(client);
+    const address = loggedAddress(client);
     let outdated = null as ApiError | null;
     try {
       const stream = await opening;

@@ -8,6 +8,7 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { readTraceParent, type TraceParent } from '../../../protocols/schema/trace.ts';
 import { checkScope } from '../http/auth.ts';
 import { outputRefused, seesOutput } from '../http/callees.ts';
+import { loggedAddress } from '../http/client.ts';
 import { type ApiError, INTERNAL_ERROR, toApiError, unwrap } from '../http/errors.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { isStillAuthenticated } from '../http/open-responses.ts';
@@ -107,7 +108,8 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
     }
   } catch (error) {
     const known = toApiError(error);
-    if (known === null) logger.error({ err: error, requestId, route: entry.route }, 'request failed');
+    const client = loggedAddress(exchange.client);
+    if (known === null) logger.error({ err: error, requestId, route: entry.route, client }, 'request failed');
     // A flood of refused requests must not delay the requests whose tenant is not known yet.
     if (!isCharged) await control.charge(exchange, null);
     entry.refuse(known ?? INTERNAL_ERROR);

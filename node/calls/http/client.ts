@@ -34,11 +34,11 @@ export const endpointsOf = ({
 
 export interface Client {
   /**
-   * The address for limits, logs and events. Empty for a client that has gone, and for a request that a member has
-   * forwarded, unless it came through a trusted proxy.
+   * The address for limits, logs and events. Empty for a function, for a client that has gone, and for a request that
+   * a member has forwarded without it.
    */
   readonly address: string;
-  /** Whether the request came through a trusted proxy, so that `address` need not be the connection's. */
+  /** Whether the connection is a trusted proxy's, so that `address` need not be the connection's. */
   readonly isProxied: boolean;
   readonly isTls: boolean;
   /** The member that forwarded the request over the mesh, or null if it arrived at one of this node's listeners. */
@@ -82,7 +82,7 @@ export function clientOf(
     return clientOfFunction(decodeClaim(headers[CLAIM_HEADER]), member);
   if (member !== null) {
     const reported = readAddress(String(headers[CLIENT_ADDRESS_HEADER] ?? ''));
-    return { address: reported ?? '', isProxied: reported !== null, isTls, member, socket };
+    return { address: reported ?? '', isProxied: false, isTls, member, socket };
   }
   const { remoteAddress = '' } = socket;
   const peer = remoteAddress[0] === ':' ? remoteAddress.replace(/^::ffff:(?=\d+\.)/, '') : remoteAddress;
@@ -93,6 +93,6 @@ export function clientOf(
   return { address, isProxied, isTls, member, socket };
 }
 
-/** The address for logs and the audit log, which name only the clients of trusted proxies. */
-export const proxiedAddress = ({ address, isProxied }: Client): string | undefined =>
-  isProxied ? address : undefined;
+/** The address for logs and the audit log, if it is known. It omits an IPv6 zone, which has a meaning only on one node. */
+export const loggedAddress = ({ address }: Client): string | undefined =>
+  address.replace(/%.*/, '') || undefined;

@@ -5,7 +5,7 @@ import { bodyLengthOf, endToEndPairs } from '../../base/net/hop-by-hop.ts';
 /** Marks a response to a forwarded request: this node is not the master, so the sender should try the next master. */
 export const NOT_MASTER_HEADER = 'fsched-not-master';
 
-/** Tells the master which client of a trusted proxy has sent a forwarded request. */
+/** Tells the master the address of the client that has sent a forwarded request. */
 export const CLIENT_ADDRESS_HEADER = 'fsched-client-address';
 
 /** Tells the daemon and the master which function has sent a request. Only a gateway or a member can set it. */

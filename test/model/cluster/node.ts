@@ -28,7 +28,7 @@ export interface LogLine {
   readonly fields: Readonly<Record<string, unknown>>;
 }
 
-const CLIENT_ADDRESS = '198.51.100.7';
+export const CLIENT_ADDRESS = '198.51.100.7';
 
 export class SimulatedNode {
   readonly address: string;

@@ -97,7 +97,7 @@ testOnLoopback('a node behind a trusted proxy', options, async (t) => {
     assert.equal((await send(BOB, `${apiProxy.url}/tokens`, headers, { kind: 'api' })).status, 201);
     await eventually('the request log', () => node.logs.includes(`"client":"${BOB}"`));
     const [proxied, direct] = (await user.json('audit')).entries;
-    assert.deepEqual([proxied.client_address, direct.client_address], [BOB, undefined]);
+    assert.deepEqual([proxied.client_address, direct.client_address], [BOB, '127.0.0.1']);
     assert.match(await user.ok('audit'), /CLIENT[\s\S]*198\.51\.100\.8/);
   });
 

@@ -20,7 +20,7 @@ import { apiEntry } from '../../entries/api-entries.ts';
 import { type Control, payerOfHost, payerOfToken, type Served } from '../../entries/control.ts';
 import { serve } from '../../entries/serve.ts';
 import { urlEntry } from '../../entries/urls/entry.ts';
-import { endpointsOf, proxiedAddress } from '../../http/client.ts';
+import { endpointsOf, loggedAddress } from '../../http/client.ts';
 import { ConnectionShares, halved } from '../../http/connection-shares.ts';
 import type { ConnectionLimits } from '../../http/connections.ts';
 import type { ApiError } from '../../http/errors.ts';
@@ -395,7 +395,7 @@ export class Gateway {
     const line = {
       method,
       url: loggable(url),
-      client: proxiedAddress(client),
+      client: loggedAddress(client),
       status,
       seconds,
       trace_id: trace,

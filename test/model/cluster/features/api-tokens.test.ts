@@ -5,6 +5,7 @@ import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { inspect } from 'node:util';
 import { SimulatedCluster } from '../cluster.ts';
+import { CLIENT_ADDRESS } from '../node.ts';
 
 test('a token works on every node at once, until it is revoked, and reaches no log', async () => {
   using cluster = await SimulatedCluster.of(3, { logLevel: 'debug' });
@@ -26,7 +27,7 @@ test('a token works on every node at once, until it is revoked, and reaches no l
   await expectEverywhere(200, next.token);
   await api.ok('DELETE', `/tokens/${next.id}`);
   await expectEverywhere(401, next.token);
-  const by = { node: follower.id, who: `node ${follower.name}` };
+  const by = { node: follower.id, who: `node ${follower.name}`, client_address: CLIENT_ADDRESS };
   assert.partialDeepStrictEqual((await api.ok('GET', '/audit')).entries, [
     { action: 'DELETE /tokens/:id', subject: next.id, ...by },
     { action: 'POST /tokens/:id/rotate', subject: reader.id, ...by },
@@ -65,4 +66,18 @@ test('--api-token-file sets the location of the token', async () => {
   const apiTokenFile = join(cluster.world.root, 'token');
   writeFileSync(apiTokenFile, `${token}\n`, { mode: 0o600 });
   await (await cluster.join({ apiTokenFile })).as({ token }).ok('GET', '/whoami');
+});
+
+test("every node that handles a refused request logs its visitor's address", async () => {
+  using cluster = await SimulatedCluster.of(2, { logLevel: 'debug' });
+  const { api } = await cluster.follower();
+  const lines: string[] = [];
+  cluster.world.onLog = (line) => lines.push(inspect(line, { depth: null }));
+  assert.equal((await api.request('DELETE', '/webhooks/absent')).status, 404);
+  assert.equal((await api.request('GET', 'http://absent.localhost/page')).status, 404);
+  await cluster.time.until('the log', () => lines.some((line) => line.includes('/page')));
+  const clientsOf = (url: string) =>
+    lines.filter((line) => line.includes(`url: '${url}'`)).map((line) => /client: '(.*?)'/.exec(line)?.[1]);
+  assert.deepEqual(clientsOf('/webhooks/absent'), [CLIENT_ADDRESS, CLIENT_ADDRESS]);
+  assert.deepEqual(clientsOf('/page'), [CLIENT_ADDRESS]);
 });

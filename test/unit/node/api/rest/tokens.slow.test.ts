@@ -115,6 +115,7 @@ describe('the audit trail', () => {
         who: 'bearer of admin',
         tokenId: tokenId('of-a-person'),
         node: 'node-a',
+        clientAddress: '127.0.0.1',
         action,
         subject,
       })),

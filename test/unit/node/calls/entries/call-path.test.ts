@@ -82,7 +82,7 @@ async function call({ name = 'f', query = {}, headers = {}, body = '1', result =
     calls: [] as Call[],
     counted: [] as string[],
     served: [] as Served[],
-    errors: 0,
+    errors: [] as unknown[],
     watched: 0,
   };
   const response = { status: null as number | null, headers: {} as Record<string, string>, body: '' };
@@ -114,7 +114,7 @@ async function call({ name = 'f', query = {}, headers = {}, body = '1', result =
       },
     },
     random: { id: () => 'r', next: unexpected },
-    logger: { error: () => seen.errors++ },
+    logger: { error: (fields: object) => seen.errors.push(Object(fields).client) },
     authenticator: { bearer: async () => succeed(CALLER), vouchFor: async () => null, accessKey: unexpected },
     lookUp: lookUpWith(async (wanted) =>
       wanted === 'f' ? succeed(TASK) : fail({ code: 'NOT_FOUND', message: '' }),
@@ -214,7 +214,7 @@ test('an event is passed on unchanged or in UTF-8, and an invalid request calls 
     [{ name: 'other' }, 404],
   ] as const) {
     const { status, calls, errors } = await call(request);
-    assert.deepEqual([status, calls, errors], [expected, [], 0], Object.keys(request).join());
+    assert.deepEqual([status, calls, errors], [expected, [], []], Object.keys(request).join());
   }
 });
 
@@ -238,7 +238,7 @@ test('a stranger is counted once, a bug is logged and refused, and a call withou
   const failed = await call({ entry: entryOf({ authenticate }) });
   assert.deepEqual(
     [failed.counted, failed.errors, refused.splice(0)],
-    [['address 192.0.2.1'], 1, ['INTERNAL']],
+    [['address 192.0.2.1'], ['192.0.2.1'], ['INTERNAL']],
   );
   const open = await call({ entry: entryOf({}) });
   assert.deepEqual(

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
-import { clientOf } from '../../../../../node/calls/http/client.ts';
+import { clientOf, loggedAddress } from '../../../../../node/calls/http/client.ts';
 import { clientAddress } from '../../../../../node/calls/http/trusted-proxies.ts';
 import { entryAtLevel } from '../../../../../node/cluster/state/audit-trail.ts';
 import { FakeBackend } from '../../api/rest/fake-backend.ts';
@@ -87,7 +87,7 @@ test('the clients of a trusted proxy have their own shares of the connections', 
   await Promise.all(admitted);
 });
 
-test('the audit log has the address from a trusted proxy, also through a follower, and no other', async () => {
+test('the audit log has the address from a trusted proxy or else the connection, also through a follower', async () => {
   await using master = await startRest(BEHIND_PROXY);
   await using trusting = await startRest(BEHIND_PROXY);
   await using plain = await startRest();
@@ -100,7 +100,7 @@ test('the audit log has the address from a trusted proxy, also through a followe
   for (const rest of [master, trusting, plain]) await change(rest);
   assert.deepEqual(
     master.backend.auditEvents.map((event) => event.clientAddress),
-    ['198.51.100.7', '198.51.100.7', undefined],
+    ['198.51.100.7', '198.51.100.7', '127.0.0.1'],
   );
 });
 
@@ -127,4 +127,12 @@ test('an IPv4 client of a dual-stack listener has its IPv4 address, and only a p
       socket,
     });
   }
+});
+
+test('a logged address fits an audit entry, and is absent if it is unknown', () => {
+  const logged = (remoteAddress?: string) =>
+    loggedAddress(clientOf({ remoteAddress }, {}, { tls: null, trustedProxies: [] }, null));
+  assert.equal(logged('198.51.100.7'), '198.51.100.7');
+  assert.equal(logged('fe80::1%enx0123456789ab'), 'fe80::1');
+  assert.equal(logged(), undefined);
 });
