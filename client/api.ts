@@ -647,6 +647,8 @@ export type DeployPlan = {
   }> | undefined;
   /** Warnings that the function would not find its data: a volume leaves its path, or a variable no longer leads into it. */
   lost_volumes?: Array<string> | undefined;
+  /** A warning for each domain that would lose its site, and respond with 404. */
+  lost_domains?: Array<string> | undefined;
   /** The commands that the project's own files give, in place of settings. */
   derived?: Array<{
     setting: "build" | "serve" | "release" | "static" | "static_fallback";
@@ -921,6 +923,28 @@ export type DomainGrant = {
 export type DomainGrantRequest = {
   /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant: string;
+};
+
+export type DomainPlan = {
+  /** A warning for each domain that would lose its site, and respond with 404. */
+  lost_domains: Array<string>;
+};
+
+export type DomainPlanRequest = {
+  /** The target to delete: FUNCTION, FUNCTION@ALIAS or routes:NAME. */
+  delete?: string | undefined;
+  /** The project to delete, or to deploy without routes. */
+  project?: string | undefined;
+  /** The alias to move or change. Omitted fields keep their values. */
+  alias?: {
+    /** Function name, without a version or alias. */
+    function_name: string;
+    /** Name of the alias, as used in NAME@ALIAS. */
+    name: string;
+    /** The main version; required for a new alias. `latest` follows every deploy. */
+    version?: number | "latest" | undefined;
+    url?: "token" | "public" | "none" | null | undefined;
+  } | undefined;
 };
 
 export type DomainWithdrawal = {
@@ -4100,6 +4124,8 @@ export type VolumeList = {
 export type VolumePlan = {
   /** Warnings that the function would not find its data: a volume leaves its path, or a variable no longer leads into it. */
   lost_volumes: Array<string>;
+  /** A warning for each domain that would lose its site, and respond with 404. */
+  lost_domains?: Array<string> | undefined;
 };
 
 export type VolumePlanRequest = {
@@ -4661,7 +4687,12 @@ export type Paths = {
   "/deployments/plan": {
     /** Preview a deployment. Validates the body of POST /functions, and returns the settings that it would drop. It builds, loads and changes nothing. */
     post: {
-      parameters: {};
+      parameters: {
+        query?: {
+          /** An alias that a project would move to the new version. */
+          alias?: string | undefined;
+        } | undefined;
+      };
       requestBody: JsonBody<DeployRequest>;
       responses: {
         200: JsonBody<DeployPlan>;
@@ -4683,7 +4714,7 @@ export type Paths = {
     };
   };
   "/functions/{name}/volume-plan": {
-    /** Preview what a change means for volumes. Covers an update, a rollback or the deletion of a version. It changes nothing. */
+    /** Preview what a change means for volumes and domains. Covers an update, a rollback or the deletion of a version. It changes nothing. */
     post: {
       parameters: {
         path: {
@@ -5479,6 +5510,16 @@ export type Paths = {
       parameters: {};
       responses: {
         200: JsonBody<CustomDomainList>;
+      } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/domain-plan": {
+    /** Preview what a change means for domains. Covers aliases, route sets and projects. It changes nothing. */
+    post: {
+      parameters: {};
+      requestBody: JsonBody<DomainPlanRequest>;
+      responses: {
+        200: JsonBody<DomainPlan>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };

@@ -35,6 +35,7 @@ import { impliedRevision, revisionWarnings, withRevision } from './deploy-revisi
 import type { Code, DeployRequest, UpdateRequest, VersionRequest } from './deploy-types.ts';
 import { withVolumes } from './deploy-volumes.ts';
 import type { Draft, DraftDependencies, Sketch } from './draft-types.ts';
+import { domainsLostByVersion } from './lost-domains.ts';
 import { lostMounts, lostVolumes } from './lost-volumes.ts';
 import { checkSettings } from './read-config.ts';
 import { serverSettingsProblem } from './server-settings.ts';
@@ -63,6 +64,7 @@ export async function draftVersion(request: VersionRequest, deps: DraftDependenc
   if (moved !== undefined)
     return badRequest(`${moved}; nothing was changed: use "fsched update", which can confirm this`);
   const lost = lostVolumes(previous, task, secrets);
+  const lostDomains = domainsLostByVersion(deps.stateStore, task, request.movesAlias);
   // An update drops only the settings that the request names, so an update needs no warning about dropped settings.
   const replaced = 'changes' in request && request.from === undefined ? undefined : previous;
   const dropped = droppedSince(replaced, task, secrets, sketch.value.pendingBuild?.expected);
@@ -74,9 +76,11 @@ export async function draftVersion(request: VersionRequest, deps: DraftDependenc
     previous,
     dropped,
     lostVolumes: lost,
+    lostDomains,
     warnings: [
       ...warnings,
       ...lost,
+      ...lostDomains,
       ...mounted.value.warnings,
       ...volumeAdvice(sketch.value.newImage?.volumes ?? [], task),
       ...revisionWarnings(previous, task, offered),

@@ -124,7 +124,16 @@ export class DeployService {
   async plan(request: VersionRequest): Promise<Answer<DeployPlan>> {
     const draft = await draftVersion(request, this.#deps);
     if (!draft.ok) return draft;
-    const { task, dropped, warnings, derived = [], pendingBuild, newImage, lostVolumes } = draft.value;
+    const {
+      task,
+      dropped,
+      warnings,
+      derived = [],
+      pendingBuild,
+      newImage,
+      lostVolumes,
+      lostDomains,
+    } = draft.value;
     const expected = (pendingBuild?.expected ?? []).map((each) => ({
       ...each,
       source: `${each.source}, unless the build creates a handler`,
@@ -141,6 +150,7 @@ export class DeployService {
       derived: [...derived, ...expected],
       candidates: draft.value.candidates ?? [],
       ...(lostVolumes.length > 0 && { lostVolumes }),
+      ...(lostDomains.length > 0 && { lostDomains }),
       ...(ephemeral.length > 0 && { ephemeral }),
     });
   }

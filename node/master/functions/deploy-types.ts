@@ -29,6 +29,8 @@ interface CommonRequest {
   readonly skipsRelease?: boolean | undefined;
   /** Identifies the deployment, also when the client repeats its request at another master. */
   readonly jobId?: string | undefined;
+  /** The alias that the version's project moves to it. This affects only the warnings. */
+  readonly movesAlias?: string | null | undefined;
 }
 
 /** New code with all its settings. By default, it inherits only the function's concurrency limit and revision. */
@@ -97,6 +99,8 @@ export interface DeployPlan {
   readonly candidates?: readonly ListedCandidate[];
   /** The ways in which the new version would not find the data in volumes. `warnings` has the same text. */
   readonly lostVolumes?: readonly string[];
+  /** The domains that would lose their site. `warnings` has the same text. */
+  readonly lostDomains?: readonly string[];
   /** The data that the replaced version has outside volumes. `warnings` has the same text. */
   readonly ephemeral?: readonly EphemeralWarning[];
 }

@@ -11,6 +11,8 @@ import type { HostState } from './host-names.ts';
 
 export type DomainState = HostState & Pick<StateStore, 'domains' | 'aliasNamed'>;
 
+export type SiteState = Pick<StateStore, 'routeSets' | 'lambdaResources' | 'taskNamed' | 'aliasNamed'>;
+
 export interface DomainView {
   readonly domain: Domain;
   /** The host name label of the target's URL. Null if the target was deleted or has no URL. */
@@ -25,9 +27,13 @@ export function viewDomain(stateStore: DomainState, domain: Domain): DomainView 
   return { domain, host, cookieDomains: stateStore.domains.cookieDomainsOf(domain) };
 }
 
+/** Whether the domain's target exists and has a URL. Otherwise the domain responds with 404. */
+export const hasSite = (stateStore: SiteState, domain: Domain): boolean =>
+  !domain.detached && labelOf(stateStore, domain) !== null;
+
 /** Returns the host name label of the target's URL. Null if it has none, or if something else is served there. */
 export function labelOf(
-  stateStore: DomainState,
+  stateStore: SiteState,
   { tenant, target }: Pick<Domain, 'tenant' | 'target'>,
 ): string | null {
   const { routeSets, lambdaResources } = stateStore;

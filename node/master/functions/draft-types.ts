@@ -52,4 +52,5 @@ export interface Draft extends Sketch {
   readonly dropped: readonly string[];
   /** See `DeployPlan`. */
   readonly lostVolumes: readonly string[];
+  readonly lostDomains: readonly string[];
 }

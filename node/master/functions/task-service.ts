@@ -38,6 +38,7 @@ import type { Upload } from '../requests.ts';
 import { requireOptions } from '../runs/option-checks.ts';
 import { SOURCE_BYTES } from './find-start.ts';
 import { requireOwnHost } from './host-names.ts';
+import { domainsLostByVersion, type SiteChangeState } from './lost-domains.ts';
 import { requireNetwork } from './sandbox-warnings.ts';
 
 export interface TaskServiceOptions {
@@ -62,7 +63,8 @@ export interface TaskServiceDependencies {
     | 'archive'
     | 'volumes'
     | 'featureLevel'
-  >;
+  > &
+    SiteChangeState;
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly blobStore: LocalBlobStore;
   readonly replicate: Replicate;
@@ -151,6 +153,8 @@ export class TaskService {
       upload.onWarning?.(
         `${file} only defines a handler, which an uploaded task never calls: use "fsched deploy" (POST /functions) instead`,
       );
+    for (const warning of domainsLostByVersion(stateStore, { ...draft, id: 'draft' }))
+      upload.onWarning?.(warning);
     const replicated = await this.#deps.replicate(draft.sha256, { tenant, size: draft.size });
     if (!replicated.ok) return replicated;
     const source = await findProfileSource(stateStore, draft);

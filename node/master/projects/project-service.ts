@@ -27,6 +27,7 @@ import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { routeChanges, urlChanges } from '../functions/access-changes.ts';
 import type { DeployService } from '../functions/deploy-service.ts';
 import type { OnProgress, Prepared } from '../functions/deploy-types.ts';
+import { domainsLostBy } from '../functions/lost-domains.ts';
 import { prepareCall } from '../inputs/function-call.ts';
 import { unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
@@ -136,9 +137,9 @@ export class ProjectService {
     const failures: ApiFailure[] = [];
     const prepared = await pMap(
       request.functions,
-      async ({ name, alias: _, config, ...code }) => {
+      async ({ name, alias: movesAlias, config, ...code }) => {
         if (failures.length > 0) return [];
-        const order = { ...code, tenant, upgrade, verify, jobId, config: { ...config, name } };
+        const order = { ...code, tenant, upgrade, verify, jobId, movesAlias, config: { ...config, name } };
         const outcome = await this.#deps.deploys.prepare(order, onProgress);
         if (outcome.ok) return [uncommitted.use(outcome.value)];
         failures.push({ ...outcome.error, functionName: name });
@@ -221,7 +222,12 @@ function accessChanges(
     const live = stateStore.taskNamed(name, request.tenant);
     return previous || live ? urlChanges(name, live?.settings?.url, settings?.url) : [];
   });
-  return [...(previous ? routeChanges(routes, request.http ?? undefined) : []), ...urls];
+  const { tenant, name, http } = request;
+  return [
+    ...(previous ? routeChanges(routes, http ?? undefined) : []),
+    ...urls,
+    ...(http === null ? domainsLostBy(stateStore, { type: 'delete-project-routes', tenant, name }) : []),
+  ];
 }
 
 /**

@@ -12,6 +12,7 @@ import { idempotencyKey } from '../request-state.ts';
 import {
   DeployBody,
   PlainNameParams,
+  PlanQuery,
   RollbackBody,
   toDeployRequest,
   toUpdateRequest,
@@ -50,6 +51,14 @@ export function stillDeploying(progress: Progress, reply: FastifyReply) {
   reply.code(202);
   return presentProgress(progress);
 }
+
+const presentLosses = (
+  volumes: readonly string[] = [],
+  domains: readonly string[] = [],
+): Static<typeof VolumePlanAnswer> => ({
+  lost_volumes: [...volumes],
+  ...(domains.length > 0 && { lost_domains: [...domains] }),
+});
 
 export function deploymentRoutes(app: App, context: RouteContext): void {
   const { backend, functionUrlOf, clock } = context;
@@ -102,11 +111,15 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
     description:
       'Validates the body of POST /functions, and returns the settings that it would drop. It builds, loads and changes nothing.',
     config: { scope: 'submit' },
+    querystring: PlanQuery,
     body: DeployBody,
     response: { 200: PlanAnswer, ...masterErrors(404, 409, 422, 507) },
     handler: async (request) => {
-      const { ephemeral, lostVolumes, ...plan } = unwrap(
-        await backend.planDeployment(versionOf(request, request.body)),
+      const { ephemeral, lostVolumes, lostDomains, ...plan } = unwrap(
+        await backend.planDeployment({
+          ...versionOf(request, request.body),
+          movesAlias: request.query.alias,
+        }),
       );
       return {
         ...plan,
@@ -115,6 +128,7 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
         derived: [...(plan.derived ?? [])],
         candidates: [...(plan.candidates ?? [])],
         ...(lostVolumes && { lost_volumes: [...lostVolumes] }),
+        ...(lostDomains && { lost_domains: [...lostDomains] }),
         ...(ephemeral && { ephemeral_files: [...ephemeral] }),
       };
     },
@@ -135,7 +149,7 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
 
   route('POST', '/functions/:name/volume-plan', {
     operationId: 'planVolumes',
-    summary: 'Preview what a change means for volumes',
+    summary: 'Preview what a change means for volumes and domains',
     description: 'Covers an update, a rollback or the deletion of a version. It changes nothing.',
     config: { scope: 'submit' },
     params: PlainNameParams,
@@ -145,17 +159,26 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
       const { params, body } = request;
       if (Object.keys(body).length !== 1)
         throw new ApiError('BAD_REQUEST', 'give exactly one of "update", "rollback" and "delete"');
-      const { task } = unwrap(backend.functionNamed(qualify(request, params.name)));
-      if (task.settings?.volumes === undefined) return { lost_volumes: [] };
+      const { tenant, name } = qualify(request, params.name);
+      const { task } = unwrap(backend.functionNamed({ tenant, name }));
+      const hasDomain = backend
+        .domains()
+        .domains.some(({ domain }) => domain.tenant === tenant && domain.target.name === task.name);
+      if (task.settings?.volumes === undefined && !hasDomain) return { lost_volumes: [] };
       if (body.delete !== undefined) {
+        if (body.delete !== task.version) return { lost_volumes: [] };
         const versions = backend.tasks().filter((each) => functionKey(each) === functionKey(task));
-        return { lost_volumes: body.delete === task.version ? lostByDeletion(task.id, versions) : [] };
+        return presentLosses(
+          lostByDeletion(task.id, versions),
+          backend.domainsLostBy({ type: 'delete-version', tenant, name: task.name, id: task.id }),
+        );
       }
       const change =
         body.rollback === undefined
           ? updateOf(request, params.name, body.update ?? {})
           : rollbackOf(request, params.name, body.rollback);
-      return { lost_volumes: [...(unwrap(await backend.planDeployment(change)).lostVolumes ?? [])] };
+      const plan = unwrap(await backend.planDeployment(change));
+      return presentLosses(plan.lostVolumes, plan.lostDomains);
     },
   });
 

@@ -1,6 +1,7 @@
 /** Tasks: upload, look up, delete. */
 
 import { fastifyMultipart } from '@fastify/multipart';
+import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { functionKey } from '../../../base/lib/function-reference.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
@@ -124,6 +125,15 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
       if (known && !sees(tenantAccessOf(request), known)) throw unknownTask(params.task_id);
       const versions = backend.tasks().filter((each) => known && functionKey(each) === functionKey(known));
       const warnings = lostByDeletion(params.task_id, versions);
+      if (known)
+        warnings.push(
+          ...backend.domainsLostBy({
+            type: 'delete-version',
+            tenant: tenantOf(known),
+            name: known.name,
+            id: known.id,
+          }),
+        );
       const { task, cancelledRuns } = unwrap(await backend.deleteTask(params.task_id, query.force ?? false));
       const newest = backend.tasks().findLast((each) => functionKey(each) === functionKey(task));
       return {

@@ -1,6 +1,7 @@
 /** Requests that deploy, update and roll back functions. */
 
 import Type, { type Static } from 'typebox';
+import { AliasName } from '../../../../protocols/schema/alias.ts';
 import { isValid } from '../../../../protocols/schema/check.ts';
 import { FileName, FunctionName, nullable, Sha256, whole } from '../../../../protocols/schema/fields.ts';
 import { FunctionConfig, SettingsPatch } from '../../../../protocols/schema/function-config.ts';
@@ -86,6 +87,13 @@ export const RollbackBody = documented('Rollback', {
     skip_release: SkipRelease,
   },
   examples: [{ version: 1 }],
+});
+
+export const PlanQuery = Type.Object({
+  alias: Type.Optional({
+    ...AliasName,
+    description: 'An alias that a project would move to the new version.',
+  }),
 });
 
 export const VolumePlanBody = documented('VolumePlanRequest', {

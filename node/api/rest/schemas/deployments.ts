@@ -9,6 +9,7 @@ import type { Deployed, DeployProgress as Progress } from '../../../master/funct
 import { EVIDENCE, KINDS } from '../../../master/functions/detection/candidate.ts';
 import { PROGRAM_PARTS } from '../../../master/profiling/carry-over.ts';
 import { jsonOf } from '../json.ts';
+import { LostDomains } from './domains.ts';
 import { Candidates, documented, flag, integer, Refusal, text, textList, Verbatim } from './fields.ts';
 import { presentTask, TaskAnswer } from './tasks.ts';
 
@@ -135,8 +136,8 @@ const LostVolumes = textList(
 );
 
 export const VolumePlanAnswer = documented('VolumePlan', {
-  description: 'What the change would mean for the volumes.',
-  properties: { lost_volumes: LostVolumes },
+  description: 'What the change would mean for the volumes and domains.',
+  properties: { lost_volumes: LostVolumes, lost_domains: Type.Optional(LostDomains) },
   examples: [{ lost_volumes: [] }],
 });
 
@@ -149,6 +150,7 @@ export const PlanAnswer = documented('DeployPlan', {
     warnings: Type.Array(Type.String()),
     ephemeral_files: Type.Optional(EphemeralWarnings),
     lost_volumes: Type.Optional(LostVolumes),
+    lost_domains: Type.Optional(LostDomains),
     derived: Type.Optional(
       Type.Array(
         Type.Object({

@@ -437,6 +437,7 @@ export class FakeBackend implements RestBackend {
   registryLogins = () => [];
   changeLogins = async (): Promise<Answer<never>> => fail({ code: 'NOT_FOUND', message: 'no tenant' });
   domains: RestBackend['domains'] = () => ({ domains: [], grants: [] });
+  domainsLostBy: RestBackend['domainsLostBy'] = () => [];
   certificates: RestBackend['certificates'] = () => [];
   domain: RestBackend['domain'] = () => undefined;
   withBackups: RestBackend['withBackups'] = async () => fail({ code: 'NOT_FOUND', message: 'no backups' });
