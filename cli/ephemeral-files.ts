@@ -1,11 +1,12 @@
 /** Warns of the data that a new version would delete, before it does. */
 import type { Deployment, DeployPlan } from '../client/index.ts';
 import type { ApiClient } from './api-client.ts';
+import { type Losses, lossesIn } from './losses.ts';
 
 type EphemeralWarnings = NonNullable<DeployPlan['ephemeral_files']>;
 
 /** The warnings that are printed before a change. */
-export type Reported = Pick<DeployPlan, 'ephemeral_files' | 'lost_volumes'>;
+export type Reported = Pick<DeployPlan, 'ephemeral_files'> & Losses;
 
 const TIMEOUT_MS = 5_000;
 
@@ -28,12 +29,12 @@ const subjectOf = (warning: string) => warning.split('; ', 1)[0];
 /** Drops the warnings that were printed before the deploy, unless they now add a remedy or name other files. */
 export const withoutReported = <T extends Pick<Deployment, 'warnings'>>(
   deployed: T,
-  { ephemeral_files: reported = [], lost_volumes: lost = [] }: Reported,
+  { ephemeral_files: reported = [], ...losses }: Reported,
 ): T => ({
   ...deployed,
   warnings: deployed.warnings.filter(
     (each) =>
-      !lost.includes(each) &&
+      !lossesIn(losses).includes(each) &&
       !reported.some(({ message, remedy }) =>
         remedy === null ? message === each : subjectOf(message) === subjectOf(each),
       ),

@@ -6,6 +6,7 @@ import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatAge } from '../format.ts';
+import { confirmDomains, type LossFlags, YES_TO_DOMAINS } from '../losses.ts';
 import { note, show } from '../output.ts';
 import { type Column, formatPairs, formatTable, withTenantColumn } from '../table.ts';
 
@@ -22,7 +23,7 @@ Examples:
 
 const URL_ENDPOINT = '/functions/{name}/aliases/{alias}';
 
-interface ChangeFlags extends ApiFlags {
+interface ChangeFlags extends LossFlags {
   readonly ifRevision?: string;
 }
 
@@ -37,10 +38,9 @@ export function registerAlias(program: Command): void {
     .description('name versions and split traffic: set, promote, list, show, remove')
     .action((flags: ApiFlags) => list(undefined, flags));
   const changing = (usage: string): Command =>
-    withApiOptions(alias.command(usage)).option(
-      '--if-revision <id>',
-      'fail unless the alias has this revision',
-    );
+    withApiOptions(alias.command(usage))
+      .option('--if-revision <id>', 'fail unless the alias has this revision')
+      .option(...YES_TO_DOMAINS);
   changing('set <function@alias> [version]')
     .description('create, move or change an alias')
     .option('--canary <version=percent>', 'send a share of the traffic to a second version, such as 4=10%')
@@ -88,7 +88,22 @@ async function set(path: AliasPath, version: string | undefined, flags: SetFlags
   };
   const client = makeClient(flags);
   const start = version === undefined && (await startOfNew(client, path, body));
-  show(flags, await client.put(URL_ENDPOINT, { path, body: { ...body, ...start } }), announce);
+  await change(client, path, { ...body, ...start }, flags);
+}
+
+async function change(
+  client: ApiClient,
+  path: AliasPath,
+  body: AliasRequest,
+  flags: ChangeFlags,
+): Promise<void> {
+  const { version, url } = body;
+  await confirmDomains(
+    client,
+    { alias: { function_name: path.name, name: path.alias, version, url } },
+    flags,
+  );
+  show(flags, await client.put(URL_ENDPOINT, { path, body }), announce);
 }
 
 /**
@@ -117,7 +132,7 @@ async function promote(path: AliasPath, flags: ChangeFlags): Promise<void> {
       `${reference} has no canary: move it with "fsched alias set ${reference} VERSION"`,
     );
   const body = { version: canary.version, if_revision: flags.ifRevision ?? revision };
-  show(flags, await client.put(URL_ENDPOINT, { path, body }), announce);
+  await change(client, path, body, flags);
 }
 
 const COLUMNS: readonly Column<Alias>[] = [
@@ -151,7 +166,9 @@ async function showOne(path: AliasPath, flags: ApiFlags): Promise<void> {
 
 async function remove(path: AliasPath, flags: ChangeFlags): Promise<void> {
   const query = { if_revision: flags.ifRevision };
-  const removed = await makeClient(flags).delete(URL_ENDPOINT, { path, query });
+  const client = makeClient(flags);
+  await confirmDomains(client, { delete: `${path.name}@${path.alias}` }, flags);
+  const removed = await client.delete(URL_ENDPOINT, { path, query });
   show(flags, removed, ({ reference }) => [`alias ${reference} was removed`]);
   for (const warning of removed.warnings ?? []) note(`warning: ${warning}`);
 }

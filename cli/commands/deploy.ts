@@ -69,7 +69,7 @@ export function registerDeploy(program: Command): void {
     .option('--dry-run', 'show the ways to start PATH and what would be dropped; deploy nothing')
     .addOption(new Option('--watch', 'deploy again on every save, and follow the logs').conflicts('dryRun'))
     .option('--keep-settings', "keep the previous version's other settings, variables and secrets")
-    .option('--yes', 'do not ask before dropping settings or data of the previous version')
+    .option('--yes', "do not ask before dropping settings, data or a domain's site")
     .option('--param <key=value>', 'a parameter, or a value that only AWS knows; repeatable', collect)
     .option('--secret-param <key=file>', 'a parameter from a file; variables that use it are sealed', collect)
     .option('--stage <name>', 'the stage of serverless.yml, or the environment of samconfig.toml')

@@ -25,7 +25,7 @@ import { formatAge, formatBytes } from '../format.ts';
 import { describeFunction, settingsOf, UPLOAD_SETTINGS, withSettingsOptions } from '../function-settings.ts';
 import { type Purpose, SHORTEST_ID } from '../ids.ts';
 import { findTask, firstTasks, refuseOlderMaster, truncationNote } from '../lookup.ts';
-import { fetchLostVolumes, reportLostVolumes } from '../lost-volumes.ts';
+import { fetchLosses, lossesIn, reportLosses } from '../losses.ts';
 import { note, show, showProgress } from '../output.ts';
 import { describeProfile } from '../profile-table.ts';
 import { readSecrets, type SecretFlags, secretOption } from '../secrets.ts';
@@ -61,7 +61,7 @@ export function registerTask(program: Command): void {
   withApiOptions(task.command('delete <task>'))
     .description('delete one version of a function; a bare NAME means the newest')
     .option('--force', "cancel the task's unfinished runs (default: fail if there are any)")
-    .option('--yes', 'do not ask before the function loses a volume')
+    .option('--yes', 'do not ask before the function loses a volume or a domain')
     .action(deleteTask);
 }
 
@@ -145,17 +145,17 @@ async function deleteTask(
   flags: ApiFlags & { readonly force?: true; readonly yes?: true },
 ): Promise<void> {
   const client = makeClient(flags);
-  const { task_id, name, version, tenant, settings } = await findTask(client, wanted, 'change');
+  const { task_id, name, version, tenant } = await findTask(client, wanted, 'change');
   if (parseAlias(wanted)?.functionName === name)
     throw new CliError(
       EXIT.USAGE,
       `${wanted} is an alias: "fsched alias remove ${wanted}" deletes it, and NAME@VERSION selects a version`,
     );
-  const lost =
-    settings?.volumes && !flags.json
-      ? await fetchLostVolumes(client, name, { delete: version }, { 'fsched-tenant': tenant })
-      : [];
-  if (reportLostVolumes(lost, note) && !flags.yes) await confirm('delete anyway?', 'nothing was deleted');
+  const lost = flags.json
+    ? {}
+    : await fetchLosses(client, name, { delete: version }, { 'fsched-tenant': tenant });
+  if (reportLosses(lossesIn(lost), note) && !flags.yes)
+    await confirm('delete anyway?', 'nothing was deleted');
   const answer = await client.delete('/tasks/{task_id}', {
     path: { task_id },
     query: { force: flags.force },

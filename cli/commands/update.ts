@@ -18,12 +18,12 @@ import {
 } from '../function-settings.ts';
 import { withLongHelp } from '../long-help.ts';
 import { firstTasks } from '../lookup.ts';
-import { fetchLostVolumes, reportLostVolumes } from '../lost-volumes.ts';
+import { fetchLosses, lossesIn, reportLosses } from '../losses.ts';
 import { show } from '../output.ts';
 import { readFunctionSecrets, type SecretFlags, secretEnvOption, secretOption } from '../secrets.ts';
 
 const SKIP_RELEASE = ['--skip-release', 'do not run the release command'] as const;
-const YES = ['--yes', 'do not ask before the function loses data or a volume'] as const;
+const YES = ['--yes', 'do not ask before the function loses data, a volume or a domain'] as const;
 const NO_VERIFY = [
   '--no-verify',
   'do not load the handler before the version goes live, or wait for workers',
@@ -164,7 +164,7 @@ async function versionBefore(client: ApiClient, name: string): Promise<number> {
   return earlier.version;
 }
 
-/** Warns of the data that the new version deletes or would not find, and returns the warnings that need no repeat. */
+/** Warns of the data and the domains that the new version loses, and returns the warnings that need no repeat. */
 async function confirmLoss(
   client: ApiClient,
   name: string,
@@ -172,13 +172,16 @@ async function confirmLoss(
   change: VolumePlanRequest,
 ): Promise<Reported> {
   if (flags.json) return {};
-  const lost = await fetchLostVolumes(client, name, change);
+  const lost = await fetchLosses(client, name, change);
   const found = await fetchEphemeral(client, name);
   // The remedy is for the present volumes.
   const warnings = change.update?.volumes ? found.map((each) => ({ ...each, remedy: null })) : found;
-  const losses = [reportLostVolumes(lost, reportFor(flags)), reportEphemeral(warnings, reportFor(flags))];
+  const losses = [
+    reportLosses(lossesIn(lost), reportFor(flags)),
+    reportEphemeral(warnings, reportFor(flags)),
+  ];
   if (losses.includes(true) && !flags.yes) await confirm('continue anyway?', 'nothing was changed');
-  return { ephemeral_files: warnings, lost_volumes: [...lost] };
+  return { ephemeral_files: warnings, ...lost };
 }
 
 async function finish(

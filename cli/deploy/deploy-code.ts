@@ -5,15 +5,16 @@ import type { ApiClient } from '../api-client.ts';
 import { confirm } from '../confirm.ts';
 import { reportEphemeral, withoutReported } from '../ephemeral-files.ts';
 import { EXIT } from '../exit-codes.ts';
-import { reportLostVolumes } from '../lost-volumes.ts';
+import { lossesIn, reportLosses } from '../losses.ts';
 import { showProgress } from '../output.ts';
 import { throughElections } from '../upload.ts';
 import { awaitDeployment, type Report, summarize } from './await-deployment.ts';
 
 export type DeployFields = Omit<DeployRequest, 'sha256' | 'file_name'>;
 
-export const planDeployment = (client: ApiClient, body: DeployRequest): Promise<DeployPlan> =>
-  throughElections(() => client.post('/deployments/plan', { body }));
+/** @param alias the alias that a project moves to the new version */
+export const planDeployment = (client: ApiClient, body: DeployRequest, alias?: string): Promise<DeployPlan> =>
+  throughElections(() => client.post('/deployments/plan', { body, query: { alias } }));
 
 export const describeDropped = ({ name, replaces, dropped }: DeployPlan): string =>
   `this deploy drops settings of ${name}@${replaces}: ${dropped.join(', ')}`;
@@ -43,9 +44,9 @@ export const tryPlan = (client: ApiClient, body: DeployRequest): Promise<DeployP
 
 export interface DeployOptions {
   readonly report: Report;
-  /** Whether a person at a terminal must agree to dropping settings or data. */
+  /** Whether a person at a terminal must agree to dropping settings, data or a domain's site. */
   readonly asks: boolean;
-  /** Asks only about volumes. */
+  /** Asks only about volumes and domains. */
   readonly isRepeat?: boolean;
   /** Called when the deployment request is about to be sent. */
   readonly onStart?: () => void;
@@ -78,7 +79,7 @@ export async function deployCode(
 
 export async function confirmDrops(
   plans: readonly DeployPlan[],
-  { report, asks, isRepeat }: DeployOptions,
+  { report, asks, isRepeat, otherLosses = [] }: DeployOptions & { readonly otherLosses?: readonly string[] },
   remedy = '"fsched update" changes a setting and keeps the others',
 ): Promise<void> {
   const dropping = plans.filter(({ dropped }) => dropped.length > 0);
@@ -87,13 +88,7 @@ export async function confirmDrops(
     plans.flatMap((plan) => plan.ephemeral_files ?? []),
     report,
   );
-  const losesVolume = reportLostVolumes(
-    plans.flatMap((plan) => plan.lost_volumes ?? []),
-    report,
-  );
-  if (asks && (losesVolume || (!isRepeat && (losesData || dropping.length > 0))))
-    await confirm(
-      losesData || losesVolume ? 'deploy anyway?' : 'deploy without them?',
-      'nothing was deployed',
-    );
+  const hasLosses = reportLosses([...plans.flatMap(lossesIn), ...otherLosses], report);
+  if (asks && (hasLosses || (!isRepeat && (losesData || dropping.length > 0))))
+    await confirm(losesData || hasLosses ? 'deploy anyway?' : 'deploy without them?', 'nothing was deployed');
 }

@@ -39,7 +39,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   volumes: {
     sources: [
-      'cli/{lost-volumes,volume-source}.ts',
+      'cli/{losses,volume-source}.ts',
       'cli/commands/volume-restore.ts',
       'node/api/rest/volume-metrics.ts',
       'node/calls/routing/successor.ts',
@@ -215,7 +215,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/calls/entries/urls/cookies.ts',
       'node/cluster/state/apply/domains.ts',
       'node/cluster/state/domains.ts',
-      'node/master/functions/{domain-service,domain-targets,url-alias}.ts',
+      'node/master/functions/{domain-service,domain-targets,lost-domains,url-alias}.ts',
       'protocols/schema/domain.ts',
     ],
     moreTests: ['node/api/rest/domains.slow', 'node/calls/entries/domain-hosts.slow'],

@@ -27,6 +27,7 @@ import { scratchDirectory } from '../../deploy/scratch.ts';
 import { withoutReported } from '../../ephemeral-files.ts';
 import { CliError, EXIT } from '../../exit-codes.ts';
 import { plural } from '../../format.ts';
+import { fetchLostDomains, lossesIn } from '../../losses.ts';
 import { note, show } from '../../output.ts';
 import { wrap } from '../../table.ts';
 import { uploadFile } from '../../upload.ts';
@@ -205,8 +206,16 @@ async function send(
   { report, warn, asks, onStart }: Required<Omit<DeployOptions, 'isRepeat'>> & Output,
 ): Promise<ProjectDeployment> {
   const plans = [];
-  for (const { alias: _, ...body } of request.functions) plans.push(await planFunction(client, body));
-  await confirmDrops(plans, { report, asks });
+  for (const { alias, ...body } of request.functions) {
+    // An older master refuses the alias in a plan. It also lacks the route that finds the alias's domains.
+    const domains = alias
+      ? lossesIn(await fetchLostDomains(client, { delete: `${body.name}@${alias}` }))
+      : [];
+    plans.push(await planFunction(client, body, alias && domains.length > 0 ? alias : undefined));
+  }
+  const otherLosses =
+    plan.http === null ? lossesIn(await fetchLostDomains(client, { project: plan.name })) : [];
+  await confirmDrops(plans, { report, asks, otherLosses });
   const supported = await withSupportedSources(
     client,
     await withSupportedAuthorizers(client, plan, warn),
@@ -222,10 +231,11 @@ async function send(
   const reported = {
     ephemeral_files: plans.flatMap((each) => each.ephemeral_files ?? []),
     lost_volumes: plans.flatMap((each) => each.lost_volumes ?? []),
+    lost_domains: [...plans.flatMap((each) => each.lost_domains ?? []), ...otherLosses],
   };
   for (const each of deployed.functions)
     for (const line of summarize(withoutReported(each, reported))) report(`${each.name}: ${line}`);
-  for (const warning of deployed.warnings) report(`warning: ${warning}`);
+  for (const warning of withoutReported(deployed, reported).warnings) report(`warning: ${warning}`);
   if (plan.schedules.length > 0) report(`schedules: ${plan.schedules.map((each) => each.name).join(', ')}`);
   if (supported.sources) report(`triggers: ${supported.sources.map((each) => each.name).join(', ')}`);
   if (plan.http !== null)
@@ -374,9 +384,9 @@ async function withSupportedSources(
   return rest;
 }
 
-async function planFunction(client: ApiClient, body: DeployRequest) {
+async function planFunction(client: ApiClient, body: DeployRequest, alias?: string) {
   try {
-    return await planDeployment(client, body);
+    return await planDeployment(client, body, alias);
   } catch (error) {
     if (error instanceof ApiFailure) error.functionName = body.name;
     if (error instanceof CliError)

@@ -35,6 +35,7 @@ test('a deploy uploads each bundle once, plans every function, and then sends on
     '/projects/shop',
     '/files',
     '/files',
+    '/domain-plan',
     PLAN,
     PLAN,
     PLAN,
@@ -556,4 +557,18 @@ test('of two plain functions, only the refused one is left out', async () => {
     triggers: [],
   } as const;
   assert.equal((await deployed(files, refusing)).stdout, 'shop-fn@7\nshop-a@7\n');
+});
+
+test('a project without routes names the domains of its earlier routes', async () => {
+  const options = { lostDomains: ['shop.test loses its site'] };
+  const withoutRoutes = { ...SHOP, 'template.yaml': SHOP['template.yaml'].replace(/ +Get: .*\n/, '') };
+  assert.match((await deployed(withoutRoutes, options)).stderr, /warning: shop\.test/);
+  assert.doesNotMatch((await deployed(SHOP, options)).stderr, /shop\.test/);
+});
+
+test('a plan names the alias that moves only if the alias has a domain', async () => {
+  const namesAlias = async (...lostDomains: string[]) =>
+    (await deployed(SHOP, { lostDomains })).steps.includes(`${PLAN}?alias=live`);
+  assert.equal(await namesAlias('live.test loses its site'), true);
+  assert.equal(await namesAlias(), false);
 });
