@@ -1,5 +1,5 @@
 /** Expected failures are returned as values. Exceptions are for violated invariants. */
-import type { OfferedCandidate } from './candidates.ts';
+import type { OfferedCandidate, Symptoms } from './candidates.ts';
 
 /** The result of an operation that can fail. */
 export type Outcome<T, E> =
@@ -53,14 +53,14 @@ export interface ApiFailure {
   readonly reason?: FailureReason;
   /** The other ways to start the project of a failed deployment. */
   readonly candidates?: readonly OfferedCandidate[];
+  readonly symptoms?: Symptoms;
 }
 export type Answer<T> = Outcome<T, ApiFailure>;
 
 export const badRequest = (message: string) => fail({ code: 'BAD_REQUEST', message } as const);
 export const notFound = (message: string) => fail({ code: 'NOT_FOUND', message } as const);
 export const conflict = (message: string) => fail({ code: 'CONFLICT', message } as const);
-export const unprocessable = (message: string, reason?: FailureReason) =>
-  fail({ code: 'UNPROCESSABLE', message, ...(reason && { reason }) } as const);
+export const unprocessable = (message: string) => fail({ code: 'UNPROCESSABLE', message } as const);
 
 /** Adds advice to the first line of a failure. Only that line stays in view if a command's output follows it. */
 export const withHeadline = (error: ApiFailure, advice: readonly string[]): Answer<never> =>

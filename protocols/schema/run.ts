@@ -559,3 +559,10 @@ export const RunTime = Type.Object({
   atMs: moment(),
 });
 export type RunTime = Value<typeof RunTime>;
+
+/** Returns the exit status that a run's error reports, or null if the run has ended for another reason. */
+export function reportedExitStatus(error: string | null): number | null {
+  // biome-ignore lint/plugin: The log stores only the text of a run's error, which a node of any release has written.
+  const [, status] = /^the program ended with exit status (\d+)/.exec(error ?? '') ?? [];
+  return status === undefined ? null : Number(status);
+}

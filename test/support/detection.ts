@@ -1,6 +1,6 @@
 /** Runs detection on files in memory, as the master does for a new function. */
 import type { BundleFiles } from '../../node/code/bundle/types.ts';
-import type { Project } from '../../node/code/plans/project.ts';
+import { type Project, textsOf } from '../../node/code/plans/project.ts';
 import { detect } from '../../node/master/functions/detection/detect.ts';
 import { inspectBundle } from '../../node/master/functions/inspect-bundle.ts';
 import { readConfigFile } from '../../node/master/functions/read-config.ts';
@@ -12,7 +12,7 @@ export async function detectIn(files: BundleFiles, overrides: FunctionConfig = {
   const config = await readConfigFile(files, overrides);
   if (!config.ok) return config;
   const found = await detect(files, config.value, { revision: LATEST_REVISION, overrides, stage: 'source' });
-  if (found.ok) return found;
+  if (found.ok) return succeed({ ...found.value, warnings: textsOf(found.value.notes) });
   return fail(typeof found.error === 'string' ? found.error : found.error.message);
 }
 

@@ -5,6 +5,7 @@ import { normalizeName } from '../manifests/python/specifiers.ts';
 import { instructionsOf } from './dockerfile.ts';
 import { dockerfilesOf } from './image-plan.ts';
 import { managerOf, nodeToolsOf } from './node-install.ts';
+import { hasFailedNpm, otherSiteIn } from './node-output.ts';
 import type { Project } from './project.ts';
 import { readPackages } from './python-packages.ts';
 import { chain, type Remedy, type Rule } from './remedy.ts';
@@ -45,16 +46,15 @@ const pythonPackage: Rule = async ({ project, build, output }) => {
   return undefined;
 };
 
-const developmentPackage: Rule = async ({ project, build, output }) => {
+const developmentPackage: Rule = async ({ project, build, isDevelopment, symptoms, output }) => {
   const [, program, module] =
     /: ([\w-]{1,64}): (?:command )?not found|Cannot find (?:module|package) '((?:@[\w.-]{1,64}\/)?[\w.-]{1,64})/.exec(
       output,
     ) ?? [];
   const json = await project.table('package.json');
   const name = program === 'tsc' ? 'typescript' : (program ?? module ?? '');
-  const isPruned = Object.hasOwn(tableAt(json, 'devDependencies'), name) && !output.startsWith('the build');
-  if (!isPruned || output.includes('is a development server') || build.includes('devDependencies'))
-    return undefined;
+  const isPruned = Object.hasOwn(tableAt(json, 'devDependencies'), name) && !symptoms.build?.isCommand;
+  if (!isPruned || isDevelopment || build.includes('devDependencies')) return undefined;
   const move = `node -e "p=require('./package.json');p.dependencies={...p.devDependencies,...p.dependencies};delete p.devDependencies;fs.writeFileSync('package.json',JSON.stringify(p))"`;
   const relock =
     managerOf(project, json) === 'pnpm' ? 'pnpm install --lockfile-only --no-frozen-lockfile' : '';
@@ -97,8 +97,12 @@ const nodeTool: Rule = async ({ project, build, serve, output }) => {
 };
 
 /** Builds ask Git for a version, but a deploy leaves out the repository. */
-const gitRepository: Rule = ({ build, output }) => {
-  if (!/^the build.*fatal: not a git repository/s.test(output) || build.includes('git init'))
+const gitRepository: Rule = ({ build, symptoms, output }) => {
+  if (
+    !symptoms.build?.isCommand ||
+    !output.includes('fatal: not a git repository') ||
+    build.includes('git init')
+  )
     return undefined;
   const commit = 'git -c user.name=build -c user.email=build commit -q --allow-empty -m build';
   return { source: 'the Git commit that the build asks for', build: chain('git init -q', commit, build) };
@@ -145,7 +149,7 @@ const strictInstall: Rule = async ({ project, build, output }) => {
   const lenient = 'npm install --force --include=dev';
   const install =
     tools?.name === 'yarn' ? `${tools.manager} install --production=false --ignore-engines` : lenient;
-  const isOfTop = output.includes('npm exited with') && !build.startsWith(install);
+  const isOfTop = hasFailedNpm(output) && !build.startsWith(install);
   const changed = isOfTop
     ? chain(install, build)
     : build.replace(/\bnpm (?:ci|install) --include=dev/g, lenient);
@@ -164,9 +168,8 @@ const oldDevEngines: Rule = ({ build, output }) => {
   };
 };
 
-/** The message is that of ../environments/command/build.ts. */
 const otherOutput: Rule = ({ output }) => {
-  const [, directory] = /but it made (\w[\w./-]{0,200})\/index\.html/.exec(output) ?? [];
+  const directory = otherSiteIn(output);
   return directory === undefined
     ? undefined
     : {

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { parseGoSource } from '../manifests/go-source.ts';
 import { type FrontEnd, frontEnds } from './front-ends.ts';
 import type { Project } from './project.ts';
-import { chain, LACKS_PAGES, type Remedy, type Rule } from './remedy.ts';
+import { type Attempt, chain, lacksPages, type Remedy, type Rule } from './remedy.ts';
 
 const MAX_GO_FILES = 1000;
 const HEAD_BYTES = 4 * 1024;
@@ -61,14 +61,14 @@ const sourcesOf = ({ paths }: Project): string[] =>
   paths.filter((path) => /^(?!vendor\/)[\w./-]+(?<!_test)\.go$/.test(path)).slice(0, MAX_GO_FILES);
 
 /** Returns the project's front ends if its Go program has compiled, but lacks pages. */
-async function frontEndsIfLacking(project: Project, build: string, output: string): Promise<FrontEnd[]> {
-  const isLive = !output.startsWith('the build') && LACKS_PAGES.test(output);
-  return isLive && build.includes('go build ') ? frontEnds(project) : [];
+async function frontEndsIfLacking(attempt: Attempt): Promise<FrontEnd[]> {
+  return lacksPages(attempt) && attempt.build.includes('go build ') ? frontEnds(attempt.project) : [];
 }
 
 /** Many programs compile without their pages: they embed an empty directory, or embed it only with a build tag. */
-const unembedded: Rule = async ({ project, build, output }) => {
-  const [frontEnd] = await frontEndsIfLacking(project, build, output);
+const unembedded: Rule = async (attempt) => {
+  const { project, build } = attempt;
+  const [frontEnd] = await frontEndsIfLacking(attempt);
   if (frontEnd === undefined) return undefined;
   for (const file of sourcesOf(project)) {
     const text = await project.text(file, HEAD_BYTES);
@@ -84,8 +84,9 @@ const unembedded: Rule = async ({ project, build, output }) => {
 };
 
 /** Other programs read their pages from a directory that is not the front end's own output. */
-const uncopied: Rule = async ({ project, build, output }) => {
-  const [frontEnd] = await frontEndsIfLacking(project, build, output);
+const uncopied: Rule = async (attempt) => {
+  const { project, build } = attempt;
+  const [frontEnd] = await frontEndsIfLacking(attempt);
   if (frontEnd === undefined) return undefined;
   const module = moduleOf(build);
   for (const file of sourcesOf(project))

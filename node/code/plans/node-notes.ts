@@ -2,6 +2,7 @@
 import { singleQuoted } from '../../base/lib/shell-quote.ts';
 import type { Table } from '../manifests/inputs.ts';
 import { buildScriptOf, emptyBuildScriptOf, FRAMEWORKS, frameworkOf } from './node.ts';
+import type { Note } from './project.ts';
 import { programsOf, scriptOf } from './scripts.ts';
 
 interface Tool {
@@ -46,13 +47,8 @@ const FOREIGN_BUILDS = ['vercel-build', 'now-build', 'apphosting:build'];
 
 const MIGRATIONS = ['migrate:deploy', 'db:deploy', 'migrate', 'db:migrate', 'migrate:up', 'migration:run'];
 
-const IS_DEVELOPMENT = 'is a development server';
-
-/** Such a warning also explains a failed start, because the build removes the development packages. */
-export const isDevelopmentNote = (note: string): boolean => note.includes(IS_DEVELOPMENT);
-
 /** @param build the derived build command, which may be empty */
-export function developmentNotes(json: Table, serve: string, build: string): string[] {
+export function developmentNotes(json: Table, serve: string, build: string): Note[] {
   for (const [program = '', ...words] of programsOf(json, serve)) {
     const tool = TOOLS.get(program);
     const [first = ''] = words;
@@ -63,9 +59,8 @@ export function developmentNotes(json: Table, serve: string, build: string): str
     const framework = frameworkOf(json);
     const flags = framework === undefined ? tool.flags : served(framework[1]);
     const command = singleQuoted(build || (tool.build ?? `${program} build`));
-    return [
-      `"${`${program} ${verb}`.trim()}" ${IS_DEVELOPMENT}: for production, add --build ${command} ${flags}`,
-    ];
+    const text = `"${`${program} ${verb}`.trim()}" is a development server: for production, add --build ${command} ${flags}`;
+    return [{ topic: 'development', text }];
   }
   return [];
 }
@@ -74,7 +69,7 @@ export const migrationScriptOf = (json: Table): string | undefined =>
   MIGRATIONS.find((name) => scriptOf(json, name) !== '');
 
 /** @param builds the derived build commands */
-export function hookNotes(json: Table, manager: string, builds: readonly string[]): string[] {
+export function hookNotes(json: Table, manager: string, builds: readonly string[]): Note[] {
   const run = (name: string): string => `${manager} run ${name}`;
   const present = (...names: string[]): string[] => names.filter((name) => scriptOf(json, name) !== '');
   const flag = (steps: readonly string[]): string => `add --build ${singleQuoted(steps.join(' && '))}`;
@@ -90,5 +85,5 @@ export function hookNotes(json: Table, manager: string, builds: readonly string[
     ...(empty === undefined ? [] : present('build')).map(
       (name) => `${unused(name)}, because "${empty}" is empty: to run it, ${flag([run(name), ...others])}`,
     ),
-  ];
+  ].map((text) => ({ topic: 'build', text }));
 }

@@ -2,7 +2,7 @@
 import { normalize } from 'node:path';
 import { stringOf, type Table, tableAt } from '../manifests/inputs.ts';
 import { managerOf } from './node-install.ts';
-import { type Choice, type Finding, NO_TARGET, type Project } from './project.ts';
+import { type Choice, type Finding, NO_TARGET, type Note, type Project } from './project.ts';
 import { isPublished, startAfterBuild } from './published.ts';
 import { packagesOf, scriptOf } from './scripts.ts';
 
@@ -19,8 +19,7 @@ export const FRAMEWORKS = {
 };
 /** These start scripts are never run. Other development servers run with a warning, because deployments rely on them. */
 const DEVELOPMENT_SERVER = /^(?:ng serve|react-scripts start|vite(?: dev)?$|gatsby develop|astro dev)/;
-export const START_SCRIPT = `scripts.start in ${FILE}`;
-export const ONLY_DEVELOPMENT = `${START_SCRIPT} is a development server`;
+const START_SCRIPT = `scripts.start in ${FILE}`;
 const RESULTS = ['dist', 'build', '.next', '.output', 'node_modules'];
 const OWN_INSTALL = 'give a --build that installs the packages, or add a package-lock.json';
 
@@ -63,19 +62,22 @@ export function buildOf(project: Project, json: Table): Choice | undefined {
   return steps[0] === undefined ? undefined : { command: steps[0], source: `scripts.${script} in ${FILE}` };
 }
 
-export async function startOf(project: Project, json: Table): Promise<Pick<Finding, 'serve' | 'problem'>> {
+export async function startOf(
+  project: Project,
+  json: Table,
+): Promise<Pick<Finding, 'serve' | 'problem' | 'isOnlyDevelopment'>> {
   const { start } = tableAt(json, 'scripts');
   const isDevelopment = DEVELOPMENT_SERVER.test(stringOf(start));
   const command =
     (isPublished(project, json) && startAfterBuild(json)) || `${managerOf(project, json)} start`;
   const isDesktop = /^(?:npx )?electron(?: \.|-forge start)$/.test(stringOf(start));
   if (isDesktop) return { problem: `${START_SCRIPT} starts a desktop application` };
-  if (start && !isDevelopment) return { serve: { command, source: START_SCRIPT } };
+  if (start && !isDevelopment) return { serve: { command, source: START_SCRIPT, isStartScript: true } };
   const framework = frameworkOf(json);
   if (framework && (buildScriptOf(json) ?? emptyBuildScriptOf(json)) === undefined)
     return { problem: `${FILE} has ${framework[0]}, but neither a build nor a start script` };
   if (framework) return { serve: { command: framework[1], source: `${framework[0]} in ${FILE}` } };
-  if (isDevelopment) return { problem: ONLY_DEVELOPMENT };
+  if (isDevelopment) return { problem: `${START_SCRIPT} is a development server`, isOnlyDevelopment: true };
   for (const file of [json.main, 'server.js', 'index.js', 'app.js'].map((each) => normalize(stringOf(each))))
     if (project.paths.includes(file) && (await project.text(file)).includes('.listen('))
       return { serve: { command: `node ${file}`, source: file } };
@@ -90,12 +92,9 @@ export async function node(project: Project): Promise<readonly Finding[]> {
   if (!hasModule) return [];
   const own = buildOf(project, json);
   const { node: wanted } = tableAt(json, 'engines');
-  const notes =
-    wanted === undefined || stringOf(wanted).startsWith('>')
-      ? []
-      : [
-          `engines.node in ${FILE} selects no version of Node: to choose one, add --runtime, such as nodejs22.x`,
-        ];
+  const text = `engines.node in ${FILE} selects no version of Node: to choose one, add --runtime, such as nodejs22.x`;
+  const notes: Note[] =
+    wanted === undefined || stringOf(wanted).startsWith('>') ? [] : [{ topic: 'runtime', text }];
   if (target !== null && (isDeclared || !tableAt(json, 'scripts').start)) {
     // Google's buildpack adds the framework to a function that does not declare it.
     const add = `${managerOf(project, json)} add ${FUNCTIONS}@4`;
@@ -108,6 +107,8 @@ export async function node(project: Project): Promise<readonly Finding[]> {
   const start = await startOf(project, json);
   const uninstallable = start.serve && (await installProblem(project));
   if (uninstallable) return [{ problem: uninstallable }];
-  const problem = isDeclared && start.serve === undefined && { problem: `${FILE} ${NO_TARGET}` };
-  return [{ ...start, ...problem, notes, ...(own && { build: own }) }];
+  const lacksTarget = isDeclared && start.serve === undefined;
+  return [
+    { ...(lacksTarget ? { problem: `${FILE} ${NO_TARGET}` } : start), notes, ...(own && { build: own }) },
+  ];
 }

@@ -3,10 +3,10 @@ import { basename } from 'node:path';
 import { wordsOf } from '../runtimes/http/start-file.ts';
 import { compiledBuilds, go, java, rust } from './compiled.ts';
 import { frontEndNotes } from './front-ends.ts';
-import { isNodeBuilt, node, START_SCRIPT } from './node.ts';
+import { isNodeBuilt, node } from './node.ts';
 import { managerOf } from './node-install.ts';
 import { developmentNotes, hookNotes, migrationScriptOf } from './node-notes.ts';
-import type { Choice, Finding, Project } from './project.ts';
+import { type Choice, type Finding, type Note, type Project, textsOf } from './project.ts';
 import { django, djangoBuild, optionalServers, pythonApplication } from './python.ts';
 import { namedWords } from './scripts.ts';
 import { servesHttp } from './serves-http.ts';
@@ -33,7 +33,7 @@ const USUAL_FILE = /^(?:main|app|application|wsgi|asgi|server|__init__)\.py$|(?<
 
 export interface BuildPlan {
   readonly builds: readonly Choice[];
-  readonly notes: readonly string[];
+  readonly notes: readonly Note[];
 }
 
 export interface ServerPlan extends BuildPlan {
@@ -50,15 +50,19 @@ export interface Servers {
   readonly isUnclear: boolean;
   /** Why a project that was recognized has no server. */
   readonly problem?: string;
+  /** See `Finding`. */
+  readonly isOnlyDevelopment?: boolean;
 }
 
-function unreadFiles(project: Project): string[] {
+function unreadFiles(project: Project): Note[] {
   const found = UNREAD.filter((name) => project.has(name));
-  return found.length === 0 ? [] : [`not read: ${found.join(', ')}; give their settings in fsched.json`];
+  return found.length === 0
+    ? []
+    : [{ text: `not read: ${found.join(', ')}; give their settings in fsched.json` }];
 }
 
 /** Returns the warnings about the scripts and files that a plan leaves unused, or should not use. */
-export async function planNotes(project: Project, builds: readonly Choice[], serve = ''): Promise<string[]> {
+export async function planNotes(project: Project, builds: readonly Choice[], serve = ''): Promise<Note[]> {
   const json = await project.table('package.json');
   const commands = builds.map(({ command }) => command);
   const migration = migrationScriptOf(json);
@@ -67,15 +71,15 @@ export async function planNotes(project: Project, builds: readonly Choice[], ser
     namedWords(json, [serve, 'npm run prestart']).some(
       (word) => word === migration || word.includes('migrat'),
     );
+  const ofMigration: Note = {
+    topic: 'release',
+    text: `the "${migration}" script of package.json is not run: if tables are missing, add --release 'npm run ${migration}'`,
+  };
   return [
     ...developmentNotes(json, serve, commands.join(' && ')),
     ...hookNotes(json, managerOf(project, json), commands),
     ...(serve === '' ? [] : await frontEndNotes(project, commands)),
-    ...(migration === undefined || isMigrated
-      ? []
-      : [
-          `the "${migration}" script of package.json is not run: if tables are missing, add --release 'npm run ${migration}'`,
-        ]),
+    ...(migration === undefined || isMigrated ? [] : [ofMigration]),
     ...unreadFiles(project),
   ];
 }
@@ -83,13 +87,13 @@ export async function planNotes(project: Project, builds: readonly Choice[], ser
 function gradeOf({ serve, isFallback, isRepair, isSecondary }: Finding): ServerPlan['grade'] {
   if (isFallback && !isRepair) return 'fallback';
   if (isSecondary) return 'secondary';
-  if (serve?.source === START_SCRIPT) return 'startScript';
+  if (serve?.isStartScript) return 'startScript';
   return USUAL_FILE.test(basename(serve?.source.split(',', 1)[0] ?? '')) ? 'convention' : 'scan';
 }
 
 /** Beside another application, a start script may only serve or watch its front end during development. */
-async function isTool(project: Project, { command, source }: Choice): Promise<boolean> {
-  if (source !== START_SCRIPT) return false;
+async function isTool(project: Project, { command, isStartScript }: Choice): Promise<boolean> {
+  if (!isStartScript) return false;
   const json = await project.table('package.json');
   return developmentNotes(json, command, '').length > 0 || !(await servesHttp(project, command, true));
 }
@@ -114,11 +118,14 @@ export async function findServers(project: Project): Promise<Servers> {
     servers.push({ serve, builds, notes, port, grade, doubt });
   }
   const isUnclear = primary.length > 1 || (primary[0] ?? firm[0])?.isRepair === true;
-  const problem = (await project.syntaxProblem('project.toml')) ?? all.find((each) => each.problem)?.problem;
+  const invalid = await project.syntaxProblem('project.toml');
+  const { problem, isOnlyDevelopment = false }: Finding = invalid
+    ? { problem: invalid }
+    : (all.find((each) => each.problem) ?? {});
   if (problem === undefined || firm.length > 0) return { servers, isUnclear };
   const json = await project.table('package.json');
   const notes = developmentNotes(json, 'npm start', ofNode[0]?.build?.command ?? '');
-  return { servers, isUnclear, problem: [problem, ...notes].join('\n') };
+  return { servers, isUnclear, isOnlyDevelopment, problem: [problem, ...textsOf(notes)].join('\n') };
 }
 
 /** Plans the build for a Procfile's commands. A bundle that already holds a build's result is not built again. */

@@ -15,7 +15,21 @@ const PLAIN = /^[\w][\w./-]{0,255}$/;
 export interface Choice {
   readonly command: string;
   readonly source: string;
+  /** Whether the command runs the start script of package.json. */
+  readonly isStartScript?: true;
 }
+
+/** A warning about a project. */
+export interface Note {
+  readonly text: string;
+  /**
+   * The setting that it asks for. `development` is about a development server, which may explain a failed start,
+   * because the build removes the development packages. `access` is about a site's rules that nothing enforces.
+   */
+  readonly topic?: 'build' | 'release' | 'runtime' | 'development' | 'access';
+}
+
+export const textsOf = (notes: readonly Note[]): string[] => notes.map(({ text }) => text);
 
 /** One way to run the project. `problem` says why it was recognized, but has no command. */
 export interface Finding {
@@ -24,7 +38,9 @@ export interface Finding {
   /** The builds whose results `build` needs. */
   readonly assets?: readonly Choice[];
   readonly problem?: string;
-  readonly notes?: readonly string[];
+  /** Whether the problem is that the start script is a development server, as that of a static site is. */
+  readonly isOnlyDevelopment?: boolean;
+  readonly notes?: readonly Note[];
   /** The port of a server that ignores $PORT, which the function needs as its setting `port`. */
   readonly port?: number;
   /** Counts only if no other finding has a server, because it may be a tool beside the application. */

@@ -1,6 +1,6 @@
 /** The build and start commands of a Django project. */
 import { basename, join } from 'node:path';
-import type { Choice, Finding, Project } from './project.ts';
+import type { Choice, Finding, Note, Project } from './project.ts';
 import { depthOf, moduleOf } from './python-modules.ts';
 import { type Packages, readPackages } from './python-packages.ts';
 import { prefixOf, settingsModuleIn } from './python-place.ts';
@@ -91,9 +91,12 @@ export async function djangoIn(project: Project, root: string): Promise<Finding[
   const hasAsgi = serverIn(installed, 'asgi') || (!serverIn(installed, 'wsgi') && serverIn(optional, 'asgi'));
   const prefersAsgi = hasAsgi && filesOf('asgi').length > 0;
   const place = { root, isEntered: true };
-  const notes = [
-    `migrations are not run: add --release '${prefixOf(place)}python manage.py migrate'`,
-    ...(await adminNotes(project, packages)),
+  const notes: Note[] = [
+    {
+      topic: 'release',
+      text: `migrations are not run: add --release '${prefixOf(place)}python manage.py migrate'`,
+    },
+    ...(await adminNotes(project, packages)).map((text) => ({ text })),
   ];
   const findingsOf = (protocol: Protocol): Finding[] =>
     filesOf(protocol).map((file) => {

@@ -10,8 +10,9 @@ import { GO_RULES } from './go-remedies.ts';
 import { buildScriptOf } from './node.ts';
 import { managerOf } from './node-install.ts';
 import { migrationScriptOf } from './node-notes.ts';
+import { otherPortIn } from './node-output.ts';
 import { hasDatabase, isOfFlask, staticFilesBuild } from './python-django.ts';
-import { type Attempt, chain, LACKS_PAGES, type Remedy, type Rule } from './remedy.ts';
+import { type Attempt, chain, lacksPages, type Remedy, type Rule } from './remedy.ts';
 import { within } from './shell-commands.ts';
 import { USAGE_RULES } from './usage-remedies.ts';
 
@@ -20,12 +21,12 @@ const MISSING =
   /no such file|not found|ENOENT|not exist|n't exist|(?:not|n't|unable to|failed to) (?:find|read|open|load|resolve)|no module named|missing|no config/i;
 const UNREACHABLE =
   /EAI_AGAIN|ECONNREFUSED|dial tcp|failure in name resolution|Network is unreachable|Connection refused/;
+const NO_TABLE = /no such table|relation "\w+" does not exist|table .{1,80} does(?:n't| not) exist/i;
 const SAMPLE = /[._-](?:example|sample|dist|default|template|tmpl)(?=\.|$)|^(?:example|sample|default)[._-]/i;
 const SETTINGS = /\.(?:ya?ml|toml|ini|cfg|conf)$|(?:conf|settings)\w*\.(?:json|[cm]?[jt]s|py)$/i;
 
-/** The message is that of ../runtimes/http/port.c, also on nodes of earlier releases. */
 const otherPort: Rule = ({ project, serve, output }) => {
-  const [, port] = /use \$PORT, or deploy with --port (\d{1,5})\b/.exec(output) ?? [];
+  const port = otherPortIn(output);
   if (port === undefined) return undefined;
   // The kernel may have chosen it, and the server then needs its own variable, which has the prefix of its others.
   const [prefix] = Object.keys(project.variables).flatMap(
@@ -36,8 +37,8 @@ const otherPort: Rule = ({ project, serve, output }) => {
     : { source: 'the port on which the server listens', flags: ['--port', port] };
 };
 
-const network: Rule = ({ hasNetwork, output }) =>
-  hasNetwork || /^the (?:build command|dependency build)/.test(output) || !UNREACHABLE.test(output)
+const network: Rule = ({ hasNetwork, symptoms, output }) =>
+  hasNetwork || symptoms.build || !UNREACHABLE.test(output)
     ? undefined
     : {
         source: "a failed connection, but it gives the function the node's whole network",
@@ -93,15 +94,9 @@ const sampleSettings: Rule = ({ project, build, serve, output }) => {
   return undefined;
 };
 
-const migrations: Rule = async ({ project, release, serve, output }) => {
-  if (
-    release !== '' ||
-    /migrate|upgrade/.test(serve) ||
-    !/no such table|relation "\w+" does not exist|table .{1,80} does(?:n't| not) exist|returned 500/i.test(
-      output,
-    )
-  )
-    return undefined;
+const migrations: Rule = async ({ project, release, serve, symptoms, output }) => {
+  const mayLackTables = symptoms.page === 'serverError' || NO_TABLE.test(output);
+  if (release !== '' || /migrate|upgrade/.test(serve) || !mayLackTables) return undefined;
   const near = (name: string): string | undefined =>
     project.has(name) ? name : project.paths.find((path) => path.replace(/^[^/]+\//, '') === name);
   const application = /([\w.]{1,128}:[a-z_]\w{0,64})/i.exec(serve)?.[1];
@@ -124,15 +119,16 @@ const migrations: Rule = async ({ project, release, serve, output }) => {
   return undefined;
 };
 
-const pages: Rule = async ({ project, build, serve, output }) => {
-  if (/: not found/.test(output) && output.startsWith('the build')) {
+const pages: Rule = async (attempt) => {
+  const { project, build, serve, symptoms, output } = attempt;
+  if (/: not found/.test(output) && symptoms.build?.isCommand) {
     const lacking = (await frontEnds(project)).filter(({ directory }) => !build.includes(`cd ${directory} `));
     const installs = lacking.map(({ directory, tools }) => within(directory, tools.install));
     return installs.length === 0
       ? undefined
       : { source: 'the subdirectories whose packages the build needs', build: chain(...installs, build) };
   }
-  if (serve === '' || output.startsWith('the build') || !LACKS_PAGES.test(output)) return undefined;
+  if (serve === '' || !lacksPages(attempt)) return undefined;
   const json = await project.table('package.json');
   const scripts = buildScriptOf(json) === undefined ? Object.keys(tableAt(json, 'scripts')) : [];
   const steps = [
@@ -147,7 +143,7 @@ const pages: Rule = async ({ project, build, serve, output }) => {
       .map((name) => `${managerOf(project, json)} run ${name}`),
   ];
   if (steps.length > 0) return { source: 'the front end that was not built', build: chain(...steps, build) };
-  const step = output.includes('scripts and style sheets') ? await staticFilesBuild(project) : undefined;
+  const step = symptoms.page === 'lacksAssets' ? await staticFilesBuild(project) : undefined;
   return step === undefined || build.includes(step)
     ? undefined
     : { source: "Django's static files, which WhiteNoise serves", build: chain(build, step) };
@@ -157,7 +153,6 @@ const UNSET = /\b(?:missing|required|must be|KeyError|not (?:be )?(?:set|defined
 
 /** Returns the variable whose lack ended a server. No command can correct that, because only the user has its value. */
 export function lackingVariable(output: string, given: readonly string[]): string | undefined {
-  if (!output.includes('before it accepted a connection')) return undefined;
   return output
     .split('\n')
     .slice(1)
@@ -192,9 +187,10 @@ const RULES: readonly Rule[] = [
 export async function remediesFor(attempt: Attempt): Promise<Remedy[]> {
   const remedies: Remedy[] = [];
   for (const rule of RULES) remedies.push(...[(await rule(attempt)) ?? []].flat());
+  const { page } = attempt.symptoms;
   // A page that needs no table hides that Django's are missing.
   const tables =
-    attempt.output.includes('front page') &&
+    (page === 'lacksAssets' || page === 'emptyListing') &&
     (await hasDatabase(attempt.project)) &&
     (await migrations({ ...attempt, output: 'no such table' }));
   const flags = tables ? tables.flags : undefined;

@@ -1,4 +1,6 @@
 /** What the rules that correct a failed deploy take and return. */
+
+import type { Symptoms } from '../../../protocols/schema/candidates.ts';
 import type { Project } from './project.ts';
 
 /** A deploy that failed, or whose front page did. A command that it lacks is empty. */
@@ -8,6 +10,9 @@ export interface Attempt {
   readonly serve: string;
   readonly release: string;
   readonly hasNetwork?: boolean;
+  /** Whether the deploy has warned that `serve` starts a development server. */
+  readonly isDevelopment?: boolean;
+  readonly symptoms: Symptoms;
   readonly output: string;
 }
 
@@ -23,5 +28,8 @@ export type Rule = (attempt: Attempt) => Promise<Remedy | undefined> | Remedy | 
 
 export const chain = (...commands: readonly string[]): string => commands.filter(Boolean).join(' && ');
 
-export const LACKS_PAGES =
-  /front page|although the project has pages|returned (?:404|500)|index\.html|manifest\.json|\b(?:dist|build|public|static)['"/]/;
+const NAMES_PAGES = /index\.html|manifest\.json|\b(?:dist|build|public|static)['"/]/;
+
+/** Whether a server that was built seems to lack its pages. */
+export const lacksPages = ({ symptoms, output }: Attempt): boolean =>
+  !symptoms.build?.isCommand && (symptoms.page !== undefined || NAMES_PAGES.test(output));

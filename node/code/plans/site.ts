@@ -1,7 +1,7 @@
 /** Recognizes static sites. A wrong guess publishes source files, so any sign of a back end leaves the choice to the user. */
 import { basename, extname, join } from 'node:path';
 import { stringOf, type Table, tableAt } from '../manifests/inputs.ts';
-import { isForBrowser, weighHandler } from '../runtimes/handler-evidence.ts';
+import { weighHandler } from '../runtimes/handler-evidence.ts';
 import { isPublic, prefixOf } from '../runtimes/static/public-paths.ts';
 import { buildOf, buildScriptOf, installProblem } from './node.ts';
 import type { Choice, Offer, Project } from './project.ts';
@@ -168,8 +168,8 @@ export async function doubtAboutFiles(project: Project, all: readonly string[]):
     if (SERVER_CODE.test(text)) return suspect(path);
     const name = HANDLER.exec(text)?.[1];
     if (name === undefined) continue;
-    const { doubt } = await weighHandler(project.files, { runtime: 'node', file: path, name });
-    if (!isForBrowser(doubt)) return suspect(path);
+    const { isForBrowser } = await weighHandler(project.files, { runtime: 'node', file: path, name });
+    if (!isForBrowser) return suspect(path);
   }
   return undefined;
 }

@@ -1,7 +1,7 @@
 /** The rules of ./remedies.ts for a program that prints its usage and ends, because it lacks arguments. */
 import { basename } from 'node:path';
 import { finalStageOf } from './image-plan.ts';
-import type { Rule } from './remedy.ts';
+import type { Attempt, Rule } from './remedy.ts';
 
 const SUBCOMMANDS = 'serve server runserver startserver webserver web http listen start run'.split(' ');
 const PORT_OPTION = /(?: --?[\w-]{1,32}[= ]\$PORT)?$/;
@@ -13,14 +13,15 @@ export const isEntryScript = (serve: string): boolean => /^bash \.\/\S+\.sh$/.te
 export const withoutSubcommand = (serve: string): string =>
   serve.replace(new RegExp(` (?:${SUBCOMMANDS.join('|')})(?= -)`), '');
 
-function usageIn(output: string): string | undefined {
+function usageIn({ symptoms, output }: Attempt): string | undefined {
   const at = output.search(/usage\b|commands:/i);
-  return at >= 0 && output.includes('before it accepted a connection') ? output.slice(at) : undefined;
+  return at >= 0 && symptoms.hasExited ? output.slice(at) : undefined;
 }
 
 /** Click's short usage lists no commands, so the README must show one. */
-const subcommand: Rule = async ({ project, serve, output }) => {
-  const usage = usageIn(output);
+const subcommand: Rule = async (attempt) => {
+  const { project, serve } = attempt;
+  const usage = usageIn(attempt);
   if (usage === undefined || serve === '') return undefined;
   const [, program] = /^usage: ([\w-]{1,64}) \[OPTIONS\] COMMAND/i.exec(usage) ?? [];
   const readme = project.paths.find((path) => /^readme\.(?:md|rst)$/i.test(path));
@@ -40,8 +41,9 @@ const subcommand: Rule = async ({ project, serve, output }) => {
 };
 
 /** An entry point script may compute its program's arguments, which no translation can follow. */
-const entryScript: Rule = async ({ project, serve, output }) => {
-  if (usageIn(output) === undefined) return undefined;
+const entryScript: Rule = async (attempt) => {
+  const { project, serve } = attempt;
+  if (usageIn(attempt) === undefined) return undefined;
   const { file, stage } = (await finalStageOf(project)) ?? {};
   const start = stage?.settings.get('entrypoint') ?? stage?.settings.get('cmd') ?? '';
   const name = /[\w-]{1,64}\.sh\b/.exec(start)?.[0];

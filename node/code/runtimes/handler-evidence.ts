@@ -31,10 +31,8 @@ const ASSET = /(?:^|\/)(?:static|public|assets|www|wwwroot|htdocs|templates)\/|\
 const SCRIPT_TAG = /<script\b[^<>]{0,512}?\bsrc\s{0,4}=\s{0,4}["']?([^"'\s>?#]{1,512})/gi;
 const RELATIVE_IMPORT = /\b(?:from|import|require)\s{0,4}\(?\s{0,4}["'](\.{0,2}\/[^"'\n]{1,255})["']/g;
 
-const BROWSER_SCRIPT = 'it is a script for browsers';
-const PAGE_SCRIPT = 'a page loads it';
-export const isForBrowser = (doubt: string | undefined): boolean =>
-  doubt === BROWSER_SCRIPT || doubt === PAGE_SCRIPT;
+type Doubt = Pick<Weight, 'doubt' | 'isForBrowser'>;
+const BROWSER_SCRIPT: Doubt = { doubt: 'it is a script for browsers', isForBrowser: true };
 
 export interface Weight {
   /** Whether its name, its parameters or its file show that it was written as a handler. */
@@ -43,6 +41,8 @@ export interface Weight {
   readonly isForServer?: boolean;
   /** What it evidently is instead. */
   readonly doubt?: string | undefined;
+  /** Whether the doubt is that it runs in a browser. */
+  readonly isForBrowser?: true;
 }
 
 const textOf = async (files: BundleFiles, path: string): Promise<string> =>
@@ -129,14 +129,14 @@ async function doubtAboutScript(
   files: BundleFiles,
   { file, name }: Handler,
   { text, code, parameters }: { text: string; code: string; parameters: readonly string[] },
-): Promise<string | undefined> {
-  if (name === 'default' && exportsWebApplication(text)) return 'it is a web application';
+): Promise<Doubt> {
+  if (name === 'default' && exportsWebApplication(text)) return { doubt: 'it is a web application' };
   if (parameters.slice(1).some((each) => /^(?:res|response|reply)$/.test(each)))
-    return 'it is a route of a web server';
+    return { doubt: 'it is a route of a web server' };
   // No runtime loads JSX from a JavaScript file.
   if (!file.endsWith('ts') && JSX.test(code)) return BROWSER_SCRIPT;
-  if (await isLoadedByPage(files, file)) return PAGE_SCRIPT;
-  if (CONTEXT.test(parameters[1] ?? '')) return undefined;
+  if (await isLoadedByPage(files, file)) return { doubt: 'a page loads it', isForBrowser: true };
+  if (CONTEXT.test(parameters[1] ?? '')) return {};
   const usesDomEvent = BROWSER_EVENT.test(code);
   const usesBrowser = usesDomEvent || OF_BROWSER.test(code) || USER_INTERFACE.test(text);
   const isAsset = ASSET.test(file);
@@ -145,7 +145,7 @@ async function doubtAboutScript(
     : usesBrowser
       ? isAsset || !OF_LAMBDA.test(text)
       : isAsset && !OF_LAMBDA.test(text);
-  return isSuspect && !OF_NODE.test(text) ? BROWSER_SCRIPT : undefined;
+  return isSuspect && !OF_NODE.test(text) ? BROWSER_SCRIPT : {};
 }
 
 export async function weighHandler(files: BundleFiles, handler: Handler): Promise<Weight> {
@@ -154,11 +154,11 @@ export async function weighHandler(files: BundleFiles, handler: Handler): Promis
   const { code, takesEvent } = runtime === 'python' ? outlinePython(text) : outlineNode(text);
   const signature = signatureOf(code, name);
   const { parameters = [], isAsync = false } = signature ?? {};
-  const doubt =
+  const found =
     runtime === 'python'
-      ? doubtAboutPython(code, name, parameters)
+      ? { doubt: doubtAboutPython(code, name, parameters) }
       : await doubtAboutScript(files, handler, { text, code, parameters });
-  if (doubt !== undefined) return { isConventional: false, doubt };
+  if (found.doubt !== undefined) return { isConventional: false, ...found };
   const isForLambda = CONTEXT.test(parameters[1] ?? '') || OF_LAMBDA.test(text);
   const isEntry = ENTRY_FILE.test(basename(file));
   const isConventional =

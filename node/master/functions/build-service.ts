@@ -14,8 +14,8 @@ import {
   LOCK_FILE,
   type Runtime,
 } from '../../../protocols/schema/function.ts';
-import { type Answer, fail, succeed, unprocessable } from '../../../protocols/schema/outcome.ts';
-import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Run, type RunSpec, reportedExitStatus } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
@@ -189,7 +189,7 @@ export class BuildService {
       return succeed({ file: { sha256: file.sha256, size: file.size }, warnings });
     }
     // The run's exit status is the builder's, which prints the status of the command that failed.
-    const isReported = stage === 'build' && error?.startsWith('the program ended with exit status 1;');
+    const isReported = stage === 'build' && reportedExitStatus(error) === 1;
     const cause =
       state === 'timed_out'
         ? `it exceeded --build-time-limit-ms (${this.#options.buildTimeLimitMs / 1000} s)`
@@ -197,9 +197,14 @@ export class BuildService {
           ? 'see its output'
           : (error ?? state);
     const log = await logTail(finished.value, this.#deps.blobStore);
-    return unprocessable(
-      `the ${stage === 'build' ? 'build command' : 'dependency build'} (run ${runId}) failed, so the function is unchanged: ${cause}${log}`,
-      state === 'failed' && result !== null ? 'BUILD_FAILED' : undefined,
-    );
+    const isCommand = stage === 'build';
+    const summary = `the ${isCommand ? 'build command' : 'dependency build'} (run ${runId}) failed`;
+    const details = `${cause}${log}`;
+    return fail({
+      code: 'UNPROCESSABLE',
+      message: `${summary}, so the function is unchanged: ${details}`,
+      ...(state === 'failed' && result !== null && { reason: 'BUILD_FAILED' }),
+      symptoms: { build: { isCommand, summary, details } },
+    });
   }
 }

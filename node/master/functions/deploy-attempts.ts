@@ -60,7 +60,7 @@ export async function prepareVersion(
       `the compiler lacks ${library}: install its development package on the nodes, or deploy an image`,
     ]);
   const given = (draft.task.environment ?? []).map(({ name }) => name);
-  const variable = lackingVariable(unexplained.message, given);
+  const variable = unexplained.symptoms?.hasExited ? lackingVariable(unexplained.message, given) : undefined;
   if (variable !== undefined)
     advice.unshift(`it seems to need ${variable}: set that with --env or --secret-env`);
   const unused = reason === 'START_FAILED' ? await dockerfileAdvice(draft, deps) : null;
@@ -83,7 +83,7 @@ async function attemptWithOptionalBuild(
   const { build: _build, ...config } = pendingBuild.config;
   const unbuilt = await draftVersion({ ...fresh, config, secrets, ignoresConfigFile: true }, deps);
   if (!unbuilt.ok) return first;
-  const [failed] = first.error.message.split(',', 1);
+  const failed = first.error.symptoms?.build?.summary ?? 'the build failed';
   const skipped = `${failed} and is left out, because the server's code uses no file that it could make`;
   const warnings = [skipped, ...draft.warnings, ...unbuilt.value.warnings];
   const second = await attempt({ ...unbuilt.value, previous, warnings, guess: draft.guess });

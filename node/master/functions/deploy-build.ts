@@ -37,7 +37,8 @@ export async function buildDependencies(
   // If the AWS SDK is the only dependency, a failed build is just a warning. The function's author asked for no build,
   // and the function may find the SDK on the nodes, or not need the SDK.
   if (built.ok || !isOnlySdk || !['UNPROCESSABLE', 'CONFLICT'].includes(built.error.code)) return built;
-  const [reason = ''] = built.error.message.replace(', so the function is unchanged', '').split('\n', 1);
+  const { message, symptoms: { build } = {} } = built.error;
+  const [reason = ''] = (build ? `${build.summary}: ${build.details}` : message).split('\n', 1);
   options.onWarning?.(`the function uses the AWS SDK, which could not be provided: ${reason}`);
   return succeed(null);
 }

@@ -17,9 +17,8 @@ import { digestDirectory } from '../../code/bundle/digest.ts';
 import { openBundleFiles } from '../../code/bundle/files.ts';
 import type { BundleFiles, Bundles } from '../../code/bundle/types.ts';
 import { SETTINGS_FILES } from '../../code/environments/job.ts';
-import { isDevelopmentNote } from '../../code/plans/node-notes.ts';
 import { isBuildOptional } from '../../code/plans/optional-build.ts';
-import { Project } from '../../code/plans/project.ts';
+import { type Note, Project, textsOf } from '../../code/plans/project.ts';
 import { shadowWarnings } from '../../code/runtimes/python/shadowed.ts';
 import { checkForeignRules } from '../../code/runtimes/static/foreign-rules.ts';
 import { functionNameOf } from '../inputs/submission.ts';
@@ -66,13 +65,12 @@ export interface PendingBuild {
   readonly isOptional: boolean;
 }
 
-export const DERIVED_BUILD =
-  'the build command follows from the project, so replace it with --build, or skip it with --build true';
-
 export interface InspectedCode extends Inspection {
   readonly hints: readonly string[];
   /** The hints that may explain why the function does not start. */
   readonly advice: readonly string[];
+  /** The hints of detection, with their topics. */
+  readonly notes: readonly Note[];
   readonly derived: readonly Derived[];
   readonly candidates: readonly ListedCandidate[];
   readonly guess: Guess | undefined;
@@ -179,7 +177,7 @@ export async function detectEarlier(task: Task, deps: CodeDependencies): Promise
 
 async function inspectDetected(
   { files, directory, fileName }: Unpacked,
-  { config, warnings: notes, derived, chosen, start, expected = [], ...detected }: Detection,
+  { config, notes: found, derived, chosen, start, expected = [], ...detected }: Detection,
   { isBuilt, ...given }: { ignoresConfigFile: boolean; revision: number; isBuilt: boolean | undefined },
 ): Promise<Outcome<InspectedCode, string | ApiFailure>> {
   const options = { ...given, start };
@@ -190,7 +188,11 @@ async function inspectDetected(
   };
   const foreign = await checkForeignRules(files, config, config.build !== undefined && !isBuilt);
   if (!foreign.ok) return foreign;
-  const warnings = [...notes, ...foreign.value];
+  const { access, unread } = foreign.value;
+  const notes = [...found];
+  if (access !== undefined) notes.push({ topic: 'access', text: access });
+  if (unread !== undefined) notes.push({ text: unread });
+  const warnings = textsOf(notes);
   if (config.build !== undefined && !isBuilt) {
     const source = await inspectSource(files, fileName, config, options);
     if (!source.ok) return source;
@@ -203,9 +205,7 @@ async function inspectDetected(
       config.scale === undefined &&
       (await isBuildOptional(new Project(files), config.build, config.serve ?? ''));
     const pendingBuild = { command: config.build, config, runtime, digest, expected, isOptional };
-    const advice = isDerived ? [DERIVED_BUILD] : [];
-    advice.push(...warnings.filter(isDevelopmentNote));
-    return succeed({ ...inspection, ...choice, hints: warnings, advice, pendingBuild });
+    return succeed({ ...inspection, ...choice, hints: warnings, advice: [], notes, pendingBuild });
   }
   const inspected = await inspectBundle(files, fileName, config, options);
   const used =
@@ -224,7 +224,8 @@ async function inspectDetected(
   return succeed({
     ...inspected.value,
     hints: [...warnings, ...advice, ...hints, ...shadowed, ...foreignWorkers(files, config, inspected.value)],
-    advice: [...advice, ...warnings.filter(isDevelopmentNote)],
+    advice,
+    notes,
     ...choice,
     hasLayers,
   });

@@ -4,7 +4,11 @@
  * the application's templates and database.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { describeCandidates, NORMAL_FOR_API } from '../../../protocols/schema/candidates.ts';
+import {
+  describeCandidates,
+  NORMAL_FOR_API,
+  type PageSymptom,
+} from '../../../protocols/schema/candidates.ts';
 import { isServer, lacksWebProcess } from '../../../protocols/schema/function.ts';
 import { isBuiltArchive } from '../../../protocols/schema/oci-image.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -97,8 +101,9 @@ export async function beginProbe(
     const old = problem !== null || (status === 404 && isOtherStart) ? await before() : SILENT;
     if (deps.stopped.aborted) return DEPLOY_INTERRUPTED;
     const details = explainProbe(probe, secrets);
+    const page = symptomOf(probe);
     if (problem !== null && old.answers)
-      return refuse(`the new version of ${task.name} does not answer (${problem})`, details);
+      return refuse(`the new version of ${task.name} does not answer (${problem})`, details, page);
     if (status === 404 && old.status !== null && old.status < 400)
       return refuse(`the start command of ${task.name} has changed, and GET / now returns 404`, []);
     const lacksPage =
@@ -116,14 +121,25 @@ export async function beginProbe(
       isUsable: complaint === undefined,
       warning: hasReport ? report + describeCandidates(candidates) : null,
       candidates,
+      page,
     });
   };
 }
 
+function symptomOf({ status, targetStatus = status, flaw }: Probe): PageSymptom | undefined {
+  if (flaw) return flaw.symptom;
+  return targetStatus === 404 ? 'notFound' : targetStatus === 500 ? 'serverError' : undefined;
+}
+
 /** The failure has no `reason`, because the CLI would then build a Dockerfile, and the cause may be a missing database. */
-function refuse(problem: string, details: readonly string[]): Answer<never> {
+function refuse(problem: string, details: readonly string[], page?: PageSymptom): Answer<never> {
   const headline = `${problem}, so the previous version stays live (--no-verify skips this check)`;
-  return fail({ code: 'UNPROCESSABLE', message: [headline, ...details].join('\n'), candidates: [] });
+  return fail({
+    code: 'UNPROCESSABLE',
+    message: [headline, ...details].join('\n'),
+    candidates: [],
+    symptoms: { page },
+  });
 }
 
 /** Ends a failure with the other candidates. Only a failure that has a list of its own is about the start command. */

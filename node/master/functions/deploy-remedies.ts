@@ -1,26 +1,45 @@
 /** Puts corrected commands before the other candidates of a deploy that failed, or whose front page did. */
-import { describeCandidates, type OfferedCandidate } from '../../../protocols/schema/candidates.ts';
+import {
+  describeCandidates,
+  type OfferedCandidate,
+  type Symptoms,
+} from '../../../protocols/schema/candidates.ts';
 import { configOf, PROCFILE } from '../../../protocols/schema/function-config.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { chooseInterpreter, requirementOf } from '../../base/lib/interpreter-choice.ts';
 import { shellQuoted } from '../../base/lib/shell-quote.ts';
 import { openBundleFiles } from '../../code/bundle/files.ts';
 import { hasOwnInstall } from '../../code/environments/command/own-install.ts';
-import { Project } from '../../code/plans/project.ts';
+import { failedInstallerIn } from '../../code/plans/node-output.ts';
+import { Project, textsOf } from '../../code/plans/project.ts';
 import { remediesFor } from '../../code/plans/remedies.ts';
 import type { Attempt, Remedy } from '../../code/plans/remedy.ts';
-import { type CodeDependencies, DERIVED_BUILD, readCode } from './deploy-code.ts';
+import { type CodeDependencies, readCode } from './deploy-code.ts';
 import type { Prepared } from './deploy-types.ts';
 import type { Draft, DraftDependencies } from './draft-types.ts';
 import { wantedRuntime } from './wanted-runtime.ts';
 
 type Dependencies = CodeDependencies & Pick<DraftDependencies, 'nodes'>;
-type Failed = Pick<Draft, 'task' | 'derived' | 'guess' | 'pendingBuild'>;
+type Failed = Pick<Draft, 'task' | 'derived' | 'guess' | 'pendingBuild' | 'notes'>;
 
 const MAX_OUTPUT_CHARACTERS = 32 * 1024;
-/** The last line of a build whose top-level package.json could not be installed. */
-const FAILED_INSTALL = /cannot build the code: (p?npm) exited/;
+const DERIVED_BUILD =
+  'the build command follows from the project, so replace it with --build, or skip it with --build true';
 const INSTALL_COMES_FIRST = 'package.json is installed before any build command, so correct its installation';
+
+/** Returns the likely causes of a failed build or start. */
+export function adviceFor(
+  { advice = [], derived = [], notes = [], pendingBuild }: Omit<Failed, 'task'> & Pick<Draft, 'advice'>,
+  { symptoms }: Pick<ApiFailure, 'symptoms'>,
+): string[] {
+  const isDerived = pendingBuild !== undefined && derived.some(({ setting }) => setting === 'build');
+  const ofBuild = failedInstallerIn(symptoms?.build?.details ?? '') ? INSTALL_COMES_FIRST : DERIVED_BUILD;
+  return [
+    ...advice,
+    ...(isDerived ? [ofBuild] : []),
+    ...textsOf(notes.filter(({ topic }) => topic === 'development')),
+  ];
+}
 
 /**
  * `--serve` ends the derivation of the other commands, so it comes with them.
@@ -45,8 +64,9 @@ function offerOf(
 }
 
 async function offersFor(
-  { task, derived = [], pendingBuild }: Failed,
+  { task, derived = [], pendingBuild, notes = [] }: Failed,
   text: string,
+  symptoms: Symptoms,
   deps: Dependencies,
 ): Promise<OfferedCandidate[]> {
   const { deployment, settings = {} } = task;
@@ -65,8 +85,10 @@ async function offersFor(
   const installed = deps.nodes().flatMap(({ interpreters = [] }) => interpreters);
   const requirement = requirementOf(deployment);
   const interpreter = requirement === null ? undefined : chooseInterpreter(installed, requirement);
+  const hasNetwork = settings.network !== undefined;
+  const isDevelopment = notes.some(({ topic }) => topic === 'development');
   const find = async (project: Project): Promise<Remedy[]> => [
-    ...(await remediesFor({ ...used, project, output, hasNetwork: settings.network !== undefined })),
+    ...(await remediesFor({ ...used, project, symptoms, output, hasNetwork, isDevelopment })),
     ...(await wantedRuntime(project, output, interpreter, installed)),
   ];
   const mounts = volumes.map(({ path }) => path);
@@ -98,13 +120,13 @@ const withOwnBuild = (offer: OfferedCandidate): OfferedCandidate =>
   offer.flags.startsWith('--serve ') ? { ...offer, flags: `--build true ${offer.flags}` } : offer;
 
 /** Returns the other candidates, without those whose build would fail in the same way. */
-function afterFailedBuild(message: string, { task, derived = [], guess }: Failed): OfferedCandidate[] {
-  const [, installer] = FAILED_INSTALL.exec(message) ?? [];
+function afterFailedBuild(symptoms: Symptoms, { task, derived = [], guess }: Failed): OfferedCandidate[] {
+  const installer = failedInstallerIn(symptoms.build?.details ?? '');
   // Any build command starts that installation, even `true`, but a flag cannot remove the user's own.
   const mayLackBuild = installer !== undefined && derived.some(({ setting }) => setting === 'build');
   const differs = ({ flags }: OfferedCandidate): boolean => {
     if (flags.startsWith('--dockerfile')) return true;
-    if (!message.startsWith('the build command')) return false;
+    if (!symptoms.build?.isCommand) return false;
     if (installer === undefined)
       return !flags.startsWith(`--build ${shellQuoted(task.settings?.build ?? '')} `);
     const [, build] = /^--build ('(?:'\\''|[^'])*'|\S+)/.exec(flags) ?? [];
@@ -121,10 +143,11 @@ export async function withRemedies<Result extends Pick<Prepared, 'probe' | 'warn
   draft: Failed,
   deps: Dependencies,
 ): Promise<Answer<Result>> {
+  const symptoms = (result.ok ? { page: result.value.probe?.page } : result.error.symptoms) ?? {};
   const complete = async (text: string, listed: readonly OfferedCandidate[], others = listed) => {
     const report = text.replace(describeCandidates(listed), '');
     // Unreadable code must not hide the deploy's own result, or leave its version staged.
-    const corrections = await offersFor(draft, report, deps).catch(() => []);
+    const corrections = await offersFor(draft, report, symptoms, deps).catch(() => []);
     const candidates = [
       ...corrections,
       ...others.filter(({ flags }) => corrections.every((each) => each.flags !== flags)),
@@ -135,14 +158,8 @@ export async function withRemedies<Result extends Pick<Prepared, 'probe' | 'warn
     const { message, candidates, reason } = result.error;
     if (candidates !== undefined) return fail({ ...result.error, ...(await complete(message, candidates)) });
     if (reason !== 'BUILD_FAILED') return result;
-    const report = FAILED_INSTALL.test(message)
-      ? message.replace(DERIVED_BUILD, INSTALL_COMES_FIRST)
-      : message;
-    const completed = await complete(report, [], afterFailedBuild(message, draft));
-    return fail({
-      ...result.error,
-      ...(completed.candidates.length === 0 ? { message: report } : completed),
-    });
+    const completed = await complete(message, [], afterFailedBuild(symptoms, draft));
+    return completed.candidates.length === 0 ? result : fail({ ...result.error, ...completed });
   }
   const { probe, warnings } = result.value;
   if (!probe?.warning) return result;

@@ -35,6 +35,7 @@ import {
   type ProbeStepDependencies,
   withCandidates,
 } from './deploy-probe.ts';
+import { adviceFor } from './deploy-remedies.ts';
 import { baseOf } from './deploy-revision.ts';
 import type {
   CommandRun,
@@ -197,7 +198,7 @@ export class DeployService {
     report: OnProgress,
   ): Promise<Answer<Prepared>> {
     const { stateStore } = this.#deps;
-    const { secrets, previous, dropped, newImage, stalePin, advice = [] } = draft;
+    const { secrets, previous, dropped, newImage, stalePin } = draft;
     await using cleanup = new AsyncDisposableStack();
     this.#drafts.add(cleanup.adopt(draft.task, (task) => void this.#drafts.delete(task)));
     if (newImage !== undefined) report({ stage: 'pull', runId: null });
@@ -240,7 +241,8 @@ export class DeployService {
     // This also explains a server that fails because its release command's database is gone.
     hints.push(...(await this.ephemeralFiles(task)).map(textOf));
     if (!verdict.ok) {
-      const message = withAdvice(verdict.error.message, [...advice, ...hints.slice(attached.value.length)]);
+      const advice = [...adviceFor(draft, verdict.error), ...hints.slice(attached.value.length)];
+      const message = withAdvice(verdict.error.message, advice);
       return withHeadline(withCandidates({ ...verdict.error, message }, guess), attached.value);
     }
     if (stalePin !== undefined && verdict.value.verification === 'failed')
@@ -253,6 +255,7 @@ export class DeployService {
       task: withStartStatus(task, standing, verdict.value),
       isNew: same === undefined,
       volumeNotes: attached.value,
+      accessWarning: result.value.notes?.find(({ topic }) => topic === 'access')?.text,
       pending,
       build,
       commandRuns,
@@ -295,7 +298,7 @@ export class DeployService {
     draft: Draft,
     request: VersionRequest,
     onProgress: OnProgress,
-  ): Promise<Answer<Pick<Deployed, 'task' | 'build' | 'warnings'> & Pick<Draft, 'guess'>>> {
+  ): Promise<Answer<Pick<Deployed, 'task' | 'build' | 'warnings'> & Pick<Draft, 'guess' | 'notes'>>> {
     let isInstalled = false;
     const warnings: string[] = [];
     const options: BuildOptions = {
@@ -308,7 +311,7 @@ export class DeployService {
     };
     const secretKey = request.mayKeepSecrets ? this.#secretKey : null;
     const code = await buildCode(draft, { ...options, secretKey }, this.#deps);
-    if (!code.ok) return withHeadline(code.error, draft.advice ?? []);
+    if (!code.ok) return withHeadline(code.error, adviceFor(draft, code.error));
     const { task, declared } = code.value;
     const isUpgraded = draft.pendingBuild !== undefined && declared?.manifest === draft.declared?.manifest;
     const found = await buildDependencies(
@@ -325,6 +328,7 @@ export class DeployService {
     return succeed({
       task: { ...task, ...(deployment && { deployment: { ...deployment, dependencies: found.value } }) },
       guess: code.value.guess,
+      notes: code.value.notes ?? [],
       build: found.value === null ? 'none' : isInstalled ? 'installed' : 'reused',
       warnings: [...new Set([...code.value.warnings, ...warnings])],
     });

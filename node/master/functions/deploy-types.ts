@@ -1,6 +1,6 @@
 /** The requests and results of `DeployService`. */
 
-import type { OfferedCandidate } from '../../../protocols/schema/candidates.ts';
+import type { OfferedCandidate, Symptoms } from '../../../protocols/schema/candidates.ts';
 import type { BuildStep } from '../../../protocols/schema/function.ts';
 import type { FunctionConfig, SettingsPatch } from '../../../protocols/schema/function-config.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
@@ -106,7 +106,7 @@ export interface DeployPlan {
 }
 
 /** The result of `GET /` for a web server that goes live. */
-export interface ProbeFindings {
+export interface ProbeFindings extends Pick<Symptoms, 'page'> {
   readonly status: number | null;
   readonly answered: boolean;
   /** Whether visitors can use the answer. */
@@ -134,6 +134,8 @@ export interface Prepared extends Findings, AsyncDisposable {
   readonly isNew: boolean;
   /** A new volume outlives a failed deploy, so errors name it too. */
   readonly volumeNotes: readonly string[];
+  /** The warning that nothing enforces the access rules in a site's files. `warnings` has the same text. */
+  readonly accessWarning: string | undefined;
   /** The state that `commit` needs. */
   readonly pending: Pending;
 }

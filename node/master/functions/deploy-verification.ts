@@ -36,6 +36,7 @@ export async function verifyVersion(
       message: `the server of ${task.name} did not start, so nothing was deployed (--no-verify skips this check): ${describe(result)}`,
       reason: 'START_FAILED',
       candidates: [],
+      symptoms: { hasExited: result.error.type === 'Runtime.ExitError' },
     });
   const problem = `${task.name} ${result.type === 'failed' ? 'fails to load' : 'could not be loaded'}`;
   const breaksNothing = other?.type === 'failed' || (other?.type === 'no-node' && result.type === 'no-node');

@@ -7,6 +7,7 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { Note } from '../../code/plans/project.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import type { CodeDependencies, PendingBuild } from './deploy-code.ts';
 import type { FoundImage, ImageDependencies } from './deploy-image.ts';
@@ -39,6 +40,8 @@ export interface Sketch {
   readonly pendingBuild?: PendingBuild | undefined;
   /** Likely causes if the version does not start. */
   readonly advice?: readonly string[];
+  /** The warnings of detection, with their topics. */
+  readonly notes?: readonly Note[];
   readonly derived?: readonly Derived[];
   readonly candidates?: readonly ListedCandidate[];
   /** Present if detection chose what to start. */

@@ -13,7 +13,7 @@ import {
 import type { BundleFiles } from '../../code/bundle/types.ts';
 import { ancestorsOf } from '../../code/manifests/inputs.ts';
 import { imagePackageNotes } from '../../code/plans/image-packages.ts';
-import { Project } from '../../code/plans/project.ts';
+import { type Note, Project } from '../../code/plans/project.ts';
 import { proxyNotes, serverNotes } from '../../code/plans/server-notes.ts';
 import { brokenLinks } from '../../code/runtimes/static/broken-links.ts';
 import { prefixOf } from '../../code/runtimes/static/public-paths.ts';
@@ -24,6 +24,7 @@ import { withAdvice } from './unused-builds.ts';
 interface Inspected extends Pick<Inspection, 'fields' | 'handler'> {
   readonly hints: readonly string[];
   readonly advice: readonly string[];
+  readonly notes: readonly Note[];
   readonly pendingBuild?: { readonly config: FunctionConfig };
 }
 
@@ -155,10 +156,10 @@ export async function withOverlooked<T extends Inspected>(
         : { ...error, message: withAdvice(error.message, lines) },
     );
   }
-  const { hints, advice, fields, pendingBuild } = inspected.value;
+  const { hints, advice, notes, fields, pendingBuild } = inspected.value;
   const config = pendingBuild?.config ?? configOf(fields);
   // Another warning may already name the migrations.
-  const release = config.release ?? hints.find((each) => each.includes('--release'));
+  const release = config.release ?? notes.find(({ topic }) => topic === 'release')?.text;
   const data =
     use?.serve === undefined || use.isSite
       ? []

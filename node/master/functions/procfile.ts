@@ -7,11 +7,12 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import { MAX_PROCESS_TYPES } from '../../../protocols/schema/process-types.ts';
 import { revisionHas } from '../../../protocols/schema/runtime-revision.ts';
 import { decodeText } from '../../code/bundle/text.ts';
+import type { Note } from '../../code/plans/project.ts';
 import type { Derived } from './deploy-types.ts';
 
 export interface Configured {
   readonly config: FunctionConfig;
-  readonly warnings: readonly string[];
+  readonly notes: readonly Note[];
   readonly derived: readonly Derived[];
   /** A worker type without a scale, if the Procfile has no web process. */
   readonly unstartedWorker?: string;
@@ -37,19 +38,28 @@ function parse(bytes: Uint8Array): { readonly processes: Map<string, string>; re
 export const unusedProcfile = (config: FunctionConfig, reason: string): Configured => ({
   config,
   derived: [],
-  warnings: [`${PROCFILE} is not used, because ${reason}: for a web server, add --serve and any --release`],
+  notes: [
+    {
+      topic: 'release',
+      text: `${PROCFILE} is not used, because ${reason}: for a web server, add --serve and any --release`,
+    },
+  ],
 });
 
 /** For settings that say what to run. Only a given server with a scale takes the Procfile's workers. */
 export function besideProcfile(config: FunctionConfig, bytes: Uint8Array): Configured {
   if (config.static !== undefined)
-    return { config, warnings: [`${PROCFILE} is not used, because "static" only serves files`], derived: [] };
+    return {
+      config,
+      notes: [{ text: `${PROCFILE} is not used, because "static" only serves files` }],
+      derived: [],
+    };
   const { processes } = parse(bytes);
   const given = START_KEYS.find((key) => config[key] !== undefined);
-  const warning = `"release" in ${PROCFILE} is not run, because "${given}" replaces that file: add --release`;
+  const text = `"release" in ${PROCFILE} is not run, because "${given}" replaces that file: add --release`;
   return {
     config: given === 'serve' && config.scale !== undefined ? withWorkers(config, processes) : config,
-    warnings: config.release === undefined && processes.has('release') ? [warning] : [],
+    notes: config.release === undefined && processes.has('release') ? [{ topic: 'release', text }] : [],
     derived: [],
   };
 }
@@ -79,12 +89,12 @@ export function withProcfile(
       const value = commands[setting];
       return value === undefined ? [] : { setting, value, source: PROCFILE };
     }),
-    warnings: [
+    notes: [
       ...ignored
         .slice(0, MAX_NAMED)
         .map((line) => `line ${line} of ${PROCFILE} is ignored: write it as TYPE: COMMAND`),
       ...unstarted.map((type) => `"${type}" in ${PROCFILE} is not started: add --scale ${type}=1`),
-    ],
+    ].map((text) => ({ text })),
   });
 }
 

@@ -65,6 +65,7 @@ export async function withBuiltCode(
     declared: sketch.value.declared,
     warnings,
     advice: [],
+    notes: [...(draft.notes ?? []), ...(sketch.value.notes ?? [])],
     guess: sketch.value.guess ?? draft.guess,
     pendingBuild: undefined,
   });
@@ -129,6 +130,7 @@ export async function sketchCode(
       ...(hasLayers ? layerWarnings(deps.nodes()) : []),
     ],
     advice,
+    notes: inspected.value.notes,
     derived,
     candidates: inspected.value.candidates,
     guess: inspected.value.guess,

@@ -21,7 +21,7 @@ import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import { encodeCommand } from '../../cluster/state/commands.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { accessRefusal, isAccessWarning } from '../../code/runtimes/static/foreign-rules.ts';
+import { accessRefusal } from '../../code/runtimes/static/foreign-rules.ts';
 import type { Authorize } from '../access/effects.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { routeChanges, urlChanges } from '../functions/access-changes.ts';
@@ -189,7 +189,7 @@ function checkCalls(
   prepared: readonly Prepared[],
   stateStore: StateStore,
 ): Answer<void> {
-  for (const { task, warnings } of prepared) {
+  for (const { task, accessWarning } of prepared) {
     const isOwn = ({ functionName }: { readonly functionName: string }): boolean =>
       functionName === task.name || functionName.startsWith(`${task.name}@`);
     const callers = [...(http ? calleesOf(http) : []), ...eventSources.map(({ settings }) => settings)];
@@ -199,9 +199,8 @@ function checkCalls(
         message: `${task.name} is a plain program, but a route or a trigger needs a handler`,
       });
     const routes = http?.routes.filter(isOwn) ?? [];
-    const unenforced = warnings.find(isAccessWarning);
-    if (unenforced !== undefined && routes.length > 0 && routes.every(({ access }) => access === 'public'))
-      return fail({ code: 'BAD_REQUEST', message: `${task.name}: ${accessRefusal(unenforced)}` });
+    if (accessWarning !== undefined && routes.length > 0 && routes.every(({ access }) => access === 'public'))
+      return fail({ code: 'BAD_REQUEST', message: `${task.name}: ${accessRefusal(accessWarning)}` });
     for (const schedule of schedules.filter(isOwn)) {
       const call = prepareCall(stateStore, task, schedule);
       if (!call.ok) return fail({ ...call.error, message: `${schedule.name}: ${call.error.message}` });

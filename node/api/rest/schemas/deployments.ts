@@ -92,7 +92,12 @@ export const DeployAnswer = documented('Deployment', {
   examples: [deploymentExample],
 });
 
-const presentProbe = ({ isUsable: _, candidates, ...probe }: NonNullable<Deployed['probe']>) => ({
+const presentProbe = ({
+  isUsable: _,
+  page: _page,
+  candidates,
+  ...probe
+}: NonNullable<Deployed['probe']>) => ({
   ...probe,
   candidates: [...candidates],
 });

@@ -1,5 +1,6 @@
 /** Follows the answer to `GET /` as a browser would: through its redirects, to the page's scripts and style sheets. */
 import type { Header } from '../../../../protocols/schema/call-stream.ts';
+import type { PageSymptom } from '../../../../protocols/schema/candidates.ts';
 import { addressesIn } from '../../../code/runtimes/static/page-links.ts';
 
 export const MAX_REDIRECTS = 5;
@@ -31,6 +32,8 @@ export interface Flaw {
   readonly summary: string;
   /** The server's addresses that show it. They are untrusted. */
   readonly addresses: readonly string[];
+  /** Present if another build may correct it. */
+  readonly symptom?: PageSymptom;
 }
 
 /** The last request of a chain of redirects. */
@@ -97,7 +100,7 @@ async function missingAssets(page: Page, get: (visit: Visit) => Promise<Response
     if (status >= 500) break;
   }
   const summary = `its front page lacks ${addresses.length} of its ${assets.length} scripts and style sheets`;
-  return addresses.length === 0 ? null : { summary, addresses };
+  return addresses.length === 0 ? null : { summary, addresses, symptom: 'lacksAssets' };
 }
 
 /**
@@ -127,8 +130,12 @@ export async function flawOf(
       addresses: [url.hostname],
     };
   if (reply.status === 404 && isRedirected)
-    return { summary: 'GET / redirects to a page that returned 404', addresses: [url.pathname] };
+    return {
+      summary: 'GET / redirects to a page that returned 404',
+      addresses: [url.pathname],
+      symptom: 'notFound',
+    };
   if (reply.status === 200 && EMPTY_LISTING.test(reply.body))
-    return { summary: 'its front page lists an empty directory', addresses: [] };
+    return { summary: 'its front page lists an empty directory', addresses: [], symptom: 'emptyListing' };
   return reply.status === 200 && isHtml(reply) ? missingAssets(page, get) : null;
 }

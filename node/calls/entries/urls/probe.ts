@@ -38,6 +38,8 @@ const OUTPUT_WAIT_MS = LATE_OUTPUT_MS + 200;
 export interface Probe {
   /** That of `/` itself. Null if no response began. */
   readonly status: number | null;
+  /** That of the page to which `/` redirects, if it does. */
+  readonly targetStatus?: number | null;
   /** A clause such as `GET / returned 500`. Null if the server answered, which is 501 or any status below 500. */
   readonly problem: string | null;
   /** False if the cluster could not deliver the request, which says nothing about the server. */
@@ -100,7 +102,13 @@ export async function probeServer(
   }
   const { failure, wasSent, requestId } = page.reply;
   const problem = failure && `GET /${page.isRedirected ? ' redirects to a page that' : ''} ${failure}`;
-  const reply = { status, problem, wasSent, body: problem ? page.reply.body : '' };
+  const reply = {
+    status,
+    problem,
+    wasSent,
+    body: problem ? page.reply.body : '',
+    ...(page.isRedirected && { targetStatus: page.reply.status }),
+  };
   if (!wasSent) return { ...reply, output: '' };
   invocations.outcomes.recordCheck(task.id, problem);
   const endMs = clock.monotonicMs() + ASSETS_LIMIT_MS;

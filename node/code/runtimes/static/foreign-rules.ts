@@ -12,9 +12,6 @@ const SLICE_BYTES = 128 * 1024;
 const OVERLAP_BYTES = 4096;
 const PATHS_PER_TURN = 1000;
 const MAX_NAMED = 10;
-const UNENFORCED = 'fsched does not enforce the access rules in';
-
-export const isAccessWarning = (warning: string): boolean => warning.startsWith(UNENFORCED);
 
 /** Turns the warning about access rules into the error for a site that anyone can reach. */
 export const accessRefusal = (warning: string): string =>
@@ -44,8 +41,8 @@ export async function checkForeignRules(
   files: BundleFiles,
   { static: directory, url }: FunctionConfig,
   awaitsBuild: boolean,
-): Promise<Outcome<string[], string>> {
-  if (directory === undefined) return succeed([]);
+): Promise<Outcome<{ readonly access?: string; readonly unread?: string }, string>> {
+  if (directory === undefined) return succeed({});
   const prefix = prefixOf(directory);
   const found = new Map<string, HostFile>();
   for (const [at, path] of files.paths.entries()) {
@@ -65,10 +62,10 @@ export async function checkForeignRules(
     if (login === undefined || originalOf(path) !== path) continue;
     if (await demandsLogin(files, path, login)) restricting.push(path);
   }
-  const access = `${UNENFORCED} ${listOf(restricting)}: protect the site with --url token or a route's authorizer, or start a web server with --serve`;
+  const access = `fsched does not enforce the access rules in ${listOf(restricting)}: protect the site with --url token or a route's authorizer, or start a web server with --serve`;
   if (restricting.length > 0 && url === 'public') return fail(accessRefusal(access));
   for (const path of restricting) found.delete(path);
   const others = [...found.keys()];
   const unread = `neither read nor served: ${listOf(others)}; for their redirects, headers or access rules, start a web server with --serve`;
-  return succeed([...(restricting.length > 0 ? [access] : []), ...(others.length > 0 ? [unread] : [])]);
+  return succeed({ ...(restricting.length > 0 && { access }), ...(others.length > 0 && { unread }) });
 }

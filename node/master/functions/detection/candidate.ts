@@ -3,7 +3,7 @@
 import type { Handler, Runtime } from '../../../../protocols/schema/function.ts';
 import type { FunctionConfig } from '../../../../protocols/schema/function-config.ts';
 import { shellQuoted } from '../../../base/lib/shell-quote.ts';
-import type { Choice } from '../../../code/plans/project.ts';
+import type { Choice, Note } from '../../../code/plans/project.ts';
 
 /** The kinds of evidence in their order of precedence, each with the name that users see. */
 export const EVIDENCE = {
@@ -73,9 +73,11 @@ export interface Candidate {
   /** Further flags that a user needs to select it. */
   readonly flags?: readonly string[];
   readonly builds?: readonly Choice[];
-  readonly notes?: readonly string[];
+  readonly notes?: readonly Note[];
   /** Why it is only offered to the user. */
   readonly doubt?: string | undefined;
+  /** Whether the only doubt is that the code has other handlers too. */
+  readonly isOneOfSeveral?: true;
 }
 
 /** Orders candidates, best first. Those with a doubt come last, and equals keep their order. */

@@ -2,9 +2,8 @@
 
 import type { FunctionConfig } from '../../../../protocols/schema/function-config.ts';
 import { frontEndNotes } from '../../../code/plans/front-ends.ts';
-import { isDevelopmentNote } from '../../../code/plans/node-notes.ts';
 import { planNotes } from '../../../code/plans/plan.ts';
-import type { Project } from '../../../code/plans/project.ts';
+import type { Note, Project } from '../../../code/plans/project.ts';
 import type { Derived } from '../deploy-types.ts';
 import type { Configured } from '../procfile.ts';
 import { buildCommandOf, type Candidate } from './candidate.ts';
@@ -16,13 +15,11 @@ export async function withCandidate(
   read: Configured,
   chosen: Candidate,
 ): Promise<Configured> {
-  const { config, warnings, derived } = read;
+  const { config, derived } = read;
   const { kind, source, settings, builds = [], start } = chosen;
   if (start !== undefined) return read;
-  const isRelevant = (note: string): boolean =>
-    !(config.release !== undefined && note.includes('--release')) &&
-    !(config.build !== undefined && note.includes('--build') && !isDevelopmentNote(note)) &&
-    !(config.runtime !== undefined && note.includes('--runtime'));
+  const isRelevant = ({ topic }: Note): boolean =>
+    topic === undefined || topic === 'development' || topic === 'access' || config[topic] === undefined;
   const isPlanned = chosen.notes !== undefined;
   const notes = [
     ...(chosen.notes ?? []),
@@ -30,13 +27,13 @@ export async function withCandidate(
       ? await planNotes(project, builds, settings.serve ?? Object.values(config.processes ?? {})[0])
       : []),
     ...(kind === 'site' && config.build !== undefined
-      ? [`to store only the site, add --static ${settings.static}`]
+      ? [{ text: `to store only the site, add --static ${settings.static}` }]
       : []),
   ];
   const used = config.build === undefined ? builds : [];
   return {
     config: { ...(used.length > 0 && { build: buildCommandOf(chosen) }), ...settings, ...config },
-    warnings: [...warnings, ...notes.filter(isRelevant)],
+    notes: [...read.notes, ...notes.filter(isRelevant)],
     derived: [
       ...used.map((each): Derived => ({ setting: 'build', value: each.command, source: each.source })),
       ...SHOWN.flatMap((setting): Derived[] => {
@@ -53,12 +50,12 @@ export async function notesForCopy(
   project: Project,
   { build, serve = '', release }: FunctionConfig,
   candidates: readonly Candidate[],
-): Promise<string[]> {
+): Promise<Note[]> {
   const all = [...candidates.flatMap(({ notes = [] }) => notes), ...(await planNotes(project, [], serve))];
   const isMigrated = release !== undefined || serve.includes('migrat');
-  const ofRelease = isMigrated ? [] : all.filter((note) => note.includes('--release')).slice(0, 1);
+  const ofRelease = isMigrated ? [] : all.filter(({ topic }) => topic === 'release').slice(0, 1);
   return [
-    ...all.filter(isDevelopmentNote),
+    ...all.filter(({ topic }) => topic === 'development'),
     ...ofRelease,
     ...(await frontEndNotes(project, [build ?? []].flat())),
   ];

@@ -5,7 +5,7 @@ import { type ApiFailure, fail, type Outcome, succeed } from '../../../../protoc
 import { revisionHas } from '../../../../protocols/schema/runtime-revision.ts';
 import { parseMount } from '../../../../protocols/schema/volume.ts';
 import type { BundleFiles } from '../../../code/bundle/types.ts';
-import { Project } from '../../../code/plans/project.ts';
+import { Project, textsOf } from '../../../code/plans/project.ts';
 import type { Derived } from '../deploy-types.ts';
 import {
   besideProcfile,
@@ -94,7 +94,7 @@ export async function detect(
 ): Promise<Outcome<Detection, string | ApiFailure>> {
   const revision = config.runtime_revision ?? implied;
   const bytes = stage === 'source' ? await files.read(PROCFILE, MAX_PROCFILE_BYTES + 1) : null;
-  const plain: Configured = { config, warnings: [], derived: [] };
+  const plain: Configured = { config, notes: [], derived: [] };
   const subject = subjectOf(files, config, revision, bytes);
   const { procfile } = subject;
   const [given] = givenIn(config, kindOf(overrides) === undefined ? CONFIG_FILE : 'a flag');
@@ -108,7 +108,7 @@ export async function detect(
     const notes = isCopied ? await notesForCopy(subject.project, config, others) : [];
     return succeed({
       ...read,
-      warnings: [...read.warnings, ...notes],
+      notes: [...read.notes, ...notes],
       chosen: given,
       candidates: [given, ...others],
     });
@@ -145,16 +145,16 @@ export async function detect(
   if (chosen === undefined)
     return awaitsBuild || hasOnlyWorkers
       ? succeed({ ...base.value, candidates })
-      : fail(await refusalOf(subject.project, { ...found, candidates }, leaders, base.value.warnings));
+      : fail(await refusalOf(subject.project, { ...found, candidates }, leaders, textsOf(base.value.notes)));
   const applied = await withCandidate(subject.project, base.value, chosen);
   if (awaitsBuild && chosen.evidence !== 'procfile' && !needsServer(config)) {
     const expected = applied.derived.filter((each) => !base.value.derived.includes(each));
     return succeed({ ...base.value, candidates, start: chosen.start, expected });
   }
-  const warnings = [
-    ...applied.warnings,
+  const ofChoice = [
     ...returnNotes(chosen, previous),
     ...choiceNotes(chosen, candidates, found.candidates[0]),
   ];
-  return succeed({ ...applied, warnings, candidates, chosen, start: chosen.start });
+  const notes = [...applied.notes, ...ofChoice.map((text) => ({ text }))];
+  return succeed({ ...applied, notes, candidates, chosen, start: chosen.start });
 }

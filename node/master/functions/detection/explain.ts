@@ -8,7 +8,7 @@ import { isEntryScript, withoutSubcommand } from '../../../code/plans/usage-reme
 import type { Guess, ListedCandidate } from '../deploy-types.ts';
 import { unusedBuilds, withAdvice } from '../unused-builds.ts';
 import { buildCommandOf, type Candidate, EVIDENCE, flagsOf, isOffer } from './candidate.ts';
-import { type Found, ONE_OF_SEVERAL } from './handler-candidates.ts';
+import type { Found } from './handler-candidates.ts';
 
 const MAX_LISTED = 12;
 const MAX_NOTED = 3;
@@ -89,7 +89,7 @@ export async function refusalOf(
     listed.filter((each) =>
       each.kind === 'site'
         ? isOffer(each)
-        : each.kind !== 'handler' || (each.doubt ?? ONE_OF_SEVERAL) === ONE_OF_SEVERAL,
+        : each.kind !== 'handler' || each.doubt === undefined || each.isOneOfSeveral,
     ),
   );
   const isBuilt = listed.some(({ builds }) => builds?.length);

@@ -6,7 +6,6 @@ import type { Outcome } from '../../../../protocols/schema/outcome.ts';
 import { revisionHas } from '../../../../protocols/schema/runtime-revision.ts';
 import { DOCKERFILES } from '../../../code/plans/dockerfile.ts';
 import { imageOffers } from '../../../code/plans/image-plan.ts';
-import { ONLY_DEVELOPMENT, START_SCRIPT } from '../../../code/plans/node.ts';
 import { otherStarts } from '../../../code/plans/other-starts.ts';
 import { findServers, planBuild, type ServerPlan, type Servers } from '../../../code/plans/plan.ts';
 import type { Offer, Project } from '../../../code/plans/project.ts';
@@ -102,7 +101,7 @@ async function siteCandidates(
       source,
       settings: { static: directory, ...(fallback && { static_fallback: fallback }) },
       builds: [build ?? []].flat(),
-      notes,
+      notes: notes.map((text) => ({ text })),
       doubt:
         site.doubt ??
         (directory === '.' && formerCode ? `the previous version ran ${formerCode}` : undefined) ??
@@ -139,7 +138,7 @@ async function offersBeside(
   { servers }: Servers,
   known: readonly Candidate[],
 ): Promise<Candidate[]> {
-  const usual = servers.find(({ doubt, serve }) => doubt === undefined && serve.source !== START_SCRIPT);
+  const usual = servers.find(({ doubt, serve }) => doubt === undefined && !serve.isStartScript);
   const hasOtherServer = usual !== undefined && !/\.js(?:on)?$/.test(usual.serve.source);
   const candidateOf =
     (evidence: Evidence) =>
@@ -182,7 +181,8 @@ export async function gather(subject: Subject, onlyHandlers: boolean): Promise<F
   const servers = serverCandidates(subject, found);
   const hasBackEnd =
     servers.some((each) => isLive(each) && each.evidence !== 'fallback') ||
-    problem?.startsWith(ONLY_DEVELOPMENT) === false;
+    idle !== undefined ||
+    (problem !== undefined && !found.isOnlyDevelopment);
   const web = [...servers, ...(await siteCandidates(subject, hasBackEnd))];
   // The start script of a project with only workers usually starts one of them.
   const isDeclared = idle !== undefined || (config.scale !== undefined && project.has(PROCFILE));

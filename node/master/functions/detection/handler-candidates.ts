@@ -12,7 +12,7 @@ import type { Candidate } from './candidate.ts';
 const MAX_HANDLERS = 10;
 const OTHER_KINDS =
   'to run a plain program instead, name its file with --entry; for a web server, give its command with --serve';
-export const ONE_OF_SEVERAL = 'it is one of several handlers';
+const ONE_OF_SEVERAL = { doubt: 'it is one of several handlers', isOneOfSeveral: true } as const;
 
 export interface Found {
   readonly candidates: readonly Candidate[];
@@ -53,7 +53,9 @@ export async function handlerCandidates(project: Project, mayBeBootstrap: boolea
   const candidates: Candidate[] = [];
   for (const handler of handlers.slice(0, MAX_HANDLERS)) {
     const candidate = await handlerCandidate(project, handler);
-    candidates.push(failure ? { ...candidate, doubt: candidate.doubt ?? ONE_OF_SEVERAL } : candidate);
+    candidates.push(
+      failure && candidate.doubt === undefined ? { ...candidate, ...ONE_OF_SEVERAL } : candidate,
+    );
   }
   if (failure?.code !== 'NONE') return { candidates, problem: failure?.message };
   const start = await findOnlyProgram(files);

@@ -20,7 +20,7 @@ import {
   startSettingsOf,
 } from './candidate.ts';
 import { needsServer, prefersProcfile, type Subject } from './gather.ts';
-import { handlerCandidate, ONE_OF_SEVERAL } from './handler-candidates.ts';
+import { handlerCandidate } from './handler-candidates.ts';
 
 /** What detection finds in the source of the previous version. */
 export interface Earlier {
@@ -116,7 +116,7 @@ async function previousHandler(
   const isSame = ({ start }: Candidate): boolean =>
     start?.entry === handler.file && start.handler?.name === handler.name;
   const now = candidates.find(isSame) ?? (await handlerCandidate(project, handler));
-  if (now.doubt === undefined || now.doubt === ONE_OF_SEVERAL) return now;
+  if (now.doubt === undefined || now.isOneOfSeveral) return now;
   // An export that has turned into a web application is no longer the handler.
   const before = (await read()).candidates.find(isSame);
   return before !== undefined && before.doubt !== now.doubt ? undefined : now;

@@ -65,6 +65,7 @@ test("only the page's own scripts and style sheets are requested, each once", as
   const { urls, flaw } = await visit({ '/': page(html), '/a.js?v=1': plain(200) });
   assert.deepEqual(urls.slice(1), ['http://shop.test/app/a.css?b&c', 'http://shop.test/a.js?v=1']);
   assert.deepEqual(flaw, {
+    symptom: 'lacksAssets',
     summary: 'its front page lacks 1 of its 2 scripts and style sheets',
     addresses: ['/app/a.css (404)'],
   });

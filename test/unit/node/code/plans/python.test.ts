@@ -303,7 +303,7 @@ check('Django runs in the directory of its manage.py', djangoIn('site/'), [
 test("Django's other commands run in that directory too", async () => {
   const [{ build, notes } = {}] = await findingsOf(djangoIn('site/'));
   assert.match(build?.command ?? '', /^\{ \(cd site && python manage\.py collectstatic --noinput\) \|\|/);
-  assert.match(notes?.join() ?? '', /--release 'cd site && python manage\.py migrate'/);
+  assert.match(notes?.[0]?.text ?? '', /--release 'cd site && python manage\.py migrate'/);
 });
 
 test("Django's admin gets a note if nothing serves its style sheets", async () => {
@@ -313,7 +313,7 @@ test("Django's admin gets a note if nothing serves its style sheets", async () =
       'site/shop/settings.py': settings,
       'requirements.txt': requirements,
     };
-    return (await findingsOf(files))[0]?.notes?.join().includes('WhiteNoise');
+    return (await findingsOf(files))[0]?.notes?.some(({ text }) => text.includes('WhiteNoise'));
   };
   assert.equal(await hasNote("APPS = [\n  'django.contrib.admin',", 'django'), true);
   assert.equal(await hasNote("# 'django.contrib.admin',", 'django'), false);

@@ -2,17 +2,28 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Project } from '../../../../../node/code/plans/project.ts';
 import { lackingLibrary, lackingVariable, remediesFor } from '../../../../../node/code/plans/remedies.ts';
+import type { Symptoms } from '../../../../../protocols/schema/candidates.ts';
 import { memoryFiles } from '../../../../support/memory-files.ts';
 
 const EXITED = 'the server exited with status 1 before it accepted a connection\n';
 const UNBUILT = 'the build command failed\n';
+const NO_ASSETS = 'its front page lacks 1 of its 2 scripts and style sheets';
+const NO_PAGE = 'GET / returned 404';
+/** What the master has seen, by the first words of a test's output. */
+const SYMPTOMS: readonly (readonly [string, Symptoms])[] = [
+  [EXITED, { hasExited: true }],
+  [UNBUILT, { build: { isCommand: true, summary: '', details: '' } }],
+  [NO_ASSETS, { page: 'lacksAssets' }],
+  [NO_PAGE, { page: 'notFound' }],
+];
 const WEB = { 'web/package.json': '{"scripts": {"build": "vite build"}, "devDependencies": {"vite": "7"}}' };
 const WEB_BUILD = '(cd web && npm install --include=dev && npm run build && rm -rf node_modules)';
 
 /** Returns the first remedy, and checks that the same failure does not lead to it again. */
 async function remedy(output: string, files: Record<string, string> = {}, used = {}) {
   const project = new Project(memoryFiles(files), {}, ['/data']);
-  const attempt = { project, build: 'B', serve: 'S', release: '', output, ...used };
+  const [, symptoms = {}] = SYMPTOMS.find(([start]) => output.startsWith(start)) ?? [];
+  const attempt = { project, build: 'B', serve: 'S', release: '', symptoms, output, ...used };
   const [first] = await remediesFor(attempt);
   if (first === undefined) return undefined;
   const { source, ...change } = first;
@@ -148,12 +159,9 @@ test('a server that needs a development package keeps those', async () => {
     String((await remedy('sh: tsx: not found', { ...files, 'pnpm-lock.yaml': '' }))?.build),
     /&& pnpm install/,
   );
-  for (const output of [
-    'sh: 1: other: not found',
-    `${UNBUILT}sh: tsx: not found`,
-    'sh: tsx: not found\n"tsx" is a development server',
-  ])
+  for (const output of ['sh: 1: other: not found', `${UNBUILT}sh: tsx: not found`])
     assert.equal(await remedy(output, files), undefined, output);
+  assert.equal(await remedy('sh: tsx: not found', files, { isDevelopment: true }), undefined);
 });
 
 test("a Node build gets the variable or the installation that its tool's message calls for", async () => {
@@ -213,7 +221,7 @@ test('missing tables lead to a release command', async () => {
 });
 
 test("missing pages lead to the front end's build, or to WhiteNoise", async () => {
-  const output = 'its front page lacks 1 of its 2 scripts and style sheets';
+  const output = NO_ASSETS;
   assert.deepEqual(await remedy(output, WEB), { build: `${WEB_BUILD} && B` });
   assert.deepEqual(
     await remedy(output, { 'package.json': '{"scripts": {"build:ui": "a", "build:docs": "b"}}' }),
@@ -228,7 +236,7 @@ test("missing pages lead to the front end's build, or to WhiteNoise", async () =
   assert.equal((await remedy(output, managed))?.flags, undefined, 'it has no database to migrate');
   const stored = { ...managed, 'a/settings/db.py': 'DATABASES = {}' };
   assert.equal((await remedy(output, stored))?.flags?.[0], '--release');
-  assert.equal(await remedy('GET / returned 404', django), undefined);
+  assert.equal(await remedy(NO_PAGE, django), undefined);
   const bare = { 'a/settings/a.py': 'STATIC_URL = "/s/"' };
   assert.match(String((await remedy(output, bare))?.build), /a\.py$/);
   assert.match(String((await remedy(output, { ...bare, ...django }))?.build), /base\.py$/);
@@ -281,7 +289,6 @@ test('the variable whose lack ended a server is found in its output', () => {
   for (const line of ['WARN variable API_KEY is not set', 'variable API_KEY=1', 'API_KEY is not defined'])
     assert.equal(lackingVariable(EXITED + line, []), undefined, line);
   assert.equal(lackingVariable(`${EXITED}KeyError: 'API_KEY'`, ['API_KEY']), undefined);
-  assert.equal(lackingVariable(`${UNBUILT}KeyError: 'API_KEY'`, []), undefined);
 });
 
 test('a build that asks Git for a commit gets one', async () => {
@@ -314,8 +321,7 @@ test('the header or library that a compiler lacks is named', () => {
 
 test('a Go program without its pages gets them embedded, with the tag that this needs', async () => {
   const of = async (source: string, more = {}) =>
-    (await remedy('GET / returned 404', { ...WEB, 'ui/a.go': source, ...more }, { build: 'go build .' }))
-      ?.build ?? '';
+    (await remedy(NO_PAGE, { ...WEB, 'ui/a.go': source, ...more }, { build: 'go build .' }))?.build ?? '';
   const embeds = 'package ui\n//go:embed all:web_dist/*\nvar files embed.FS';
   assert.match(await of(embeds), /^\(cd web .* cp -rT web\/\$each ui\/web_dist; done && go build \.$/);
   assert.match(await of(`//go:build withui\n${embeds}`), /; done && go build -tags withui \.$/);
@@ -335,8 +341,7 @@ test('a sample in a package of settings, and a list of packages without an exten
 
 test('a Go program that reads its pages from a missing directory gets them copied there', async () => {
   const of = async (line: string, more = {}) =>
-    (await remedy('GET / returned 404', { ...WEB, 'a.go': line, ...more }, { build: 'go build .' }))?.build ??
-    '';
+    (await remedy(NO_PAGE, { ...WEB, 'a.go': line, ...more }, { build: 'go build .' }))?.build ?? '';
   const reads = 'http.FileServer(http.Dir("./static/"))';
   assert.match(await of(reads), /^\(cd web .* cp -rT web\/\$each static; done && go build \.$/);
   assert.match(await of('r.Static("/", "ui/public")'), /mkdir -p ui && .* ui\/public; done/);
@@ -348,4 +353,11 @@ test('a Go program that reads its pages from a missing directory gets them copie
     'http.Dir("web/dist")',
   ])
     assert.doesNotMatch(await of(line), /cp /, line);
+});
+
+test("a server's output does not count as what the master has seen", async () => {
+  const django = { 'manage.py': '' };
+  assert.equal(await remedy(`${EXITED}the payment service returned 500`, django), undefined);
+  assert.equal((await remedy('', django, { symptoms: { page: 'serverError' } }))?.flags?.[0], '--release');
+  assert.equal(await remedy(`${EXITED}cannot cache the front page`, WEB), undefined);
 });

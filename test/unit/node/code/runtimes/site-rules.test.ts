@@ -1,9 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import {
-  checkForeignRules,
-  isAccessWarning,
-} from '../../../../../node/code/runtimes/static/foreign-rules.ts';
+import { checkForeignRules } from '../../../../../node/code/runtimes/static/foreign-rules.ts';
 import { memoryFiles } from '../../../../support/memory-files.ts';
 
 type Files = Record<string, string | Buffer>;
@@ -14,7 +11,7 @@ const BASIC_AUTH = '/*\n  Basic-Auth: ann:secret';
 const mayBePublic = async (files: Files, directory = '.'): Promise<boolean> =>
   (await checkForeignRules(memoryFiles(files), { static: directory, url: 'public' }, false)).ok;
 
-async function warningsOf(files: Files, directory?: string): Promise<string[]> {
+async function warningsOf(files: Files, directory?: string) {
   const checked = await checkForeignRules(memoryFiles(files), directory ? { static: directory } : {}, false);
   return checked.ok ? checked.value : assert.fail(checked.error);
 }
@@ -82,19 +79,17 @@ test("a deploy names each file of another host once, and none of the site's own"
   const named = ['netlify.toml', 'dist/_redirects.gz', 'dist/Dockerfile', 'dist/a/web.config'];
   const others = ['Dockerfile', 'fsched.json', 'dist/Procfile', 'dist/routes.json', 'dist/a/nginx.conf'];
   const files = Object.fromEntries([...named, ...others].map((name) => [name, '']));
-  const [access = '', unread = ''] = await warningsOf({ ...files, 'dist/_headers': BASIC_AUTH }, 'dist');
+  const { access = '', unread = '' } = await warningsOf({ ...files, 'dist/_headers': BASIC_AUTH }, 'dist');
   assert.match(access, /dist\/_headers/);
-  assert.equal(isAccessWarning(access), true);
-  assert.equal(isAccessWarning(unread), false);
   assert.deepEqual(/: (.*);/.exec(unread)?.[1]?.split(', '), named);
 });
 
 test('a long list of files is cut', async () => {
   const files = Object.fromEntries(Array.from({ length: 12 }, (_, at) => [`${at}/.htaccess`, '']));
-  assert.match(String(await warningsOf(files, '.')), / 9\/\.htaccess and 2 more/);
+  assert.match(String((await warningsOf(files, '.')).unread), / 9\/\.htaccess and 2 more/);
 });
 
 test("other hosts' rules matter only to a site", async () => {
-  assert.deepEqual(await warningsOf({ _headers: BASIC_AUTH }), []);
-  assert.deepEqual(await warningsOf(SITE, '.'), []);
+  assert.deepEqual(await warningsOf({ _headers: BASIC_AUTH }), {});
+  assert.deepEqual(await warningsOf(SITE, '.'), {});
 });

@@ -257,3 +257,28 @@ test('the stages that need the volume name the runs that have it', async (t) => 
   );
   assert.deepEqual(Object.fromEntries(awaited), { release: ['dump'], verify: ['dump'] });
 });
+
+test("a page's status selects the corrections, also of a refused version", async (t) => {
+  const { deploy, said } = setUp(t);
+  const files = { ...DETECTED, 'alembic.ini': '' };
+  const correction = /or deploy with --release 'alembic upgrade head'/;
+  await deploy(files, { name: 'live', ...returning(500) });
+  assert.match(said(), correction);
+  await deploy(files, { name: 'other', ...returning(502) });
+  assert.doesNotMatch(said(), correction);
+  await deploy(files, {});
+  assert.deepEqual(await deploy(files, returning(500)), ['UNPROCESSABLE']);
+  assert.match(said(), correction);
+});
+
+test('a server that exits before it is healthy is told its missing variable, and one that hangs is not', async (t) => {
+  const { deploy, said, loads } = setUp(t);
+  const advises = async (type: string): Promise<boolean> => {
+    const error = { type, message: 'the server exited with status 1 before it was healthy', stack: '' };
+    loads.ends = { type: 'failed', error, output: "KeyError: 'API_KEY'" };
+    await deploy(DETECTED, { health_path: '/up', environment: { LOAD: 'ends' } });
+    return said().includes('it seems to need API_KEY');
+  };
+  assert.equal(await advises('Runtime.ExitError'), true);
+  assert.equal(await advises('Sandbox.Timedout'), false);
+});

@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict';
 import { realpathSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
-import { DERIVED_BUILD } from '../../../../../node/master/functions/deploy-code.ts';
-import { withRemedies } from '../../../../../node/master/functions/deploy-remedies.ts';
+import { adviceFor, withRemedies } from '../../../../../node/master/functions/deploy-remedies.ts';
 import { describeCandidates } from '../../../../../protocols/schema/candidates.ts';
 import { type ApiFailure, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
@@ -16,8 +15,14 @@ const DRAFT = {
   task: { ...TASK, settings: { build: 'B', serve: 'S', release: 'R', port: 81 } },
   guess: { isDeclared: false, others },
 };
-const HELP = 'it exited before it accepted a connection\nUsage:\n  serve';
+const HELP = { message: 'Usage:\n  serve', symptoms: { hasExited: true } };
 const NO_FILE = 'a.ini not found';
+
+const failedBuild = (isCommand: boolean, details = ''): Omit<ApiFailure, 'code'> => ({
+  message: details,
+  reason: 'BUILD_FAILED',
+  symptoms: { build: { isCommand, summary: '', details } },
+});
 
 function dependencies(t: TestContext) {
   const lease = {
@@ -50,9 +55,7 @@ test('a correction comes before the other candidates, with the commands that it 
     '--port 3000',
     '--dockerfile D',
   ]);
-  assert.deepEqual(await offered(t, { message: HELP, candidates: [] }), [
-    "--build B --serve 'S serve' --port 81",
-  ]);
+  assert.deepEqual(await offered(t, { ...HELP, candidates: [] }), ["--build B --serve 'S serve' --port 81"]);
   assert.deepEqual(await offered(t, { message: NO_FILE, candidates: [] }), [
     "--build 'if [ ! -e a.ini ]; then cp a.ini.sample a.ini; fi && B' --serve S --port 81",
   ]);
@@ -61,20 +64,20 @@ test('a correction comes before the other candidates, with the commands that it 
 
 test('a candidate that equals a correction is listed once', async (t) => {
   const flags = "--build B --serve 'S serve' --port 81";
-  assert.deepEqual(await offered(t, { message: HELP, candidates: [{ flags, source: 'a' }] }), [flags]);
+  assert.deepEqual(await offered(t, { ...HELP, candidates: [{ flags, source: 'a' }] }), [flags]);
 });
 
 test('a correction extends the command that was detected after a given build', async (t) => {
   const task = { ...TASK, settings: { build: 'B' } };
   const pendingBuild = { expected: [{ setting: 'serve', value: 'E' }] };
-  const error = { message: HELP, candidates: [] };
+  const error = { ...HELP, candidates: [] };
   assert.deepEqual(await offered(t, error, { task, pendingBuild }), ["--build B --serve 'E serve'"]);
   assert.deepEqual(await offered(t, error, { task }), []);
 });
 
 test('a failure stays as it is if its code cannot be read', async (t) => {
   const bundles = { acquire: () => Promise.reject(new Error('EIO')) };
-  const failure = fail<ApiFailure>({ code: 'UNPROCESSABLE', message: HELP, candidates: [] });
+  const failure = fail<ApiFailure>({ code: 'UNPROCESSABLE', ...HELP, candidates: [] });
   assert.deepEqual(await withRemedies(failure, DRAFT, { ...dependencies(t), bundles }), failure);
 });
 
@@ -83,7 +86,7 @@ test("a correction does not lose a Procfile's release command", async (t) => {
   assert.deepEqual(await offered(t, { message: '', candidates: others.slice(1, 2) }, draft), [
     '--build B --serve T --release R',
   ]);
-  assert.deepEqual(await offered(t, { message: HELP, candidates: [] }, draft), [
+  assert.deepEqual(await offered(t, { ...HELP, candidates: [] }, draft), [
     "--build B --serve 'S serve' --port 81 --release R",
   ]);
   assert.deepEqual(await offered(t, { message: NO_FILE, candidates: [] }, draft), [
@@ -92,16 +95,10 @@ test("a correction does not lose a Procfile's release command", async (t) => {
 });
 
 test('a failed build offers only the candidates that would not repeat it', async (t) => {
-  const reason = 'BUILD_FAILED';
   const guess = { others: [{ flags: '--serve T', source: 'a' }] };
-  assert.deepEqual(await offered(t, { message: 'the build command failed', reason }, { guess }), [
-    '--build true --serve T',
-  ]);
-  assert.deepEqual(await offered(t, { message: 'the build command failed', reason }), [
-    '--dockerfile D',
-    '--build C --serve S',
-  ]);
-  assert.deepEqual(await offered(t, { message: 'the dependency build failed', reason }), ['--dockerfile D']);
+  assert.deepEqual(await offered(t, failedBuild(true), { guess }), ['--build true --serve T']);
+  assert.deepEqual(await offered(t, failedBuild(true)), ['--dockerfile D', '--build C --serve S']);
+  assert.deepEqual(await offered(t, failedBuild(false)), ['--dockerfile D']);
 });
 
 test('the warning of a version that went live gets the correction too', async (t) => {
@@ -114,8 +111,7 @@ test('the warning of a version that went live gets the correction too', async (t
 });
 
 test('a failed installation offers only the candidates that get past it', async (t) => {
-  const message = 'the build command failed\ncannot build the code: npm exited with status 1';
-  const error = { message, reason: 'BUILD_FAILED' } as const;
+  const error = failedBuild(true, 'cannot build the code: npm exited with status 1');
   const passing = ["--build 'echo '\\''a'\\'' && npm install -f' --serve S"];
   const guess = {
     others: [...others, ...['--serve T', ...passing].map((flags) => ({ flags, source: 'a' }))],
@@ -125,13 +121,15 @@ test('a failed installation offers only the candidates that get past it', async 
   assert.deepEqual(await offered(t, error, { guess, derived }), ['--dockerfile D', '--serve T', ...passing]);
 });
 
-test('a failed installation does not advise another build command', async (t) => {
-  const advises = async (program: string) => {
-    const message = `the build command failed; ${DERIVED_BUILD}\ncannot build the code: ${program} exited`;
-    const failure = fail<ApiFailure>({ code: 'UNPROCESSABLE', message, reason: 'BUILD_FAILED' });
-    const result = await withRemedies(failure, { task: TASK }, dependencies(t));
-    return !result.ok && result.error.message.includes('--build true');
+test('a failed installation does not advise another build command', () => {
+  const draft: Parameters<typeof adviceFor>[0] = {
+    derived: [{ setting: 'build', value: 'B', source: 'package.json' }],
+    pendingBuild: { command: 'B', config: {}, runtime: 'node', digest: '', expected: [], isOptional: false },
   };
-  assert.equal(await advises('pnpm'), false);
-  assert.equal(await advises('the command'), true);
+  const advises = (program: string): boolean =>
+    adviceFor(draft, failedBuild(true, `cannot build the code: ${program} exited`))
+      .join()
+      .includes('--build true');
+  assert.equal(advises('pnpm'), false);
+  assert.equal(advises('the command'), true);
 });

@@ -192,3 +192,10 @@ test('only the first broken links are named', async (t) => {
   const lines = await setUp(t).named({ 'index.html': page }, { static: '.' });
   assert.deepEqual(lines.slice(5), ['2 more links of the site are broken']);
 });
+
+test('the advice to run Cargo with --release does not hide that migrations are not run', async (t) => {
+  const { deploy, said } = setUp(t);
+  await deploy({ 'a.js': '', 'Cargo.toml': '', 'alembic.ini': '' }, { serve: 'node a.js' });
+  assert.match(said(), /cargo build --release/);
+  assert.match(said(), /no command runs the migrations of alembic\.ini/);
+});

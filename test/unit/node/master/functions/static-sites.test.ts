@@ -116,3 +116,24 @@ test('a given fallback stays, and a base path is named', async () => {
   assert.equal(plan.value.config.static_fallback, '200.html');
   assert.match(plan.value.warnings.join(), /\/shop\//);
 });
+
+test("a prepared site has the warning about its source's or its build's access rules", async (t) => {
+  const { apply, functions, requestFor, script } = setUpStages(t);
+  apply({ type: 'feature-level', level: 7, members: [] });
+  const warningOf = async (files: Files): Promise<string | undefined> => {
+    const prepared = await functions.service.prepare(
+      requestFor(
+        files,
+        { static: 'dist', ...('package.json' in files && { build: 'make' }) },
+        { verify: false },
+      ),
+    );
+    await using version = prepared.ok ? prepared.value : assert.fail(prepared.error.message);
+    return version.accessWarning;
+  };
+  const open = { 'dist/index.html': '', 'dist/_redirects': '' };
+  assert.equal(await warningOf(open), undefined);
+  script.built = { ...open, 'dist/.htpasswd': 'a:b' };
+  assert.match(String(await warningOf(script.built)), /dist\/\.htpasswd/);
+  assert.match(String(await warningOf(VITE)), /dist\/\.htpasswd/);
+});

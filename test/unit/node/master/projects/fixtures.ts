@@ -1,6 +1,5 @@
 /** The project service with a real state store. Functions are prepared immediately. */
 import assert from 'node:assert/strict';
-import { checkForeignRules } from '../../../../../node/code/runtimes/static/foreign-rules.ts';
 import {
   ProjectService,
   type ProjectServiceDependencies,
@@ -10,7 +9,6 @@ import type { Command } from '../../../../../protocols/schema/command.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
-import { memoryFiles } from '../../../../support/memory-files.ts';
 import { stateAtLevel } from '../../cluster/state/fixtures.ts';
 
 export const allowAll = async () => succeed(undefined);
@@ -53,11 +51,6 @@ export const requestOf = (release: string, changes: Partial<ProjectRequest> = {}
   ...changes,
 });
 
-async function accessWarnings(): Promise<string[]> {
-  const checked = await checkForeignRules(memoryFiles({ '.htpasswd': 'a:b' }), { static: '.' }, false);
-  return checked.ok ? checked.value : assert.fail(checked.error);
-}
-
 export function setUp(level = 4, replaced: Partial<ProjectServiceDependencies> = {}) {
   const { stateStore, apply } = stateAtLevel(level);
   const proposed: Command[] = [];
@@ -93,7 +86,8 @@ export function setUp(level = 4, replaced: Partial<ProjectServiceDependencies> =
           isNew: !stateStore.task(task.id),
           pending: { request, secrets: [], previous: undefined, profiles: null, sequence: 0 },
           dropped: [],
-          warnings: task.id === 'a-protected' ? await accessWarnings() : [],
+          warnings: [],
+          accessWarning: task.id === 'a-protected' ? 'nothing enforces .htpasswd' : undefined,
           build: 'none',
           commandRuns: [],
           volumeNotes: [],

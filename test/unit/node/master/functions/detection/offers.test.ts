@@ -190,3 +190,18 @@ test('no such script is offered beside an evident server, with a debugger, or a 
   ];
   for (const files of cases) assert.deepEqual(await offersIn(files), [], json(files));
 });
+
+test("a release command does not hide a warning that quotes Cargo's --release", async () => {
+  const files = memoryFiles({
+    'Cargo.toml': '[package]\nname = "shop"\n[dependencies]\naxum = "0.8"',
+    'src/main.rs': 'fn main() {}',
+    'web/package.json': json({ scripts: { build: 'vite build' }, devDependencies: { vite: '7' } }),
+  });
+  const found = await detectIn(files, { release: 'r' });
+  assert.ok(found.ok);
+  assert.deepEqual(
+    found.value.notes.map(({ topic }) => topic),
+    ['build'],
+  );
+  assert.match(found.value.warnings.join(), /cargo build --release/);
+});
