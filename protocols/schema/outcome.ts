@@ -47,6 +47,8 @@ export type FailureReason = 'NOTHING_DETECTED' | 'BUILD_FAILED' | 'START_FAILED'
 export interface ApiFailure {
   readonly code: keyof typeof FAILURE_STATUS;
   readonly message: string;
+  /** Replaces a `message` that only operators may see. The routes of backups send it to a tenant. */
+  readonly tenantMessage?: string;
   readonly retryAfterSeconds?: number;
   /** The function that made a project's deployment fail. */
   readonly functionName?: string;

@@ -1,5 +1,13 @@
 /** Restores volumes from the repository: one at a tenant's request, or all of them in a cluster that was restored. */
-import { type Answer, conflict, messageOf, notFound, succeed } from '../../../protocols/schema/outcome.ts';
+import {
+  type Answer,
+  type ApiFailure,
+  conflict,
+  fail,
+  messageOf,
+  notFound,
+  succeed,
+} from '../../../protocols/schema/outcome.ts';
 import type { Volume } from '../../../protocols/schema/volume.ts';
 import { labelOf } from '../../../protocols/schema/volume-advice.ts';
 import { formatIso } from '../../base/lib/format.ts';
@@ -23,7 +31,7 @@ import type { PlanStore } from './plan-store.ts';
 import { joinProblems } from './take-backup.ts';
 
 const TICK_MS = 1000;
-export const UNREADABLE = 'the backups cannot be read';
+const UNREADABLE = 'the backups cannot be read';
 export const RETRY_MS = 15_000;
 /** Reading the catalog takes a second of CPU time, and any tenant may ask for it. */
 export const CATALOG_MS = 30_000;
@@ -197,10 +205,7 @@ export class VolumeRestores extends PeriodicService {
       await this.#upkeep;
       const first = await attempt(sizeBytes);
       // A directory can exceed its size, and an image needs some of its own for the file system.
-      const imported =
-        !first.ok && /the archive does not fit/.test(first.error.message)
-          ? await attempt(2 * sizeBytes)
-          : first;
+      const imported = !first.ok && isTooSmall(first.error) ? await attempt(2 * sizeBytes) : first;
       if (failure === undefined) return imported;
       if (!signal.aborted) await plans.setSuspect(repositoryId, true);
       return unreadable(withRemedy(failure, '--at selects an earlier backup'));
@@ -210,4 +215,14 @@ export class VolumeRestores extends PeriodicService {
   }
 }
 
-const unreadable = (error: unknown): Answer<never> => conflict(`${UNREADABLE}: ${messageOf(error)}`);
+/** restic's errors name the repository, which is not a tenant's business. */
+const unreadable = (error: unknown): Answer<never> =>
+  fail({
+    code: 'CONFLICT',
+    message: `${UNREADABLE}: ${messageOf(error)}`,
+    tenantMessage: `${UNREADABLE}: ask the cluster's operator`,
+  });
+
+const isTooSmall = ({ message }: ApiFailure): boolean =>
+  // biome-ignore lint/plugin: The volume's node may run an earlier release, which reports only this text.
+  message.includes('the archive does not fit');

@@ -3,13 +3,12 @@
 import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import type { BackupPlan } from '../../../../protocols/schema/backup-plan.ts';
-import { type Answer, badRequest, conflict, succeed } from '../../../../protocols/schema/outcome.ts';
+import { type Answer, badRequest, succeed } from '../../../../protocols/schema/outcome.ts';
 import { formatIso } from '../../../base/lib/format.ts';
-import { unwrap } from '../../../calls/http/errors.ts';
+import { failureToError, unwrap } from '../../../calls/http/errors.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import type { BackupService } from '../../../master/backups/backup-service.ts';
 import type { SetUpRequest } from '../../../master/backups/backup-setup.ts';
-import { UNREADABLE } from '../../../master/backups/volume-restores.ts';
 import { clientSignal } from '../request-state.ts';
 import {
   BackupList,
@@ -27,10 +26,10 @@ import { auditSubject, OPERATES_TENANT, visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
-/** restic's errors name the repository, which is not a tenant's business. */
 function shownTo<T>({ principal }: FastifyRequest, answer: Answer<T>): T {
-  const isPrivate = !answer.ok && principal?.tenant && answer.error.message.startsWith(UNREADABLE);
-  return unwrap(isPrivate ? conflict(`${UNREADABLE}: ask the cluster's operator`) : answer);
+  if (answer.ok || !principal?.tenant) return unwrap(answer);
+  const { message, tenantMessage = message } = answer.error;
+  throw failureToError({ ...answer.error, message: tenantMessage });
 }
 
 function requestOf({

@@ -5,6 +5,8 @@ import {
   RETRY_MS,
   type RestoreRequest,
 } from '../../../../../node/master/backups/volume-restores.ts';
+import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { aPrincipal } from '../../../../support/builders/calls.ts';
 import { peerId } from '../../../../support/builders/entities.ts';
 import { putTenant } from '../../../../support/builders/tenants.ts';
 import { startRest } from '../../api/rest/harness.ts';
@@ -76,6 +78,20 @@ test("a backup that cannot be read leaves the volume, and the error is restic's"
   repository.before.read = () => Promise.reject(new Error('a pack is damaged'));
   assert.match(problemOf(await restore()), /cannot be read: a pack is damaged/);
   assert.equal(stateStore.volumes.named({ tenant: 'default', name: 'data' })?.id, 'v1');
+});
+
+test("a tenant's token is not shown restic's error, which names the repository", async () => {
+  const { restores, backups, repository } = await setUp();
+  repository.before.read = () => Promise.reject(new Error('s3:bucket is damaged'));
+  await using rest = await startRest();
+  rest.backend.withBackups = (use) => use({ restores, backups });
+  rest.backend.authenticator.set('own', succeed(aPrincipal({ scope: 'admin', tenant: 'acme' })));
+  const restore = (headers: Record<string, string>) =>
+    rest.call('POST', '/volumes/books/restore', { as: 'copy' }, headers);
+  const { status, text } = await restore({ authorization: 'Bearer own' });
+  assert.equal(status, 409);
+  assert.doesNotMatch(text, /s3:bucket/);
+  assert.match((await restore({ 'fsched-tenant': 'acme' })).text, /s3:bucket/);
 });
 
 test('after a failed restore, no backup succeeds until all data has been read', async () => {
