@@ -4,6 +4,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import type { NodeEnforcement } from '../../../protocols/schema/capacity.ts';
+import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
 import { systemClock } from '../../base/os/adapters.ts';
 import { DEFAULT_POOL_LIMITS } from '../../llc/allocation/types.ts';
 import { type ChoiceOptions, type ChosenPartitions, choosePartitions } from '../../llc/choose-partitions.ts';
@@ -14,6 +15,7 @@ import { discoverTopology } from '../../llc/topology.ts';
 import type { LlcDomain } from '../../llc/types.ts';
 import { Allocation } from '../../worker/allocation.ts';
 import { ProcessExecutor } from '../../worker/exec/process-executor.ts';
+import type { UidLease } from '../../worker/isolation/types.ts';
 import { openLauncher } from '../../worker/launcher/open-launcher.ts';
 import { MAX_NEIGHBOURS, startNeighbour } from '../../worker/profilers/trials/neighbour.ts';
 import { attemptWorkload, type WorkloadPolicy } from '../../worker/workload.ts';
@@ -174,7 +176,16 @@ async function allocate(
     domain: context.machine.domain.id,
     ...(cache ?? { ways: 1, sensitive: false }),
   });
-  const allocation = new Allocation(workload, { ...context, onChange: () => {}, logger: SILENT });
+  const allocateUser = async (runId: string, attempt: number): Promise<Outcome<UidLease, string>> => {
+    const allocated = await context.executor.allocateUser(runId, attempt);
+    return allocated.ok ? allocated : fail(allocated.error.message);
+  };
+  const allocation = new Allocation(workload, {
+    ...context,
+    executor: { allocateUser },
+    onChange: () => {},
+    logger: SILENT,
+  });
   stack.defer(() => allocation.release(true));
   const refusal = (cache && (await allocation.acquireWays())) ?? (await allocation.acquireUser());
   const { user, enter, lease } = allocation;

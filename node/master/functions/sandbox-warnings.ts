@@ -6,7 +6,7 @@ import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { TenantTable } from '../../cluster/state/tenants.ts';
-import { type NetworkOffer, NOT_ALLOWED, whyNoNetwork } from '../scheduler/filters/platform.ts';
+import { type NetworkObstacle, type NetworkOffer, whyNoNetwork } from '../scheduler/filters/platform.ts';
 
 const MAX_NAMED = 5;
 const CONSEQUENCES = {
@@ -24,18 +24,20 @@ export function requireNetwork(
   nodes: readonly Node[],
   tenants: Tenants,
 ): Answer<void> {
-  const causeOf = (node: NetworkOffer): string | null => whyNoNetwork(task, node, tenants);
+  const causeOf = (node: NetworkOffer): NetworkObstacle | null => whyNoNetwork(task, node, tenants);
   const causes = nodes.length === 0 ? [causeOf({})] : nodes.map(causeOf);
   if (causes.includes(null)) return succeed(undefined);
-  if (causes.some((cause) => cause !== NOT_ALLOWED))
-    return conflict(`no node can run ${task.name}: ${byCause(nodes, causeOf).join('; ')}`);
+  if (causes.some((cause) => cause?.code !== 'NOT_ALLOWED'))
+    return conflict(
+      `no node can run ${task.name}: ${byCause(nodes, (node) => causeOf(node)?.message ?? null).join('; ')}`,
+    );
   return conflict(
     `${task.name} needs network access, which no node allows: have an admin list its destinations, as in "fsched tenants set ${tenantOf(task)} --network public,127.0.0.1:5432", or start nodes with --allow-network`,
   );
 }
 
 export function sandboxWarnings(task: Task, nodes: readonly Node[], tenants: Tenants): string[] {
-  const causeOf = (node: Node): string | null => whyNoNetwork(task, node, tenants);
+  const causeOf = (node: Node): NetworkObstacle | null => whyNoNetwork(task, node, tenants);
   const hosts = nodes.filter((node) => causeOf(node) === null);
   const exposing = hosts.filter(({ sharesNetwork }) => task.settings?.network ?? sharesNetwork);
   return [
@@ -43,7 +45,9 @@ export function sandboxWarnings(task: Task, nodes: readonly Node[], tenants: Ten
     ...warnAbout('privatePort', isServer(task) && hasBehaviour(task, 'privatePort') ? exposing : []),
     ...byCause(nodes, (node) => {
       const cause = causeOf(node);
-      return cause === null || cause === NOT_ALLOWED ? null : `it will not run, because ${cause}`;
+      return cause === null || cause.code === 'NOT_ALLOWED'
+        ? null
+        : `it will not run, because ${cause.message}`;
     }),
   ];
 }

@@ -35,7 +35,7 @@ const MIN_AVAILABLE_BYTES = 512 * 1024 ** 2;
 /** Less code than this compiles within a few milliseconds. */
 const MIN_SOURCE_BYTES = 32 * 1024;
 const MAX_EXAMINED_ENTRIES = 500;
-const INTERRUPTED = 'the compiler was interrupted';
+const INTERRUPTED = new Error('the compiler was interrupted');
 
 type Start = Workload & Pick<LaunchSpec, 'cpus' | 'domainCpus'>;
 type Directories = NonNullable<RunAccess['bundles']>;
@@ -136,7 +136,7 @@ export class Compiler {
     };
     const name = `compile${++this.#count}`;
     const user = await allocateUser(name, 1);
-    if (!user.ok) throw new Error(user.error);
+    if (!user.ok) throw new Error(user.error.message);
     const launched = await launch(
       {
         ...codeOf(start, Math.min(MEMORY_BYTES, Math.floor(availableBytes / 2))),

@@ -24,7 +24,7 @@ import { killSurvivors } from '../isolation/user-sweep.ts';
 import { tagOf, workDirectoryOf } from '../isolation/work-directory.ts';
 import type { LauncherClient } from '../launcher/launcher-client.ts';
 import type { Driver } from '../process/driver.ts';
-import { type Executor, NO_USERS } from '../process/executor.ts';
+import { type Executor, NO_USERS, type UserFailure } from '../process/executor.ts';
 import { InstanceApis } from '../process/instance-apis.ts';
 import { type LaunchedProcess, type LaunchFailure, type LaunchSpec, usesBundle } from '../process/launch.ts';
 import type { ProcessListener, ResidentProcess } from '../process/process-port.ts';
@@ -286,8 +286,10 @@ export class ProcessExecutor implements Executor {
       findProgram: (name) =>
         this.#lookups.memo(name, { context: () => resolveProgram(name, searchPath, '/') }),
     };
-    for (const note of isolator.notes) logger.warn({}, note);
-    logger.info({ isolation: isolator.describe(null) }, 'programs are isolated');
+    const { memory, warning } = isolator.limitStatus;
+    for (const note of isolator.notes)
+      logger.warn(memory === 'sampled' && note === warning ? { event: 'no-cgroups' } : {}, note);
+    logger.info({ isolation: isolator.describe(null), event: 'isolated' }, 'programs are isolated');
   }
 
   /**
@@ -329,7 +331,7 @@ export class ProcessExecutor implements Executor {
     return this.#ready?.isolator.countOwedUsers() ?? 0;
   }
 
-  async allocateUser(runId: string, attempt: number): Promise<Outcome<UidLease, string>> {
+  async allocateUser(runId: string, attempt: number): Promise<Outcome<UidLease, UserFailure>> {
     const allocated = await this.#allocateUser(runId, attempt);
     if (allocated.ok) return allocated;
     // A run takes precedence over idle pre-warmed processes and the compiler, so free their uids.
@@ -337,14 +339,14 @@ export class ProcessExecutor implements Executor {
     return this.#allocateUser(runId, attempt);
   }
 
-  async #allocateUser(runId: string, attempt: number): Promise<Outcome<UidLease, string>> {
+  async #allocateUser(runId: string, attempt: number): Promise<Outcome<UidLease, UserFailure>> {
     if (this.#ready === null) throw new Error('the launcher was not started');
     const { isolator } = this.#ready;
     try {
       const allocated = await isolator.allocateUser(workDirectoryOf(isolator.root, runId, attempt));
       return allocated === null ? fail(NO_USERS) : succeed(allocated);
     } catch (error) {
-      return fail(`no user id is available: ${messageOf(error)}`);
+      return fail({ code: 'FAILED', message: `no user id is available: ${messageOf(error)}` });
     }
   }
 

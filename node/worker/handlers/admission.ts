@@ -44,13 +44,14 @@ export interface AdmissionDependencies {
 }
 
 interface Start {
-  readonly allocate: () => Promise<Outcome<UidLease, string>>;
+  readonly allocate: () => ReturnType<Executor['allocateUser']>;
   /** Returns the resident process that gets the user id. */
   readonly process?: () => HandlerProcess;
   readonly signal?: AbortSignal;
 }
 
-type Refusal = { readonly problem: string; readonly progress: Progress };
+const PROBLEMS = { memory: NO_MEMORY, slots: NO_SLOTS, users: NO_USERS.message };
+type Refusal = { readonly lacks: keyof typeof PROBLEMS; readonly progress: Progress };
 
 export class Admission {
   readonly #deps: AdmissionDependencies;
@@ -94,7 +95,7 @@ export class Admission {
   mayStart(applicant: Applicant): boolean {
     const refusal = this.#check(applicant);
     if (refusal !== null)
-      return applicant.isFirst && (refusal.progress === 'retiring' || refusal.problem === NO_SLOTS);
+      return applicant.isFirst && (refusal.progress === 'retiring' || refusal.lacks === 'slots');
     const lacksUsers = this.#deps.clock.monotonicMs() - this.#users.shortAtMs < NO_USERS_MS;
     return applicant.isFirst || !lacksUsers || this.#users.canReclaim(applicant, 1);
   }
@@ -116,17 +117,17 @@ export class Admission {
         allocating.defer(() => this.#allocating--);
         const allocated = await (before > 0 ? fail(NO_USERS) : allocate());
         if (allocated.ok && process !== undefined) this.#track(process());
-        if (allocated.ok || allocated.error !== NO_USERS) {
+        if (allocated.ok || allocated.error.code !== 'NO_USERS') {
           for (const resource of [this.#memory, this.#slots, this.#users]) resource.withdraw(applicant);
-          return allocated;
+          return allocated.ok ? allocated : fail(allocated.error.message);
         }
         if (released.aborted) continue;
-        refusal = { problem: NO_USERS, progress: this.#users.reclaim(applicant, 1, before + 1) };
+        refusal = { lacks: 'users', progress: this.#users.reclaim(applicant, 1, before + 1) };
       }
       if (signal?.aborted || clock.monotonicMs() - sinceMs >= patienceMs(applicant, refusal))
-        return fail(refusal.problem);
+        return fail(PROBLEMS[refusal.lacks]);
       await pause(clock, RETRY_MS, AbortSignal.any([released, ...(signal ? [signal] : [])]));
-      if (signal?.aborted) return fail(refusal.problem);
+      if (signal?.aborted) return fail(PROBLEMS[refusal.lacks]);
     }
   }
 
@@ -164,10 +165,10 @@ export class Admission {
     const size = families.sizeOf(applicant.taskId);
     const missingBytes = this.#missingBytes(applicant, size);
     if (missingBytes > 0)
-      return { problem: NO_MEMORY, progress: this.#memory.reclaim(applicant, size, missingBytes) };
+      return { lacks: 'memory', progress: this.#memory.reclaim(applicant, size, missingBytes) };
     const free = executor.readFreeSlots?.(this.#admitted.size + this.#allocating) ?? Number.POSITIVE_INFINITY;
     const missing = 1 + this.#slots.reservedBefore(applicant) - free;
-    return missing > 0 ? { problem: NO_SLOTS, progress: this.#slots.reclaim(applicant, 1, missing) } : null;
+    return missing > 0 ? { lacks: 'slots', progress: this.#slots.reclaim(applicant, 1, missing) } : null;
   }
 
   #missingBytes(applicant: Applicant, size: number): number {
@@ -186,8 +187,8 @@ export class Admission {
   }
 }
 
-function patienceMs({ mayWait, isFirst }: Applicant, { problem, progress }: Refusal): number {
-  if (!mayWait) return problem === NO_USERS && progress === 'evicting' ? PATIENCE_MS : 0;
+function patienceMs({ mayWait, isFirst }: Applicant, { lacks, progress }: Refusal): number {
+  if (!mayWait) return lacks === 'users' && progress === 'evicting' ? PATIENCE_MS : 0;
   // Another node on this machine may be stopping a process to free a user id. This node cannot observe that.
-  return progress !== 'none' || (isFirst && problem === NO_USERS) ? PATIENCE_MS : 0;
+  return progress !== 'none' || (isFirst && lacks === 'users') ? PATIENCE_MS : 0;
 }

@@ -6,15 +6,23 @@ import type { AttemptJob } from '../workload.ts';
 import type { LaunchedProcess, LaunchFailure, LaunchSpec } from './launch.ts';
 import type { NodeMemory, ProcessListener, ResidentProcess } from './process-port.ts';
 
-export const NO_USERS = 'all users of --run-uids are in use on this node';
+export interface UserFailure {
+  readonly code: 'NO_USERS' | 'FAILED';
+  readonly message: string;
+}
+
+export const NO_USERS: UserFailure = {
+  code: 'NO_USERS',
+  message: 'all users of --run-uids are in use on this node',
+};
 
 export interface Executor {
   /** Detects what the machine supports, and cleans up after the previous daemon process. */
   start(): Promise<void>;
   /** Stops the executor. Call this only when no process is left. */
   stop(): Promise<void>;
-  /** Allocates the user that an attempt runs as. A failure says why none is available, such as `NO_USERS`. */
-  allocateUser(runId: string, attempt: number): Promise<Outcome<UidLease, string>>;
+  /** Allocates the user that an attempt runs as. */
+  allocateUser(runId: string, attempt: number): Promise<Outcome<UidLease, UserFailure>>;
   /**
    * Starts a program. Aborting `kill` kills the program and its descendants. If the program has not started yet, the
    * launch fails with `KILLED`.

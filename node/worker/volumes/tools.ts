@@ -42,7 +42,7 @@ export const sandboxedTools =
     const runId = random.id();
     const { id: domain = 0, cpus = [] } = topology.domains[0] ?? {};
     const user = await executor.allocateUser(runId, 1);
-    if (!user.ok) throw new Error(user.error);
+    if (!user.ok) throw new Error(user.error.message);
     const tenant = { name: volume.tenant, weights: weightsOf(volume.tenant) };
     const argv = ['/bin/sh', '-c', `export LANG=C.UTF-8; ${SCRIPTS[tool]}`, 'sh', argument];
     const volumes = [

@@ -17,23 +17,32 @@ type Tenants = Pick<StateStore['tenants'], 'hasNetworkRules'>;
 
 const NONE: ReadonlySet<NodeId> = new Set();
 
-export const NOT_ALLOWED = 'the node does not allow network access';
+export interface NetworkObstacle {
+  readonly code: 'NO_CALLS' | 'NOT_ALLOWED' | 'NO_RULES';
+  readonly message: string;
+}
+
+export const NOT_ALLOWED: NetworkObstacle = {
+  code: 'NOT_ALLOWED',
+  message: 'the node does not allow network access',
+};
 
 /** Why the node cannot give a function the connections that it needs, or null if it can. */
 export function whyNoNetwork(
   task: Pick<Task, 'settings' | 'tenant'>,
   { allowsNetwork, sharesNetwork, sandboxLacks: lacks = {} }: NetworkOffer,
   tenants: Tenants,
-): string | null {
+): NetworkObstacle | null {
   const { network, calls = [] } = task.settings ?? {};
   const isOnNetwork = network ?? sharesNetwork;
   const ofCalls = lacks.calls ?? (isOnNetwork ? lacks.privatePort : undefined);
-  if (calls.length > 0 && ofCalls !== undefined) return `${NO_CALLS}: ${ofCalls}`;
+  if (calls.length > 0 && ofCalls !== undefined)
+    return { code: 'NO_CALLS', message: `${NO_CALLS}: ${ofCalls}` };
   if (!isOnNetwork) return null;
   if (!tenants.hasNetworkRules(task)) return network === true && allowsNetwork !== true ? NOT_ALLOWED : null;
   return lacks.networkRules === undefined
     ? null
-    : `the tenant's network rules cannot be enforced: ${lacks.networkRules}`;
+    : { code: 'NO_RULES', message: `the tenant's network rules cannot be enforced: ${lacks.networkRules}` };
 }
 
 export function canRun(

@@ -115,13 +115,13 @@ test('a request waits only if it may, and if something is being freed for it', a
   const memory = { availableMib: 99 };
   for (const [kind, shortage, request, expected] of [
     ['idle', users, { mayWait: false }, 'waits'],
-    ['busy', users, { mayWait: false }, NO_USERS],
+    ['busy', users, { mayWait: false }, NO_USERS.message],
     ['idle', slots, { mayWait: false }, NO_SLOTS],
     ['busy', memory, {}, 'waits'],
     ['loading', memory, {}, NO_MEMORY],
     ['loading', slots, {}, NO_SLOTS],
     ['loading', users, {}, 'waits'],
-    ['loading', users, { isFirst: false }, NO_USERS],
+    ['loading', users, { isFirst: false }, NO_USERS.message],
     ['loading', { ...slots, ...memory }, { taskId: null }, 'admitted'],
     ['loading', { availableMib: 100, slots: 2 }, {}, 'admitted'],
   ] as const) {
@@ -148,7 +148,10 @@ test('a waiting request goes on as soon as a process is gone, unless it was canc
 
 test('an allocation that fails for another reason is not repeated, and stops no process', async () => {
   const node = await nodeWith('idle');
-  assert.equal(await node.ask({}, { allocate: async () => fail('broken') })(), 'broken');
+  assert.equal(
+    await node.ask({}, { allocate: async () => fail({ code: 'FAILED', message: 'broken' }) })(),
+    'broken',
+  );
   assert.deepEqual([statesOf(node.processes), node.admission.healthWarning], ['serving', null]);
 });
 
@@ -156,7 +159,7 @@ test('for a second after user ids ran out, a further process is tried only if an
   const node = await nodeWith('busy busy');
   const further = (key: string) => applicant(key, { isFirst: false, isEssential: false });
   node.machine.hasUsers = false;
-  assert.equal(await node.ask(further('big'))(), NO_USERS);
+  assert.equal(await node.ask(further('big'))(), NO_USERS.message);
   const tried = () =>
     [further('big'), further('small'), applicant('big')].map((each) => node.admission.mayStart(each));
   assert.deepEqual(tried(), [false, true, true]);

@@ -117,7 +117,7 @@ test('a process that waits for a user id gives up if the calls of other processe
   await node.clock.pass(24_000);
   assert.equal(waiting?.state, 'loading');
   await node.clock.pass(2000);
-  assert.equal(waiting?.launchFailure?.message, NO_USERS);
+  assert.equal(waiting?.launchFailure?.message, NO_USERS.message);
 });
 
 test('a node frees the user ids that it owes to another node, from idle processes first', async () => {
@@ -227,7 +227,7 @@ test("a function's first process waits for a user id from another node as long a
   await node.clock.pass(23_500);
   node.machine.users = 1;
   await node.clock.pass(200);
-  assert.deepEqual([early?.launchFailure?.message, late?.state], [NO_USERS, 'serving']);
+  assert.deepEqual([early?.launchFailure?.message, late?.state], [NO_USERS.message, 'serving']);
 });
 
 test('waiting requests each get a process retired, and reserve it against larger holders until they lapse', async () => {

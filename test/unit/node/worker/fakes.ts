@@ -1,7 +1,7 @@
 /** A fake executor whose programs end when the test says so. */
 
 import type { UidLease } from '../../../../node/worker/isolation/types.ts';
-import type { Executor } from '../../../../node/worker/process/executor.ts';
+import type { Executor, UserFailure } from '../../../../node/worker/process/executor.ts';
 import type {
   LaunchedProcess,
   LaunchFailure,
@@ -93,8 +93,8 @@ export class FakeExecutor implements Executor {
   /** The attempts whose user has not been released. */
   readonly users = new Set<string>();
 
-  async allocateUser(runId: string, attempt: number): Promise<Outcome<UidLease, string>> {
-    if (this.noUser !== null) return fail(this.noUser);
+  async allocateUser(runId: string, attempt: number): Promise<Outcome<UidLease, UserFailure>> {
+    if (this.noUser !== null) return fail({ code: 'FAILED', message: this.noUser });
     const name = `${runId}-${attempt}`;
     this.users.add(name);
     const release = async () => void this.users.delete(name);

@@ -15,7 +15,10 @@ test('a handler process counts as busy from a call to its response, and not duri
     {
       clock,
       onReady: () => undefined,
-      admit: () => new FakeExecutor().allocateUser('resident', 1),
+      admit: async () => {
+        const user = await new FakeExecutor().allocateUser('resident', 1);
+        return user.ok ? user : assert.fail(user.error.message);
+      },
       gate: { enter: async () => undefined, leave: () => undefined },
       executor: {
         launchResident: async (...request) => {

@@ -17,7 +17,7 @@ const NO_ENDPOINT = { sandboxLacks: { calls: 'no launcher' } };
 const UNENFORCED = "the tenant's network rules cannot be enforced: no nftables";
 
 for (const [title, settings, node, hasRules, cause] of [
-  ['the network needs --allow-network', ON, {}, false, NOT_ALLOWED],
+  ['the network needs --allow-network', ON, {}, false, NOT_ALLOWED.message],
   ['rules stand in for --allow-network', ON, {}, true, null],
   [
     '--allow-network does not stand in for a firewall',
@@ -43,7 +43,10 @@ for (const [title, settings, node, hasRules, cause] of [
   ],
 ] as const)
   test(title, () => {
-    assert.equal(whyNoNetwork({ settings }, node, { hasNetworkRules: () => hasRules }), cause);
+    assert.equal(
+      whyNoNetwork({ settings }, node, { hasNetworkRules: () => hasRules })?.message ?? null,
+      cause,
+    );
   });
 
 test("the nodes that can run a plain task follow its tenant's rules and the nodes' firewalls", () => {

@@ -102,7 +102,7 @@ test('a failure is logged with its reason, and frees the user', async (t) => {
       'the node is short of memory',
       [],
     ],
-    [{ allocateUser: async () => fail('no user') }, 'no user', []],
+    [{ allocateUser: async () => fail({ code: 'FAILED', message: 'no user' }) }, 'no user', []],
     [{ launch: async () => fail({ code: 'NOT_STARTED', message: 'no sandbox' }) }, 'no sandbox', [undefined]],
     [
       {

@@ -21,7 +21,7 @@ const executor = new ProcessExecutor(
 await executor.start();
 setInterval(() => undefined, 1000);
 const user = await executor.allocateUser('latched', 1);
-if (!user.ok) throw new Error(user.error);
+if (!user.ok) throw new Error(user.error.message);
 await executor.launch(
   {
     ...aLaunch({ runId: 'latched', fileName: 'f', command: '/bin/sh' }),
