@@ -14,7 +14,7 @@ const LEVELS: Readonly<Record<number, readonly [word: string, colour: 'red' | 'y
  * Fields that are not printed as `name=value`. Each has a fixed position in the line, or is redundant at a node's own
  * terminal.
  */
-const PLACED = new Set(['level', 'time', 'room', 'msg', 'node', 'err', 'error']);
+const PLACED = new Set(['level', 'time', 'room', 'msg', 'event', 'node', 'err', 'error']);
 
 /**
  * Formats a record as `12:03:04.123 warn  master  run requeued  run=… node=…`, followed by any stack trace.

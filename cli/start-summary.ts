@@ -4,16 +4,16 @@ import { type Environment, FIXED_DEFAULTS, type NodeConfig } from '../node/daemo
 import type { Daemon } from '../node/daemon/daemon.ts';
 import { readableLine } from './log-lines.ts';
 
-/** These need nothing from the user. Any other message is shown, so a new warning cannot be hidden by accident. */
-const ROUTINE: ReadonlySet<string> = new Set([
-  'programs are isolated',
-  'no master',
-  'master known',
-  'this node is master',
-  'feature level raised',
-  'founding join token created',
+/** The `event` of each log record that needs nothing from the user. Any other is shown, so no new warning is hidden. */
+const ROUTINE: ReadonlySet<unknown> = new Set([
+  'isolated',
+  'no-master',
+  'master-known',
+  'elected',
+  'feature-level',
+  'founding-token',
   // The crash may be that of any daemon of the machine. A cleanup that fails logs a warning.
-  'cleaning up user ids left by a crash',
+  'user-cleanup',
 ]);
 /** A node that starts from a shell usually has no cgroup of its own. */
 const NO_CGROUPS = 'runs are not limited by cgroups';
@@ -43,10 +43,10 @@ export class StartSummary {
   /** Formats a JSON log record. Until `finish`, the result is empty for a record that the summary replaces. */
   present(line: string): string {
     if (!this.#isStarting) return readableLine(line);
-    const message = String(JSON.parse(line).msg);
-    if (message === 'no master' || message === 'master known') this.#lacksMaster = message === 'no master';
-    if (message.startsWith(NO_CGROUPS)) this.#lacksCgroups = true;
-    else if (!ROUTINE.has(message)) return readableLine(line);
+    const { event }: { event?: unknown } = JSON.parse(line);
+    if (event === 'no-master' || event === 'master-known') this.#lacksMaster = event === 'no-master';
+    if (event === 'no-cgroups') this.#lacksCgroups = true;
+    else if (!ROUTINE.has(event)) return readableLine(line);
     return '';
   }
 

@@ -53,7 +53,7 @@ export class MasterLifecycle {
     if (status.leader !== this.#known.leader || status.term !== this.#known.term) {
       this.#known = { leader: status.leader, term: status.term };
       this.#deps.logger.info(
-        { ...this.#known, role: status.role },
+        { ...this.#known, role: status.role, event: status.leader ? 'master-known' : 'no-master' },
         status.leader ? 'master known' : 'no master',
       );
       this.#watchLeaderless(status);
@@ -66,7 +66,7 @@ export class MasterLifecycle {
   #take(term: number): void {
     const master = this.#deps.create();
     this.#active = { master, term };
-    this.#deps.logger.info({ term }, 'this node is master');
+    this.#deps.logger.info({ term, event: 'elected' }, 'this node is master');
     master.start();
     this.#deps.onChange();
   }

@@ -42,5 +42,6 @@ export async function putFoundingToken(
     used: 0,
   };
   const outcome = await propose({ type: 'join-token-put', token, replaces: null });
-  if (outcome.ok && outcome.value.ok) logger.info({ token: token.id, ttlMs }, 'founding join token created');
+  if (outcome.ok && outcome.value.ok)
+    logger.info({ token: token.id, ttlMs, event: 'founding-token' }, 'founding join token created');
 }

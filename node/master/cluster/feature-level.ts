@@ -100,7 +100,8 @@ export class LevelRaiser extends PeriodicService {
         members,
         ...(earlyUntilMs !== undefined && { earlyUntilMs }),
       });
-      if (outcome.ok && outcome.value.ok) logger.info({ featureLevel: level }, 'feature level raised');
+      if (outcome.ok && outcome.value.ok)
+        logger.info({ featureLevel: level, event: 'feature-level' }, 'feature level raised');
     } finally {
       this.#isProposing = false;
     }

@@ -157,7 +157,7 @@ export class PerRunUsers implements RunUsers {
     const { sweep, logger } = this.#deps;
     try {
       this.#orphans = await this.#claims.recover((orphans) => {
-        logger.info({ uids: orphans.length }, 'cleaning up user ids left by a crash');
+        logger.info({ uids: orphans.length, event: 'user-cleanup' }, 'cleaning up user ids left by a crash');
         // Whether the runs of the crashed daemons had a sandbox is unknown, so also clean the shared directories.
         return sweep(orphans, true);
       });
