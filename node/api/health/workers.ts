@@ -5,12 +5,13 @@ type Version = Pick<Task, 'deployment' | 'settings'>;
 
 export type WorkerGroup = Pick<ProcessTypeStatus, 'type' | 'wanted' | 'running' | 'outdated' | 'failing'>;
 
-export const describeWorkers = ({ wanted, running, outdated, failing }: Omit<WorkerGroup, 'type'>): string =>
-  [
-    `${running} of ${wanted} running`,
-    ...(failing > 0 ? [`${failing} in a crash loop`] : []),
-    ...(outdated > 0 ? [`${outdated} of an earlier version`] : []),
-  ].join(', ');
+export const workerFacts = ({ wanted, running, outdated, failing }: Omit<WorkerGroup, 'type'>): string[] => [
+  `${running} of ${wanted} running`,
+  ...(failing > 0 ? [`${failing} in a crash loop`] : []),
+  ...(outdated > 0 ? [`${outdated} of an earlier version`] : []),
+];
+
+export const describeWorkers = (group: Omit<WorkerGroup, 'type'>): string => workerFacts(group).join(', ');
 
 /** This is `lacksWebProcess` for a version as the API reports it. An image has a command of its own. */
 export const hasOnlyWorkers = ({ deployment, settings }: Version): boolean =>
@@ -34,7 +35,10 @@ export function workerGroups(
   }));
 }
 
-/** A node logs the end of a worker as `[TYPE ended: CAUSE]`, and as an error only if fsched did not stop it. */
+/**
+ * A node logs the end of a worker as `[TYPE ended: CAUSE]`, and as an error only if fsched did not stop it. Stored
+ * entries have no other mark.
+ */
 export const isWorkerCrash = ({
   stream,
   request_id: type,

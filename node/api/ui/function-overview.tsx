@@ -3,7 +3,7 @@
 import type { TaskDetail } from '../../../client/index.ts';
 import { functionKey } from '../../base/lib/function-reference.ts';
 import { isBad } from '../health/run-state.ts';
-import { describeWorkers, hasOnlyWorkers, type WorkerGroup, workerGroups } from '../health/workers.ts';
+import { hasOnlyWorkers, type WorkerGroup, workerFacts, workerGroups } from '../health/workers.ts';
 import { AddressList } from './address-list.tsx';
 import { CallCharts, CallFigures, MissingNodes, Rejections } from './call-stats.tsx';
 import { useLastCrash, useProcessTypes, useRuns, useStats } from './function-data.ts';
@@ -111,10 +111,7 @@ const WorkerList = ({ groups, commands, reference, takesCalls }: WorkerListProps
       empty="No process type has a scale."
       columns={{
         Type: ({ type }) => <a href={addressOf(...pathOfTab(reference, 'logs'), type)}>{type}</a>,
-        State: (group) =>
-          describeWorkers(group)
-            .split(', ')
-            .map((part) => <div key={part}>{part}</div>),
+        State: (group) => workerFacts(group).map((part) => <div key={part}>{part}</div>),
         Command: ({ type }) => <code>{commands[type]}</code>,
       }}
     />

@@ -23,9 +23,14 @@ export const LOST_AFTER_MS = (MAX_SILENT_CHECKS + 2) * 1000;
 /** Each ping renews the gateway's lease. */
 export const PING_MS = 0.75 * LEASE_MS;
 
+export interface GatewayEnd {
+  /** Whether the process has exited with status 0. */
+  readonly isClean: boolean;
+  readonly cause: string;
+}
+
 export interface GatewayProcess {
-  /** Resolves with a description of how the process ended. */
-  readonly exited: Promise<string>;
+  readonly exited: Promise<GatewayEnd>;
   /** Sends messages, optionally with a listening socket, which both then have, or with a connection, which moves. */
   send(messages: readonly ToGateway[], handle?: object): void;
   kill(): void;
@@ -76,10 +81,9 @@ export class GatewayLink {
       send: (message) => this.#batch.add(message),
     });
     const stopPings = dependencies.clock.every(PING_MS, () => this.#ping());
-    this.exited = this.#process.exited.then((cause) => {
+    this.exited = this.#process.exited.then(({ isClean, cause }) => {
       stopPings();
-      const isExpected =
-        this.#state === 'ended' || (this.#state === 'draining' && cause.startsWith('status 0'));
+      const isExpected = this.#state === 'ended' || (this.#state === 'draining' && isClean);
       this.#state = 'ended';
       this.#service.close();
       for (const confirm of this.#unconfirmed.values())

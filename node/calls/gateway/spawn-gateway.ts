@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { VERSION } from '../../base/lib/version.ts';
 import type { GatewayDependencies } from './child/gateway.ts';
 import { runGateway } from './child/run-gateway.ts';
-import type { SpawnGateway } from './gateway-link.ts';
+import type { GatewayEnd, SpawnGateway } from './gateway-link.ts';
 import type { FromGateway } from './messages.ts';
 
 const PROGRAM = import.meta.url.endsWith('.ts') ? './child/gateway-worker.ts' : './gateway-worker.js';
@@ -42,8 +42,10 @@ export const spawnGateway: SpawnGateway = (onMessage) => {
   });
   return {
     exited: new Promise((resolve) => {
-      child.on('error', (error) => resolve(error.message));
-      child.once('close', (status, signal) => resolve(`${signal ?? `status ${status}`} ${stderr}`.trim()));
+      child.on('error', (error) => resolve({ isClean: false, cause: error.message }));
+      child.once('close', (status, signal) =>
+        resolve({ isClean: status === 0, cause: `${signal ?? `status ${status}`} ${stderr}`.trim() }),
+      );
     }),
     send(messages, handle): void {
       // Send only a socket's handle. If the child has no free descriptor, Node sends a socket again, gets two
@@ -64,12 +66,12 @@ export const spawnGateway: SpawnGateway = (onMessage) => {
 export const gatewayInDaemon =
   (overrides?: Partial<GatewayDependencies>): SpawnGateway =>
   (onMessage) => {
-    const exited = Promise.withResolvers<string>();
+    const exited = Promise.withResolvers<GatewayEnd>();
     const gateway = runGateway({
       send: (messages) => messages.forEach(onMessage),
       unsentBatches: () => 0,
       daemonPid: process.pid,
-      onEnd: (failure) => exited.resolve(failure ?? 'status 0'),
+      onEnd: (failure) => exited.resolve({ isClean: !failure, cause: failure ?? 'status 0' }),
       overrides,
     });
     return {

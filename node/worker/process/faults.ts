@@ -87,13 +87,16 @@ export const explainAbort = (end: ProcessEnd | null, hasFullHeap: boolean): Faul
 /** Marks a process that was killed while it had no call, to free its memory, its user id or its budget. */
 export const EVICTED: Fault = { ...INSTANCE_STOPPED };
 
+const overMemory = (limitBytes: number): string =>
+  `exceeded its memory limit of ${formatBytes(limitBytes)}; use less memory, or raise the function's --memory and the node's --memory-limit`;
+
 export function faultOf(end: ProcessEnd | null): Fault {
   if (end === null) return INSTANCE_STOPPED;
   if (end.outOfMemoryAtBytes !== null)
     return fault(
       'memory',
       'Runtime.OutOfMemory',
-      `the handler's process exceeded its memory limit of ${formatBytes(end.outOfMemoryAtBytes)}; use less memory, or raise the function's --memory and the node's --memory-limit`,
+      `the handler's process ${overMemory(end.outOfMemoryAtBytes)}`,
     );
   if (end.overDisk !== null) return fault('limit', 'Function.DiskLimitExceeded', end.overDisk);
   if (end.stopReason !== undefined) return fault('crash', 'Sandbox.Stopped', end.stopReason);
@@ -107,7 +110,9 @@ export function faultOf(end: ProcessEnd | null): Fault {
 
 export function describeWorkerEnd(fault: Fault | null, end: ProcessEnd | null): string {
   const cause = fault ?? faultOf(end);
-  if (cause.failure !== 'crash') return cause.error.message.replace("the handler's process", 'it');
+  if (cause.failure === 'memory' && end?.outOfMemoryAtBytes)
+    return `it ${overMemory(end.outOfMemoryAtBytes)}`;
+  if (cause.failure !== 'crash') return cause.error.message;
   if (end?.stopReason !== undefined) return end.stopReason;
   if (end?.killed) return 'it was killed, because it did not exit within its grace period';
   return end?.signal

@@ -67,7 +67,7 @@ export async function launchResident(
     // On a full disk, a start can fail for a reason that does not name the disk, such as code that was not fetched.
     const { code, message } = launched.error;
     const shortage = services.shortage();
-    const hidesDisk = code === 'NOT_STARTED' && shortage !== null && !message.includes('the disk of');
+    const hidesDisk = code === 'NOT_STARTED' && shortage !== null;
     return hidesDisk ? notStarted(`${message}; ${shortage}`) : launched;
   }
   const { pid, exited, ended } = launched.value;

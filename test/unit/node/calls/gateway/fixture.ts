@@ -1,6 +1,6 @@
 /** A REST server on a fake backend, whose gateway runs in this process. Messages are cloned and delayed as over IPC. */
 import { deserialize, serialize } from 'node:v8';
-import type { SpawnGateway } from '../../../../../node/calls/gateway/gateway-link.ts';
+import type { GatewayEnd, SpawnGateway } from '../../../../../node/calls/gateway/gateway-link.ts';
 import type { RestOptions } from '../../../../../node/calls/http/options.ts';
 import type { Invoker } from '../../../../../node/calls/routing/types.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
@@ -31,13 +31,13 @@ export async function startNode(invoke: Invoker['invoke'], options: Partial<Rest
   const overIpc =
     (spawn: SpawnGateway): SpawnGateway =>
     (receive) => {
-      const crashed = Promise.withResolvers<string>();
+      const crashed = Promise.withResolvers<GatewayEnd>();
       let isAlive = true;
       const gateway = spawn((message) => isAlive && receive(deserialize(serialize(message))));
       // Stopping the gateway would close the listening socket, which it shares with its successor.
       world.crash = () => {
         isAlive = false;
-        crashed.resolve('SIGKILL');
+        crashed.resolve({ isClean: false, cause: 'SIGKILL' });
       };
       stack.defer(gateway.kill);
       return {

@@ -1,7 +1,12 @@
 /** What the daemon tells one gateway process, and what it does with the gateway's notices. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { GatewayLink, MAX_SILENT_CHECKS, PING_MS } from '../../../../../node/calls/gateway/gateway-link.ts';
+import {
+  type GatewayEnd,
+  GatewayLink,
+  MAX_SILENT_CHECKS,
+  PING_MS,
+} from '../../../../../node/calls/gateway/gateway-link.ts';
 import { LEASE_MS } from '../../../../../node/calls/gateway/gateway-service.ts';
 import type { FromGateway, ToGateway } from '../../../../../node/calls/gateway/messages.ts';
 import { restDefaults } from '../../../../../node/calls/http/options.ts';
@@ -22,7 +27,8 @@ function setUp() {
   const batches: string[] = [];
   const events: string[] = [];
   const all: ToGateway[] = [];
-  const { promise: exited, resolve: exit } = Promise.withResolvers<string>();
+  const { promise: exited, resolve } = Promise.withResolvers<GatewayEnd>();
+  const exit = (cause: string, isClean = false): void => resolve({ cause, isClean });
   let say = (_message: FromGateway): void => assert.fail();
   const clock = new FakeClock();
   const link = new GatewayLink(SETTINGS, {
@@ -89,15 +95,15 @@ test("pings carry leases that overlap, and that begin on the gateway's clock whe
 });
 
 test('a gateway that has drained has not failed, even if it has printed a warning', async () => {
-  for (const [cause, failure] of [
-    ['status 0', null],
-    ['status 0 (node:1) Warning', null],
-    ['status 1', 'status 1'],
+  for (const [cause, isClean, failure] of [
+    ['status 0', true, null],
+    ['status 0 (node:1) Warning', true, null],
+    ['status 1', false, 'status 1'],
   ] as const) {
     const { link, say, exit } = setUp();
     say(READY);
     link.drain(false);
-    exit(cause);
+    exit(cause, isClean);
     assert.equal(await link.exited, failure);
   }
 });

@@ -100,7 +100,7 @@ async function setUp(gateways: number | 'auto' = 1, { doesLoad = true, hasTls = 
       const address = `g${all.push(gateway) - 1}`;
       if (world.doesLoad) queueMicrotask(() => say({ type: 'ready', address }));
       return {
-        exited: gateway.end.promise,
+        exited: gateway.end.promise.then((cause) => ({ cause, isClean: cause === 'status 0' })),
         kill: () => void gateway.exit('SIGKILL'),
         send(messages) {
           for (const message of messages) gateway.receive(message);

@@ -58,5 +58,5 @@ test('a connection that a gateway has no descriptor for is closed, and the daemo
   limit(256);
   await eventually('the end of the connection', () => client.destroyed);
   gateway.kill();
-  assert.match(await gateway.exited, /^SIGKILL/);
+  assert.match((await gateway.exited).cause, /^SIGKILL/);
 });
