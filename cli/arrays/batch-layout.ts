@@ -1,7 +1,7 @@
 /**
  * Recognises the rows that a spreadsheet puts around its data: titles above the header, and totals at the end. Pure.
  */
-import { type CsvRow, type CsvTable, readCsv } from '../../protocols/input/csv.ts';
+import { type CsvRow, type CsvTable, hasColumns, readCsv } from '../../protocols/input/csv.ts';
 import { readCellNumber } from '../../protocols/input/number.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 
@@ -22,8 +22,7 @@ export const looksNumeric = (cell: string): boolean =>
  */
 export function readTable(text: string, isDeclared: boolean): Outcome<CsvTable, string> {
   // A size column identifies the header.
-  const sized = readCsv(text, ['input_size']);
-  if (sized.ok || !sized.error.includes('the header lacks')) return sized;
+  if (hasColumns(text, ['input_size'])) return readCsv(text, ['input_size']);
   const plain = readCsv(text);
   if (plain.ok && (isDeclared || plain.value.columns.length > 1)) return plain;
   const lines = text.split('\n');

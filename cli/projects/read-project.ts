@@ -94,7 +94,7 @@ function readPlan(bytes: Uint8Array, reading: Reading): ProjectPlan {
 function checkPlan({ name, functions, schedules, http }: ProjectPlan, reading: Reading): void {
   if (functions.length === 0) {
     const reasons = reading.findings
-      .filter(({ effect }) => /^(?:not deployed|left out)\b/.test(effect))
+      .filter(({ path }) => reading.optionalPaths.has(path))
       .map(({ path, effect }) => `; ${path} is ${effect}`);
     throw new ProjectError(`${reading.inputs.file} has no functions to deploy${reasons.join('')}`);
   }

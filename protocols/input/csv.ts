@@ -24,17 +24,24 @@ const MAX_HEADER_LINE = 50;
 /** For comparing column names: `Input Size`, `inputSize` and `input_size` have the same key. */
 export const columnKey = (name: string): string => name.toLowerCase().replace(/[\s_-]/g, '');
 
+/** Strips byte order marks on any line, because concatenated files have one each. Also strips Excel's `sep=;` line. */
+const normalized = (written: string): string =>
+  written
+    .replace(/\r*\n|\r/g, '\n')
+    .replace(/^\uFEFF/gm, '')
+    .replace(/^"?sep=."?(?=\n)/i, '');
+
+/** Whether one of the first lines is a header with these columns. */
+export const hasColumns = (written: string, required: readonly string[]): boolean =>
+  findHeader(normalized(written).split('\n', MAX_HEADER_LINE), required).ok;
+
 /**
  * Parses a CSV table. The delimiter is the character that splits the header into the most columns.
  * @param required columns that identify the header line, so that title lines may precede it. If this is empty, the
  *   header is the first non-empty line.
  */
 export function readCsv(written: string, required: readonly string[] = []): Outcome<CsvTable, string> {
-  // Strip byte order marks on any line, because concatenated files have one each. Also strip Excel's `sep=;` line.
-  const text = written
-    .replace(/\r*\n|\r/g, '\n')
-    .replace(/^\uFEFF/gm, '')
-    .replace(/^"?sep=."?(?=\n)/i, '');
+  const text = normalized(written);
   const lines = text.split('\n', MAX_HEADER_LINE);
   const header = findHeader(lines, required);
   if (!header.ok) return header;

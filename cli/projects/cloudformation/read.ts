@@ -19,6 +19,7 @@ export function readPlainFunctions(template: Template): Unit[] {
   const { inputs } = resources.reading;
   const units: Unit[] = [];
   resources.each(FUNCTION, (id, properties) => {
+    resources.reading.optionalPaths.add(resources.get(id).path);
     if (isResourceProvider(resources, id)) return 'not deployed, because only CloudFormation calls it';
     const planned = readFunction(template, id);
     resources.requireAnswers(planned);

@@ -6,7 +6,7 @@ import { isMisnamed, renameAdvice } from '../../../node/code/bundle/misnamed.ts'
 import { messageOf } from '../../exit-codes.ts';
 import type { ProjectFiles } from '../packaging/bundles.ts';
 import { type ProjectReading, readProject } from '../read-project.ts';
-import { ProjectError } from '../reading/document.ts';
+import { NotAFile, ProjectError } from '../reading/document.ts';
 import { selectedBy } from '../reading/patterns.ts';
 import { projectTree } from '../reading/project-tree.ts';
 import type { Finding, Inputs } from '../reading/reading.ts';
@@ -69,10 +69,11 @@ function readFile(path: string, maxBytes: number = YAML_LIMITS.bytes): Uint8Arra
   try {
     const stats = statSync(path, { throwIfNoEntry: false });
     if (stats === undefined) return null;
-    if (!stats.isFile()) throw new Error('it is not a regular file');
+    if (!stats.isFile()) throw new NotAFile(`cannot read ${path}: it is not a regular file`);
     if (stats.size > maxBytes) throw new Error(`it is larger than ${maxBytes / 1024 ** 2} MiB`);
     return readFileSync(path);
   } catch (cause) {
+    if (cause instanceof NotAFile) throw cause;
     throw new ProjectError(`cannot read ${path}: ${messageOf(cause)}`, { cause });
   }
 }

@@ -5,6 +5,9 @@ export class ProjectError extends Error {
   override readonly name = 'ProjectError';
 }
 
+/** A path that should name a file names a directory or a device. */
+export class NotAFile extends ProjectError {}
+
 /** An unquoted scalar whose value prints differently from how it is written, such as `1.10`, `010` or `on`. */
 export class Spelling {
   readonly written: string;

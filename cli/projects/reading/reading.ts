@@ -74,6 +74,8 @@ export class Reading {
   readonly questions = new Map<string, Question>();
   /** The names of all values that the user could supply for this file with `--param`. */
   readonly knownKeys = new Set<string>();
+  /** The places of the functions that may be left out. Their findings say why a file has nothing to deploy. */
+  readonly optionalPaths = new Set<string>();
   /** Whether the plan depends on `inputs.deployed`. */
   dependsOnDeployed = false;
   readonly #findings = new Map<string, Finding>();

@@ -64,6 +64,7 @@ function readFunction(
   const resource = service.functionResource(key);
   const condition = [resource.condition, definition.get('condition')].find((each) => each !== undefined);
   if (!service.deploys(key, definition)) {
+    definition.reading.optionalPaths.add(definition.path);
     for (const each of [definition, ...resource.overrides])
       each.leaveOut(`left out, because ${condition?.text()} is false`);
     return undefined;

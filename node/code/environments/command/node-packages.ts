@@ -23,11 +23,8 @@ export async function installNodePackages(
   if (!has('package.json')) return () => {};
   const inputs = new BuildInputs(await openBundleFiles(tree));
   const manager = await chooseManager(inputs, await findProject(inputs, 'package.json'));
-  const unsupported = inputs.refusals.find((refusal) => refusal.includes('not supported'));
-  if (unsupported !== undefined) {
-    warn(
-      `${unsupported.replace(/:.*/, '')}, so the build command must install the Node packages if it needs them`,
-    );
+  if (manager.name === 'npm' && manager.unsupported !== undefined) {
+    warn(`${manager.unsupported}, so the build command must install the Node packages if it needs them`);
     return () => {};
   }
   console.error(`Installing package.json with ${manager.name}`);

@@ -8,7 +8,10 @@ import { type BuildInputs, DependencyError, type Table, tableAt } from '../../ma
 import { specsIn } from './package-json.ts';
 import { type NodeProject, PNPM_WORKSPACE } from './project.ts';
 
-export type Manager = { readonly name: 'npm' } | { readonly name: 'pnpm'; readonly version: string };
+export type Manager =
+  /** `unsupported` says why the lock file is refused. */
+  | { readonly name: 'npm'; readonly unsupported?: string }
+  | { readonly name: 'pnpm'; readonly version: string };
 
 export const PNPM_LOCK = 'pnpm-lock.yaml';
 /** Lock files and their package managers, in order of precedence. */
@@ -60,10 +63,13 @@ export async function chooseManager(inputs: BuildInputs, project: NodeProject): 
     : await inputs.existing(directory, [...Object.keys(LOCKS), '.npmrc']))
     inputs.warn(`${join(directory, name)} is not used: a workspace is installed with the files at its root`);
   const head = lock === undefined ? '' : await headOf(inputs, path);
-  if (lock !== undefined && (tool === 'bun' || tool === 'deno'))
-    inputs.refuse(`${path} is not supported: ${REMEDY}`);
-  else if (tool === 'yarn' && /^__metadata:/m.test(head))
-    inputs.refuse(`${path} is from Yarn 2 or newer, which is not supported: ${REMEDY}`);
+  const unsupported =
+    lock !== undefined && (tool === 'bun' || tool === 'deno')
+      ? `${path} is not supported`
+      : tool === 'yarn' &&
+        /^__metadata:/m.test(head) &&
+        `${path} is from Yarn 2 or newer, which is not supported`;
+  if (unsupported) inputs.refuse(`${unsupported}: ${REMEDY}`);
   else if (lock !== undefined) await inputs.add(path);
   await checkSettings(inputs, root);
   if (tool !== 'pnpm') {
@@ -73,7 +79,7 @@ export async function chooseManager(inputs: BuildInputs, project: NodeProject): 
       inputs.refuse(
         `${join(root, PNPM_WORKSPACE)} needs pnpm, but the lock file is ${path}: remove one of them`,
       );
-    return { name: 'npm' };
+    return { name: 'npm', ...(unsupported && { unsupported }) };
   }
   for (const name of PNPM_FILES) await inputs.add(join(root, name));
   const patches = [project.pnpm, json.pnpm].flatMap((table) =>

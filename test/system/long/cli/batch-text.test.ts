@@ -103,3 +103,10 @@ test('a row of totals in a batch file causes a warning with its line number', ()
   ] as const)
     assert.equal(/warning: lines? ([\d, ]+) look/.exec(read(text, 'a.csv').notes.join())?.[1], lines, text);
 });
+
+test("a column's name does not change how a header is found", () => {
+  assert.throws(
+    () => read('My sizes\ninput_size,the header lacks,the header lacks\n1,2,3', 'a.csv'),
+    /occurs twice/,
+  );
+});
