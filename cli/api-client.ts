@@ -84,9 +84,6 @@ function rateLimitWaitMs(response: IncomingMessage, failure: CliError): number |
   return ms >= 0 && ms <= LONGEST_WAIT_MS ? ms : null;
 }
 
-/** How an older node reports a route that it lacks. */
-export const NO_ROUTE = /^(no route for|there is nothing at|GET is not allowed at) /;
-
 /** An error response from the API. */
 export class ApiFailure extends CliError {
   /** The API's error code, such as `NO_MASTER` or `NOT_FOUND`. */

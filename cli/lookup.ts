@@ -17,6 +17,7 @@ import {
   refuseEmpty,
   type WantedId,
 } from './ids.ts';
+import { lacksRoute } from './released-texts.ts';
 
 /** Returns a function that maps node ids to names. An unknown node is shown by the end of its id. */
 export async function nodeNames(client: ApiClient): Promise<(id: string) => string> {
@@ -58,8 +59,7 @@ async function lookUp(request: Promise<Task>): Promise<Task | 'missing' | 'unsup
     return await request;
   } catch (error) {
     if (!(error instanceof CliError) || error.exitCode !== EXIT.NOT_FOUND) throw error;
-    // Older releases use the same status and code for an unknown route as for an unknown object.
-    return error.message.startsWith('there is nothing at ') ? 'unsupported' : 'missing';
+    return lacksRoute(error) ? 'unsupported' : 'missing';
   }
 }
 

@@ -2,10 +2,11 @@
 
 import { DEFAULT_TENANT } from '../protocols/schema/tenant.ts';
 import { labelOf } from '../protocols/schema/volume-advice.ts';
-import { type ApiClient, ApiFailure, NO_ROUTE } from './api-client.ts';
+import type { ApiClient } from './api-client.ts';
 import { canAsk, confirm } from './confirm.ts';
 import { CliError, EXIT, messageOf } from './exit-codes.ts';
 import { note } from './output.ts';
+import { lacksRoute } from './released-texts.ts';
 
 export type ListedVolume = Awaited<ReturnType<typeof listVolumes>>[number];
 
@@ -51,7 +52,8 @@ export async function removalWarning(
     if (volumes.length === 0) return null;
     return `${name} has the only copy of these volumes, so keep its data directory: ${volumes.map(labelOf).join(', ')}. Once it is removed, their functions are down until you adopt each on its machine, with the command that "fsched status" then shows`;
   } catch (error) {
-    const isOlder = error instanceof ApiFailure && NO_ROUTE.test(error.message);
-    return isOlder ? null : `${name} may have volumes, so keep its data directory: ${messageOf(error)}`;
+    return lacksRoute(error)
+      ? null
+      : `${name} may have volumes, so keep its data directory: ${messageOf(error)}`;
   }
 }

@@ -7,6 +7,7 @@ import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient } from '../api-command.ts';
 import { CliError, EXIT, type ExitCode } from '../exit-codes.ts';
 import { note } from '../output.ts';
+import { lacksArrays } from '../released-texts.ts';
 import { onInterrupt } from '../signals.ts';
 
 const RETRY_MS = 1000;
@@ -21,9 +22,7 @@ export const isRefusal = (error: unknown): error is CliError =>
 
 /** Whether the error means that the master runs an older release, or that a rolling upgrade is in progress. */
 export const isUnsupported = (error: unknown): boolean =>
-  isRefusal(error) &&
-  (/^there is nothing at |^arrays need feature level/.test(error.message) ||
-    ('code' in error && error.code === 'METHOD_NOT_ALLOWED'));
+  isRefusal(error) && (lacksArrays(error) || ('code' in error && error.code === 'METHOD_NOT_ALLOWED'));
 
 const neverConnected = ({ cause }: CliError): boolean =>
   cause instanceof Error &&

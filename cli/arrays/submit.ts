@@ -9,6 +9,7 @@ import { encodeJson } from '../api-request.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { plural } from '../format.ts';
 import { note, print, show } from '../output.ts';
+import { refusedItem } from '../released-texts.ts';
 import { writeSubmission } from '../submit-batch.ts';
 import { isRefusal, isUnsupported, Session, withOutcome } from './session.ts';
 import { fitRequest, type Source } from './source.ts';
@@ -111,10 +112,11 @@ async function upload(
       await session.client
         .delete('/arrays/{array_id}', { path: { array_id: array.array_id } })
         .catch(() => null);
-    const message = `${error.message.replace(/^item (\d+)/, (_, index) => label(Number(index)))}; nothing was submitted`;
+    const item = refusedItem(error);
+    const message = `${item === null ? error.message : label(item.index) + item.rest}; nothing was submitted`;
     // For compatibility, the exit code is 1 if a run was refused. If the whole request was refused, that error's exit
     // code is used.
-    const isAboutRun = error.message.startsWith('item ') || error.exitCode === EXIT.NOT_FOUND;
+    const isAboutRun = item !== null || error.exitCode === EXIT.NOT_FOUND;
     throw isAboutRun ? new CliError(EXIT.FAILED, message) : Object.assign(error, { message });
   }
 }

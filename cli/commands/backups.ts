@@ -3,12 +3,13 @@ import type { Command } from 'commander';
 import type { Environment } from '../../node/daemon/config/config.ts';
 import { DEFAULT_BACKUP_CRON, isInBucket } from '../../protocols/schema/backup-plan.ts';
 import { labelOf } from '../../protocols/schema/volume-advice.ts';
-import { type ApiClient, ApiFailure, NO_ROUTE } from '../api-client.ts';
+import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, ageMs, makeClient, withApiOptions } from '../api-command.ts';
 import { canAsk, confirm } from '../confirm.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatMoment, plural } from '../format.ts';
 import { note, show, showProgress } from '../output.ts';
+import { lacksRoute } from '../released-texts.ts';
 import { readRepository } from '../repository.ts';
 import { type Column, formatTable, wrap } from '../table.ts';
 import { throughElections } from '../upload.ts';
@@ -100,7 +101,7 @@ async function confirmRetention(
   const { deleted } = await throughElections(() =>
     makeClient(flags).post('/backups/plan/preview', { body }),
   ).catch((error: unknown) => {
-    if (error instanceof ApiFailure && NO_ROUTE.test(error.message)) return { deleted: [] };
+    if (lacksRoute(error)) return { deleted: [] };
     throw error;
   });
   const [newest] = deleted;

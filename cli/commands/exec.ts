@@ -2,6 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { RunDetail } from '../../client/index.ts';
 import { OutputReader } from '../../node/api/rest/output-frames.ts';
+import { reportedExitStatus } from '../../protocols/schema/run.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, durationSeconds, makeClient, repeatable, withApiOptions } from '../api-command.ts';
 import { EXIT, messageOf } from '../exit-codes.ts';
@@ -67,7 +68,7 @@ async function exec(name: string, command: string[], flags: ExecFlags): Promise<
     show(flags, run, () => []);
     for (const stream of ['stdout', 'stderr'] as const) noteTruncated(run.result, stream);
     // A failure that the program itself reported needs no comment.
-    const isOwnStatus = run.state === 'failed' && run.error?.startsWith('the program ended with exit status');
+    const isOwnStatus = run.state === 'failed' && reportedExitStatus(run.error) !== null;
     if (run.state !== 'succeeded' && !isOwnStatus && interruptedBy === undefined)
       note(`run ${id} ${run.state}: ${run.error}`);
     process.exitCode = exitCodeOf(run, interruptedBy);

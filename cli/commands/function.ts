@@ -2,12 +2,13 @@ import type { Command } from 'commander';
 import type { FunctionResources, FunctionSummary } from '../../client/index.ts';
 import { deletionWarnings, ownedFacts } from '../../node/api/ui/shared/resource-text.ts';
 import { printable } from '../../protocols/schema/text.ts';
-import { type ApiClient, ApiFailure, NO_ROUTE } from '../api-client.ts';
+import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
 import { canAsk, confirm } from '../confirm.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { firstOf, truncationNote } from '../lookup.ts';
 import { note, show } from '../output.ts';
+import { lacksRoute } from '../released-texts.ts';
 import { type Column, formatPairs, formatTable, type Pair, withTenantColumn } from '../table.ts';
 import { noteVolumes } from '../volume-notes.ts';
 import { describeVersion } from './task.ts';
@@ -41,8 +42,7 @@ export function registerFunction(program: Command): void {
 
 /** An older node reports a missing route as "not found", which a script would mistake for a deleted function. */
 function explainOlderNode(error: unknown): never {
-  const isUnrouted = error instanceof ApiFailure && error.code !== 'CONFLICT' && NO_ROUTE.test(error.message);
-  if (!isUnrouted) throw error;
+  if (!lacksRoute(error) || error.code === 'CONFLICT') throw error;
   throw new CliError(EXIT.REFUSED, 'the node runs an older release: upgrade it, or use "fsched task"');
 }
 

@@ -5,6 +5,7 @@ import { CliError, EXIT } from '../exit-codes.ts';
 import { findTask } from '../lookup.ts';
 import { describeExplanation, describeModel } from '../model-view.ts';
 import { note, passOn, show } from '../output.ts';
+import { needsInputSize } from '../released-texts.ts';
 
 export function registerModel(program: Command): void {
   const model = withApiOptions(program.command('model'))
@@ -41,8 +42,7 @@ async function explain(wanted: string, size: string | undefined, flags: ExplainF
   const query = { task_id: task.task_id, input_size: inputSize, max_slowdown: target };
   const path = '/predictor/explain';
   const askForSize = (error: unknown): never => {
-    if (size !== undefined || !(error instanceof CliError) || !error.message.includes('input_size'))
-      throw error;
+    if (size !== undefined || !(error instanceof CliError) || !needsInputSize(error)) throw error;
     throw new CliError(EXIT.USAGE, 'the cluster runs an older release, which needs an input size: give SIZE');
   };
   if (flags.svg !== undefined) {

@@ -2,13 +2,10 @@
 import type { Deployment } from '../../client/index.ts';
 import { shellLine } from '../../node/base/lib/shell-quote.ts';
 import type { Environment } from '../../node/daemon/config/config.ts';
-import {
-  describeCandidates,
-  NORMAL_FOR_API,
-  type OfferedCandidate,
-} from '../../protocols/schema/candidates.ts';
+import { describeCandidates, type OfferedCandidate } from '../../protocols/schema/candidates.ts';
 import { CliError } from '../exit-codes.ts';
 import { noteCommands, noteLines, type OfferedCommand } from '../output.ts';
+import { isNormalForApi } from '../released-texts.ts';
 import { hasBuilder } from './image-builder.ts';
 
 const CREDENTIAL = /secret|pass|token|key|credential|:\/\/[^/@]*:[^/@]*@/i;
@@ -94,7 +91,7 @@ export const withoutFlags = (message: string, candidates: readonly OfferedCandid
 export function noteProbe({ probe }: Pick<Deployment, 'probe'>): void {
   if (!probe?.warning) return;
   const report = withoutFlags(probe.warning, probe.candidates);
-  const isNormal = probe.answered && report.endsWith(NORMAL_FOR_API);
+  const isNormal = probe.answered && isNormalForApi(report);
   if (!isNormal) noteLines(`warning: ${report}`);
   noteCommands(commandsFor(probe.candidates), isNormal ? `${report}; ` : '');
 }

@@ -10,6 +10,7 @@ import { type FailureReason, type Outcome, succeed } from '../../protocols/schem
 import { type ApiClient, ApiFailure } from '../api-client.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 import { firstTasks } from '../lookup.ts';
+import { neededPlatform } from '../released-texts.ts';
 import { throughElections, uploadFile } from '../upload.ts';
 import type { Report } from './await-deployment.ts';
 import { uploadCode } from './bundle.ts';
@@ -19,8 +20,6 @@ import { isOfSource, withoutFlags } from './probe-report.ts';
 import { scratchDirectory } from './scratch.ts';
 import { outsideSite } from './site-upload.ts';
 import { archiveNameOf, isGuess, type Previous, sourceSettingOf, whyDockerfile } from './source-choice.ts';
-
-const OTHER_PLATFORM = /build it with --platform (linux\/\w+)$/m;
 
 export interface SourceOptions {
   /** The Dockerfile that the user chose, relative to the path, or false for none. */
@@ -270,10 +269,7 @@ async function uploadBuild(
   };
   const body = await build(process.env.DOCKER_DEFAULT_PLATFORM);
   // The deploy itself reports any other failure.
-  const needed = await tryPlan(client, body).then(
-    () => undefined,
-    (error: unknown) => OTHER_PLATFORM.exec(messageOf(error))?.[1],
-  );
+  const needed = await tryPlan(client, body).then(() => undefined, neededPlatform);
   if (needed === undefined) return { body, warnings };
   await discardUpload(client, body.sha256);
   return { body: await build(needed), warnings };

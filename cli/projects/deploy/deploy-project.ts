@@ -10,7 +10,6 @@ import type {
   ProjectRequest,
 } from '../../../client/index.ts';
 import { ArchiveError } from '../../../node/code/bundle/member.ts';
-import { NO_CALLS } from '../../../protocols/schema/callers.ts';
 import { BASE_LEVEL, supports } from '../../../protocols/schema/features.ts';
 import { type ApiClient, ApiFailure, ifFound } from '../../api-client.ts';
 import { type ApiFlags, makeClient } from '../../api-command.ts';
@@ -29,6 +28,7 @@ import { CliError, EXIT } from '../../exit-codes.ts';
 import { plural } from '../../format.ts';
 import { fetchLostDomains, lossesIn } from '../../losses.ts';
 import { note, show } from '../../output.ts';
+import { refusedFunction, refusesCalls } from '../../released-texts.ts';
 import { wrap } from '../../table.ts';
 import { uploadFile } from '../../upload.ts';
 import {
@@ -172,16 +172,13 @@ async function run(
     for (const { probe } of deployed.functions) if (probe?.warning) report(`warning: ${probe.warning}`);
     return undefined;
   } catch (error) {
-    const isOfCalls = error instanceof ApiFailure && error.message.includes(NO_CALLS);
-    if (isOfCalls && !attempt.noCalls && plan.functions.some((each) => each.hasInferredCalls))
+    if (refusesCalls(error) && !attempt.noCalls && plan.functions.some((each) => each.hasInferredCalls))
       return { ...attempt, answers: project.answers, noCalls: error.message };
     const rejection = optionalRejection(error, plan, stored);
     if (rejection === null) throw error;
     return { ...attempt, answers: project.answers, rejected: new Map([...attempt.rejected, rejection]) };
   }
 }
-
-const BLAME = /^nothing was deployed because of (\S+): /;
 
 /** Returns the name of a refused optional function, and the reason. One that the project has deployed is required. */
 function optionalRejection(
@@ -191,11 +188,10 @@ function optionalRejection(
 ): [string, string] | null {
   if (!(error instanceof ApiFailure) || (error.code !== 'BAD_REQUEST' && error.code !== 'UNPROCESSABLE'))
     return null;
-  // Masters up to 0.3.0 name the function only in the message.
-  const name = error.functionName ?? BLAME.exec(error.message)?.[1];
+  const { name, reason } = refusedFunction(error);
   const optional = plan.functions.find((each) => each.name === name && each.isOptional);
   if (optional === undefined || stored?.functions.some((each) => each.name === name)) return null;
-  return [optional.name, error.message.replace(BLAME, '')];
+  return [optional.name, reason];
 }
 
 /** Plans each function, sends the request and reports its result. */
