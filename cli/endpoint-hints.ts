@@ -26,6 +26,7 @@ const ENDPOINT = new RegExp(
 );
 
 export const inOwnWords = (message: string): string =>
+  // biome-ignore lint/plugin: Nodes of every release name endpoints, and only in the text.
   message
     .replace(ENDPOINT, (_, path: string, id?: string) => `"fsched ${COMMANDS[path]}${id ? ` ${id}` : ''}"`)
     .replaceAll('POST /controller/task/new', '"fsched task upload FILE"');

@@ -79,8 +79,10 @@ function* gather(error: unknown, depth = 0): Generator<Clue> {
   const { code, path, message } = error as NodeJS.ErrnoException;
   yield { code: code ?? '', path: path ?? null };
   // Some libraries keep only the message of a system error.
+  // biome-ignore lint/plugin: The message is a library's.
   const named = /\b(E[A-Z]{4,}|LEVEL_LOCKED)\b/.exec(message)?.[1];
   if (named !== undefined) yield { code: named, path: null };
+  // biome-ignore lint/plugin: The message is the system's.
   if (/permission denied|read-only file system/i.test(message)) yield { code: 'EACCES', path: null };
   yield* gather(error.cause, depth + 1);
   if (error instanceof AggregateError) for (const part of error.errors) yield* gather(part, depth + 1);

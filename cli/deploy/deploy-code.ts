@@ -72,6 +72,7 @@ export async function deployCode(
   );
   // The plan's warning about dropped settings has already been shown, so do not repeat it.
   const shown = plan?.dropped.join(', ');
+  // biome-ignore lint/plugin: The master may run an earlier release, whose warnings are only text.
   const warnings = deployed.warnings.filter((warning) => !shown || !warning.endsWith(`: ${shown}`));
   for (const line of summarize(withoutReported({ ...deployed, warnings }, plan ?? {}))) report(line);
   return deployed;

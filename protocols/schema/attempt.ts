@@ -197,7 +197,10 @@ const AttemptResult = Type.Object({
 /** An attempt's result. It is like `RunResult`, but has the output as raw bytes. */
 export type AttemptResult = Value<typeof AttemptResult>;
 
-/** The error of an attempt that did not start, because another version got the volume while it waited. */
+/**
+ * The error of an attempt that did not start, because another version got the volume while it waited. Released nodes
+ * send and compare this text, so it must not change.
+ */
 export const VERSION_REPLACED = 'its version was replaced while it waited for the volume';
 
 export const AttemptReport = Type.Object({

@@ -139,6 +139,7 @@ export const notStarted = (message: string): NotStarted => ({ type: 'not-started
 export const NO_INSTANCE = notStarted('no instance of the function is ready');
 export const NODE_UNREACHABLE = notStarted('the node of its instance is unreachable');
 export const isUnreachable = (result: CallResult): boolean =>
+  // biome-ignore lint/plugin: A relay may run an earlier release, which sends only this text.
   result.type === 'not-started' && result.message === NODE_UNREACHABLE.message;
 
 /** The result of a call whose node stopped responding. The call may have executed. */

@@ -59,6 +59,7 @@ function withIndentedFlow(first: ReturnType<typeof compose>, file: string): type
   let parsed = first;
   for (let budget = YAML_LIMITS.bytes; parsed.error !== undefined; budget -= parsed.source.length) {
     const { source, error } = parsed;
+    // biome-ignore lint/plugin: The message is the YAML library's.
     if (budget <= 0 || error.code !== 'BAD_INDENT' || !error.message.startsWith('Flow')) return undefined;
     const start = source.lastIndexOf('\n', error.pos[0]) + 1;
     parsed = compose(source.slice(0, start) + ' '.repeat(2 * YAML_LIMITS.depth) + source.slice(start), file);

@@ -222,6 +222,7 @@ function toFormError(error: unknown): unknown {
   }
   // Other busboy errors are syntax errors in the form. The backend's exceptions arrive through `creating`.
   const api = toApiError(error);
+  // biome-ignore lint/plugin: The message is busboy's.
   if (api !== null || /multipart|boundary|terminated|header/i.test(error.message)) {
     return new ApiError('BAD_REQUEST', 'the multipart form is malformed or truncated; send it again');
   }

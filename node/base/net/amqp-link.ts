@@ -100,6 +100,7 @@ async function dial(endpoint: Endpoint, signal: AbortSignal): Promise<ChannelMod
   };
   return connect(url.href, options).catch((error: Error) => {
     // amqplib drops the broker's explanation at this step of the handshake.
+    // biome-ignore lint/plugin: The message is amqplib's.
     if (!error.message.startsWith('Expected ConnectionOpenOk')) throw error;
     throw new Error(
       'the broker refused the virtual host; check that it exists and that the user has access to it',

@@ -118,6 +118,7 @@ async function confirmed({ channel, closed }: Link, queue: string, send: Send): 
 }
 
 function explain(error: Error): never {
+  // biome-ignore lint/plugin: The message is the broker's.
   if (replyCodeOf(error) !== ACCESS_REFUSED || !error.message.includes('amq.default')) throw error;
   throw new Error(
     'the broker user cannot publish replies and dead letters; give it the write permission on amq.default',

@@ -27,6 +27,7 @@ export async function checkQueue(link: Link, queue: string): Promise<void> {
  */
 export function problemOf(queue: string, refusal: Error | null): Error | null {
   // A stream queue also refuses consumers while it is starting, and on a broker node that has no replica of it.
+  // biome-ignore lint/plugin: The message is the broker's.
   if (refusal === null || refusal.message.includes('does not have a replica'))
     return new Error(
       `queue ${queue} is a stream, and a trigger would miss what is published while it is disconnected; bind a quorum or classic queue to the same exchange, and use that`,
@@ -34,6 +35,7 @@ export function problemOf(queue: string, refusal: Error | null): Error | null {
   const code = replyCodeOf(refusal);
   if (code === ACCESS_REFUSED)
     return new Error(`the broker user cannot consume from queue ${queue}; give it the read permission on it`);
+  // biome-ignore lint/plugin: The message is the broker's.
   return code === PRECONDITION_FAILED && refusal.message.includes(OFFSET) ? null : refusal;
 }
 

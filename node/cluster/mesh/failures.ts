@@ -35,6 +35,7 @@ export function asDialFailure(target: string, cause: unknown): JoinFailure {
   const errors = flatten(cause);
   const hasErrorNamed = (...names: string[]) => errors.some(({ name }) => names.includes(name));
   const joinFailure = (code: JoinFailure['code'], message: string): JoinFailure => ({ code, message });
+  // biome-ignore lint/plugin: The message is libp2p's.
   if (errors.some(({ message }) => /dial self/i.test(message)))
     return joinFailure('SELF', `${target} is this node itself; specify another node`);
   if (hasErrorNamed('UnexpectedPeerError', 'InvalidCryptoExchangeError'))

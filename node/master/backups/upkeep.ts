@@ -112,6 +112,7 @@ export class Upkeep {
         await repository.remove(expiredIn(catalog, retentionOf(plans.plan, this.#deps)));
       return [];
     } catch (error) {
+      // biome-ignore lint/plugin: The message is restic's.
       if (/already locked/.test(messageOf(error))) return null;
       if (isChecked) return [`old backups cannot be removed (${messageOf(error)})`];
       if (!this.#signal.aborted) await plans.setSuspect(repositoryId, true);

@@ -24,6 +24,7 @@ export function readStored(directory: string, id: string): StoredVolume | null {
 
 /** Ends a message that tells the operator to move the data directory away, with the volumes in it. */
 export function withVolumesOf(dataDir: string, message: string): string {
+  // biome-ignore lint/plugin: The advice itself is the mark, so that no message can give it without the volumes.
   if (!message.includes(MOVE_AWAY)) return message;
   const directory = join(dataDir, 'volumes');
   const commands = (orNull(() => readdirSync(directory)) ?? [])

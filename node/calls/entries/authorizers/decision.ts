@@ -39,6 +39,7 @@ export function decisionOf(
   const refusal = () => invalidToken('the authorizer does not accept it');
   const invalid = (problem: string) => authorizerFailed(`returned an invalid response: ${problem}`);
   if (result.type === 'error')
+    // biome-ignore lint/plugin: The message is the authorizer's, and API Gateway defines it.
     throw result.failure === 'exception' && result.error.message === UNAUTHORIZED
       ? refusal()
       : authorizerFailed(describeFailure(result, requestId));

@@ -204,6 +204,7 @@ export class PeerLinks {
 }
 
 const isClosing = (result: CallResult): boolean =>
+  // biome-ignore lint/plugin: The other node may run an earlier release, which sends only this text.
   result.type === 'not-started' && result.message === LINK_CLOSING;
 
 function within(work: Promise<void>, limitMs: number, clock: Pick<Clock, 'after'>): Promise<void> {

@@ -46,7 +46,9 @@ export function explain(error: unknown): Error {
   let inner = error;
   for (let depth = 0; depth < 16; depth++) inner = Object(inner).errors?.[0] ?? Object(inner).cause ?? inner;
   const reason = reasonOf(inner);
+  // biome-ignore lint/plugin: The message is the Kafka client's.
   if (reason.startsWith('Unknown topic')) return new Error(CAUSES.UNKNOWN_TOPIC_OR_PARTITION);
+  // biome-ignore lint/plugin: The message is the Kafka client's.
   const isClosed = /closed|ECONNRESET/i.test(reason);
   return new Error(
     isClosed

@@ -36,6 +36,7 @@ export class Repository {
       );
       return String(JSON.parse(config).id);
     } catch (error) {
+      // biome-ignore lint/plugin: The message is restic's.
       if (error instanceof ResticError && MISSING.test(error.message)) return null;
       throw error;
     }
