@@ -121,7 +121,8 @@ class FirstServer(unittest.TestCase):
         self.assertEqual(request("/backups/plan")["warning"], None)
 
     def test_eight_steps_give_https_a_schedule_notifications_and_backups_that_restore(self) -> None:
-        steps = re.findall(r"^```(sh|json)\n(.*?)^```$", (HERE / "first-server.md").read_text(), re.S | re.M)
+        guide = (HERE / "first-server.md").read_text()
+        *steps, (_, second_deploy) = re.findall(r"^```(sh|json)\n(.*?)^```$", guide, re.S | re.M)
         self.assertLessEqual(len(steps), 8)
         shell("dpkg --purge fsched")
         self.addCleanup(reinstall)
@@ -145,6 +146,9 @@ class FirstServer(unittest.TestCase):
         self.assertEqual(
             read("http://shop.example.com/", browser), (200, "https://shop.example.com/", "shop tasks have run")
         )
+        (HOME / "shop" / "server.py").write_text(APPLICATION["server.py"] + "# A change.\n")
+        self.follow(second_deploy)
+        self.assertEqual(read("https://shop.example.com", browser)[2], "shop tasks have run")
         snapshots = shell(
             f"AWS_ACCESS_KEY_ID=KEY AWS_SECRET_ACCESS_KEY=SECRET RESTIC_PASSWORD='{PASSWORD.strip()}' "
             "AWS_EC2_METADATA_DISABLED=true restic --repo s3:https://s3.example.org/backups/fsched snapshots"
