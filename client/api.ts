@@ -909,6 +909,8 @@ export type Domain = {
     sensitive: boolean;
     /** True for a best-effort run that shares allocated ways and counts for none itself. */
     overcommitted?: boolean | undefined;
+    /** True while the run's own processes use almost no CPU. Otherwise absent. */
+    waiting?: boolean | undefined;
   }>;
 };
 

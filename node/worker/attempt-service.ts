@@ -27,6 +27,7 @@ import { type Delivery, Outbox, unlessAborted } from './outbox.ts';
 import type { Executor } from './process/executor.ts';
 import type { Instrument } from './process/instrument.ts';
 import { usesBundle } from './process/launch.ts';
+import { WaitMeter } from './wait-meter.ts';
 import { attemptWorkload, type ProcessSettings } from './workload.ts';
 
 export interface AttemptServiceOptions {
@@ -86,6 +87,7 @@ export class AttemptService implements AsyncDisposable {
   readonly #lanes: Lanes;
   readonly #coRunners: CoRunnerTracker;
   readonly #pool: ProcessPool;
+  readonly #waits: WaitMeter;
   readonly #attachments: Attachment[] = [];
   readonly #attempts = new Set<Attempt>();
   /** The attempts that were killed because this node is leaving. */
@@ -102,6 +104,7 @@ export class AttemptService implements AsyncDisposable {
     const { clock, random, logger, deliverReport } = dependencies;
     this.#outbox = new Outbox({ clock, random, logger, deliver: deliverReport });
     this.#pool = new ProcessPool(dependencies);
+    this.#waits = new WaitMeter(dependencies);
   }
 
   get healthWarning(): string | null {
@@ -233,7 +236,9 @@ export class AttemptService implements AsyncDisposable {
   }
 
   capacity(): WayCapacity {
-    return describeCapacity(this.#deps.topology, this.#deps.partitions);
+    const waiting = this.#attempts.values().filter((attempt) => this.#waits.isWaiting(attempt));
+    const waitingIds = new Set(waiting.map(({ job }) => job.runId));
+    return describeCapacity(this.#deps.topology, this.#deps.partitions, waitingIds);
   }
 
   /** Acquires what the attempt needs and starts it. The result is the response to the dispatch. */
@@ -308,6 +313,7 @@ export class AttemptService implements AsyncDisposable {
 
   async #run(attempt: Attempt, file: string | null, event: string | null): Promise<void> {
     let reported: AttemptReport | null = null;
+    this.#waits.watch(attempt);
     try {
       const ended = await attempt.run(file, event, this.#outputLimitBytes);
       if (ended === null)
@@ -327,6 +333,7 @@ export class AttemptService implements AsyncDisposable {
     } catch (error) {
       this.#deps.logger.error({ err: error, runId: attempt.job.runId }, 'attempt failed unexpectedly');
     } finally {
+      this.#waits.forget(attempt);
       attempt.trace.end(reported);
       await this.#drop(attempt);
     }

@@ -20,6 +20,7 @@ import type { Instrument } from './process/instrument.ts';
 import type { LaunchedProcess, LaunchSpec, ProcessEnd } from './process/launch.ts';
 import { KILLED } from './process/launch.ts';
 import { Trials } from './profilers/trials/trials.ts';
+import type { CpuDemandSample } from './wait-meter.ts';
 import type { AttemptJob, Workload } from './workload.ts';
 
 /** Why a node rejects a dispatch. The master requeues the run, except after `STALE`. */
@@ -214,6 +215,16 @@ export class Attempt {
     );
     if (instrument.value === null) return report;
     return withReading(report, (this.#trials ?? instrument.value).reading(this.#end.executionTimeNs));
+  }
+
+  /** An attempt whose process has not started may be waiting for its volume, which can take as long as another run. */
+  sampleCpuDemand(): CpuDemandSample | null {
+    if (this.#process === null)
+      return this.workload.process.volumes === undefined ? null : { wantedMs: 0, isRunnable: false };
+    const sample = this.#process.sample?.() ?? null;
+    if (sample === null) return null;
+    const pausedMs = this.#process.priority?.pausedMs ?? 0;
+    return { wantedMs: sample.cpuMs + sample.queuedMs + pausedMs, isRunnable: sample.isRunnable };
   }
 
   get #joinsInstance(): boolean {

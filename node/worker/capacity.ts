@@ -9,6 +9,7 @@ export type WayCapacity = Pick<CapacityNotice, 'domains' | 'runs' | 'reclaimsAll
 export function describeCapacity(
   topology: Pick<Topology, 'domains'>,
   partitions: Pick<Partitions, 'view'>,
+  waitingRunIds: ReadonlySet<string> = new Set(),
 ): WayCapacity {
   const { domains } = partitions.view();
   const hardware = new Map(
@@ -17,6 +18,12 @@ export function describeCapacity(
   return {
     reclaimsAllWays: true,
     domains: domains.map(({ leases: _, ...domain }) => ({ cpus: [], ...hardware.get(domain.id), ...domain })),
-    runs: domains.flatMap(({ id, leases }) => leases.map((lease) => ({ ...lease, domain: id }))),
+    runs: domains.flatMap(({ id, leases }) =>
+      leases.map((lease) => ({
+        ...lease,
+        domain: id,
+        ...(waitingRunIds.has(lease.runId) && { waiting: true }),
+      })),
+    ),
   };
 }

@@ -103,6 +103,9 @@ export const RunShare = Type.Object({
       description: 'True for a best-effort run that shares allocated ways and counts for none itself.',
     }),
   ),
+  waiting: Type.Optional(
+    Type.Boolean({ description: "True while the run's own processes use almost no CPU. Otherwise absent." }),
+  ),
 });
 /** The cache resources that one run uses on its node. */
 export type RunShare = Value<typeof RunShare>;

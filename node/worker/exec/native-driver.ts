@@ -107,6 +107,7 @@ async function startNatively(
     output,
     priority: supervisor.priority,
     observed: supervisor.observed,
+    sample: supervisor.sample,
     terminate,
     ended,
   });

@@ -13,6 +13,7 @@ import type { RunCgroup } from '../isolation/run-cgroup.ts';
 import type { Program, WatchedProgram } from '../observation/observer.ts';
 import type { ProcessExit, ProcessSpec } from '../process/driver.ts';
 import type { ProcessEnd } from '../process/launch.ts';
+import type { ProcessSample } from '../process/process-port.ts';
 import type { DiskWatch } from '../quota/disk-watch.ts';
 import { rootOf } from '../quota/tree-root.ts';
 import { sampleTree } from './resident/sample.ts';
@@ -43,6 +44,7 @@ export class ProcessSupervisor {
   readonly kills: AbortSignal;
   readonly priority: ManagedProcess;
   readonly observed: WatchedProgram | undefined;
+  readonly sample: () => ProcessSample | null;
   readonly #prioritized: PrioritizedProgram;
   readonly #program: SupervisedProgram;
   readonly #deps: SupervisorDependencies;
@@ -68,6 +70,7 @@ export class ProcessSupervisor {
     // Resident and pre-warmed processes have no run or call yet. Their work is registered when it arrives.
     const isOneRun = launch.resident === undefined && !program.isWarm;
     const root = (): number => rootOf(pid, isolator.launcher !== null).pid;
+    this.sample = () => sampleTree(root());
     this.observed = dependencies.observe?.({ root, priority: this.priority, isOneRun });
     if (isOneRun) {
       this.priority.begin(workOf(launch.policy));
@@ -76,7 +79,7 @@ export class ProcessSupervisor {
     launch.resident?.attach(group);
     this.meter = dependencies.usage?.watch({
       tenant: launch.policy.tenant?.name ?? DEFAULT_TENANT,
-      sample: () => sampleTree(root()),
+      sample: this.sample,
       isFrozen: launch.resident?.isFrozen ?? program.isIdle ?? (() => false),
     });
     this.#unwatchWakes = launch.resident?.woken.on(() => this.meter?.wake());

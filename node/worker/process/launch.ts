@@ -128,6 +128,15 @@ export interface ProcessEnd {
   readonly removal?: Promise<unknown>;
 }
 
+/** Totals of a process and its descendants since its start. */
+export interface CpuSample {
+  readonly cpuMs: number;
+  /** Time spent waiting for a CPU. 0 on a kernel without scheduler statistics. */
+  readonly queuedMs: number;
+  /** Whether a main thread runs or waits for a CPU now. */
+  readonly isRunnable: boolean;
+}
+
 export interface LaunchedProcess {
   readonly pid: number;
   /** The CPUs that the process is pinned to. Empty if pinning was not possible. */
@@ -142,6 +151,8 @@ export interface LaunchedProcess {
   readonly priority?: ProcessPriority;
   /** Absent if the executor's work is not observed. */
   readonly observed?: ObservedProcess | undefined;
+  /** Reads the totals of its processes, or returns null once it has ended. Absent if it shares them with other runs. */
+  sample?(): CpuSample | null;
   /** Returns the output captured so far, from byte `offset` on. */
   output(stream: 'stdout' | 'stderr', offset: number): Uint8Array;
   /** Sends SIGTERM. Returns false if the program has already exited. Absent if the driver cannot send it. */

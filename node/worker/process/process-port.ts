@@ -7,7 +7,7 @@ import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
 import type { Pace } from '../../base/lib/turns.ts';
 import type { Origin } from './instance-apis.ts';
-import type { Collected, LaunchedProcess } from './launch.ts';
+import type { Collected, CpuSample, LaunchedProcess } from './launch.ts';
 
 /**
  * Receives the responses and output of a process. The bytes are valid only during the callback. Callbacks may come
@@ -38,15 +38,9 @@ export interface ThreadTimes {
   readonly isAsleep: boolean;
 }
 
-/** Totals of a process and its descendants since its start. */
-export interface ProcessSample {
-  readonly cpuMs: number;
-  /** Time spent waiting for a CPU. 0 on a kernel without scheduler statistics. */
-  readonly queuedMs: number;
+export interface ProcessSample extends CpuSample {
   /** Memory that the kernel cannot reclaim. */
   readonly memoryBytes: number;
-  /** Whether a main thread runs or waits for a CPU now. */
-  readonly isRunnable: boolean;
   /** Absent on a kernel without scheduler statistics. */
   readonly threads?: ThreadTimes;
 }

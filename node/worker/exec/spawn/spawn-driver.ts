@@ -144,7 +144,7 @@ function supervise(
   { child, pid, streams, group }: Spawned,
   dependencies: StartDependencies,
   startedAtNs: () => bigint,
-): Pick<LaunchedProcess, 'output' | 'priority' | 'observed' | 'ended'> {
+): Pick<LaunchedProcess, 'output' | 'priority' | 'observed' | 'sample' | 'ended'> {
   const { isolator, clock, logger } = dependencies;
   const { launch, directory } = spec;
   const { name: runId, outputLimitBytes } = launch;
@@ -191,6 +191,7 @@ function supervise(
     output: (stream, offset) => (stream === 'stdout' ? stdout : stderr).from(offset),
     priority: supervisor.priority,
     observed: supervisor.observed,
+    sample: supervisor.sample,
     ended: finish(),
   };
 }
