@@ -653,6 +653,18 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
     moreTests: ['node/llc/{many-cores.slow,yielding.slow}', 'node/master/runs/{demands,scheduling-queue}'],
   },
+  waiting: {
+    sources: [
+      'node/master/runs/{cpu-waivers,schedule-backlog}.ts',
+      'node/master/scheduler/filters/schedule-copies.ts',
+      'node/worker/wait-meter.ts',
+    ],
+    partly: {
+      sources: ['node/master/scheduler/{demand,filters/cpu-memory}.ts'],
+      mentioning: /waive|scheduleIdOf|hasFreeShare/i,
+    },
+    moreTests: ['node/master/runs/cpu-waivers'],
+  },
   revisions: {
     sources: [
       'node/cluster/state/revisions.ts',

@@ -104,6 +104,12 @@ export class MeasuredUse implements Measurements {
     return { cpus, memoryBytes: isReserved ? 0 : estimate.memoryBytes / (demand.concurrency ?? 1) };
   }
 
+  /** The CPUs that a run in progress reserves now. */
+  cpusOf(demand: Demand, placement: WayPlacement): number {
+    const cpus = this.#estimates.has(demand.taskId) ? this.needOf(demand)?.cpus : placement.cpus;
+    return cpus ?? reservedCpus(demand);
+  }
+
   get hasCallLoad(): boolean {
     return this.#callLoads.size > 0;
   }
@@ -129,9 +135,7 @@ export class MeasuredUse implements Measurements {
   on(node: NodeId): ReadonlyMap<number, Allocated> {
     const corrections = new Map<number, Allocated>();
     for (const { demand, placement, count } of this.#groups.get(node)?.values() ?? []) {
-      if (!this.#estimates.has(demand.taskId)) continue;
-      const whole = reservedCpus(demand);
-      const more = (this.needOf(demand)?.cpus ?? whole) - (placement.cpus ?? whole);
+      const more = this.cpusOf(demand, placement) - (placement.cpus ?? reservedCpus(demand));
       const cpus = (corrections.get(placement.domain)?.cpus ?? 0) + count * more;
       corrections.set(placement.domain, { ...NOTHING_ALLOCATED, cpus });
     }

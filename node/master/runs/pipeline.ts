@@ -15,11 +15,11 @@ import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { minimumWays } from '../scheduler/capacity/offers.ts';
 import { Tally } from '../scheduler/capacity/tally.ts';
-import { type Demand, demandOf, isBestEffort } from '../scheduler/demand.ts';
+import { type Demand, demandOf, isBestEffort, scheduleIdOf } from '../scheduler/demand.ts';
 import type { Queue } from '../scheduler/plan.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import { constraintKey } from '../scheduler/stack.ts';
-import type { Measurements, Reserved } from '../scheduler/types.ts';
+import type { Measurements, Reserved, Waivers } from '../scheduler/types.ts';
 import type { Demands } from './demands.ts';
 
 /**
@@ -60,6 +60,7 @@ interface PipelineDependencies {
   readonly scheduler: Pick<Scheduler, 'accepts'>;
   readonly demands: Pick<Demands, 'reserve' | 'unreserve' | 'charged' | 'lacksCapacity'>;
   readonly measured: Pick<Measurements, 'needOf'>;
+  readonly waivers: Pick<Waivers, 'copiesOf'>;
   readonly kept: Reserved;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly random: Pick<Random, 'id'>;
@@ -115,7 +116,7 @@ export class Pipeline {
    * run before taking the next.
    */
   *fill(queue: Queue<Run>): Generator<{ readonly run: Run; readonly placement: WayPlacement }, void> {
-    const { scheduler, demands, clock } = this.#deps;
+    const { scheduler, demands, waivers, clock } = this.#deps;
     // A block with priority over the queued runs needs a free CPU, so old lanes (queues of short runs) are closed
     // while such a block is waiting.
     const oldestMs = demands.lacksCapacity ? clock.monotonicMs() - BACKLOG_MS : Number.NEGATIVE_INFINITY;
@@ -126,9 +127,10 @@ export class Pipeline {
         const next: IteratorResult<Run> = entries.next(isBlocked);
         if (next.done) return;
         const placement = this.find(next.value);
-        isBlocked = placement === null;
+        // A run may wait for hours behind the earlier runs of its schedule, so it closes no lane.
+        isBlocked = placement === null && waivers.copiesOf(next.value.spec).length === 0;
         if (placement !== null) yield { run: next.value, placement };
-        else {
+        else if (isBlocked) {
           const couldUse = scheduler.accepts(demandOf(next.value), ['static']);
           this.#open = this.#open.filter((lane) => !couldUse(lane.placement));
         }
@@ -215,6 +217,8 @@ export class Pipeline {
     if (!supports(this.#deps.stateStore.featureLevel, 'pipelining')) return 0;
     const { finishByMs, prefers, spread, race, rivalOf, inputs, outputs } = spec;
     if ((urgentByMs(spec) ?? finishByMs ?? prefers ?? spread ?? race ?? rivalOf) !== undefined) return 0;
+    // The CPU of a scheduled run can be waived only if the run has its own reservation.
+    if (scheduleIdOf(spec) !== null) return 0;
     // A run with guaranteed cache ways is not pipelined, because its ways are sized and recorded for each placement.
     if (spec.choice && !isBestEffort(spec)) return 0;
     // Runs with a measured, reduced reservation share a CPU, which already hides the latency of their commits.

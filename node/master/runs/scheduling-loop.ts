@@ -170,12 +170,21 @@ export class SchedulingLoop {
     return this.#admission.remaining(tenant);
   }
 
+  /** How many runs of a schedule have not been placed yet. */
+  backlogOf(scheduleId: string): number {
+    return this.#state.backlog.lengthOf(scheduleId);
+  }
+
   /** Commits a new run, placed or waiting. */
   async admit(spec: RunSpec): Promise<Answer<Run>> {
     const refusal = this.#deps.backpressure?.();
     if (refusal) return fail({ code: 'UNAVAILABLE', message: refusal, retryAfterSeconds: 5 });
     const candidate = createRun(spec, null);
-    const isHeld = spec.after ?? this.#state.replaced.holds(spec) ?? this.#deps.awaitsBuild?.(spec);
+    const isHeld =
+      spec.after ??
+      this.#state.replaced.holds(spec) ??
+      this.#deps.awaitsBuild?.(spec) ??
+      this.#state.backlog.holds(candidate);
     const assignment = isHeld ? null : this.#placeNow(candidate);
     // In the queue, the run would wait for a quota that its caller keeps until the run has ended.
     const deadlock = !assignment && isAwaited(spec) ? this.#state.shares.obstacle(spec) : null;
@@ -267,6 +276,7 @@ export class SchedulingLoop {
   #tick(): void {
     this.#state.offers.markUnresponsive();
     this.measured.expire();
+    this.#state.waivers.review();
     this.#state.isSettled = false;
     this.#state.blocked.checkDue();
     this.#state.health.slow.expire();
@@ -298,7 +308,7 @@ export class SchedulingLoop {
     };
   }
 
-  async #proposeFor(pending: Pending, command: Command): ReturnType<Propose> {
+  async #proposeFor(pending: Pending & Pick<Run, 'assignment'>, command: Command): ReturnType<Propose> {
     const { spec, assignment } = pending;
     this.#state.pending.add(pending);
     if (assignment !== null) {

@@ -1,10 +1,15 @@
 import { DEFAULT_SCALING } from '../../../protocols/schema/function.ts';
-import { isPlaced, isTerminal, type Run, type RunSpec } from '../../../protocols/schema/run.ts';
+import {
+  type Assignment,
+  isPlaced,
+  isTerminal,
+  type Run,
+  type RunSpec,
+} from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Logger, Random } from '../../base/lib/ports.ts';
 import type { Consensus, NodeId } from '../../cluster/consensus/types.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
-import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import type { ApplyResult } from '../../cluster/state/types.ts';
 import { COMMON_INTERPRETERS } from '../inputs/submission.ts';
 import type { ProposerDependencies } from '../propose.ts';
@@ -19,11 +24,13 @@ import { RunQueue } from '../scheduler/queue/run-queue.ts';
 import { Scheduler, type SchedulerOptions } from '../scheduler/scheduler.ts';
 import type { ClusterView } from '../scheduler/types.ts';
 import { BlockedRuns } from './blocked-runs.ts';
+import { CpuWaivers } from './cpu-waivers.ts';
 import { Demands } from './demands.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import { MeasuredUse } from './measured-use.ts';
 import { Pipeline } from './pipeline.ts';
 import { ReplacedRuns, type ReplacedRunsOptions } from './replaced-runs.ts';
+import { ScheduleBacklog } from './schedule-backlog.ts';
 
 export interface SchedulingStateDependencies extends ProposerDependencies {
   readonly self: NodeId;
@@ -48,6 +55,8 @@ interface PlacementTriggers {
 export class SchedulingState {
   readonly demands: Demands;
   readonly measured: MeasuredUse;
+  readonly waivers: CpuWaivers;
+  readonly backlog = new ScheduleBacklog();
   readonly #deps: SchedulingStateDependencies;
   readonly pending = new PendingPlacements();
   readonly health: NodeHealth;
@@ -91,7 +100,10 @@ export class SchedulingState {
     this.poison = poison;
     this.replaced = new ReplacedRuns(options, dependencies);
     const blockReason = (run: Run): string | null =>
-      this.replaced.holds(run.spec) ?? poison.holds(run) ?? dependencies.awaitsBuild?.(run.spec) ?? null;
+      this.replaced.holds(run.spec) ??
+      poison.holds(run) ??
+      dependencies.awaitsBuild?.(run.spec) ??
+      this.backlog.holds(run);
     this.blocked = new BlockedRuns({ ...dependencies, blockReason, onReady: (run) => this.track(run) });
     const measured = new MeasuredUse({
       ...dependencies,
@@ -102,12 +114,16 @@ export class SchedulingState {
       },
     });
     this.measured = measured;
-    this.offers = new OfferCache({ ...dependencies, pending: this.pending.allocated, measured });
+    this.waivers = new CpuWaivers({ ...dependencies, measured, changed: (node) => this.invalidate(node) });
+    const corrections = [measured, this.waivers];
+    this.offers = new OfferCache({ ...dependencies, pending: this.pending.allocated, corrections });
     const { stateStore, statusCache, clock, expected } = dependencies;
     this.scheduler = new Scheduler(options, {
       clock,
       expected,
       measurements: measured,
+      waivers: this.waivers,
+      slotsLeft: (demand) => this.#slotsLeft(demand),
       health: this.health,
       poison,
       nameOf: this.nameOf,
@@ -144,6 +160,7 @@ export class SchedulingState {
       scheduler: this.scheduler,
       demands: this.demands,
       measured,
+      waivers: this.waivers,
       kept: this.reservedDomains,
     });
   }
@@ -170,7 +187,10 @@ export class SchedulingState {
   track(run: Run): void {
     const { spec, assignment } = run;
     if (assignment !== null) this.invalidate(assignment.node);
-    if (isTerminal(run)) this.queue.forget(spec.id);
+    this.backlog.track(run);
+    // A run in a schedule's backlog gets its place in the arrival order only when it enters the queue.
+    if (isTerminal(run) || (run.state === 'queued' && this.backlog.holds(run) !== null))
+      this.queue.forget(spec.id);
     else this.queue.register(run);
     if (this.pending.has(spec.id)) return;
     if (isPlaced(run) && assignment !== null) {
@@ -191,9 +211,10 @@ export class SchedulingState {
   }
 
   /** Counts a placed run against its node, its tenant and its function. */
-  hold(spec: Demand, placement: WayPlacement, isCommitted: boolean): void {
+  hold(spec: Demand, placement: Assignment, isCommitted: boolean): void {
     if (this.pipeline.hold(spec, placement, isCommitted)) return;
     this.measured.hold(spec, placement);
+    this.waivers.hold(spec, placement);
     this.shares.hold(spec, placement.ways);
     this.scheduler.reserve(spec, placement);
     this.limits.hold(spec);
@@ -202,6 +223,7 @@ export class SchedulingState {
   release(runId: string): void {
     this.pipeline.release(runId);
     this.measured.release(runId);
+    this.waivers.release(runId);
     this.shares.release(runId);
     this.scheduler.unreserve(runId);
     this.limits.release(runId);
@@ -212,6 +234,12 @@ export class SchedulingState {
     this.#deps.dispatcher.forget(runId);
     this.blocked.onFinished(runId);
     this.poison.forget(runId);
+  }
+
+  #slotsLeft(demand: Demand): number {
+    const key = this.limits.limited(demand);
+    const ofTenants = this.shares.processHeadroom(tenantOf(demand)).map(({ room }) => room);
+    return Math.min(key === null ? Number.POSITIVE_INFINITY : this.limits.room(key), ...ofTenants);
   }
 
   #creditOf(node: NodeId): number {

@@ -3,6 +3,7 @@ import type { CacheGeometry } from '../../../predictor/types.ts';
 import type { BuildStep } from '../../../protocols/schema/function.ts';
 import type { Run, RunChoice, RunSpec } from '../../../protocols/schema/run.ts';
 import type { RunOptions } from '../../../protocols/schema/run-options.ts';
+import { parseOccurrenceKey } from '../../../protocols/schema/schedule.ts';
 import type { Measure } from '../../../protocols/schema/task.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { CpuDemand } from '../../cluster/state/cpus.ts';
@@ -53,6 +54,7 @@ export interface Demand extends WayDemand, RunOptions, History, Pick<RunSpec, 'a
   readonly id: string;
   readonly purpose: 'run' | 'instance' | 'benchmark' | 'build' | 'release' | 'exec';
   readonly tenant?: string;
+  readonly idempotencyKey?: string | null;
   readonly taskId: string;
   readonly command: string;
   readonly inputSize: number;
@@ -74,6 +76,16 @@ export interface Demand extends WayDemand, RunOptions, History, Pick<RunSpec, 'a
  */
 export const isGuaranteedRun = (demand: Demand): boolean =>
   demand.purpose === 'run' && !isBestEffort(demand) && (demand.choice ?? demand.sizeGuess) !== undefined;
+
+/** The id of the schedule that created the run; null for other work. */
+export const scheduleIdOf = ({ idempotencyKey }: Pick<Demand, 'idempotencyKey'>): string | null =>
+  idempotencyKey ? (parseOccurrenceKey(idempotencyKey)?.scheduleId ?? null) : null;
+
+/** Whether the demand is a command or a scheduled run, with neither an explicit CPU reservation nor a guarantee. */
+export function mayWaiveCpu(demand: Demand): boolean {
+  if (demand.needs?.cpus !== undefined || !isBestEffort(demand)) return false;
+  return demand.purpose === 'exec' || demand.purpose === 'release' || scheduleIdOf(demand) !== null;
+}
 
 /** A queue entry. A run record already has this shape, so planning copies nothing. */
 export interface Queued extends History, Pick<Run, 'earlierAttempts'> {

@@ -5,12 +5,20 @@
 
 import { dispatchCredit, drain, freeWays, labels, pinned, starvation } from './filters/basic.ts';
 import { contention } from './filters/contention.ts';
-import { cpuCount, freeCpus, freeMemory, measuredMemory, memorySize } from './filters/cpu-memory.ts';
+import {
+  cpuCount,
+  freeCpus,
+  freeMemory,
+  measuredMemory,
+  memorySize,
+  waivedMemory,
+} from './filters/cpu-memory.ts';
 import { earlierFailures, ejected } from './filters/failing-runs.ts';
 import { enforcement, freeClosids, tenantWayLimit } from './filters/guarantees.ts';
 import { platform } from './filters/platform.ts';
 import { poisonRuns } from './filters/poison-runs.ts';
 import { alreadyTried, interpreter, startFailures } from './filters/runtime.ts';
+import { copyLoad, lastReservation, lastSlot } from './filters/schedule-copies.ts';
 import { volumeSlots, volumes } from './filters/volumes.ts';
 import { bandwidth } from './scores/bandwidth.ts';
 import { affinity, callLoad, idleCores, spread } from './scores/basic.ts';
@@ -42,6 +50,10 @@ export const PLUGINS: readonly (Filter | Score)[] = [
   tenantWayLimit,
   contention,
   volumeSlots,
+  waivedMemory,
+  copyLoad,
+  lastSlot,
+  lastReservation,
   starvation,
   dispatchCredit,
 

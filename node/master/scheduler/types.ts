@@ -22,6 +22,22 @@ export interface Measurements {
   callCpus(domain: Pick<WayPlacement, 'node' | 'domain'>): number;
 }
 
+/** A run in progress of some schedule. */
+export interface Copy extends Pick<WayPlacement, 'node' | 'domain'> {
+  /** The CPUs that it uses, but that its domain offers as free. */
+  readonly uncountedCpus: number;
+}
+
+/** The commands and scheduled runs in progress, some of which hold no CPU against other work. */
+export interface Waivers {
+  /** True only if no run's CPU is waived. */
+  readonly isEmpty: boolean;
+  /** The number of a node's runs whose CPU is waived. */
+  countOn(node: NodeId): number;
+  /** The runs in progress of the demand's schedule. Empty for other work. */
+  copiesOf(demand: Demand): readonly Copy[];
+}
+
 type NodesFor = (demand: Demand) => ReadonlySet<NodeId>;
 
 /**
@@ -48,6 +64,9 @@ export interface ClusterView {
   /** How many more dispatches a node may be sent before it acknowledges earlier ones. */
   readonly credit?: (id: NodeId) => number;
   readonly measurements?: Measurements;
+  readonly waivers?: Waivers;
+  /** How many more runs the concurrency limits of a demand's function and tenant allow. */
+  readonly slotsLeft?: (demand: Demand) => number;
   readonly health?: {
     readonly platforms: { unfitFor: NodesFor };
     readonly runtimes: { lacking: NodesFor; failing: NodesFor };

@@ -40,6 +40,8 @@ export class SimulatedNode {
   flags: Flags;
   /** How far the machine's wall clock is ahead, from the next start on. */
   aheadMs = 0;
+  /** See `Machine.cpus`. A change applies at the next start. */
+  cpus: number | undefined;
   /** The clock of the current process, which can pause it. */
   clock: ProcessClock;
   id = '';
@@ -116,7 +118,7 @@ export class SimulatedNode {
     const host = { name, homeDirectory: dataDir, memoryBytes: MEMORY.totalBytes };
     const config = await loadConfig({ flags, environment: {}, workingDirectory: dataDir, host });
     const logger = new DaemonLog({ level: config.logLevel }, { sink: this.#sinkWith({}) });
-    const system = simulatedSystem({ name, address, clock, faults }, this.#world);
+    const system = simulatedSystem({ name, address, clock, faults, cpus: this.cpus }, this.#world);
     const options = { logger, system, searchPath: this.#world.searchPath };
     const daemon = await time.during(`the start of ${name}`, startDaemon(config, options));
     void daemon.failed.then((error) => this.#world.fail(error));

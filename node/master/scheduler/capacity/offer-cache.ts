@@ -27,8 +27,8 @@ export interface OfferCacheDependencies {
   };
   /** Allocations that are proposed but not yet applied. */
   readonly pending: Pick<AllocatedWays, 'on'>;
-  /** Corrects the CPUs of runs in progress by their measured use. */
-  readonly measured?: Pick<AllocatedWays, 'on'>;
+  /** Corrections of the CPUs of runs in progress, as by their measured use. */
+  readonly corrections?: readonly Pick<AllocatedWays, 'on'>[];
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
@@ -55,14 +55,14 @@ export class OfferCache {
   }
 
   current(): Offers {
-    const { stateStore, statusCache, clock, pending, measured } = this.#deps;
+    const { stateStore, statusCache, clock, pending, corrections = [] } = this.#deps;
     const silence = this.#silenceMs();
     const allocated = [
       stateStore.allocated,
       stateStore.blocks.allocated,
       pending,
       this.#allocatedToEnding,
-      ...(measured ? [measured] : []),
+      ...corrections,
     ];
     for (const node of this.#changed) {
       const heard = stateStore.member(node) && statusCache.get(node);

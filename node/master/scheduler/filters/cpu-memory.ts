@@ -1,6 +1,8 @@
 /** CPUs and memory: whether a node is large enough, and whether enough is free. */
 
+import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
 import { reservedCpus } from '../../../cluster/state/cpus.ts';
+import { mayWaiveCpu } from '../demand.ts';
 import type { Filter } from '../types.ts';
 
 export const cpuCount: Filter = {
@@ -80,6 +82,36 @@ export const measuredMemory: Filter = {
               const available = freeMemoryBytes - MIN_AVAILABLE_SHARE * memoryBytes;
               const free = Math.min(available, resources.freeBytes(node)) - held.memoryBytes;
               return held.runs < cpus || measured.memoryBytes === 0 || measured.memoryBytes <= free;
+            },
+    };
+  },
+};
+
+export function hasFreeShare(notice: Partial<CapacityNotice> | undefined, share: number): boolean {
+  const { memoryBytes = 0, freeMemoryBytes = 0 } = notice ?? {};
+  return freeMemoryBytes >= share * memoryBytes;
+}
+
+/**
+ * The CPUs do not bound the number of runs whose CPU is waived, so such runs outnumber them only while the node has
+ * free memory. A release command is exempt, because its deploy may be the remedy, and a function has only one.
+ */
+export const waivedMemory: Filter = {
+  kind: 'gate',
+  code: 'waived-memory',
+  text: 'had too little memory free beside its unfinished commands and scheduled runs',
+  waitText: 'too little memory is free beside the unfinished commands and scheduled runs',
+  isSelective: true,
+  key: () => 'waived',
+  create: ({ waivers, node: statusOf }) => {
+    if (waivers === undefined || statusOf === undefined) return null;
+    return {
+      prepare: (demand) =>
+        waivers.isEmpty || demand.purpose === 'release' || !mayWaiveCpu(demand)
+          ? null
+          : ({ node }) => {
+              const notice = statusOf(node);
+              return hasFreeShare(notice, MIN_AVAILABLE_SHARE) || waivers.countOn(node) < (notice?.cpus ?? 0);
             },
     };
   },

@@ -3,6 +3,7 @@
  *
  *     process.env, process.argv, process.exit    `process.env.NODE_NAME` is the name of the node
  *     console.log, console.error, setTimeout
+ *     spin()                                     uses a CPU from now on, until the returned function is called
  *     require('node:fs')                         reads secrets in $FSCHED_SECRETS_DIR, and reads and writes volumes
  *
  * A handler gets `(event, context)`. A web server exports `handler` too, which gets `{ method, target }` and returns
@@ -13,6 +14,7 @@ import { join } from 'node:path';
 import { format } from 'node:util';
 import type { Clock } from '../../../../node/base/lib/ports.ts';
 import type { LaunchSpec, ProcessEnd } from '../../../../node/worker/process/launch.ts';
+import type { ProcessSample } from '../../../../node/worker/process/process-port.ts';
 import type { OutputStream } from '../../../../protocols/schema/attempt.ts';
 import type { HandlerException } from '../../../../protocols/schema/function.ts';
 import { variableOf } from '../../../../protocols/schema/secret.ts';
@@ -59,6 +61,7 @@ export class SimulatedProcess {
   readonly #output = { stdout: '', stderr: '' };
   #exports: Record<string, Handler> = {};
   #timers = 0;
+  readonly #spins: { readonly fromMs: number; untilMs?: number }[] = [];
 
   constructor(setup: ProcessSetup) {
     this.setup = setup;
@@ -74,6 +77,12 @@ export class SimulatedProcess {
 
   output(stream: OutputStream, offset: number): Uint8Array {
     return Buffer.from(this.#output[stream]).subarray(offset);
+  }
+
+  sample(): ProcessSample | null {
+    const nowMs = this.clock.monotonicMs();
+    const cpuMs = this.#spins.reduce((sum, { fromMs, untilMs = nowMs }) => sum + untilMs - fromMs, 0);
+    return this.hasEnded ? null : { cpuMs, queuedMs: 0, memoryBytes: 0, isRunnable: false };
   }
 
   print(stream: OutputStream, text: string): void {
@@ -143,6 +152,11 @@ export class SimulatedProcess {
       exports: this.#exports,
       process: { env, exit, argv: ['node', ...argv], pid: this.pid },
       console: { log: printer('stdout'), error: printer('stderr') },
+      spin: () => {
+        const spin = { fromMs: this.clock.monotonicMs() };
+        this.#spins.push(spin);
+        return () => Object.assign(spin, { untilMs: this.clock.monotonicMs() });
+      },
       require: () => this.#files(),
       setTimeout: (task: () => void, ms: number) => {
         this.#timers += 1;

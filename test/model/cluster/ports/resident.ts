@@ -74,7 +74,7 @@ export class SimulatedResident extends SimulatedProcess implements ResidentProce
   memoryBytes = (): number => MEMORY_BYTES;
   usage = (): null => null;
   countRun(): void {}
-  sample = () =>
+  override sample = () =>
     this.hasEnded ? null : { cpuMs: this.#cpuMs, queuedMs: 0, memoryBytes: MEMORY_BYTES, isRunnable: false };
 
   freeze(onFrozen?: (frozen: Frozen) => void): void {

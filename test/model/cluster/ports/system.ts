@@ -49,6 +49,14 @@ export interface Machine {
   readonly address: string;
   readonly clock: ProcessClock;
   readonly faults: ProcessFaults;
+  /** The CPUs of its only LLC domain. @default two domains with two CPUs each */
+  readonly cpus?: number | undefined;
+}
+
+function topologyOf({ cpus }: Machine): Topology {
+  if (cpus === undefined) return TOPOLOGY;
+  const domain = { id: 0, cpus: [...Array(cpus).keys()], ways: 8, wayBytes: 2 ** 20 };
+  return { ...TOPOLOGY, domains: [domain] };
 }
 
 export const randomOf = (random: Prng): Random => ({
@@ -88,12 +96,12 @@ export function simulatedSystem(machine: Machine, surroundings: Surroundings): S
     random,
     watchLag: () => () => 0,
     readMachine: () => ({
-      cpus: 4,
+      cpus: machine.cpus ?? 4,
       memoryBytes: MEMORY.totalBytes,
       freeMemoryBytes: MEMORY.availableBytes,
       load1: 0,
     }),
-    discoverTopology: async () => TOPOLOGY,
+    discoverTopology: async () => topologyOf(machine),
     openLogStore: logOpener(surroundings, clock),
     openLauncher: async () => succeed(null),
     createExecutor(_options, dependencies) {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { nodeReason } from '../../../../../node/master/scheduler/explanation-text.ts';
 import { isPlaced, type RunSpec } from '../../../../../protocols/schema/run.ts';
+import { occurrenceKey } from '../../../../../protocols/schema/schedule.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { finish, spec, TASK } from '../../cluster/state/fixtures.ts';
@@ -60,6 +61,19 @@ test('short runs take free CPUs first, and then queue on a worker behind earlier
   assert.deepEqual([placed(), free(), scheduler.usageOf('default').running], ['bcdefg', [0, 8], 2]);
   await end('bcdefg');
   assert.deepEqual([free(), scheduler.usageOf('default').running], [[2, 16], 0]);
+});
+
+test('a scheduled run has no lane, and closes none while it waits for the earlier runs of its schedule', async () => {
+  const { submit, placed, stateStore } = await warmedUp({ cpus: 2 });
+  const scheduled = (dueAtMs: number) => ({
+    idempotencyKey: occurrenceKey('s', dueAtMs),
+    needs: { cpus: 1 },
+  });
+  await submit('s', scheduled(1));
+  await submit('t', scheduled(2));
+  await submit('abc');
+  assert.equal(stateStore.run('s')?.assignment?.lane, undefined);
+  assert.equal(placed(), 'sabc');
 });
 
 test('a plain program is pipelined only after a series of short runs', async () => {
