@@ -356,6 +356,7 @@ export class Master {
     this.cronRunner = new CronRunner({
       ...dependencies,
       runs: this.runs,
+      scheduler: this.scheduler,
       exec: async ({ functionName: name, timeLimitMs = null, ...owner }, argv, idempotencyKey) => {
         const found = resolveFunction(dependencies.stateStore, { tenant: tenantOf(owner), name });
         return found.ok

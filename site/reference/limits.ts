@@ -51,7 +51,9 @@ import { MAX_ACTIVE_PER_TENANT } from '../../node/master/functions/deploy-jobs.t
 import { FAILURE_LIMITS } from '../../node/master/functions/failed-deploys.ts';
 import { MAX_PENDING_DELIVERIES, STALLED_MS } from '../../node/master/runs/event-backlog.ts';
 import { MAX_RECORD_BYTES } from '../../node/master/runs/event-store.ts';
+import { MAX_COPIES_PER_CPU } from '../../node/master/scheduler/filters/schedule-copies.ts';
 import { MAX_TRAINING_TASKS } from '../../node/master/sizing/trainer.ts';
+import { MAX_BACKLOG } from '../../node/master/triggers/cron-runner.ts';
 import { MAX_TRANSFERS_PER_TENANT } from '../../node/master/volumes/transfers.ts';
 import { LIMITS as TASK_ARCHIVE } from '../../node/worker/archive.ts';
 import { MAX_SERIES } from '../../node/worker/observation/observer.ts';
@@ -199,6 +201,7 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
       size(MAX_PARAMETERS_BYTES),
     ],
     ['Event of a schedule', 'object', size(MAX_SCHEDULED_PARAMETERS_BYTES)],
+    ['Runs of a schedule', 'object', `${MAX_COPIES_PER_CPU} in progress per CPU, and ${MAX_BACKLOG} queued`],
     ['Event that is also passed in `FSCHED_PARAMETERS`', 'object', size(MAX_PARAMETERS_VARIABLE_BYTES)],
     [
       'Record for a destination',

@@ -8,12 +8,15 @@
 import type { Answer, ApiFailure } from '../../../protocols/schema/outcome.ts';
 import { isTerminal, type Run } from '../../../protocols/schema/run.ts';
 import { occurrenceKey, type Schedule, type ScheduleState } from '../../../protocols/schema/schedule.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { plural } from '../../base/lib/format.ts';
 import { CONFIRM_MS } from '../../base/lib/guarded-clock.ts';
 import { type Cancel, type Clock, certainMs, type Logger } from '../../base/lib/ports.ts';
 import { scheduledEvent } from '../../base/lib/scheduled-event.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
 import type { RunService } from '../runs/run-service.ts';
+import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
 import { dueStep, ON_TIME_MS } from './due-times.ts';
 
 /** Cron expressions have a resolution of one minute, and a run is created within a second of its due time. */
@@ -23,12 +26,15 @@ const BATCH_SIZE = 32;
 const RETRY_SECONDS = 5;
 /** Ends the reason of a skip that the overlap policy asks for. */
 export const UNFINISHED = 'had not finished yet';
+/** The most runs of one schedule that wait to start. */
+export const MAX_BACKLOG = 100;
 /** After a longer outage, missed times wait until the clock is confirmed, because the outage may be a wrong clock. */
 const LONG_OUTAGE_MS = 86_400_000;
 
 export interface CronRunnerDependencies {
   readonly stateStore: Pick<StateStore, 'schedules' | 'run'>;
   readonly runs: Pick<RunService, 'submit'>;
+  readonly scheduler: Pick<SchedulingLoop, 'backlogOf' | 'queueRoom'>;
   /** Submits the run of a schedule that has a command. */
   readonly exec: (
     schedule: Schedule,
@@ -117,7 +123,10 @@ export class CronRunner {
       ? (this.lastErrorOf(id) ?? 'there was no master to create its run in time')
       : this.#overlap(state);
     try {
-      const failure = reason === null ? await this.#run(schedule, step.dueAtMs) : null;
+      const failure =
+        reason === null
+          ? (this.#backlogFailure(schedule) ?? (await this.#run(schedule, step.dueAtMs)))
+          : null;
       if (failure?.retryAfterSeconds !== undefined) return this.#defer(id, failure);
       this.#retries.delete(id);
       const skipped = reason ?? failure?.message;
@@ -139,6 +148,21 @@ export class CronRunner {
     return schedule.overlap === 'skip' && last && !isTerminal(last)
       ? `run ${last.spec.id} ${UNFINISHED}`
       : null;
+  }
+
+  /**
+   * Why the schedule may queue no further run; null if it may. It leaves as much of its tenant's queue as it takes. With
+   * `missed: all`, a due time waits for room instead of being skipped.
+   */
+  #backlogFailure(schedule: Schedule): ApiFailure | null {
+    const { scheduler } = this.#deps;
+    const backlog = scheduler.backlogOf(schedule.id);
+    const isAtLimit = backlog >= MAX_BACKLOG;
+    if (backlog === 0 || (!isAtLimit && backlog < scheduler.queueRoom(tenantOf(schedule)))) return null;
+    const limit = isAtLimit ? 'which is the limit' : 'and the rest of the queue is reserved for other work';
+    const message = `the schedule has ${plural(backlog, 'run')} waiting to start, ${limit}; "fsched runs RUN" shows why a run waits`;
+    const isSkipped = isAtLimit && schedule.missed !== 'all';
+    return { code: 'QUEUE_FULL', message, ...(!isSkipped && { retryAfterSeconds: RETRY_SECONDS }) };
   }
 
   /**

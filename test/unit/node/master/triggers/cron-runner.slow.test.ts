@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Propose } from '../../../../../node/master/propose.ts';
 import type { SubmitRequest } from '../../../../../node/master/requests.ts';
-import { CronRunner } from '../../../../../node/master/triggers/cron-runner.ts';
+import { CronRunner, MAX_BACKLOG } from '../../../../../node/master/triggers/cron-runner.ts';
 import { type ApiFailure, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { occurrenceKey, type Schedule } from '../../../../../protocols/schema/schedule.ts';
 import { scheduleOf } from '../../../../support/builders/entities.ts';
@@ -19,7 +19,7 @@ const BROKEN = '{';
 function setUp(changes: Partial<Schedule> = {}, since = '2025-01-31T12:00:30Z') {
   const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock(Date.parse(since) - new FakeClock(0).nowMs());
-  const state = { refusal: null as ApiFailure | null, mayCommit: true, made: 0 };
+  const state = { refusal: null as ApiFailure | null, mayCommit: true, made: 0, backlog: 0, queueRoom: 1000 };
   const requests: SubmitRequest[] = [];
   const propose: Propose = async (command) => {
     await settled();
@@ -31,6 +31,7 @@ function setUp(changes: Partial<Schedule> = {}, since = '2025-01-31T12:00:30Z') 
       clock,
       logger: silentLogger,
       propose,
+      scheduler: { backlogOf: () => state.backlog, queueRoom: () => state.queueRoom },
       exec: async (_schedule, argv, idempotencyKey) => {
         const id = `${argv.join('-')}${++state.made}`;
         await propose({ type: 'run-create', spec: spec(id, { idempotencyKey }), assignment: assignment() });
@@ -81,6 +82,40 @@ test('scheduled runs get the options of their schedule', async () => {
   await pass(2000);
   master.stop();
   assert.equal(stateStore.run('run1')?.spec.priority, 7);
+});
+
+describe('a backlog', () => {
+  const BEFORE = '2025-01-31T12:04:59Z';
+
+  test('at its limit skips the due time, with the cause', async () => {
+    const { newMaster, pass, runs, state, now } = setUp({}, BEFORE);
+    const master = newMaster();
+    state.backlog = MAX_BACKLOG;
+    await pass(2000);
+    assert.match(now()?.lastSkipped?.reason ?? '', /100 runs waiting to start/);
+    state.backlog -= 1;
+    await pass(5 * MINUTE);
+    master.stop();
+    assert.deepEqual(runs(), ['12:10']);
+  });
+
+  const DELAYS = {
+    'at its limit, with "missed: all",': { missed: 'all', backlog: MAX_BACKLOG, queueRoom: 1000 },
+    "that is as long as the rest of its tenant's queue": { missed: 'once', backlog: 5, queueRoom: 5 },
+  } as const;
+  for (const [what, { missed, ...queue }] of Object.entries(DELAYS))
+    test(`${what} only delays the due time`, async () => {
+      const { newMaster, pass, runs, state, schedule } = setUp({ missed }, BEFORE);
+      const master = newMaster();
+      Object.assign(state, queue);
+      await pass(10_000);
+      assert.deepEqual(runs(), []);
+      assert.notEqual(master.lastErrorOf(schedule.id), null);
+      state.backlog -= 1;
+      await pass(10_000);
+      master.stop();
+      assert.deepEqual(runs(), ['12:05']);
+    });
 });
 
 describe('due times', () => {
