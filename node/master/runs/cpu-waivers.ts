@@ -69,11 +69,11 @@ export class CpuWaivers implements Waivers {
     const placed = this.#placed.get(runId);
     if (placed === undefined) return;
     this.#placed.delete(runId);
-    if (placed.isWaived) this.#deps.changed(placed.assignment.node);
     placed.isWaived = false;
-    const copies = this.#bySchedule.get(placed.scheduleId ?? '');
+    if (placed.scheduleId === null) return;
+    const copies = this.#bySchedule.get(placed.scheduleId);
     copies?.delete(placed);
-    if (copies?.size === 0) this.#bySchedule.delete(placed.scheduleId ?? '');
+    if (copies?.size === 0) this.#bySchedule.delete(placed.scheduleId);
   }
 
   /** Follows the nodes' measurements and the schedules' due times. Call it periodically. */

@@ -29,7 +29,7 @@ function cluster(...nodes: CapacityNotice[]) {
   const { apply, scheduler, clock, stateStore } = world;
   apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: nodes.map((each) => each.node) });
   for (const name of ['a', 'b']) apply({ type: 'schedule-put', schedule: scheduleOf(name) });
-  clock.every(500, world.reportAll);
+  const stopReports = clock.every(500, world.reportAll);
   /** Changes what the first node reports. */
   const report = async (changes: Partial<CapacityNotice>): Promise<void> => {
     nodes[0] = { ...(nodes[0] ?? assert.fail()), ...changes };
@@ -50,13 +50,13 @@ function cluster(...nodes: CapacityNotice[]) {
     apply(finish(id));
     await clock.pass(1000);
   };
-  return { ...world, report, asleep, submit, due, placed, freeCpus, end };
+  return { ...world, stopReports, report, asleep, submit, due, placed, freeCpus, end };
 }
 
 describe('waiting', () => {
   for (const purpose of ['exec', 'release'] as const)
     test(`a command of the purpose ${purpose} holds its CPU only while it computes`, async () => {
-      const { submit, asleep, freeCpus, end } = cluster(node(2));
+      const { apply, submit, asleep, freeCpus } = cluster(node(2));
       await submit('r', { purpose });
       assert.equal(freeCpus(), 1);
       await asleep('r');
@@ -65,7 +65,7 @@ describe('waiting', () => {
       assert.equal(freeCpus(), 1);
       await asleep('r');
       await submit('other');
-      await end('r');
+      apply(finish('r'));
       assert.equal(freeCpus(), 1);
     });
 
@@ -102,13 +102,15 @@ describe('waiting', () => {
   });
 
   test('waiting commands outnumber the CPUs only while memory is free, except for a release', async () => {
-    const { submit, asleep, report, placed } = cluster(node(2, { freeMemoryBytes: 0.9 * GIB }));
+    const { submit, asleep, report, placed, end } = cluster(node(2, { freeMemoryBytes: 0.9 * GIB }));
     await submit('r1', { purpose: 'exec' });
     await asleep('r1');
     await submit('r2', { purpose: 'exec' });
     await asleep('r1', 'r2');
+    for (const id of ['busy1', 'busy2']) await submit(id);
     await submit('r3', { purpose: 'exec' });
     await submit('release', { purpose: 'release' });
+    for (const id of ['busy1', 'busy2']) await end(id);
     assert.deepEqual(placed(), ['r1', 'r2', 'release']);
     await report({ freeMemoryBytes: GIB });
     assert.ok(placed().includes('r3'));
@@ -117,12 +119,35 @@ describe('waiting', () => {
 
 describe('copies of a schedule', () => {
   test('a run holds its CPU until its schedule is due again, even if that time is skipped', async () => {
-    const { apply, clock, due, freeCpus } = cluster(node(1));
+    const { apply, clock, due, freeCpus, stopReports } = cluster(node(1));
     await due('a1');
+    stopReports();
     assert.equal(freeCpus(), 0);
     apply({ type: 'schedule-skip', id: 'id-of-a', dueAtMs: clock.nowMs(), reason: 'overlap' });
     await clock.pass(500);
     assert.equal(freeCpus(), 1);
+  });
+
+  test('a run of a deleted schedule holds no CPU', async () => {
+    const { apply, clock, due, freeCpus } = cluster(node(1));
+    await due('a1');
+    apply({ type: 'schedule-delete', id: 'id-of-a' });
+    await clock.pass(500);
+    assert.equal(freeCpus(), 1);
+  });
+
+  test('a copy that ends makes room for one more', async () => {
+    const { due, end, placed } = cluster(node(2));
+    for (const id of ['a1', 'a2', 'a3', 'a4']) await due(id);
+    await end('a1');
+    assert.deepEqual(placed(), ['a2', 'a3']);
+  });
+
+  test('best-effort copies need not leave ways, because they give them up', async () => {
+    const { due, submit, placed } = cluster(node(4, { enforcement: 'emulated' }));
+    await submit('guaranteed', { sensitive: true, ways: 8 });
+    for (const id of ['a1', 'a2']) await due(id, { sensitive: true, yields: true, ways: 6 });
+    assert.deepEqual(placed(), ['guaranteed', 'a1', 'a2']);
   });
 
   test('copies that catch up together hold one CPU', async () => {
@@ -172,7 +197,7 @@ describe('copies of a schedule', () => {
 
   test("copies leave as many of their tenant's ways as one of them takes", async () => {
     const { apply, due, placed } = cluster(node(8));
-    const limits = { ...NO_LIMITS, ways: 10 };
+    const limits = { ...NO_LIMITS, ways: 9 };
     apply({ type: 'tenant-put', tenant: { name: 'acme', weight: 1, limits, createdAtMs: 0 } });
     for (const id of ['a1', 'a2', 'a3'])
       await due(id, { tenant: 'acme', ways: 3, sensitive: true, yields: true });
@@ -200,6 +225,18 @@ describe('copies of a schedule', () => {
       for (const id of ['a1', 'a2', 'a3']) await due(id, reservation);
       assert.deepEqual(placed(), ['a1', 'a2']);
     });
+
+  test('copies leave one node with as much memory as one of them reserves', async () => {
+    const { due, placed } = cluster(node(2), node(2, { node: NODE_B }));
+    for (const id of ['a1', 'a2']) await due(id, { needs: { memoryBytes: 6 * GIB } });
+    assert.deepEqual(placed(), ['a1']);
+  });
+
+  test('copies never fill a node together, because other work may be bound to it', async () => {
+    const { due, placed } = cluster(node(2, { labels: ['data'] }), node(2, { node: NODE_B }));
+    for (const id of ['a1', 'a2']) await due(id, { needs: { cpus: 1 }, requires: ['data'] });
+    assert.deepEqual(placed(), ['a1']);
+  });
 
   test('a copy fills a node while another node stays free', async () => {
     const { due, placed } = cluster(node(1), node(1, { node: NODE_B }), node(1, { node: peerId('node-c') }));

@@ -15,3 +15,9 @@ test('a retry neither waits for the backlog of its schedule nor delays it', () =
   assert.notEqual(backlog.holds(queued('second')), null);
   assert.equal(backlog.lengthOf('s'), 2);
 });
+
+test('runs of no schedule form no backlog', () => {
+  const backlog = new ScheduleBacklog();
+  for (const id of ['first', 'second']) backlog.track({ ...queued(id), spec: spec(id) });
+  assert.equal(backlog.holds({ ...queued('second'), spec: spec('second') }), null);
+});
