@@ -315,7 +315,9 @@ export class AttemptService implements AsyncDisposable {
     let reported: AttemptReport | null = null;
     this.#waits.watch(attempt);
     try {
-      const ended = await attempt.run(file, event, this.#outputLimitBytes);
+      const ended = await attempt
+        .run(file, event, this.#outputLimitBytes)
+        .finally(() => this.#waits.forget(attempt));
       if (ended === null)
         return this.#deps.logger.warn(
           { runId: attempt.job.runId },
@@ -333,7 +335,6 @@ export class AttemptService implements AsyncDisposable {
     } catch (error) {
       this.#deps.logger.error({ err: error, runId: attempt.job.runId }, 'attempt failed unexpectedly');
     } finally {
-      this.#waits.forget(attempt);
       attempt.trace.end(reported);
       await this.#drop(attempt);
     }
