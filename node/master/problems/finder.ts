@@ -2,6 +2,7 @@
  * Keeps the problems of applications that take a search to find: failing calls, runs and schedules, overdue work, and
  * domains without a site. Silence cures nothing, so a problem lasts until its subject has worked again, or is deleted.
  */
+import { scheduleIdOf } from '../scheduler/demand.ts';
 import {
   functionNameIn,
   keyOfSubject,
@@ -16,10 +17,10 @@ import { functionKey } from '../../base/lib/function-reference.ts';
 import { type Cancel, type Clock, certainMs } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { failedEventCounts } from '../../cluster/store/history/failed-events.ts';
-import { viewDomain } from '../functions/domain-targets.ts';
+import { hasSite } from '../functions/domain-targets.ts';
 import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
 import { type AskOutcomes, type Finding, findFailingCalls, servingIds } from './calls.ts';
-import { findOverdue, hasOutcome, ofRuns, ofSchedule, scheduleIdOf } from './runs.ts';
+import { findOverdue, hasOutcome, ofRuns, ofSchedule } from './runs.ts';
 
 export interface ProblemFinderDependencies {
   readonly stateStore: StateStore;
@@ -102,14 +103,14 @@ export class ProblemFinder {
       if (problem !== undefined) found.push(problem);
     };
     const finished = [...stateStore.finishedRuns()].filter(hasOutcome);
-    const bySchedule = Map.groupBy(finished, scheduleIdOf);
+    const bySchedule = Map.groupBy(finished, ({ spec }) => scheduleIdOf(spec));
     for (const state of stateStore.schedules.all()) {
       const { id, name } = state.schedule;
       const subject = { kind: 'schedule', tenant: tenantOf(state.schedule), name } as const;
       add(ofSchedule(state, bySchedule.get(id) ?? []), { code: 'schedule-failing', subject });
     }
 
-    const unscheduled = (bySchedule.get(undefined) ?? []).filter(({ spec }) => spec.purpose === 'run');
+    const unscheduled = (bySchedule.get(null) ?? []).filter(({ spec }) => spec.purpose === 'run');
     const withDeadLetters = new Set(Array.from(failedEventCounts(stateStore), functionKey));
     for (const code of ['events-failing', 'runs-failing'] as const) {
       const isEvent = code === 'events-failing';
@@ -124,7 +125,7 @@ export class ProblemFinder {
       ...findOverdue(stateStore.activeRuns(), certainMs(clock), (id) => stateStore.task(id), reasonOf),
     );
     for (const domain of stateStore.domains.all()) {
-      if (viewDomain(stateStore, domain).host !== null) continue;
+      if (hasSite(stateStore, domain)) continue;
       const { tenant, name, target } = domain;
       found.push({
         code: 'domain-without-site',

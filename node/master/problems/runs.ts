@@ -3,20 +3,18 @@ import type { Sample } from '../../../protocols/schema/call-outcomes.ts';
 import { MAX_FAILURE_LENGTH } from '../../../protocols/schema/call-outcomes.ts';
 import { functionNameIn, ofFunction, type Problem } from '../../../protocols/schema/problem.ts';
 import { isPlaced, type Run } from '../../../protocols/schema/run.ts';
-import { parseOccurrenceKey, type ScheduleState } from '../../../protocols/schema/schedule.ts';
+import { type ScheduleState } from '../../../protocols/schema/schedule.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { shortened } from '../../../protocols/schema/text.ts';
 import { functionKey } from '../../base/lib/function-reference.ts';
 import { type Episode, judge } from '../../calls/routing/outage-rule.ts';
 import { count, sampleAt } from '../../calls/routing/outcome-log.ts';
+import { scheduleIdOf } from '../scheduler/demand.ts';
 import { UNFINISHED } from '../triggers/cron-runner.ts';
 import { describeEpisode, type Finding } from './calls.ts';
 
 export const OVERDUE_MS = { timed: 60_000, event: 300_000 };
-
-export const scheduleIdOf = ({ spec }: Run): string | undefined =>
-  parseOccurrenceKey(spec.idempotencyKey ?? '')?.scheduleId;
 
 /** Whether the run says something about its function. */
 export const hasOutcome = ({ state, spec }: Run): boolean =>
@@ -59,7 +57,7 @@ export function ofSchedule(
     functionName: functionNameIn(schedule.functionName),
   } as const;
   const isSkipped = lastSkipped !== null && lastSkipped.dueAtMs > (lastRun?.dueAtMs ?? 0);
-  // The log has only the text of a skip.
+  // biome-ignore lint/plugin: The log stores only the text of a skip.
   if (isSkipped && !lastSkipped.reason.endsWith(UNFINISHED))
     return { ...problem, details: `its last time was skipped: ${lastSkipped.reason}` };
   const found = judgeRuns(runs, 'run', true);
@@ -78,7 +76,7 @@ export function findOverdue(
   const working = new Set<string>();
   for (const run of active) {
     const { spec, notBeforeMs = 0 } = run;
-    const isTimed = ['build', 'release', 'exec'].includes(spec.purpose) || scheduleIdOf(run) !== undefined;
+    const isTimed = ['build', 'release', 'exec'].includes(spec.purpose) || scheduleIdOf(spec) !== null;
     const task = isTimed || spec.asyncEvent !== undefined ? taskOf(spec.taskId) : undefined;
     if (task === undefined) continue;
     const key = functionKey(task);

@@ -10,8 +10,9 @@
  * schedule: see `filters/schedule-copies.ts`. Nothing here is in the log.
  */
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
-import type { Assignment } from '../../../protocols/schema/run.ts';
+import type { Assignment, Run } from '../../../protocols/schema/run.ts';
 import { memoized } from '../../base/lib/memoized.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { type Allocated, NOTHING_ALLOCATED } from '../../cluster/state/allocated-ways.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -31,9 +32,13 @@ export interface CpuWaiversDependencies {
   readonly stateStore: Pick<StateStore, 'schedules'>;
   readonly statusCache: { get(node: NodeId): { readonly notice: CapacityNotice } | undefined };
   readonly measured: Pick<MeasuredUse, 'cpusOf'>;
+  readonly clock: Pick<Clock, 'nowMs'>;
   /** Called when the free CPUs of a node have changed. */
   readonly changed: (node: NodeId) => void;
 }
+
+/** A run is late once it has taken this many times as long as the last successful run of its schedule. */
+const LATE_FACTOR = 2;
 
 const waitingIn = memoized(
   ({ runs }: CapacityNotice): ReadonlySet<string> =>
@@ -45,6 +50,8 @@ export class CpuWaivers implements Waivers {
   /** By run id, in the order of placement. */
   readonly #placed = new Map<string, Placed>();
   readonly #bySchedule = new Map<string, Set<Placed>>();
+  /** How long the last successful run took, by schedule id. */
+  readonly #usualMs = new Map<string, number>();
   /** The waived runs at the last review, by node. Some may have ended since. */
   #waived: ReadonlyMap<NodeId, readonly Placed[]> = new Map();
 
@@ -64,6 +71,12 @@ export class CpuWaivers implements Waivers {
       this.#bySchedule.set(scheduleId, (this.#bySchedule.get(scheduleId) ?? new Set<Placed>()).add(placed));
   }
 
+  noteEnd({ spec, state, assignment, finishedAtMs }: Run): void {
+    const scheduleId = scheduleIdOf(spec);
+    if (scheduleId !== null && state === 'succeeded')
+      this.#usualMs.set(scheduleId, (finishedAtMs ?? 0) - (assignment?.atMs ?? 0));
+  }
+
   /** Stops tracking a run. An unknown id is ignored. */
   release(runId: string): void {
     const placed = this.#placed.get(runId);
@@ -78,6 +91,7 @@ export class CpuWaivers implements Waivers {
 
   /** Follows the nodes' measurements and the schedules' due times. Call it periodically. */
   review(): void {
+    for (const id of this.#usualMs.keys()) if (!this.#deps.stateStore.schedules.get(id)) this.#usualMs.delete(id);
     const changed = new Set<NodeId>();
     for (const placed of this.#placed.values()) {
       if (!mayWaiveCpu(placed.demand)) continue;
@@ -111,10 +125,13 @@ export class CpuWaivers implements Waivers {
   }
 
   copiesOf(demand: Demand): readonly Copy[] {
-    const copies = this.#bySchedule.get(scheduleIdOf(demand) ?? '') ?? [];
+    const scheduleId = scheduleIdOf(demand) ?? '';
+    const copies = this.#bySchedule.get(scheduleId) ?? [];
+    const lateMs = LATE_FACTOR * (this.#usualMs.get(scheduleId) ?? 0);
     return Array.from(copies, ({ demand: copy, assignment, isWaived, isWaiting }) => ({
       node: assignment.node,
       domain: assignment.domain,
+      mayHang: this.#deps.clock.nowMs() - assignment.atMs >= lateMs,
       uncountedCpus: isWaived && !isWaiting ? this.#deps.measured.cpusOf(copy, assignment) : 0,
     }));
   }

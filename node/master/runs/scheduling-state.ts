@@ -188,6 +188,7 @@ export class SchedulingState {
     const { spec, assignment } = run;
     if (assignment !== null) this.invalidate(assignment.node);
     this.backlog.track(run);
+    this.waivers.noteEnd(run);
     // A run in a schedule's backlog gets its place in the arrival order only when it enters the queue.
     if (isTerminal(run) || (run.state === 'queued' && this.backlog.holds(run) !== null))
       this.queue.forget(spec.id);

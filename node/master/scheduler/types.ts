@@ -26,6 +26,8 @@ export interface Measurements {
 export interface Copy extends Pick<WayPlacement, 'node' | 'domain'> {
   /** The CPUs that it uses, but that its domain offers as free. */
   readonly uncountedCpus: number;
+  /** Whether it has taken longer than the schedule's runs usually do, or none has succeeded yet. */
+  readonly mayHang: boolean;
 }
 
 /** The commands and scheduled runs in progress, some of which hold no CPU against other work. */

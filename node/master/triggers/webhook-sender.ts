@@ -113,7 +113,12 @@ export class WebhookSender {
   }
 
   #isGone(id: string): boolean {
-    return this.#gone.has(id) || this.#deps.stateStore.webhooks.get(id)?.lastGivenUp?.reason === GONE;
+    return this.#gone.has(id) || this.#wasGone(id);
+  }
+
+  #wasGone(id: string): boolean {
+    // biome-ignore lint/plugin: The log stores only the text of a dropped event's reason.
+    return this.#deps.stateStore.webhooks.get(id)?.lastGivenUp?.reason === GONE;
   }
 
   #tick(): void {
@@ -208,7 +213,7 @@ export class WebhookSender {
   async #settle({ id, name, tenant }: Webhook, runId: string, failure: string | null): Promise<void> {
     const { propose, clock, logger } = this.#deps;
     this.#retries.delete(`${id} ${runId}`);
-    if (failure !== null && this.#deps.stateStore.webhooks.get(id)?.lastGivenUp?.reason !== GONE)
+    if (failure !== null && !this.#wasGone(id))
       logger.warn({ webhook: name, tenant, run: runId, reason: failure }, 'webhook event dropped');
     await propose({ type: 'webhook-settle', id, runId, atMs: clock.nowMs(), failure });
   }

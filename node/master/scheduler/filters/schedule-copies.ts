@@ -31,6 +31,9 @@ const copyFilter = (
 const copiesOn = (domain: DomainOffer, copies: readonly Copy[]): readonly Copy[] =>
   copies.filter((copy) => keyOf(copy) === keyOf(domain));
 
+/** A schedule whose runs usually overlap needs all that its limits allow, or its backlog would grow. */
+const areOnTime = (copies: readonly Copy[]): boolean => !copies.some(({ mayHang }) => mayHang);
+
 /** Other work does not count the CPUs of copies, so the schedule itself must. */
 export const copyLoad: Filter = copyFilter(
   {
@@ -62,7 +65,7 @@ export const lastSlot: Filter = copyFilter(
     const volumeSlots = demand.purpose === 'run' ? volumesOf?.(demand.taskId)?.slots : undefined;
     const slots = Math.min(slotsLeft?.(demand) ?? none, (volumeSlots ?? none) - copies.length);
     const leavesOne = slots > 1 && (tenantWays?.(demand)?.free ?? none) >= 2 * demand.ways;
-    return () => leavesOne;
+    return () => leavesOne || areOnTime(copies);
   },
 );
 
@@ -89,6 +92,7 @@ export const lastReservation: Filter = copyFilter(
       );
     };
     return (domain) =>
+      areOnTime(copies) ||
       leavesRoom(domain, 1) ||
       (copies.every(({ node }) => node !== domain.node) &&
         offers().some((other) => other.node !== domain.node && other.freeCpus > 0 && leavesRoom(other, 0)));

@@ -152,3 +152,12 @@ test('due times that wait through a busy period all get their run, in order', as
   assert.equal(starts.length, 4);
   assert.deepEqual(starts, starts.toSorted().toReversed());
 });
+
+test('runs that usually overlap use all slots of their function', async () => {
+  using cluster = await machineWith(2);
+  const { api, time } = cluster.first;
+  await api.deploy('app', APP, { max_running: 2 });
+  await everyMinute(api, 'slow', 'app', commandOf('slow'));
+  await time.pass(12 * MINUTE_MS + 10_000);
+  assert.deepEqual(await runsIn(api, 'queued'), []);
+});
