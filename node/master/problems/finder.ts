@@ -2,7 +2,7 @@
  * Keeps the problems of applications that take a search to find: failing calls, runs and schedules, overdue work, and
  * domains without a site. Silence cures nothing, so a problem lasts until its subject has worked again, or is deleted.
  */
-import { scheduleIdOf } from '../scheduler/demand.ts';
+
 import {
   functionNameIn,
   keyOfSubject,
@@ -19,6 +19,7 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 import { failedEventCounts } from '../../cluster/store/history/failed-events.ts';
 import { hasSite } from '../functions/domain-targets.ts';
 import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
+import { scheduleIdOf } from '../scheduler/demand.ts';
 import { type AskOutcomes, type Finding, findFailingCalls, servingIds } from './calls.ts';
 import { findOverdue, hasOutcome, ofRuns, ofSchedule } from './runs.ts';
 

@@ -3,7 +3,7 @@ import type { Sample } from '../../../protocols/schema/call-outcomes.ts';
 import { MAX_FAILURE_LENGTH } from '../../../protocols/schema/call-outcomes.ts';
 import { functionNameIn, ofFunction, type Problem } from '../../../protocols/schema/problem.ts';
 import { isPlaced, type Run } from '../../../protocols/schema/run.ts';
-import { type ScheduleState } from '../../../protocols/schema/schedule.ts';
+import type { ScheduleState } from '../../../protocols/schema/schedule.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { shortened } from '../../../protocols/schema/text.ts';

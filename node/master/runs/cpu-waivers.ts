@@ -91,7 +91,8 @@ export class CpuWaivers implements Waivers {
 
   /** Follows the nodes' measurements and the schedules' due times. Call it periodically. */
   review(): void {
-    for (const id of this.#usualMs.keys()) if (!this.#deps.stateStore.schedules.get(id)) this.#usualMs.delete(id);
+    for (const id of this.#usualMs.keys())
+      if (!this.#deps.stateStore.schedules.get(id)) this.#usualMs.delete(id);
     const changed = new Set<NodeId>();
     for (const placed of this.#placed.values()) {
       if (!mayWaiveCpu(placed.demand)) continue;
