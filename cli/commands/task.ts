@@ -153,7 +153,7 @@ async function deleteTask(
     );
   const lost = flags.json
     ? {}
-    : await fetchLosses(client, name, { delete: version }, { 'fsched-tenant': tenant });
+    : await fetchLosses(client, name, { delete: version }, tenant ? { 'fsched-tenant': tenant } : {});
   if (reportLosses(lossesIn(lost), note) && !flags.yes)
     await confirm('delete anyway?', 'nothing was deleted');
   const answer = await client.delete('/tasks/{task_id}', {

@@ -38,7 +38,7 @@ test('cluster health reports a member that recently violated the Raft protocol, 
   });
   const named = health.reasons.filter((reason) => reason.includes('examine it'));
   assert.deepEqual(named, [
-    `mallory (127.0.0.1): it ${VIOLATIONS['second-leader'].says}: examine it, or remove it with: fsched node remove ${liar}`,
+    `mallory (10.0.0.1): it ${VIOLATIONS['second-leader'].says}: examine it, or remove it with: fsched node remove ${liar}`,
   ]);
 });
 
@@ -60,7 +60,7 @@ test('cluster health reports a member that runs as two processes, with both addr
     }).health.reasons.filter((reason) => reason.includes('twice'));
   assert.deepEqual(reasonsAt(clock.monotonicMs() - 3_600_000), []);
   assert.deepEqual(reasonsAt(clock.monotonicMs()), [
-    `alice (127.0.0.1): it runs twice, at ${twins.kept} and ${twins.refused}, and the second is refused: stop the one that has the older data, ${MOVE_AWAY}, and let it join as a new node`,
+    `alice (10.0.0.1): it runs twice, at ${twins.kept} and ${twins.refused}, and the second is refused: stop the one that has the older data, ${MOVE_AWAY}, and let it join as a new node`,
   ]);
 });
 

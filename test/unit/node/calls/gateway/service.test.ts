@@ -189,7 +189,7 @@ test("a gateway's report reaches the metrics, the statistics and the CPU shares"
     traffic: [{ tenant: 't', hasTarget: false, usedMs: 4 }],
   };
   service.receive({ type: 'report', report });
-  assert.deepEqual(seen, ['GET,/,200,1,2', 'key 401 2', 'GET,/,401,1,2', 'f']);
+  assert.deepEqual(seen, ['f', 'GET,/,200,1,2', 'key 401 2', 'GET,/,401,1,2']);
   assert.deepEqual(events, ['t 4', '3 sent']);
 });
 
