@@ -181,7 +181,7 @@ test('a tenant sees only its own triggers and their warnings, and cannot add one
       (await api.request('GET', path)).text.includes('fsched trigger list');
     assert.deepEqual(
       { own: await warns(red), other: await warns(blue) },
-      { own: path === '/cluster', other: false },
+      { own: path !== '/cluster/worker/list', other: false },
       path,
     );
   }
