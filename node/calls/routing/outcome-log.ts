@@ -107,7 +107,7 @@ export class OutcomeLog {
       (outcome === 'error' ? failures - doubtful : calls - failures) > 0;
     const called = outcome && entry.samples.slice(-2).findLast(hasRoom);
     const sample = called || sampleAt(entry.samples, this.#clock.nowMs());
-    if (isStrangersStatus(status)) {
+    if (outcome === 'value' && isStrangersStatus(status)) {
       sample.calls = Math.max(sample.failures, sample.calls - requests);
       sample.streak = Math.max(0, sample.streak - requests);
       return;

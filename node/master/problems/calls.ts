@@ -1,5 +1,6 @@
 /** Finds the functions whose calls fail. It asks each node for its suspects, and then for the samples of those. */
 
+import pMap from 'p-map';
 import {
   MAX_OUTCOME_VERSIONS,
   type NodeOutcomes,
@@ -21,6 +22,8 @@ export type AskOutcomes = (request: OutcomeRequest) => Promise<readonly NodeOutc
 
 /** Calls that were in progress during a deploy end within this time. */
 const REPLACED_MS = 60_000;
+/** A node that hangs delays each batch by its timeout. */
+const BATCHES_AT_ONCE = 4;
 
 /** The version that calls get by default, and those that aliases point to. */
 export function servingIds(stateStore: FunctionState, { tenant, name }: QualifiedName): string[] {
@@ -58,11 +61,10 @@ export async function findFailingCalls(
     return { key, serving, ids: [...ids], newest: stateStore.taskNamed(each.name, each.tenant) };
   });
   const wanted = functions.flatMap(({ ids }) => ids);
-  const responses = [];
-  for (let at = 0; at < wanted.length; at += OUTCOMES_AT_ONCE)
-    responses.push(...(await ask({ taskIds: wanted.slice(at, at + OUTCOMES_AT_ONCE), recovered: [] })));
+  const batches = Map.groupBy(wanted, (_, at) => Math.floor(at / OUTCOMES_AT_ONCE)).values();
+  const responses = await pMap(batches, (taskIds) => ask({ taskIds, recovered: [] }), { concurrency: BATCHES_AT_ONCE });
   const byId = Map.groupBy(
-    responses.flatMap(({ versions }) => versions),
+    responses.flat().flatMap(({ versions }) => versions),
     ({ taskId }) => taskId,
   );
   const findings = new Map<string, Finding>();

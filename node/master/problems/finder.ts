@@ -92,7 +92,7 @@ export class ProblemFinder {
         problem.code === code && tenant !== null && name !== null ? { tenant, name } : [],
       );
     const ofCalls = await findFailingCalls(openFunctions('calls-failing'), stateStore, askOutcomes);
-    const found = [...ofCalls.values()].flatMap((finding) => finding ?? []);
+    const found = [...ofCalls.values()].flatMap((finding) => (finding && this.#exists(finding.subject) ? finding : []));
     for (const each of openFunctions('calls-failing'))
       if (ofCalls.get(functionKey(each)) === null)
         found.push({ ...ofFunction('calls-failing', each, ''), ...UNPROVEN });

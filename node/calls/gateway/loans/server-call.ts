@@ -1,5 +1,6 @@
 /** One HTTP request or WebSocket that passes through to a web server, with its time limit and result. */
 
+import { isStrangersStatus } from '../../../../protocols/schema/call-outcomes.ts';
 import type { Readable } from 'node:stream';
 import type {
   CallStream,
@@ -239,7 +240,7 @@ export class ServerCall implements StreamProducer, ResponseListener {
     const status = this.#response?.status ?? 0;
     if (this.#discardedBytes === null) this.#request.stream.end();
     // Count an error even if the client has left. Otherwise clients that give up early would hide a sick node.
-    this.#finish(status >= 500 && !this.#isBrokenOff ? serverFailed(status) : null);
+    this.#finish(!isStrangersStatus(status) && !this.#isBrokenOff ? serverFailed(status) : null);
   }
 
   #onBroken(cause: string): void {

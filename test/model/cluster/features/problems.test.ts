@@ -10,6 +10,8 @@ const HOOK = 'https://ops.test/hook';
 const JOB = 'exports.handler = (event) => { if (event.fail) throw new Error("no such row"); };';
 const SITE = `exports.handler = ({ rawPath }) => ({ statusCode: Number(rawPath.slice(1)) || 200, body: '' });`;
 
+const SERVER = `exports.handler = ({ target }) => ({ status: Number(target.slice(1)) || 200, body: '' });`;
+
 async function watch(cluster: SimulatedCluster) {
   const { first, time, world } = cluster;
   await first.api.ok('POST', '/webhooks', { name: 'ops', url: HOOK, events: 'problems' });
@@ -41,10 +43,11 @@ const healthOf = async (api: Caller): Promise<string> =>
   (await api.ok('GET', '/functions')).functions[0].health;
 const invoke = (api: Caller, fail: boolean) => api.request('POST', '/functions/job/invoke', { fail });
 
-test('an outage of a site with visitors starts and ends within two minutes, and a scanner is none', async () => {
+for (const [kind, code, settings] of [['handler', SITE, {}], ['server', SERVER, { serve: 'node main.js' }]] as const)
+test(`an outage of a ${kind} with visitors starts and ends within two minutes, and a scanner is none`, async () => {
   using cluster = await SimulatedCluster.of(1);
   const { api } = cluster.first;
-  await api.deploy('site', SITE, { url: 'public' });
+  await api.deploy('site', code, { url: 'public', ...settings });
   const [{ url }] = (await api.ok('GET', '/functions')).functions;
   const visit = (status: number) => () => api.request('GET', new URL(`/${status}`, url).href);
   const { during } = await watch(cluster);
