@@ -4,6 +4,7 @@ import type { Draw } from './draw.ts';
 import { rowsOf, tenantOfRow } from './rows.ts';
 import type { Session } from './session.ts';
 import { checkSettled, endOutages, settle } from './settled.ts';
+import { visit } from './traffic.ts';
 
 type Action = (session: Session, draw: Draw, backups: BackupChecks) => unknown;
 
@@ -74,6 +75,7 @@ async function fill({ cluster }: Session, draw: Draw): Promise<void> {
 export const ACTIONS: Readonly<Record<string, Readonly<Record<string, Action>>>> = {
   functions: {
     wait: ({ cluster }, { of }) => cluster.time.pass(of(100, 3000, 12_000)),
+    visit: (session, { random }) => visit(session, random),
     settle: (session) => checkSettled(session, false),
   },
   tenants: { 'remove a tenant': removeTenant },

@@ -98,6 +98,7 @@ export class Draw {
       exports.handler = async (event) => {
         ${flaw === 'throws' ? failure : flaw === 'exits' ? 'process.exit(3);' : ''}
         if (event?.fail) throw new Error(event.fail);
+        if (event?.target === '/fail') return { status: 500, body: '' };
         if (event?.write) try { require('node:fs').writeFileSync('/data/note', event.write); } catch {}
         if (event?.sleepMs) await new Promise((resolve) => setTimeout(resolve, event.sleepMs));
         return { body: process.env.KEY ?? '' };

@@ -4,6 +4,7 @@ import { checkNoOrphans } from './deletions.ts';
 import { expect } from './expect.ts';
 import { fieldsOf, rowsOf } from './rows.ts';
 import type { Session } from './session.ts';
+import { call, callables, checkTraffic } from './traffic.ts';
 
 export const MONITOR = 'https://hooks.test/monitor';
 const TOLD = 'webhooks are told the problems';
@@ -82,25 +83,21 @@ function checkSecrets(session: Session): true {
 }
 
 async function checkFunctions(session: Session): Promise<void> {
-  const list = async () => (await session.cluster.first.api.ok('GET', '/functions')).functions;
-  for (const { tenant, name, kind, url, task_id: id } of await list()) {
-    const { secrets = [], settings } = session.cluster.first.parts.stateStore.task(id) ?? {};
-    if (kind !== 'handler' && !(kind === 'server' && settings?.url)) continue;
-    const api = session.cluster.first.as({ actsFor: tenant, token: session.cluster.first.apiToken });
-    const call = () =>
-      kind === 'server'
-        ? api.request('GET', url)
-        : api.request('POST', `/functions/${encodeURIComponent(name)}/invoke`, {});
-    let reply = await call();
-    for (let calls = 1; calls < CALLS && reply.status !== 200; calls++) reply = await call();
+  const { first, time } = session.cluster;
+  for (const callable of await callables(session)) {
+    const { tenant, name, task_id: id } = callable;
+    const { secrets = [] } = first.parts.stateStore.task(id) ?? {};
+    let reply = await call(session, callable);
+    for (let calls = 1; calls < CALLS && reply.status !== 200; calls++) reply = await call(session, callable);
     const what = `${tenant}/${name} answers ${reply.status} ${reply.text}`;
     if (reply.status === 200) {
       const hasVariable = secrets.some((secret) => secret.name.endsWith('KEY'));
       expect(!hasVariable || reply.text.includes('secret of'), 'every secret opens', what);
       continue;
     }
-    await session.cluster.time.pass(2000);
-    const { health, problems } = (await list()).find((each: { task_id: string }) => each.task_id === id);
+    await time.pass(2000);
+    const { functions } = await first.api.ok('GET', '/functions');
+    const { health, problems } = functions.find((each: { task_id: string }) => each.task_id === id);
     expect(
       problems.length > 0 && !/healthy|idle/.test(health),
       'a function that fails has a problem',
@@ -109,17 +106,24 @@ async function checkFunctions(session: Session): Promise<void> {
   }
 }
 
-/** The problems that have started at the monitor, and not ended, are those that `status` shows. */
-async function checkMonitor({ cluster }: Session): Promise<true> {
-  const { first, world } = cluster;
-  const keyOf = ({ code, kind, tenant, name, id }: Record<string, string>): string =>
-    `${code} ${kind} ${tenant}/${name} ${id}`;
+const keyOf = ({ code, kind, tenant, name, id }: Record<string, string>): string =>
+  `${code} ${kind} ${tenant}/${name} ${id}`;
+
+/** The problems that have started at the monitor, and not ended. */
+function openAtMonitor({ cluster }: Session): Set<string> {
   const open = new Set<string>();
-  for (const { url, body } of world.outside.posts) {
+  for (const { url, body } of cluster.world.outside.posts) {
     const { type, data } = url === MONITOR ? JSON.parse(body) : { type: '', data: {} };
     if (type === 'problem.started') open.add(keyOf(data));
     else open.delete(keyOf(data));
   }
+  return open;
+}
+
+async function checkMonitor(session: Session): Promise<true> {
+  const { cluster } = session;
+  const { first } = cluster;
+  const open = openAtMonitor(session);
   const shown: string[] = (await first.api.ok('GET', '/cluster')).health.problems.map(keyOf);
   for (const key of shown) expect(open.has(key), TOLD, key);
   const known = (await cluster.master()).parts.backend
@@ -139,7 +143,11 @@ export async function checkSettled(session: Session, withHealth: boolean): Promi
   await checkFunctions(session);
   const { rows } = session.state;
   const isSilent = rowsOf(rows, 'restoration').some(({ restoration }) => restoration.role === 'copy');
-  if (!isSilent && rowsOf(rows, 'webhook').some(({ state }) => state.webhook.url === MONITOR))
+  if (!isSilent && rowsOf(rows, 'webhook').some(({ state }) => state.webhook.url === MONITOR)) {
+    await checkTraffic(session, ({ tenant, name }) =>
+      openAtMonitor(session).has(keyOf({ code: 'calls-failing', kind: 'function', tenant, name })),
+    );
     await recovers(session, 'the notifications', () => checkMonitor(session));
+  }
   session.checkNodes();
 }

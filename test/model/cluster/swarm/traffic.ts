@@ -1,0 +1,79 @@
+/** Visitors call the functions, and the owner must hear of what they saw, and of nothing else. */
+import type { Prng } from '../../simulation/prng.ts';
+import type { Reply } from '../caller.ts';
+import { expect } from './expect.ts';
+import type { Session } from './session.ts';
+
+const ROUND_MS = 3000;
+const PROMISED_MS = 120_000;
+/** A problem that has returned several times ends late. */
+const LONGEST_MS = 900_000;
+/** A message can follow from the search before the third success. */
+const SEARCH_MS = 20_000;
+
+export interface Callable {
+  readonly tenant: string;
+  readonly name: string;
+  readonly task_id: string;
+  /** Only a server is called at its URL. */
+  readonly url: string | null;
+}
+
+export async function callables({ cluster: { first } }: Session): Promise<Callable[]> {
+  const { json } = await first.api.request('GET', '/functions');
+  return (json?.functions ?? []).flatMap((each: Callable & { kind: string }) => {
+    if (each.kind === 'handler') return { ...each, url: null };
+    return each.kind === 'server' && first.parts.stateStore.task(each.task_id)?.settings?.url ? each : [];
+  });
+}
+
+/** Calls through any node that runs. */
+export function call({ cluster }: Session, { tenant, name, url }: Callable, fails = false): Promise<Reply> {
+  const node = cluster.world.random.pick(cluster.up);
+  const api = node.as({ actsFor: tenant, token: node.apiToken, patienceMs: 40_000 });
+  if (url !== null) return api.request('GET', fails ? new URL('/fail', url).href : url);
+  return api.request('POST', `/functions/${encodeURIComponent(name)}/invoke`, fails ? { fail: 'no' } : {});
+}
+
+/** Leaves a history of calls, which later faults, deploys and deletions meet. */
+export async function visit(session: Session, random: Prng): Promise<void> {
+  const all = session.cluster.up.length > 0 ? await callables(session) : [];
+  if (all.length === 0) return;
+  const visited = random.pick(all);
+  const share = random.pick([0, 0.5, 1]);
+  for (let left = random.between(3, 8); left > 0; left--) {
+    const { status } = await call(session, visited, random.chance(share));
+    session.trace(`a visitor of ${visited.tenant}/${visited.name} gets ${status}`);
+    await session.cluster.time.pass(random.pick([0, 4000]));
+  }
+}
+
+/** Breaks some functions and calls all of them, until `isReported` agrees with each function's latest calls. */
+export async function checkTraffic(
+  session: Session,
+  isReported: (callable: Callable) => boolean,
+): Promise<void> {
+  const { time, world } = session.cluster;
+  const visitor = async (callable: Callable): Promise<void> => {
+    const fails = world.random.chance(0.3);
+    let since = { works: true, atMs: time.monotonicMs(), wasReported: true };
+    for (;;) {
+      const { status, text } = await call(session, callable, fails);
+      const works = status === 200;
+      if (works !== since.works) since = { works, atMs: time.monotonicMs(), wasReported: true };
+      const lastedMs = time.monotonicMs() - since.atMs;
+      const what = `${callable.tenant}/${callable.name} has answered like this for ${lastedMs} ms: ${status} ${text}`;
+      const reported = isReported(callable);
+      expect(works || reported || lastedMs < PROMISED_MS, 'an outage is reported in two minutes', what);
+      expect(!works || !reported || since.wasReported, 'no problem starts while calls succeed', what);
+      expect(lastedMs < LONGEST_MS, 'a problem ends after the repair', what);
+      if (lastedMs > SEARCH_MS) since.wasReported = reported;
+      if (works === reported || lastedMs <= SEARCH_MS) unsettled.add(callable);
+      else unsettled.delete(callable);
+      if (unsettled.size === 0) return;
+      await time.pass(ROUND_MS);
+    }
+  };
+  const unsettled = new Set(await callables(session));
+  await Promise.all([...unsettled].map(visitor));
+}
