@@ -560,7 +560,7 @@ export type Cluster = {
     problems?: Array<{
       /** The kind of problem. New codes may be added. */
       code: string;
-      kind: "function" | "schedule" | "volume" | "trigger" | "destination" | "alias" | "node" | "backup" | "certificate" | "domain" | "cluster";
+      kind: "function" | "schedule" | "volume" | "trigger" | "destination" | "alias" | "node" | "backup" | "certificate" | "domain" | "routes" | "cluster";
       tenant: string | null;
       name: string | null;
       /** The peer id of a node, because names of nodes can repeat. */

@@ -68,8 +68,7 @@ groups:
           summary: '{{ $value | humanizePercentage }} of runs are failing'
           description: '`fsched runs --state failed` lists them.'
       - alert: FschedApplicationFailing
-        expr: fsched_problem{kind=~"function|schedule|domain|trigger|destination|alias"} == 1
-        for: 2m
+        expr: fsched_problem{kind=~"function|schedule|domain|routes|trigger|destination|alias"} == 1
         labels: { severity: critical }
         annotations:
           summary: 'The {{ $labels.kind }} {{ $labels.name }} of {{ $labels.tenant }} keeps failing'
@@ -81,6 +80,13 @@ groups:
         annotations:
           summary: 'The certificate of {{ $labels.name }} cannot be obtained or renewed'
           description: '`fsched domains list` says why.'
+      - alert: FschedProblem
+        expr: fsched_problem{kind!~"function|schedule|domain|routes|trigger|destination|alias|certificate"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The {{ $labels.kind }} {{ $labels.name }} has a problem'
+          description: '`fsched status` says why.'
       - alert: FschedWorkersMissing
         expr: fsched_workers_running < fsched_workers_wanted
         for: 10m

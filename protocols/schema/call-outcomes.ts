@@ -19,7 +19,7 @@ export const Sample = Type.Object({
   failures: whole(),
   /** The failures that a stranger may have caused. */
   doubtful: whole(),
-  /** The successes since the last failure. */
+  /** The successes since the last failure. A status that any client can cause is neither. */
   streak: whole(),
   /** The master has seen the function recover in this interval, perhaps by calls through another node. */
   isEnd: Type.Optional(Type.Literal(true)),

@@ -52,6 +52,10 @@ export const PROBLEMS = {
     'The function or route set of a domain was deleted or has no URL',
     'domains list',
   ),
+  'route-broken': application(
+    'The function, version or alias of a route or an authorizer was deleted',
+    'routes list',
+  ),
 
   'workers-short': cluster('Workers are in a crash loop, or cannot start', { command: 'logs FUNCTION' }),
   'trigger-stalled': cluster('A trigger or event source is disconnected or stalled', {
@@ -68,14 +72,14 @@ export const PROBLEMS = {
   }),
   'backup-failing': cluster('A scheduled backup has failed, is overdue or is paused'),
   'restore-pending': cluster('Volumes are being restored'),
-  'restored-copy': cluster('This cluster is a restored copy or a rehearsal'),
+  'restored-copy': cluster('This cluster is a restored copy or a rehearsal, and sends no messages'),
   'restored-options': cluster('No node has an option that the restored functions need'),
   'webhook-failing': cluster('A webhook for problems or heartbeats takes no messages'),
   'archive-failing': cluster('Finished runs cannot be archived'),
   'blob-migration': cluster('Stored files cannot be moved to the configured store'),
   'program-missing': cluster('A node cannot start a program that others can'),
   'node-ejected': cluster('Functions fail on one node and work on others'),
-  'no-master': cluster('There is no master'),
+  'no-master': cluster('There is no master. Only a missing heartbeat reports this'),
   'quorum-at-risk': cluster('One more failure of a voter would break the quorum', { holdMs: RESTART_MS }),
   'node-down': cluster('A member does not respond', { holdMs: RESTART_MS }),
   'node-stalled': cluster('A member responds, but does not follow the log'),
@@ -109,7 +113,7 @@ export const PROBLEMS = {
   'gateway-fallback': node('No gateway process could start'),
   'call-link': node("Another node's gateways do not respond", RESTART_MS),
   'mesh-link': node('Another node does not respond to calls over the mesh', RESTART_MS),
-  other: node('A warning from a node of another release, or a failed health check'),
+  other: node('A warning from a node of another release, or a failed health check', REPEATS_MS),
 
   'calls-failed': remark('Some calls in the last 15 minutes failed or returned a 5xx status'),
   'calls-unserved': remark('Some calls in the last 15 minutes could not start'),

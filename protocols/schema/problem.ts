@@ -1,12 +1,14 @@
 /** Problems, their text, and what each webhook has been told of them. */
 import Type from 'typebox';
 import { listOf, name, nullable, oneOf, sentence, type Value } from './fields.ts';
-import { PROBLEMS, type ProblemCode } from './problem-codes.ts';
+import { isProblemCode, PROBLEMS, type ProblemCode } from './problem-codes.ts';
 import { DEFAULT_TENANT, isWithin, type QualifiedName, TenantName } from './tenant.ts';
 import { shortened } from './text.ts';
 
 /** In the log, `id` and these kinds need the feature `problemCodes`. */
-export const NEWER_KINDS = ['domain', 'cluster'] as const;
+export const NEWER_KINDS = ['domain', 'routes', 'cluster'] as const;
+
+const MAX_SUBJECT_LENGTH = 255;
 
 /** What has a problem. */
 export const Subject = Type.Object({
@@ -23,13 +25,32 @@ export const Subject = Type.Object({
     ...NEWER_KINDS,
   ]),
   tenant: nullable({ ...TenantName, description: 'Null for what belongs to the whole cluster.' }),
-  name: nullable(sentence({ maxLength: 255, description: 'Null for the cluster and its backups.' })),
+  name: nullable(
+    sentence({ maxLength: MAX_SUBJECT_LENGTH, description: 'Null for the cluster and its backups.' }),
+  ),
   id: Type.Optional(name(255, { description: 'The peer id of a node, because names of nodes can repeat.' })),
 });
 export type Subject = Value<typeof Subject>;
 
 export const keyOfSubject = ({ kind, tenant, name, id }: Subject): string =>
   JSON.stringify([kind, tenant, name, id]);
+
+export const keyOfProblem = ({
+  code,
+  subject,
+}: {
+  readonly code: string;
+  readonly subject: Subject;
+}): string => code + keyOfSubject(subject);
+
+/** Shortens a name such as FUNCTION@ALIAS as the log would, so that a problem equals its stored form. */
+export function withShortName(problem: Problem): Problem {
+  const { subject } = problem;
+  return {
+    ...problem,
+    subject: { ...subject, name: subject.name && shortened(subject.name, MAX_SUBJECT_LENGTH) },
+  };
+}
 
 export const THE_CLUSTER: Subject = { kind: 'cluster', tenant: null, name: null };
 
@@ -47,6 +68,19 @@ export const AnyCode = sentence({
 
 export const ReportedProblem = Type.Object({ subject: Subject, causes: listOf(AnyCode, MAX_CAUSES) });
 export type ReportedProblem = Value<typeof ReportedProblem>;
+
+const FAILING: Partial<Record<Subject['kind'], ProblemCode>> = {
+  function: 'calls-failing',
+  schedule: 'schedule-failing',
+  certificate: 'certificate-failing',
+};
+
+/** Releases up to 0.6.1 stored the cause `failing`, or the start of a text. */
+export function codesOf({ subject, causes }: ReportedProblem): ProblemCode[] {
+  const codeOf = (cause: string): ProblemCode =>
+    isProblemCode(cause) ? cause : (cause === 'failing' && FAILING[subject.kind]) || 'other';
+  return [...new Set(causes.map(codeOf))];
+}
 
 export const ListedProblem = Type.Object({
   code: AnyCode,
@@ -67,6 +101,8 @@ export interface Problem {
   readonly isOutage?: boolean;
   /** The evidence is too thin to report the problem, and too thin to end it. */
   readonly isTentative?: boolean;
+  /** Only a success from this time on ends it. */
+  readonly failedAtMs?: number;
 }
 
 export const ofFunction = (

@@ -9,6 +9,7 @@ import {
   describeProblems,
   MAX_LISTED_PROBLEMS,
   type Problem,
+  withShortName,
 } from '../../../protocols/schema/problem.ts';
 import { PROBLEMS } from '../../../protocols/schema/problem-codes.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -95,7 +96,7 @@ export function listProblems(
   return [
     ...memberProblems(members, dependencies, tenant, ofMaster !== undefined),
     ...(ofMaster ?? []).filter((each) => tenant === null || concerns(tenant, each)),
-  ];
+  ].map(withShortName);
 }
 
 function viewMember(

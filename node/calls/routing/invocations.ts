@@ -305,7 +305,7 @@ export class Invocations implements DirectInvocations {
     if (!task.ok) return;
     this.outcomes.recordResponse(task.value, refusal, status, count);
     // The statistics already count a call that failed as an error.
-    if (outcome === 'error') return;
+    if (outcome === 'error' || (outcome === 'value' && status < 500)) return;
     const log = outcome === 'value' ? this.#failedResponses : this.#refusals;
     log.record(task.value.id, { cause, status, count, lastAtMs: this.#deps.clock.nowMs() }, tenant);
   }

@@ -14,14 +14,16 @@ const RULES = [
   { long: { samples: 90, sum: 9 }, short: { samples: 18, sum: 1.8 } },
   { long: { samples: 7, sum: 3 }, short: { samples: 7, sum: 3 } },
 ];
-/** So many failures in a row need no window, unless a stranger may have caused them. */
-const REPEATED = 3;
+/** So many failures in a row need no window, unless a stranger may have caused them. So many successes stop a start. */
+export const REPEATED = 3;
+/** A window needs this many failures, of which a certain one counts as `REPEATED`. */
+const EVIDENCE = 8;
 /** A failure that is final, such as a dead letter, joins those in this many samples before it. */
 const JOINED_SAMPLES = 6;
 /** A problem ends once its latest successes would be this unlikely if it still lasted. */
 const UNLIKELY = 1e-3;
-/** A single success soon after a single final failure may be part of a pattern. */
-const LONE_FAILURE_MS = 15 * 60_000;
+/** A success this long after a final failure ends its problem. An earlier one may be part of a pattern. */
+const PATTERN_MS = { lone: 15 * 60_000, repeated: 12 * 3_600_000 };
 /** From this share of failures on, a problem is an outage. */
 const OUTAGE = 0.4;
 
@@ -29,7 +31,7 @@ export interface Episode {
   readonly calls: number;
   readonly failures: number;
   readonly isOutage: boolean;
-  /** The latest call has succeeded, or there are too few calls. */
+  /** The latest calls have succeeded, or there are too few calls. */
   readonly isTentative: boolean;
 }
 
@@ -43,6 +45,10 @@ const shareOf = ({ calls, failures }: Sample): number => failures / Math.max(1, 
 export const isBadSample = (sample: Sample): boolean => shareOf(sample) >= NOISE;
 const certainIn = (samples: readonly Sample[]): number =>
   sumOf(samples, (each) => each.failures - each.doubtful);
+/** @param after the samples since the last bad one */
+const successesSince = (last: Sample | undefined, after: readonly Sample[]): number =>
+  (last?.streak ?? 0) +
+  sumOf(after, ({ calls, failures, streak }) => (failures > 0 ? calls - failures : streak));
 
 /** @param isFinal whether each failure is a loss, as for events after their retries, and so starts a problem */
 export function judge(history: readonly Sample[], isFinal = false): Verdict {
@@ -70,7 +76,7 @@ export function judge(history: readonly Sample[], isFinal = false): Verdict {
     calls: sumOf(since, ({ calls, failures }) => Math.max(calls, failures)),
     failures: sumOf(since, ({ failures }) => failures),
     isOutage: rateOf(samples.slice(first ?? 0, last + 1)) >= OUTAGE,
-    isTentative: first === null || last < samples.length - 1 || (samples[last]?.streak ?? 0) > 0,
+    isTentative: first === null || successesSince(samples[last], samples.slice(last + 1)) >= REPEATED,
   };
   return { episode, end };
 }
@@ -84,12 +90,15 @@ function startOf(samples: readonly Sample[], ended: number, isFinal: boolean): n
     samples.findIndex((each, at) => at > after && at >= samples.length - count && isBadSample(each));
   if (isFinal) return firstBadIn(JOINED_SAMPLES);
   const recent = samples.slice(ended + 1);
-  for (const { long, short } of RULES)
+  for (const { long, short } of RULES) {
+    const window = samples.slice(-long.samples);
     if (
-      sumOf(samples.slice(-long.samples), shareOf) >= long.sum &&
-      sumOf(recent.slice(-short.samples), shareOf) >= short.sum
+      sumOf(window, shareOf) >= long.sum &&
+      sumOf(recent.slice(-short.samples), shareOf) >= short.sum &&
+      sumOf(window, ({ failures }) => failures) + (REPEATED - 1) * certainIn(window) >= EVIDENCE
     )
       return firstBadIn(long.samples, long.samples === short.samples ? ended : -1);
+  }
   const run = recent.slice(recent.findLastIndex((each) => shareOf(each) < 0.5) + 1);
   return certainIn(run) >= REPEATED ? samples.length - run.length : null;
 }
@@ -105,9 +114,11 @@ function rateOf(span: readonly Sample[]): number {
 
 function hasRecovered(span: readonly Sample[], after: readonly Sample[], isFinal: boolean): boolean {
   const last = span.at(-1) as Sample;
-  const successes = last.streak + sumOf(after, ({ calls, failures }) => calls - failures);
-  const isLone = isFinal && span.length === 1 && last.failures === 1;
-  if (isLone && successes === 1) return (after.at(-1)?.atMs ?? 0) - last.atMs >= LONE_FAILURE_MS;
+  const successes = successesSince(last, after);
+  const isLone = span.length === 1 && last.failures === 1;
+  const sinceMs = (after.at(-1)?.atMs ?? 0) - last.atMs;
+  if (isFinal && successes > 0 && sinceMs >= PATTERN_MS[isLone ? 'lone' : 'repeated']) return true;
+  if (isFinal && isLone && successes === 1) return false;
   const rate = rateOf(span);
   // Within a sample, a run of successes is expected by chance among so many calls.
   return (1 - rate) ** successes <= (after.length > 0 ? UNLIKELY : 0);
@@ -118,16 +129,18 @@ export function mergeSamples(samples: readonly Sample[]): Sample[] {
   return [...Map.groupBy(samples, ({ atMs }) => atMs)]
     .sort(([a], [b]) => a - b)
     .map(([atMs, same]) => {
-      const calls = sumOf(same, (each) => each.calls);
       // The order of calls on different nodes is unknown, so only those behind a failure count as later.
       const streaks = same.flatMap(({ failures, streak }) => (failures > 0 ? streak : []));
       const ends = same.filter(({ isEnd }) => isEnd);
       return {
         atMs,
-        calls,
+        calls: sumOf(same, ({ calls }) => calls),
         failures: sumOf(same, ({ failures }) => failures),
         doubtful: sumOf(same, ({ doubtful }) => doubtful),
-        streak: Math.min(calls, ...streaks),
+        streak: Math.min(
+          sumOf(same, ({ streak }) => streak),
+          ...streaks,
+        ),
         ...(ends.length > 0 && { isEnd: true as const }),
       };
     });

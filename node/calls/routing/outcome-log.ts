@@ -18,17 +18,20 @@ import { listOf } from '../../../protocols/schema/fields.ts';
 import { isServer } from '../../../protocols/schema/function.ts';
 import { INTERVAL_MS } from '../../../protocols/schema/function-activity.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
+import { sumOf } from '../../../protocols/schema/statistics.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { shortened } from '../../../protocols/schema/text.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { TenantLru } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { isBadSample } from './outage-rule.ts';
+import { isBadSample, REPEATED } from './outage-rule.ts';
 import type { FinishedCall, Refusal } from './types.ts';
 
-/** A version is a suspect while one of this many samples is bad. They are also those that are saved. */
+/** A version is a suspect while one of this many samples is bad. */
 const SUSPECT_SAMPLES = 30;
+/** The suspects share this many samples in the saved text, which bounds the time to write it. */
+const SAVED_SAMPLES = SUSPECT_SAMPLES * MAX_OUTCOME_VERSIONS;
 
 type Counts = { -readonly [Key in keyof Sample]: Sample[Key] };
 
@@ -108,7 +111,7 @@ export class OutcomeLog {
     const called = outcome && entry.samples.slice(-2).findLast(hasRoom);
     const sample = called || sampleAt(entry.samples, this.#clock.nowMs());
     if (outcome === 'value' && isStrangersStatus(status)) {
-      sample.calls = Math.max(sample.failures, sample.calls - requests);
+      // A site whose database is down still answers 404, so that proves no recovery.
       sample.streak = Math.max(0, sample.streak - requests);
       return;
     }
@@ -133,10 +136,19 @@ export class OutcomeLog {
     entry.unanswered = { atMs: sample.atMs, problem: shortened(problem, MAX_FAILURE_LENGTH) };
   }
 
-  /** A run that has succeeded is an answer too. */
+  /** A run that has succeeded is the first success of its version, unless the calls have shown otherwise. */
   recordRun(run: Run | undefined): void {
-    if (run?.state === 'succeeded' && run.spec.purpose === 'run')
-      delete this.#entries.peek(run.spec.taskId)?.unanswered;
+    const task =
+      run?.state === 'succeeded' && run.spec.purpose === 'run' && this.#stateStore.task(run.spec.taskId);
+    if (!task) return;
+    const entry = this.#entryOf(task);
+    const atMs = run.finishedAtMs ?? 0;
+    // The log is applied again after a restart.
+    if (atMs < (entry.samples.at(-1)?.atMs ?? 0)) return;
+    delete entry.unanswered;
+    const hasFew = sumOf(entry.samples, ({ calls }) => calls) < REPEATED;
+    if (hasFew && entry.samples.every(({ streak }) => streak === 0))
+      count(sampleAt(entry.samples, atMs), 1, 0);
   }
 
   unanswered(taskId: string): string | undefined {
@@ -170,9 +182,9 @@ export class OutcomeLog {
 
   /** Returns the value for `load`, as JSON. */
   save(): string {
-    return JSON.stringify(
-      this.#suspects().map((each) => ({ ...each, samples: each.samples.slice(-SUSPECT_SAMPLES) })),
-    );
+    const suspects = this.#suspects();
+    const kept = SAVED_SAMPLES / suspects.length;
+    return JSON.stringify(suspects.map((each) => ({ ...each, samples: each.samples.slice(-kept) })));
   }
 
   /** Call this before any call is recorded. A value that is not valid is ignored. */

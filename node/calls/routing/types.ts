@@ -99,7 +99,7 @@ export interface Refusal {
   readonly reference: string;
   /** For the function's owner. It can say more than the response did. */
   readonly cause: string;
-  /** How the call ended, if there was one. After a `value`, the status was 5xx or the response was invalid. */
+  /** How the call ended, if there was one. After a `value`, the status was 4xx or 5xx, or the response was invalid. */
   readonly outcome?: ExecutedCall['type'];
   /** Whether a stranger may have caused the failure with an odd request. */
   readonly isDoubtful?: boolean;

@@ -1,5 +1,6 @@
 /** Finds the functions whose calls fail. It asks each node for its suspects, and then for the samples of those. */
 
+import { setImmediate } from 'node:timers/promises';
 import pMap from 'p-map';
 import {
   MAX_OUTCOME_VERSIONS,
@@ -7,8 +8,9 @@ import {
   OUTCOMES_AT_ONCE,
   type OutcomeRequest,
 } from '../../../protocols/schema/call-outcomes.ts';
+import { lacksWebProcess } from '../../../protocols/schema/function.ts';
 import { INTERVAL_MS } from '../../../protocols/schema/function-activity.ts';
-import { ofFunction, type Problem } from '../../../protocols/schema/problem.ts';
+import { functionNameIn, ofFunction, type Problem } from '../../../protocols/schema/problem.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { plural } from '../../base/lib/format.ts';
@@ -16,7 +18,7 @@ import { functionKey } from '../../base/lib/function-reference.ts';
 import { type Episode, judge, mergeSamples } from '../../calls/routing/outage-rule.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 
-export type FunctionState = Pick<StateStore, 'task' | 'taskNamed' | 'aliases'>;
+export type FunctionState = Pick<StateStore, 'task' | 'taskNamed' | 'aliases' | 'routeSets'>;
 /** Returns the responses of the members that have answered. */
 export type AskOutcomes = (request: OutcomeRequest) => Promise<readonly NodeOutcomes[]>;
 
@@ -40,19 +42,39 @@ export function describeEpisode({ calls, failures }: Episode, noun: string, caus
 /** What is known of one subject. Undefined means that it works, and null that nothing is known. */
 export type Finding = Problem | null | undefined;
 
-/** @param open the functions that had this problem, and are examined even if no node suspects them */
+export const UNPROVEN = { details: 'it has failed, and nothing has succeeded since', isTentative: true };
+
+export const nameOf = ({ subject }: Pick<Problem, 'subject'>): QualifiedName => ({
+  tenant: subject.tenant ?? '',
+  name: subject.name ?? '',
+});
+
+/** Strangers' tokens make these functions fail. If one is broken, the functions of its routes have the problem. */
+function pureAuthorizers({ routeSets }: FunctionState): ReadonlySet<string> {
+  const keysOf = (part: 'routes' | 'authorizers'): Set<string> =>
+    new Set(
+      routeSets
+        .all()
+        .flatMap(({ tenant, [part]: callers = [] }) =>
+          callers.map(({ functionName = '' }) => functionKey({ tenant, name: functionNameIn(functionName) })),
+        ),
+    );
+  return keysOf('authorizers').difference(keysOf('routes'));
+}
+
+/** @param open the problems of the last search, whose functions are examined even if no node suspects them */
 export async function findFailingCalls(
-  open: readonly QualifiedName[],
+  open: readonly Problem[],
   stateStore: FunctionState,
   ask: AskOutcomes,
-): Promise<Map<string, Finding>> {
+): Promise<Problem[]> {
   const listed = (await ask({ taskIds: [], recovered: [] })).flatMap(({ suspects }) => suspects);
   const suspects = Map.groupBy(
     listed.flatMap((id) => stateStore.task(id) ?? []).filter(({ staged }) => !staged),
     functionKey,
   );
   const named = [
-    ...open,
+    ...open.map(nameOf),
     ...[...suspects.values()].flat().map((task) => ({ ...task, tenant: tenantOf(task) })),
   ];
   const functions = [...new Map(named.map((each) => [functionKey(each), each]))].map(([key, each]) => {
@@ -62,14 +84,19 @@ export async function findFailingCalls(
   });
   const wanted = functions.flatMap(({ ids }) => ids);
   const batches = Map.groupBy(wanted, (_, at) => Math.floor(at / OUTCOMES_AT_ONCE)).values();
-  const responses = await pMap(batches, (taskIds) => ask({ taskIds, recovered: [] }), { concurrency: BATCHES_AT_ONCE });
+  const responses = await pMap(batches, (taskIds) => ask({ taskIds, recovered: [] }), {
+    concurrency: BATCHES_AT_ONCE,
+  });
   const byId = Map.groupBy(
     responses.flat().flatMap(({ versions }) => versions),
     ({ taskId }) => taskId,
   );
-  const findings = new Map<string, Finding>();
+  const failedAtMs = new Map(open.map((each) => [functionKey(nameOf(each)), each.failedAtMs ?? 0]));
+  const authorizers = pureAuthorizers(stateStore);
+  const found: Problem[] = [];
   const recovered: OutcomeRequest['recovered'][number][] = [];
   for (const { key, serving, ids, newest } of functions) {
+    await setImmediate();
     // The function may have been deleted while the nodes answered.
     if (newest === undefined || stateStore.task(newest.id) === undefined) continue;
     // An earlier version counts while callers still name it.
@@ -79,18 +106,24 @@ export async function findFailingCalls(
       if (serving.includes(part.taskId) || atMs > newest.createdAtMs + REPLACED_MS) parts.push(part);
       else recovered.push({ taskId: part.taskId, atMs: atMs + INTERVAL_MS });
     }
-    findings.set(key, examine(newest, parts, recovered));
+    if (lacksWebProcess(newest) || (authorizers.has(key) && !newest.settings?.url)) continue;
+    const problem = examine(newest, parts, failedAtMs.get(key), recovered);
+    if (problem !== null) found.push(problem);
   }
   if (recovered.length > 0) await ask({ taskIds: [], recovered: recovered.slice(0, MAX_OUTCOME_VERSIONS) });
-  return findings;
+  return found;
 }
 
-/** @param recovered takes the ends that the nodes must remember, because the node with the successes may be lost */
+/**
+ * @param openAtMs when the function failed, if it has a problem. The node that knows why may be away.
+ * @param recovered takes the ends that the nodes must remember, because the node with the successes may be lost
+ */
 function examine(
   newest: Task,
   parts: NodeOutcomes['versions'],
+  openAtMs: number | undefined,
   recovered: OutcomeRequest['recovered'][number][],
-): Finding {
+): Problem | null {
   const own = parts.filter(({ taskId }) => taskId === newest.id);
   const unanswered = own.find((each) => each.unanswered !== undefined)?.unanswered;
   if (unanswered !== undefined) {
@@ -101,6 +134,7 @@ function examine(
       return {
         ...ofFunction('calls-failing', newest, `no answer since its deploy: ${unanswered.problem}`),
         isOutage: true,
+        failedAtMs: unanswered.atMs,
       };
     recovered.push({ taskId: newest.id, atMs: answer.atMs });
   }
@@ -109,13 +143,22 @@ function examine(
   if (end !== null && !end.isEnd)
     for (const taskId of new Set(parts.map((each) => each.taskId)))
       recovered.push({ taskId, atMs: end.atMs });
-  if (episode === null) return samples.some(({ streak }) => streak > 0) ? undefined : null;
+  if (episode === null) {
+    if (openAtMs === undefined) return null;
+    const hasWorked = samples.some(
+      ({ atMs, streak, isEnd }) => (streak > 0 || isEnd) && atMs + INTERVAL_MS > openAtMs,
+    );
+    return hasWorked
+      ? null
+      : { ...ofFunction('calls-failing', newest, ''), ...UNPROVEN, failedAtMs: openAtMs };
+  }
   const failedAtMs = (each: (typeof parts)[number]): number =>
     each.samples.findLast(({ failures }) => failures > 0)?.atMs ?? 0;
-  const { cause } = parts.reduce((last, each) => (failedAtMs(each) > failedAtMs(last) ? each : last));
+  const latest = parts.reduce((last, each) => (failedAtMs(each) > failedAtMs(last) ? each : last));
   const { isOutage, isTentative } = episode;
   return {
-    ...ofFunction('calls-failing', newest, describeEpisode(episode, 'call', cause)),
+    ...ofFunction('calls-failing', newest, describeEpisode(episode, 'call', latest.cause)),
+    failedAtMs: failedAtMs(latest),
     isOutage,
     isTentative,
   };

@@ -4,8 +4,9 @@
  */
 
 import {
+  codesOf,
   functionNameIn,
-  keyOfSubject,
+  keyOfProblem,
   ofFunction,
   type Problem,
   type Subject,
@@ -17,11 +18,11 @@ import { functionKey } from '../../base/lib/function-reference.ts';
 import { type Cancel, type Clock, certainMs } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { failedEventCounts } from '../../cluster/store/history/failed-events.ts';
-import { hasSite } from '../functions/domain-targets.ts';
 import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
 import { scheduleIdOf } from '../scheduler/demand.ts';
-import { type AskOutcomes, type Finding, findFailingCalls, servingIds } from './calls.ts';
+import { type AskOutcomes, type Finding, findFailingCalls, nameOf, servingIds, UNPROVEN } from './calls.ts';
 import { findOverdue, hasOutcome, ofRuns, ofSchedule } from './runs.ts';
+import { findLostSites } from './sites.ts';
 
 export interface ProblemFinderDependencies {
   readonly stateStore: StateStore;
@@ -30,9 +31,12 @@ export interface ProblemFinderDependencies {
   readonly clock: Clock;
 }
 
-const CONTINUED = ['calls-failing', 'events-failing', 'runs-failing', 'schedule-failing'] as const;
-const UNPROVEN = { details: 'it has failed, and nothing has succeeded since', isTentative: true };
-const keyOf = ({ code, subject }: Pick<Problem, 'code' | 'subject'>): string => code + keyOfSubject(subject);
+const CONTINUED: readonly ProblemCode[] = [
+  'calls-failing',
+  'events-failing',
+  'runs-failing',
+  'schedule-failing',
+];
 
 export class ProblemFinder {
   readonly #deps: ProblemFinderDependencies;
@@ -48,14 +52,22 @@ export class ProblemFinder {
   /** A new master continues the problems that an earlier one has reported. */
   start(): void {
     const { stateStore } = this.#deps;
-    const reported = stateStore.webhooks.forNotifications().flatMap((state) => state.reported ?? []);
-    const open = reported.flatMap(({ subject, causes }) =>
-      CONTINUED.filter((code) => causes.includes(code)).flatMap((code) => {
+    const open = stateStore.webhooks.forNotifications().flatMap(({ reported = [], lastSentAtMs }) =>
+      reported.flatMap((each) => {
+        const { subject } = each;
         const functionName = this.#functionOf(subject);
-        return functionName === undefined ? [] : { code, subject, functionName, ...UNPROVEN };
+        if (functionName === undefined) return [];
+        const codes = codesOf(each).filter((code) => CONTINUED.includes(code));
+        return codes.map((code) => ({
+          code,
+          subject,
+          functionName,
+          failedAtMs: lastSentAtMs ?? 0,
+          ...UNPROVEN,
+        }));
       }),
     );
-    this.#found = [...new Map(open.map((problem) => [keyOf(problem), problem])).values()];
+    this.#found = [...new Map(open.map((problem) => [keyOfProblem(problem), problem])).values()];
     // The next owner of a name must not inherit a problem.
     this.#stop = stateStore.onApplied(({ type }) => {
       if (type.endsWith('-delete')) this.#found = this.#found.filter(({ subject }) => this.#exists(subject));
@@ -87,20 +99,14 @@ export class ProblemFinder {
 
   async #search(): Promise<void> {
     const { stateStore, askOutcomes, scheduler, clock } = this.#deps;
-    const openFunctions = (code: ProblemCode): QualifiedName[] =>
-      this.#found.flatMap(({ subject: { tenant, name }, ...problem }) =>
-        problem.code === code && tenant !== null && name !== null ? { tenant, name } : [],
-      );
-    const ofCalls = await findFailingCalls(openFunctions('calls-failing'), stateStore, askOutcomes);
-    const found = [...ofCalls.values()].flatMap((finding) => (finding && this.#exists(finding.subject) ? finding : []));
-    for (const each of openFunctions('calls-failing'))
-      if (ofCalls.get(functionKey(each)) === null)
-        found.push({ ...ofFunction('calls-failing', each, ''), ...UNPROVEN });
+    const openOf = (code: ProblemCode): Problem[] => this.#found.filter((each) => each.code === code);
+    const ofCalls = await findFailingCalls(openOf('calls-failing'), stateStore, askOutcomes);
+    const found = ofCalls.filter(({ subject }) => this.#exists(subject));
 
     // The runs of a problem may have moved to the archive.
-    const open = new Map(this.#found.map((problem) => [keyOf(problem), problem]));
+    const open = new Map(this.#found.map((problem) => [keyOfProblem(problem), problem]));
     const add = (finding: Finding, of: Pick<Problem, 'code' | 'subject'>): void => {
-      const problem = finding === null ? open.get(keyOf(of)) : finding;
+      const problem = finding === null ? open.get(keyOfProblem(of)) : finding;
       if (problem !== undefined) found.push(problem);
     };
     const finished = [...stateStore.finishedRuns()].filter(hasOutcome);
@@ -116,7 +122,7 @@ export class ProblemFinder {
     for (const code of ['events-failing', 'runs-failing'] as const) {
       const isEvent = code === 'events-failing';
       const own = unscheduled.filter(({ spec }) => isEvent === (spec.asyncEvent !== undefined));
-      for (const [task, runs] of this.#byFunction(own, openFunctions(code)))
+      for (const [task, runs] of this.#byFunction(own, openOf(code).map(nameOf)))
         if (!isEvent || withDeadLetters.has(functionKey(task)))
           add(ofRuns(code, task, runs), ofFunction(code, task, ''));
     }
@@ -125,16 +131,7 @@ export class ProblemFinder {
     found.push(
       ...findOverdue(stateStore.activeRuns(), certainMs(clock), (id) => stateStore.task(id), reasonOf),
     );
-    for (const domain of stateStore.domains.all()) {
-      if (hasSite(stateStore, domain)) continue;
-      const { tenant, name, target } = domain;
-      found.push({
-        code: 'domain-without-site',
-        subject: { kind: 'domain', tenant, name },
-        details: `it answers 404, because ${target.name} was deleted or has no URL: deploy that with --url, or remove the domain`,
-        ...(target.type === 'function' && { functionName: target.name, isOutage: true }),
-      });
-    }
+    found.push(...findLostSites(stateStore));
     this.#found = found;
   }
 
@@ -162,7 +159,12 @@ export class ProblemFinder {
   }
 
   #exists(subject: Subject): boolean {
-    if (subject.kind !== 'domain') return this.#functionOf(subject) !== undefined;
-    return this.#deps.stateStore.domains.named(subject.name ?? '')?.tenant === subject.tenant;
+    const { domains, routeSets } = this.#deps.stateStore;
+    const { tenant, name } = nameOf({ subject });
+    if (subject.kind === 'domain') return domains.named(name)?.tenant === tenant;
+    return (
+      (subject.kind === 'routes' ? routeSets.named({ tenant, name }) : this.#functionOf(subject)) !==
+      undefined
+    );
   }
 }

@@ -1,7 +1,11 @@
 /** Finds the schedules, events and other runs that fail, and the work that is overdue to start. Pure. */
-import type { Sample } from '../../../protocols/schema/call-outcomes.ts';
-import { MAX_FAILURE_LENGTH } from '../../../protocols/schema/call-outcomes.ts';
-import { functionNameIn, ofFunction, type Problem } from '../../../protocols/schema/problem.ts';
+import { MAX_FAILURE_LENGTH, type Sample } from '../../../protocols/schema/call-outcomes.ts';
+import {
+  functionNameIn,
+  MAX_LISTED_PROBLEMS,
+  ofFunction,
+  type Problem,
+} from '../../../protocols/schema/problem.ts';
 import { isPlaced, type Run } from '../../../protocols/schema/run.ts';
 import type { ScheduleState } from '../../../protocols/schema/schedule.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -86,10 +90,11 @@ export function findOverdue(
     if (isOverdue && spec.after === undefined && Number(isTimed) > Number(oldest.get(key)?.isTimed ?? -1))
       oldest.set(key, { run, task, isTimed });
   }
-  return [...oldest].flatMap(([key, { run, task, isTimed }]) => {
+  return [...oldest].flatMap(([key, { run, task, isTimed }], at) => {
     if (!isTimed && working.has(key)) return [];
     const minutes = Math.floor((nowMs - run.spec.createdAtMs) / 60_000);
-    const reason = reasonOf(run) ?? 'it is queued';
+    // Each reason takes a pass over the queue.
+    const reason = (at < MAX_LISTED_PROBLEMS && reasonOf(run)) || 'it is queued';
     return ofFunction(
       'work-overdue',
       task,

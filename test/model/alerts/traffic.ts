@@ -62,7 +62,7 @@ export function messagesOf({ perSecond, seconds, failing, scan }: Traffic, seed:
       outcome: 'value',
       isDoubtful: true,
     } as const;
-    if (status >= 500) log.recordResponse(TASK, refusal, status, count);
+    if (status >= 400) log.recordResponse(TASK, refusal, status, count);
   };
   const offset = random.between(0, PERIOD_MS / 1000 - 1);
   for (; second < seconds; second++) {

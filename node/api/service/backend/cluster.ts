@@ -3,7 +3,7 @@
 import type { LogLevel } from '../../../../protocols/schema/fields.ts';
 import type { Member } from '../../../../protocols/schema/member.ts';
 import { type Answer, fail, notFound, succeed } from '../../../../protocols/schema/outcome.ts';
-import type { Problem } from '../../../../protocols/schema/problem.ts';
+import { keyOfProblem, type Problem } from '../../../../protocols/schema/problem.ts';
 import type { ClusterView } from '../../../../protocols/schema/views.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
 import type { BlobStorageView, ClusterBackend } from '../../rest/backend.ts';
@@ -21,10 +21,19 @@ export function clusterBackend(deps: BackendDependencies, access: MasterAccess):
     return [...ofServices, ...master.volumes.health.problems(), ...master.finder.found];
   }
 
+  const confirmed = (): readonly Problem[] => deps.master()?.notifier.confirmed ?? [];
+
   return {
-    cluster: (tenant = null): ClusterView => viewCluster(deps, ofMaster(), tenant),
+    cluster(tenant = null): ClusterView {
+      // A problem that was reported stays in the view until it has ended.
+      const known = new Set(confirmed().map(keyOfProblem));
+      const problems = ofMaster()?.map((each) =>
+        known.has(keyOfProblem(each)) ? { ...each, isTentative: false } : each,
+      );
+      return viewCluster(deps, problems, tenant);
+    },
     allProblems: () => listProblems(deps, ofMaster()),
-    problems: () => deps.master()?.notifier.confirmed ?? [],
+    problems: confirmed,
     searchProblems: () =>
       access.run(async (master) => {
         await master.finder.search();

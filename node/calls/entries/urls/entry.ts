@@ -173,7 +173,7 @@ class UrlEntry implements Entry {
       const response = yield* this.#responseTo(task, result);
       this.#send({ ...response, headers: [...response.headers, ...Object.entries(cacheHeader(result))] });
     }
-    if (result.type === 'value' && (this.#exchange.status ?? 0) < 500) return;
+    if (result.type === 'value' && (this.#exchange.status ?? 0) < 400) return;
     const { method, url } = this.#exchange.head;
     const isPlain = url === '/' && (method === 'GET' || method === 'HEAD');
     this.refusal = {

@@ -1,7 +1,7 @@
 /** One HTTP request or WebSocket that passes through to a web server, with its time limit and result. */
 
-import { isStrangersStatus } from '../../../../protocols/schema/call-outcomes.ts';
 import type { Readable } from 'node:stream';
+import { isStrangersStatus } from '../../../../protocols/schema/call-outcomes.ts';
 import type {
   CallStream,
   RequestHead,

@@ -7,6 +7,8 @@
 import { hash } from 'node:crypto';
 import { supports } from '../../../../protocols/schema/features.ts';
 import {
+  codesOf,
+  keyOfProblem,
   keyOfSubject,
   MAX_CAUSES,
   MAX_REPORTED_PROBLEMS,
@@ -14,7 +16,6 @@ import {
   type Problem,
   type ReportedProblem,
 } from '../../../../protocols/schema/problem.ts';
-import { isProblemCode } from '../../../../protocols/schema/problem-codes.ts';
 import type { Webhook, WebhookState } from '../../../../protocols/schema/webhook.ts';
 import { type BackOffRange, backOff } from '../../../base/lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../../../base/lib/ports.ts';
@@ -29,6 +30,8 @@ export const PERIOD_MS = 10_000;
 export const HEARTBEAT_MS = 60_000;
 const RETRY: BackOffRange = { firstMs: PERIOD_MS / 2, longestMs: 300_000 };
 export const WARNED_FAILURES = 3;
+/** The tenants' problems leave room for this many of the cluster and its nodes. */
+export const RESERVED_SUBJECTS = 100;
 
 export interface ProblemNotifierDependencies {
   readonly stateStore: Pick<StateStore, 'webhooks' | 'featureLevel'>;
@@ -58,12 +61,13 @@ function nextStep(
   tracker: ProblemTracker,
 ): Step | null {
   if (lastSentAtMs === null) return { notification: { type: 'webhook.created' }, problem: null };
-  const known = new Map(reported.map(({ subject, causes }) => [keyOfSubject(subject), causes]));
+  const known = new Map(reported.map((each) => [keyOfSubject(each.subject), codesOf(each)]));
   const confirmed = tracker.confirmed.filter((each) => isFor(webhook, each));
   for (const problem of confirmed) {
     const { subject, code } = problem;
     const causes = known.get(keyOfSubject(subject)) ?? [];
-    const hasRoom = causes.length > 0 ? causes.length < MAX_CAUSES : known.size < MAX_REPORTED_PROBLEMS;
+    const limit = MAX_REPORTED_PROBLEMS - (subject.tenant === null ? 0 : RESERVED_SUBJECTS);
+    const hasRoom = causes.length > 0 ? causes.length < MAX_CAUSES : known.size < limit;
     // The next success may end a problem that the webhook has missed so far.
     if (hasRoom && !causes.includes(code) && !problem.isTentative)
       return {
@@ -71,12 +75,14 @@ function nextStep(
         problem: { subject, causes: [...causes, code] },
       };
   }
-  for (const { subject, causes } of reported) {
+  for (const record of reported) {
+    const { subject } = record;
+    const causes = codesOf(record);
     // An earlier release stored texts and no ids. Such a record lasts while its object has a problem.
     const continues = (code: string): boolean =>
       tracker.lasting.some(
         (each) =>
-          (each.code === code || !isProblemCode(code)) &&
+          (each.code === code || code === 'other') &&
           subject.id === undefined &&
           each.subject.kind === subject.kind &&
           each.subject.tenant === subject.tenant &&
@@ -142,9 +148,14 @@ export class ProblemNotifier {
     this.#isSearching = true;
     try {
       await search();
+      const reported = stateStore.webhooks
+        .forNotifications()
+        .flatMap((state) => state.reported ?? [])
+        .flatMap((each) => codesOf(each).map((code) => keyOfProblem({ code, subject: each.subject })));
       this.#tracker.observe(
         problems().flatMap((each) => storable(each, stateStore.featureLevel)),
         clock.monotonicMs(),
+        new Set(reported),
       );
       for (const { id, events } of webhooks) if (events === 'problems') void this.#serve(id);
     } catch (err) {

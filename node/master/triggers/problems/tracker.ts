@@ -1,5 +1,5 @@
 /** Decides when a problem has lasted long enough to be reported, and when it has ended. Pure. */
-import { keyOfSubject, type Problem, type Subject } from '../../../../protocols/schema/problem.ts';
+import { keyOfProblem, type Problem, type Subject } from '../../../../protocols/schema/problem.ts';
 import { HOLD_MS, PROBLEMS } from '../../../../protocols/schema/problem-codes.ts';
 
 /** A problem has ended after this time without it. The time doubles whenever the problem returns soon after its end. */
@@ -15,8 +15,6 @@ interface History {
   readonly seenAtMs: number;
   readonly quietMs: number;
 }
-
-const keyOf = (subject: Subject, code: string): string => code + keyOfSubject(subject);
 
 export class ProblemTracker {
   #lasting = new Map<string, Lasting>();
@@ -36,24 +34,24 @@ export class ProblemTracker {
   /** A new master knows nothing of the past, so it waits for a whole quiet time too. */
   hasEnded(subject: Subject, code: string): boolean {
     const { seenAtMs = this.#firstMs, quietMs = QUIET.firstMs } =
-      this.#histories.get(keyOf(subject, code)) ?? {};
+      this.#histories.get(keyOfProblem({ subject, code })) ?? {};
     return seenAtMs !== null && this.#nowMs - seenAtMs >= quietMs;
   }
 
-  observe(problems: readonly Problem[], nowMs: number): void {
+  /** @param reported the keys of the problems that webhooks know of, perhaps from an earlier master */
+  observe(problems: readonly Problem[], nowMs: number, reported?: ReadonlySet<string>): void {
     const before = this.#lasting;
     this.#lasting = new Map();
     for (const problem of problems) {
       const { subject, code, isTentative } = problem;
       const { level, holdMs = HOLD_MS } = PROBLEMS[code];
-      const key = keyOf(subject, code);
+      const key = keyOfProblem({ subject, code });
       if (level === 'remark' || this.#lasting.has(key)) continue;
-      const { sinceMs = nowMs, isConfirmed = false } = before.get(key) ?? {};
-      this.#lasting.set(key, {
-        problem,
-        sinceMs,
-        isConfirmed: isConfirmed || (!isTentative && nowMs - sinceMs >= holdMs),
-      });
+      const { sinceMs = nowMs, isConfirmed: wasConfirmed = reported?.has(key) } = before.get(key) ?? {};
+      const isConfirmed = wasConfirmed || (!isTentative && nowMs - sinceMs >= holdMs);
+      this.#lasting.set(key, { problem, sinceMs, isConfirmed });
+      // A problem that was too short to be reported must not delay the end of a later one.
+      if (!isConfirmed) continue;
       const { quietMs = QUIET.firstMs } = this.#histories.get(key) ?? {};
       const hasReturned = this.#histories.has(key) && this.hasEnded(subject, code);
       this.#histories.set(key, {

@@ -43,24 +43,28 @@ const healthOf = async (api: Caller): Promise<string> =>
   (await api.ok('GET', '/functions')).functions[0].health;
 const invoke = (api: Caller, fail: boolean) => api.request('POST', '/functions/job/invoke', { fail });
 
-for (const [kind, code, settings] of [['handler', SITE, {}], ['server', SERVER, { serve: 'node main.js' }]] as const)
-test(`an outage of a ${kind} with visitors starts and ends within two minutes, and a scanner is none`, async () => {
-  using cluster = await SimulatedCluster.of(1);
-  const { api } = cluster.first;
-  await api.deploy('site', code, { url: 'public', ...settings });
-  const [{ url }] = (await api.ok('GET', '/functions')).functions;
-  const visit = (status: number) => () => api.request('GET', new URL(`/${status}`, url).href);
-  const { during } = await watch(cluster);
-  for (const status of [501, 501, 501]) await visit(status)();
-  assert.deepEqual(await during(1), []);
-  assert.equal(await healthOf(api), 'healthy');
-  for (const status of [500, 500, 500, 500]) await visit(status)();
-  assert.deepEqual(await during(1), []);
-  assert.deepEqual(await during(3, visit(200)), []);
-  assert.deepEqual(await during(2, visit(500)), ['started calls-failing site']);
-  assert.equal(await healthOf(api), 'failing');
-  assert.deepEqual(await during(2, visit(200)), ['ended calls-failing site']);
-});
+for (const [kind, code, settings] of [
+  ['handler', SITE, {}],
+  ['server', SERVER, { serve: 'node main.js' }],
+] as const)
+  test(`an outage of a ${kind} with visitors starts and ends within two minutes, and a scanner is none`, async () => {
+    using cluster = await SimulatedCluster.of(1);
+    const { api } = cluster.first;
+    await api.deploy('site', code, { url: 'public', ...settings });
+    const [{ url }] = (await api.ok('GET', '/functions')).functions;
+    const visit = (status: number) => () => api.request('GET', new URL(`/${status}`, url).href);
+    const { during } = await watch(cluster);
+    for (const status of [501, 501, 501]) await visit(status)();
+    assert.deepEqual(await during(1), []);
+    assert.equal(await healthOf(api), 'healthy');
+    for (const status of [500, 500, 500, 500]) await visit(status)();
+    assert.deepEqual(await during(1), []);
+    assert.deepEqual(await during(3, visit(200)), []);
+    assert.deepEqual(await during(2, visit(500)), ['started calls-failing site']);
+    assert.deepEqual(await during(2, visit(404)), []);
+    assert.equal(await healthOf(api), 'failing');
+    assert.deepEqual(await during(2, visit(200)), ['ended calls-failing site']);
+  });
 
 test('silence, a restart and a deploy cure nothing, but a success does', async () => {
   using cluster = await SimulatedCluster.of(1);
@@ -76,6 +80,7 @@ test('silence, a restart and a deploy cure nothing, but a success does', async (
   await first.api.deploy('job', `${JOB}\n`);
   assert.deepEqual(await during(2), []);
   assert.equal(await healthOf(first.api), 'degraded');
+  assert.partialDeepStrictEqual((await first.api.ok('GET', '/cluster')).health.problems, [{ name: 'job' }]);
   await invoke(first.api, false);
   assert.deepEqual(await during(2), ['ended calls-failing job']);
 });
@@ -91,6 +96,49 @@ test('an old failure does not return when the node that saw the recovery is lost
   await time.pass(15_000);
   other.crash();
   assert.equal(await healthOf(first.api), 'degraded');
+});
+
+test('an older success ends nothing while the node that saw the failures is away', async () => {
+  using cluster = await SimulatedCluster.of(3);
+  const { api } = cluster.first;
+  const other = await cluster.follower();
+  await api.deploy('job', JOB);
+  await invoke(api, false);
+  const { during } = await watch(cluster);
+  await during(0.5);
+  assert.deepEqual(await during(1, () => invoke(other.api, true)), ['started calls-failing job']);
+  other.crash();
+  assert.ok(!(await during(2)).includes('ended calls-failing job'));
+});
+
+test('a run that succeeds ends the problem of a function that gets no calls', async () => {
+  using cluster = await SimulatedCluster.of(1);
+  const { api } = cluster.first;
+  await api.deploy('job', `throw new Error("no module"); ${JOB}`);
+  const { during } = await watch(cluster);
+  assert.deepEqual(await during(1), ['started calls-failing job']);
+  await api.deploy('job', JOB);
+  await api.ok('POST', '/functions/job/invoke?durable=true', {});
+  assert.deepEqual(await during(2), ['ended calls-failing job']);
+});
+
+test("strangers' tokens are no problem of an authorizer, but its deletion is one of the routes", async () => {
+  using cluster = await SimulatedCluster.of(1);
+  const { first } = cluster;
+  await first.api.deploy('site', SITE);
+  await first.api.deploy('check', 'exports.handler = () => { throw new Error("Unauthorized"); };');
+  await first.api.ok('PUT', '/routes/shop', {
+    authorizers: [{ name: 'key', type: 'token', function_name: 'check' }],
+    routes: [{ method: 'ANY', path: '$default', function_name: 'site', authorizer: 'key' }],
+  });
+  const { during } = await watch(cluster);
+  const visit = async () =>
+    assert.equal((await first.as({ token: 'junk' }).request('GET', 'http://shop.localhost/')).status, 401);
+  assert.deepEqual(await during(1, visit), []);
+  await first.api.ok('DELETE', '/functions/check');
+  assert.deepEqual(await during(1), ['started route-broken shop']);
+  await first.api.ok('DELETE', '/routes/shop');
+  assert.deepEqual(await during(2), ['ended route-broken shop']);
 });
 
 test('each schedule is judged by its own runs, and the next owner of a name inherits nothing', async () => {

@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { viewCluster } from '../../../../../node/api/service/cluster-view.ts';
+import { listProblems, viewCluster } from '../../../../../node/api/service/cluster-view.ts';
 import { type PeerViolation, VIOLATIONS } from '../../../../../node/cluster/consensus/protocol-violations.ts';
 import { emptyStatus } from '../../../../../node/cluster/consensus/status-view.ts';
 import { NodeStatusCache } from '../../../../../node/cluster/membership/node-status-cache.ts';
 import { STALLED } from '../../../../../node/cluster/membership/stall.ts';
 import { FEATURES } from '../../../../../protocols/schema/features.ts';
-import { ofFunction, type Problem } from '../../../../../protocols/schema/problem.ts';
+import { ofFunction, type Problem, Subject } from '../../../../../protocols/schema/problem.ts';
 import type { PeerView } from '../../../../../protocols/schema/views.ts';
 import { MOVE_AWAY } from '../../../../../protocols/schema/volume-advice.ts';
+import { decode, encode } from '../../../../../protocols/wire/codec.ts';
 import { memberOf, noticeOf, peerId, shareOf } from '../../../../support/builders/entities.ts';
 import { putTenant } from '../../../../support/builders/tenants.ts';
 import { putVolume } from '../../../../support/builders/volumes.ts';
@@ -259,4 +260,22 @@ test('each warning that may end a member names its volumes, but not those of oth
     ['orders', 'orders', 'orders'],
   );
   assert.doesNotMatch(viewCluster(dependencies, [], 'red').health.reasons.join(), /orders/);
+});
+
+test('a problem has the name that the log would store, also for the longest alias', () => {
+  const self = peerId('self');
+  const clock = new FakeClock();
+  const dependencies = {
+    consensus: { status: () => emptyStatus(self), violations: () => [] },
+    stateStore: stateWithTask().stateStore,
+    statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
+    mesh: { id: self, peers: () => [], duplicatePeers: () => [] },
+    clusterId: () => null,
+    clock,
+  };
+  const name = `${'f'.repeat(255)}@${'a'.repeat(128)}`;
+  const { subject } = listProblems(dependencies, [ofFunction('alias-shut-out', { name }, '')]).at(
+    -1,
+  ) as Problem;
+  assert.deepEqual(decode(Subject, encode(Subject, subject)), subject);
 });

@@ -4,13 +4,14 @@ import { judge, mergeSamples } from '../../../../../node/calls/routing/outage-ru
 import { count, sampleAt } from '../../../../../node/calls/routing/outcome-log.ts';
 import type { Sample } from '../../../../../protocols/schema/call-outcomes.ts';
 
-/** Each word is an interval. `.` is a success, `x` a failure, and `?` a failure that a stranger may have caused. */
+/** Each word is an interval. `.` is a success, `x` a failure, `?` a stranger's failure, and `4` a 404. */
 function samplesOf(text: string, stepMs = 10_000): Sample[] {
   const samples: Parameters<typeof sampleAt>[0] = [];
   for (const [at, word] of text.trim().split(' ').entries())
     for (const call of word) {
       const sample = sampleAt(samples, at * stepMs);
-      count(sample, 1, Number(call !== '.'));
+      if (call === '4') sample.calls += 1;
+      else count(sample, 1, Number(call !== '.'));
       sample.doubtful += Number(call === '?');
     }
   return samples;
@@ -31,7 +32,10 @@ for (const [title, cases] of Object.entries({
   "a stranger's failures must go on": {
     '. ?????': 'well',
     '. ?? ??': 'well',
-    '. ? ? ?': 'failing',
+    '. ? ? ? ? ? ? ?': 'well',
+    '. ??? ??? ??': 'failing',
+    '. x x ?': 'well',
+    '. x x ??': 'failing',
     '? ?': 'well',
   },
   'three failures among seven start a problem': { 'x . . x . . x': 'failing', 'x . . . x . . x': 'well' },
@@ -39,10 +43,16 @@ for (const [title, cases] of Object.entries({
   'one success ends a full outage': { '. x x x .': 'well', '. xxx.': 'well', '..x x x x .': 'well' },
   'a partial failure needs more successes, and starts nothing meanwhile': {
     'x . x . x': 'failing',
-    'x . x . x .': 'tentative',
+    'x . x . x . .': 'failing',
+    'x . x . x . . .': 'tentative',
     'x . x . x .........': 'tentative',
     'x . x . x ..........': 'well',
-    'x.x x.x x.x x.x x.x.': 'tentative',
+    'x.x x.x x.x x.x x.x...': 'tentative',
+  },
+  'a 404 proves nothing, and an icon after each failed page hides nothing': {
+    '. xxx 4444 4': 'failing',
+    '. x4 x4 x4': 'failing',
+    '. x. x. x.': 'failing',
   },
   'one failure after an outage starts no other': { [`${'x '.repeat(30)}. x`]: 'well' },
   'a tenth of the calls must fail for long, and still': {
@@ -57,10 +67,11 @@ for (const [title, cases] of Object.entries({
 
 test('one final failure starts a problem, which outlasts single successes between failures', () => {
   assert.equal(verdictOf('. x', true), 'failing');
-  assert.equal(verdictOf('. x .', true), 'tentative');
+  assert.equal(verdictOf('. x .', true), 'failing');
   assert.equal(verdictOf('. x . .', true), 'well');
   assert.equal(verdictOf('. x .', true, 3_600_000), 'well');
-  assert.equal(verdictOf('x . x .', true, 3_600_000), 'tentative');
+  assert.equal(verdictOf('x . x .', true, 3_600_000), 'failing');
+  assert.equal(verdictOf('x . x .', true, 24 * 3_600_000), 'well');
 });
 
 test('an episode counts the calls since its first failure, and is an outage if most fail', () => {
@@ -79,12 +90,12 @@ test('a remembered end closes a problem without the successes that ended it', ()
 });
 
 test("a success on one node does not count as later than another node's failure", () => {
-  const merged = mergeSamples([...samplesOf('xxx'), ...samplesOf('. ..')]);
+  const merged = mergeSamples([...samplesOf('xxx'), ...samplesOf('. .4.')]);
   assert.deepEqual(
     merged.map(({ calls, streak }) => ({ calls, streak })),
     [
       { calls: 4, streak: 0 },
-      { calls: 2, streak: 2 },
+      { calls: 3, streak: 2 },
     ],
   );
 });

@@ -11,7 +11,8 @@ const task = handlerTask('f');
 
 function setUp() {
   const time = { ms: 0 };
-  const open = () => new OutcomeLog({ stateStore: { task: () => task }, clock: { nowMs: () => time.ms } });
+  const stateStore = { task: (id: string) => (id === task.id ? task : undefined) };
+  const open = () => new OutcomeLog({ stateStore, clock: { nowMs: () => time.ms } });
   const log = open();
   const error = { type: 'TypeError', message: 'no row' };
   return {
@@ -40,12 +41,14 @@ test('a 5xx response turns its call into a failure, also in the next interval', 
   assert.equal(read()?.cause, 'HTTP 500, returned');
 });
 
-test('501 is neither a success nor a failure, and neither is a refused token', () => {
+test('404 and 501 are neither successes nor failures, and a refused token is no call', () => {
   const { call, respond, read, suspects } = setUp();
-  call('value');
-  respond(501, { outcome: 'value', isDoubtful: true });
+  for (const status of [404, 501]) {
+    call('value');
+    respond(status, { outcome: 'value', isDoubtful: true });
+  }
   respond(401, {});
-  assert.deepEqual(read()?.samples, [{ atMs: 0, calls: 0, failures: 0, doubtful: 0, streak: 0 }]);
+  assert.deepEqual(read()?.samples, [{ atMs: 0, calls: 2, failures: 0, doubtful: 0, streak: 0 }]);
   assert.deepEqual(suspects(), []);
 });
 
@@ -67,12 +70,12 @@ test('calls that did not start are doubtful failures', () => {
 });
 
 test('failures outlast a restart until the master has seen a recovery', () => {
-  const { log, open, call, read, suspects } = setUp();
-  call('error');
+  const { time, log, open, call, read, suspects } = setUp();
+  for (; time.ms < 10_000 * KEPT_SAMPLES; time.ms += 10_000) call('error');
   const restarted = open();
   restarted.load(JSON.parse(log.save()));
   assert.deepEqual(read(restarted), read());
-  log.answer({ taskIds: [], recovered: [{ taskId: task.id, atMs: 10_000 }] });
+  log.answer({ taskIds: [], recovered: [{ taskId: task.id, atMs: time.ms }] });
   assert.deepEqual(suspects(), []);
   assert.equal(log.save(), '[]');
 });
@@ -100,5 +103,20 @@ test('only a successful run of the version itself answers for a failed check', (
   ] as const) {
     log.recordRun(runOf({ state, spec: { ...runOf().spec, taskId, purpose } }));
     assert.equal(log.unanswered(task.id) !== undefined, isUnanswered, `${taskId} ${purpose} ${state}`);
+  }
+});
+
+test('a later run that succeeds outweighs two failed calls, but not three', () => {
+  for (const [failures, finishedAtMs, streak] of [
+    [2, 20_000, 1],
+    [2, 9_999, 0],
+    [3, 20_000, 0],
+  ] as const) {
+    const { time, log, call, read } = setUp();
+    time.ms = 10_000;
+    for (let count = 0; count < failures; count++) call('error');
+    const run = runOf({ state: 'succeeded', finishedAtMs, spec: { ...runOf().spec, taskId: task.id } });
+    for (const each of [run, run]) log.recordRun(each);
+    assert.equal(read()?.samples.at(-1)?.streak, streak, `${failures} failures, run at ${finishedAtMs}`);
   }
 });

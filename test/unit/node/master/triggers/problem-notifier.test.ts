@@ -5,6 +5,7 @@ import {
   HEARTBEAT_MS,
   PERIOD_MS,
   ProblemNotifier,
+  RESERVED_SUBJECTS,
   WARNED_FAILURES,
 } from '../../../../../node/master/triggers/problems/notifier.ts';
 import { ProblemTracker, QUIET } from '../../../../../node/master/triggers/problems/tracker.ts';
@@ -122,6 +123,17 @@ test('short problems are never reported, however often they occur', async () => 
   }
 });
 
+test('short problems do not delay the end of a long one', async () => {
+  const { world, pass } = setUp({});
+  for (const lastsMs of [PERIOD_MS, PERIOD_MS, CONFIRMED_MS]) {
+    await pass(2 * QUIET.firstMs);
+    world.problems = [SHOP];
+    await pass(lastsMs);
+    world.problems = [];
+  }
+  assert.deepEqual(await pass(QUIET.firstMs), ['problem.ended shop']);
+});
+
 test('a problem that keeps returning soon counts as one, until it has stayed away', async () => {
   const { world, pass } = setUp({});
   const round = async (awayMs: number) => {
@@ -199,10 +211,17 @@ test('what an earlier release has reported ends only with the problems of its ob
     atMs: 1,
     problem: { subject: SHOP.subject, causes: ['failing'] },
   });
-  world.problems = [{ ...SHOP, isTentative: true }];
+  const disk = problem('a', null, 'disk-low');
+  apply({
+    type: 'webhook-notified',
+    id: 'w0',
+    atMs: 1,
+    problem: { subject: disk.subject, causes: ['the disk has #'] },
+  });
+  world.problems = [SHOP, { ...disk, isTentative: true }];
   assert.deepEqual(await pass(QUIET.longestMs), []);
   world.problems = [];
-  assert.deepEqual(await pass(PERIOD_MS), ['problem.ended shop']);
+  assert.deepEqual(await pass(QUIET.firstMs), ['problem.ended a', 'problem.ended shop']);
 });
 
 test('a new master repeats nothing, and reports the end of what the old one reported', async () => {
@@ -211,8 +230,10 @@ test('a new master repeats nothing, and reports the end of what the old one repo
   await pass(CONFIRMED_MS);
   notifier.stop();
   world.problems = [SHOP];
-  elect();
-  assert.deepEqual(await pass(QUIET.firstMs), []);
+  const next = elect();
+  assert.deepEqual(await pass(PERIOD_MS), []);
+  assert.deepEqual(next.confirmed, [SHOP]);
+  assert.deepEqual(await pass(QUIET.firstMs - PERIOD_MS), []);
   assert.deepEqual(await pass(QUIET.firstMs), ['problem.ended mail']);
 });
 
@@ -279,6 +300,15 @@ test('a problem that the state has no room for is not sent', async () => {
   assert.deepEqual(await pass(CONFIRMED_MS), []);
 });
 
+test("the tenants' problems leave room for those of nodes", async () => {
+  const { world, pass, apply } = setUp({});
+  const length = MAX_REPORTED_PROBLEMS - RESERVED_SUBJECTS;
+  for (const { subject, code } of Array.from({ length }, (_, at) => problem(`f${at}`)))
+    apply({ type: 'webhook-notified', id: 'w0', atMs: 1, problem: { subject, causes: [code] } });
+  world.problems = [SHOP, problem('a', null)];
+  assert.deepEqual(await pass(CONFIRMED_MS), ['problem.started a']);
+});
+
 test('a slow receiver has one request in flight, and gets no more from a stopped master', async () => {
   const { world, pass, notifier } = setUp({});
   await pass(PERIOD_MS);
@@ -311,8 +341,9 @@ test('a failed search does not stop the next ones', async () => {
 test('the quiet time of a problem that keeps returning has a limit', () => {
   const tracker = new ProblemTracker();
   for (let round = 0; round < 10; round++) {
-    tracker.observe([SHOP], round * QUIET.longestMs);
-    tracker.observe([], (round + 1) * QUIET.longestMs);
+    const atMs = round * (QUIET.longestMs + HOLD_MS);
+    for (const laterMs of [0, HOLD_MS]) tracker.observe([SHOP], atMs + laterMs);
+    tracker.observe([], atMs + HOLD_MS + QUIET.longestMs);
     assert.ok(tracker.hasEnded(SHOP.subject, SHOP.code), `round ${round}`);
   }
 });

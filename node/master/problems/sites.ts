@@ -1,0 +1,28 @@
+/** Finds the domains and routes whose visitors reach no function. Pure. */
+import type { Problem } from '../../../protocols/schema/problem.ts';
+import { calleesOf } from '../../../protocols/schema/route-set.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { hasSite, type SiteState } from '../functions/domain-targets.ts';
+
+export function* findLostSites(stateStore: SiteState & Pick<StateStore, 'domains'>): Generator<Problem> {
+  for (const domain of stateStore.domains.all()) {
+    if (hasSite(stateStore, domain)) continue;
+    const { tenant, name, target } = domain;
+    yield {
+      code: 'domain-without-site',
+      subject: { kind: 'domain', tenant, name },
+      details: `it answers 404, because ${target.name} was deleted or has no URL: deploy that with --url, or remove the domain`,
+      ...(target.type === 'function' && { functionName: target.name, isOutage: true }),
+    };
+  }
+  for (const set of stateStore.routeSets.all()) {
+    const { tenant, name } = set;
+    const lost = calleesOf(set).find(({ functionName }) => !stateStore.taskNamed(functionName, tenant));
+    if (lost === undefined) continue;
+    yield {
+      code: 'route-broken',
+      subject: { kind: 'routes', tenant, name },
+      details: `${lost.name} fails, because ${lost.functionName} was deleted: deploy that, or change the routes`,
+    };
+  }
+}
