@@ -44,6 +44,8 @@ export class Session {
   /** The requests that were left to race since the cluster last settled. */
   readonly overlapping: Promise<unknown>[] = [];
   hasGoneBack = false;
+  /** The state after the last restore, and how many requests the outside world had received by then. */
+  restored: { readonly rows: readonly Row[]; readonly posts: number } = { rows: [], posts: 0 };
   resticFault: { readonly command: string; readonly text: string } | null = null;
   onExchange: (exchange: Exchange) => void = () => {};
   readonly trace: (line: string) => void;
@@ -93,6 +95,7 @@ export class Session {
     this.#tokens.clear();
     this.#generations.clear();
     this.hasGoneBack = true;
+    this.restored = { rows: this.state.rows, posts: cluster.world.outside.posts.length };
   }
 
   checkNodes(): void {

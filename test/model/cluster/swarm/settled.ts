@@ -1,4 +1,5 @@
 /** Ends all faults, and checks what must hold in a cluster that has recovered. */
+import type { WebhookState } from '../../../../protocols/schema/webhook.ts';
 import { CALM } from '../ports/network.ts';
 import { checkNoOrphans } from './deletions.ts';
 import { expect } from './expect.ts';
@@ -106,13 +107,17 @@ async function checkFunctions(session: Session): Promise<void> {
   }
 }
 
+const isMonitor = ({ state }: { state: WebhookState }): boolean => state.webhook.url === MONITOR;
 const keyOf = ({ code, kind, tenant, name, id }: Record<string, string>): string =>
   `${code} ${kind} ${tenant}/${name} ${id}`;
 
-/** The problems that have started at the monitor, and not ended. */
-function openAtMonitor({ cluster }: Session): Set<string> {
-  const open = new Set<string>();
-  for (const { url, body } of cluster.world.outside.posts) {
+/** The problems that have started at the monitor, and not ended. A restored cluster knows those of its backup. */
+function openAtMonitor({ cluster, restored }: Session): Set<string> {
+  const { reported = [] } = rowsOf(restored.rows, 'webhook').find(isMonitor)?.state ?? {};
+  const open = new Set(
+    reported.flatMap(({ subject, causes }) => causes.map((code) => keyOf({ code, ...(subject as object) }))),
+  );
+  for (const { url, body } of cluster.world.outside.posts.slice(restored.posts)) {
     const { type, data } = url === MONITOR ? JSON.parse(body) : { type: '', data: {} };
     if (type === 'problem.started') open.add(keyOf(data));
     else open.delete(keyOf(data));
@@ -143,7 +148,7 @@ export async function checkSettled(session: Session, withHealth: boolean): Promi
   await checkFunctions(session);
   const { rows } = session.state;
   const isSilent = rowsOf(rows, 'restoration').some(({ restoration }) => restoration.role === 'copy');
-  if (!isSilent && rowsOf(rows, 'webhook').some(({ state }) => state.webhook.url === MONITOR)) {
+  if (!isSilent && rowsOf(rows, 'webhook').some(isMonitor)) {
     await checkTraffic(session, ({ tenant, name }) =>
       openAtMonitor(session).has(keyOf({ code: 'calls-failing', kind: 'function', tenant, name })),
     );
