@@ -68,7 +68,10 @@ test('the list has the newest version, kind, health, URL and calls of each funct
     { ...ofFunction('calls-failing', { name: 'busy' }, ''), isOutage: true },
   ];
   backend.failedDeploys = async () =>
-    succeed([{ ...failure, stage: 'verify', tenant: 'acme', functionName: 'busy' }]);
+    succeed([
+      { ...failure, stage: 'verify', tenant: 'acme', functionName: 'busy' },
+      { ...failure, stage: 'verify', tenant: 'default', functionName: 'mended', superseded: true },
+    ]);
   backend.routeSets = () => [
     aRouteSet({ routes: [aRoute('GET /other'), aRoute('GET /', { functionName: 'busy@live' })] }),
   ];

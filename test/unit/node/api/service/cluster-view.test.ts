@@ -279,3 +279,24 @@ test('a problem has the name that the log would store, also for the longest alia
   ) as Problem;
   assert.deepEqual(decode(Subject, encode(Subject, subject)), subject);
 });
+
+test("a lost worker does not risk the quorum, and only the master omits a status's cluster problems", () => {
+  const self = peerId('self');
+  const clock = new FakeClock();
+  const { stateStore, apply } = stateWithTask();
+  for (const id of [self, peerId('worker')]) apply({ type: 'member-put', member: memberOf(id) });
+  const statusCache = new NodeStatusCache({ clock, logger: silentLogger });
+  statusCache.receive(noticeOf(self, { troubles: ['why'], troubleCodes: ['archive-failing'] }));
+  const status = { ...emptyStatus(self), leader: self, configuration: { voters: [self], learners: [] } };
+  const dependencies = {
+    consensus: { status: () => status, violations: () => [] },
+    stateStore,
+    statusCache,
+    mesh: { id: self, peers: () => [], duplicatePeers: () => [] },
+    clusterId: () => null,
+    clock,
+  };
+  const codes = (ofMaster?: Problem[]) => listProblems(dependencies, ofMaster).map(({ code }) => code);
+  assert.deepEqual(codes([]), ['node-down']);
+  assert.deepEqual(codes().sort(), ['archive-failing', 'node-down']);
+});

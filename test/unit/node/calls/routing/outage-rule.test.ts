@@ -99,3 +99,9 @@ test("a success on one node does not count as later than another node's failure"
     ],
   );
 });
+
+test('a remembered end does not close a problem whose interval ends with a failure', () => {
+  const sample = { atMs: 0, calls: 4, failures: 3, doubtful: 0, isEnd: true } as const;
+  assert.notEqual(judge([{ ...sample, streak: 0 }]).episode, null);
+  assert.equal(judge([{ ...sample, streak: 1 }]).episode, null);
+});

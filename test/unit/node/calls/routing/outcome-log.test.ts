@@ -120,3 +120,9 @@ test('a later run that succeeds outweighs two failed calls, but not three', () =
     assert.equal(read()?.samples.at(-1)?.streak, streak, `${failures} failures, run at ${finishedAtMs}`);
   }
 });
+
+test('a handler that has only been loaded has no success', () => {
+  const { log, read } = setUp();
+  log.recordCheck(task.id, null);
+  assert.partialDeepStrictEqual(read()?.samples, [{ calls: 0, streak: 0 }]);
+});

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { findOverdue, OVERDUE_MS, ofSchedule } from '../../../../../node/master/problems/runs.ts';
+import { findOverdue, hasOutcome, OVERDUE_MS, ofSchedule } from '../../../../../node/master/problems/runs.ts';
 import type { Run } from '../../../../../protocols/schema/run.ts';
 import { occurrenceKey, type ScheduleState } from '../../../../../protocols/schema/schedule.ts';
 import { scheduleOf } from '../../../../support/builders/entities.ts';
@@ -25,6 +25,7 @@ test('a schedule has a problem if its own runs fail, or a time was lost', () => 
     find({ lastSkipped: { dueAtMs, reason } }, 'succeeded');
   assert.partialDeepStrictEqual(find({}, 'timed_out'), { subject: { tenant: 'acme' }, functionName: 'shop' });
   assert.match(find({}, 'failed')?.details ?? '', /no such row/);
+  assert.equal(find({}, 'succeeded', 'failed')?.isTentative, false, 'one failure is enough');
   assert.equal(find({}, 'succeeded'), undefined);
   assert.equal(find({}), null);
   assert.equal(find({ paused: true }, 'failed'), undefined);
@@ -49,8 +50,19 @@ test('scheduled runs and commands are overdue after a minute, and events only if
   assert.equal(isOverdue(OVERDUE_MS.timed, run(scheduled), run(scheduled, { state: 'running' })), true);
   assert.equal(isOverdue(OVERDUE_MS.timed, run({ purpose: 'release' })), true);
   assert.equal(isOverdue(OVERDUE_MS.timed, run(scheduled, { notBeforeMs: 1 })), false, 'a retry');
+  assert.equal(
+    isOverdue(OVERDUE_MS.timed, run({ ...scheduled, after: { runId: 'r', succeeded: true } })),
+    false,
+    'a dependency',
+  );
   assert.equal(isOverdue(OVERDUE_MS.event - 1, event), false);
   assert.equal(isOverdue(OVERDUE_MS.event, event), true);
   assert.equal(isOverdue(OVERDUE_MS.event, event, { ...event, state: 'running' }), false);
   assert.equal(isOverdue(10 * OVERDUE_MS.event, run({})), false, 'a batch');
+});
+
+test('a speculative copy says nothing about its function', () => {
+  const run = runOf({ state: 'failed' });
+  assert.equal(hasOutcome(run), true);
+  assert.equal(hasOutcome({ ...run, spec: { ...run.spec, rivalOf: { runId: 'r', expectedMs: 1 } } }), false);
 });

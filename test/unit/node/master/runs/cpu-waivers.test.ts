@@ -195,6 +195,20 @@ describe('copies of a schedule', () => {
     assert.deepEqual(placed(), ['a1', 'a2', 'b1']);
   });
 
+  for (const [state, expected] of [
+    ['succeeded', ['a2', 'a3']],
+    ['failed', ['a2']],
+  ] as const)
+    test(`only a run that has succeeded shows how long copies may take: ${state}`, async () => {
+      const { apply, clock, due, placed } = cluster(node(8));
+      apply({ type: 'task-limit', taskId: TASK.id, maxRunning: 2 });
+      await due('a1');
+      await clock.pass(10_000);
+      apply({ ...finish('a1'), state, atMs: clock.nowMs() });
+      for (const id of ['a2', 'a3']) await due(id);
+      assert.deepEqual(placed(), expected);
+    });
+
   test("copies leave as many of their tenant's ways as one of them takes", async () => {
     const { apply, due, placed } = cluster(node(8));
     const limits = { ...NO_LIMITS, ways: 9 };

@@ -375,3 +375,31 @@ test('a webhook that keeps refusing messages is a health warning until it takes 
   await pass(HEARTBEAT_MS);
   assert.equal(notifier.healthWarning, null);
 });
+
+test('the health warning ends when its webhook is deleted', async () => {
+  const { world, pass, notifier, apply } = setUp({});
+  world.isDown = true;
+  await pass(WARNED_FAILURES * PERIOD_MS);
+  apply({ type: 'webhook-delete', id: 'w0' });
+  await pass(PERIOD_MS);
+  assert.equal(notifier.healthWarning, null);
+});
+
+test('a receiver that was down hears of a missed problem only while it is certain', async () => {
+  const { world, pass } = setUp({});
+  await pass(PERIOD_MS);
+  Object.assign(world, { problems: [SHOP], isDown: true });
+  await pass(CONFIRMED_MS);
+  Object.assign(world, { problems: [{ ...SHOP, isTentative: true }], isDown: false });
+  assert.deepEqual(await pass(HEARTBEAT_MS), []);
+  world.problems = [SHOP];
+  assert.deepEqual(await pass(PERIOD_MS), ['problem.started shop']);
+});
+
+test("a problem ends although another tenant's function of the same name still has it", async () => {
+  const { world, pass } = setUp({ tenant: 'acme' });
+  world.problems = [SHOP, problem('shop', 'red')];
+  await pass(CONFIRMED_MS);
+  world.problems = [problem('shop', 'red')];
+  assert.deepEqual(await pass(QUIET.firstMs), ['problem.ended shop']);
+});

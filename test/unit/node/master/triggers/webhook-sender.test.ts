@@ -25,6 +25,7 @@ function setUp(response: Partial<PostFailure> = {}) {
     answer: null as string | null,
     mayCommit: true,
     hasKey: true,
+    secrets: [{ name: 'SIGNING', value: SECRET }],
     concurrent: 0,
     maxConcurrent: 0,
   };
@@ -45,7 +46,7 @@ function setUp(response: Partial<PostFailure> = {}) {
       secretService: {
         open: (owner) =>
           state.hasKey && owner === 'webhook id-of-ci'
-            ? succeed([{ name: 'SIGNING', value: SECRET }])
+            ? succeed(state.secrets)
             : fail({ code: 'NO_KEY', message: 'no key yet' }),
       },
       post,
@@ -224,4 +225,13 @@ test("an event carries its run's trace, and a stopped sender starts no further r
     [traceparent, ...Array(7)],
   );
   assert.deepEqual(clock.pending(), []);
+});
+
+test('a request goes to the sealed address, if the webhook has one', async () => {
+  const { newMaster, end, pass, sent, state } = setUp();
+  state.secrets.push({ name: 'ADDRESS', value: Buffer.from('https://example.com/KEY') });
+  newMaster();
+  end('a');
+  await pass(1000);
+  assert.equal(sent[0]?.url, 'https://example.com/KEY');
 });

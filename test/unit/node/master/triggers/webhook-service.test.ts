@@ -133,6 +133,7 @@ test('the address of a chat is sealed, also one that an earlier release has stor
   assert.equal(before.url, url);
   apply({ type: 'feature-level', level: FEATURES.sealedAddresses.level, members: [] });
   await create({ name: 'new', events: 'problems', url });
+  await create({ name: 'forced', events: 'problems', format: 'json', url });
   await create({ name: 'json', events: 'problems', url: 'https://x.y/hook' });
   service.start();
   await clock.pass(30_000);
@@ -143,6 +144,7 @@ test('the address of a chat is sealed, also one that an earlier release has stor
       .all()
       .map(({ webhook }) => [webhook.url, ...webhook.secrets.map(({ name }) => name)].join(' ')),
     [
+      'https://hooks.slack.com/... SIGNING ADDRESS',
       'https://hooks.slack.com/... SIGNING ADDRESS',
       'https://hooks.slack.com/... SIGNING ADDRESS',
       'https://x.y/hook SIGNING',
