@@ -120,6 +120,8 @@ async function buildParts(context: Context) {
     clusterId: () => membership.clusterId(),
     problems: () => api.backend.allProblems(),
     askOutcomes: (request) => invocations.invocations.activity.outcomes(request),
+    readLog: async (task, sinceMs) =>
+      (await invocations.invocations.activity.logs(task, { sinceMs })).entries,
     checkSource: (access) => sources.check(access),
     sendToQueue: (sending) => sources.sendToQueue(sending),
     unanswered: {

@@ -21,7 +21,14 @@ const WEBHOOK_TIMEOUT_MS = 15_000;
 /** What the master needs from the parts that are built after it. */
 export type LaterParts = Pick<
   MasterDependencies,
-  'checkSource' | 'sendToQueue' | 'probe' | 'unanswered' | 'clusterId' | 'problems' | 'askOutcomes'
+  | 'checkSource'
+  | 'sendToQueue'
+  | 'probe'
+  | 'unanswered'
+  | 'clusterId'
+  | 'problems'
+  | 'askOutcomes'
+  | 'readLog'
 >;
 export type MasterParts = ReturnType<typeof createMasterRole>;
 

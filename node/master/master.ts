@@ -72,6 +72,7 @@ import { SandboxSurvey } from './functions/sandbox-survey.ts';
 import { TaskService } from './functions/task-service.ts';
 import { LambdaService } from './lambda/service.ts';
 import { resolveFunction } from './names.ts';
+import { type ExplainDependencies, explain } from './problems/explain.ts';
 import { ProblemFinder, type ProblemFinderDependencies } from './problems/finder.ts';
 import { BackgroundProfiler, type BackgroundProfilerOptions } from './profiling/background-profiler.ts';
 import { BenchmarkService } from './profiling/benchmark-service.ts';
@@ -82,6 +83,7 @@ import { Dispatcher, type DispatcherDependencies } from './runs/dispatcher.ts';
 import { EventStore } from './runs/event-store.ts';
 import { Reconciler } from './runs/reconciler.ts';
 import { ReportHandler } from './runs/report-handler.ts';
+import { logTail } from './runs/run-log-tail.ts';
 import { qualifierOf, RunService } from './runs/run-service.ts';
 import { RunTraces } from './runs/run-traces.ts';
 import { SchedulingLoop, type SchedulingLoopDependencies } from './runs/scheduling-loop.ts';
@@ -122,6 +124,7 @@ export interface MasterDependencies
   extends Pick<WebhookSenderDependencies, 'post' | 'eventOf'>,
     Pick<ProblemNotifierDependencies, 'problems'>,
     Pick<ProblemFinderDependencies, 'askOutcomes'>,
+    Pick<ExplainDependencies, 'readLog'>,
     Pick<CertificateServiceDependencies, 'authority'>,
     Pick<TriggerDependencies, 'connectBroker' | 'readOutput'>,
     Pick<DiskSharesDependencies, 'diskStatus'>,
@@ -377,6 +380,12 @@ export class Master {
     this.notifier = new ProblemNotifier({
       ...dependencies,
       search: () => this.finder.search(),
+      explain: (problem) =>
+        explain(problem, {
+          ...dependencies,
+          secretService,
+          readStderr: (run) => logTail(run, dependencies.blobStore),
+        }),
       cluster: () => ({
         id: dependencies.clusterId(),
         name: dependencies.stateStore.members()[0]?.name ?? '',

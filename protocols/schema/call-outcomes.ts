@@ -6,6 +6,7 @@ export const KEPT_SAMPLES = 120;
 export const MAX_OUTCOME_VERSIONS = 1024;
 /** So many histories fit into one message. */
 export const OUTCOMES_AT_ONCE = 64;
+export const MAX_CRASH_LOOPS = 100;
 export const MAX_FAILURE_LENGTH = 300;
 
 /** Whether any client can cause the status. Servers answer 501 and 505 to methods and protocols that they lack. */
@@ -45,9 +46,14 @@ export const OutcomeRequest = Type.Object({
 });
 export type OutcomeRequest = Value<typeof OutcomeRequest>;
 
+/** An always-on version whose process keeps ending. It has a problem even without calls. */
+const CrashLoop = Type.Object({ taskId: TaskId, reason: sentence({ maxLength: MAX_FAILURE_LENGTH }) });
+export type CrashLoop = Value<typeof CrashLoop>;
+
 export const NodeOutcomes = Type.Object({
   /** The versions with failures among their latest calls. Empty if the request names versions. */
   suspects: listOf(TaskId, MAX_OUTCOME_VERSIONS),
   versions: listOf(VersionOutcomes, OUTCOMES_AT_ONCE),
+  crashLoops: Type.Optional(listOf(CrashLoop, MAX_CRASH_LOOPS)),
 });
 export type NodeOutcomes = Value<typeof NodeOutcomes>;

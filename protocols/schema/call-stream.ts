@@ -77,3 +77,8 @@ export interface CallStream {
   write(chunk: Uint8Array): boolean;
   end(): void;
 }
+
+/** Whether the response is a WebSocket or an event stream, which only a disconnection or a time limit ends. */
+export const isEndless = ({ status, headers }: ResponseHead): boolean =>
+  status === 101 ||
+  headers.some(([name, value]) => name === 'content-type' && /^text\/event-stream/i.test(value));

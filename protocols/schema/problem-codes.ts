@@ -26,10 +26,10 @@ const cluster = (summary: string, more?: Partial<ProblemKind>): ProblemKind => (
   summary,
   ...more,
 });
-const application = (summary: string, command: string): ProblemKind => ({
+const application = (summary: string, command?: string): ProblemKind => ({
   level: 'application',
   summary,
-  command,
+  ...(command && { command }),
 });
 const remark = (summary: string): ProblemKind => ({ level: 'remark', summary });
 
@@ -38,14 +38,18 @@ export const PROBLEMS = {
     "A function's calls fail, or it has not answered since its deploy",
     'logs FUNCTION',
   ),
+  'crash-loop': application(
+    "An always-on function's process has ended early three times in a row",
+    'logs FUNCTION',
+  ),
   'events-failing': application("A function's events fail after their retries", 'failed-events FUNCTION'),
   'runs-failing': application("A function's other runs fail", 'runs --function FUNCTION --state failed'),
   'schedule-failing': application(
-    "A schedule's runs fail, or a time was skipped for another reason than `--overlap skip`",
+    "A schedule's runs fail, hang or have waited a minute to start, or a time was skipped for another reason than `--overlap skip`",
     'schedule list',
   ),
   'work-overdue': application(
-    'A scheduled run, a build or a command has waited a minute to start, or events five minutes while none ran',
+    'A build or a command has waited a minute to start, or events five minutes while none ran',
     'runs --function FUNCTION --state queued',
   ),
   'domain-without-site': application(
@@ -53,8 +57,7 @@ export const PROBLEMS = {
     'domains list',
   ),
   'route-broken': application(
-    'The function, version or alias of a route or an authorizer was deleted',
-    'routes list',
+    'The function, version or alias that a route, an authorizer or a URL calls does not exist',
   ),
 
   'workers-short': cluster('Workers are in a crash loop, or cannot start', { command: 'logs FUNCTION' }),

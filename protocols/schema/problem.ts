@@ -95,6 +95,8 @@ export interface Problem {
   readonly details: string;
   /** The function that the subject is, or belongs to. */
   readonly functionName?: string;
+  /** The run that shows the cause. */
+  readonly runId?: string;
   /** The address of a node. */
   readonly host?: string;
   /** Whether the function is `failing`, and not only `degraded`. */
@@ -142,9 +144,9 @@ const SELF_NAMING: readonly Subject['kind'][] = ['volume', 'alias', 'backup', 'c
 
 /** @param known the subject that the reader already has before them */
 export function describeProblem(problem: Problem, known?: Subject['kind']): string {
-  const { code, subject, details, host, functionName = '' } = problem;
+  const { code, subject, details, host, runId, functionName = '' } = problem;
   const { kind, tenant, name } = subject;
-  const { command } = PROBLEMS[code];
+  const command = runId === undefined ? PROBLEMS[code].command : `logs ${runId} --stderr`;
   const label = kind === 'node' ? `${name} (${host})` : describeSubject(subject);
   const head = kind === known || SELF_NAMING.includes(kind) ? '' : `${label}: `;
   const flag = tenant === null || tenant === DEFAULT_TENANT ? '' : ` --tenant ${tenant}`;

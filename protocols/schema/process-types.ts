@@ -11,6 +11,7 @@ export const WORKER_GRACE_MS = 30_000;
 export const WORKER_STEADY_MS = 10_000;
 /** An exit after this long is no part of a crash loop. */
 export const WORKER_RECOVERED_MS = 60_000;
+export const CRASH_LOOP_EXITS = 3;
 
 export const ProcessType = Type.String({
   pattern: '^[A-Za-z0-9_-]{1,64}$',

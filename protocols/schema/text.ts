@@ -35,7 +35,8 @@ export function shortened(text: string, maxLength: number): string {
   if (text.length <= maxLength) return text;
   const endLength = Math.floor((maxLength - 1) / 3);
   const start = text.slice(0, maxLength - 1 - endLength);
-  return `${start}…${text.slice(text.length - endLength)}`.toWellFormed();
+  const end = text.slice(text.length - endLength);
+  return `${start.replace(/[\ud800-\udbff]$/, '')}…${end.replace(/^[\udc00-\udfff]/, '')}`.toWellFormed();
 }
 
 export const hasControlCharacters = (text: string): boolean => control.test(text);

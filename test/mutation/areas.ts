@@ -259,6 +259,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   notifications: {
     sources: [
       'node/api/service/member-problems.ts',
+      'node/calls/entries/abandoned-calls.ts',
       'node/calls/routing/{outage-rule,outcome-log}.ts',
       'node/master/{,triggers/}problems/*.ts',
       'protocols/schema/problem.ts',

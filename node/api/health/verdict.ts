@@ -26,8 +26,8 @@ const countOf = (responses: Stats['refusals'] = []): number =>
 const countFaults = (responses: Stats['refusals'] = []): number =>
   countOf(responses.filter(({ status }) => !isStrangersStatus(status)));
 
-/** Counts the calls that did not fail, but returned a 5xx status. */
-export const countBadResponses = (stats: Stats): number => countOf(stats.failed_responses);
+/** Counts the calls that did not fail, but returned a 5xx status that a stranger cannot cause. */
+export const countBadResponses = (stats: Stats): number => countFaults(stats.failed_responses);
 
 /** Counts all requests that did not start. The API's `rejected` omits those that were not admitted. */
 export const countRejected = (stats: Stats): number => stats.total.rejected + countOf(stats.refusals);

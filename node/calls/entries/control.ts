@@ -19,6 +19,7 @@ import type { Principal } from '../http/principal.ts';
 import type { RateCounter } from '../http/rate-limits.ts';
 import type { OnFollow } from '../routing/successor.ts';
 import type { Refusal, ResolvedTask } from '../routing/types.ts';
+import type { AbandonedCalls } from './abandoned-calls.ts';
 import type { Authorizers } from './authorizers/authorizers.ts';
 import type { Retries } from './lambda/retry-guard.ts';
 import type { LookUp } from './lookups.ts';
@@ -91,6 +92,7 @@ export interface Control<Own extends Exchange = Exchange> {
   readonly responses: Pick<OpenResponses, 'watch'>;
   readonly retries: Retries;
   readonly authorizers: Authorizers;
+  readonly abandoned: Pick<AbandonedCalls, 'watch'>;
   readonly sites: Pick<SiteCache, 'get' | 'copy'>;
   /** Counts a request against a rate limit. @throws ApiError RATE_LIMITED */
   count(counter: RateCounter): Promise<void> | void;

@@ -23,6 +23,7 @@ import { watchCredentials } from './revocation.ts';
 
 /** The status in metrics for a client that disconnected before its response began, as in nginx. */
 const CLIENT_CLOSED = 499;
+const GAVE_UP = 'its client gave up waiting for a response';
 
 export type CallInput = Pick<Call, 'event' | 'wantsLogTail' | 'stream'>;
 
@@ -66,6 +67,12 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
   let traceparent: TraceParent | null = readTraceParent(headers.traceparent);
   let span: ReturnType<typeof beginRequestSpan> = null;
   let isCharged = false;
+  let abandoned: Refusal | undefined;
+  const observe = (refusal: Refusal | undefined): void => {
+    const status = exchange.status ?? CLIENT_CLOSED;
+    const seconds = (clock.monotonicMs() - startedAtMs) / 1000;
+    control.observe(exchange, { route: entry.route, status, seconds, traceparent, refusal });
+  };
   try {
     for (;;) {
       const hadArrived = exchange.isComplete;
@@ -100,7 +107,20 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
         task = successor;
         entry.follow?.(successor);
       });
-      const answer = await (unwatch === null ? invoked : invoked.finally(unwatch));
+      const end = control.abandoned.watch(exchange, task.id, () => {
+        abandoned = { tenant: tenantOf(task), reference: task.id, cause: GAVE_UP, outcome: 'abandoned' };
+        observe(abandoned);
+      });
+      let answer: Awaited<typeof invoked>;
+      try {
+        answer = await invoked;
+      } finally {
+        end();
+        unwatch?.();
+      }
+      // The call has counted as a failure already, and the function may have been repaired since.
+      abandoned =
+        abandoned && answer.ok ? { ...abandoned, outcome: answer.value.type, isVoid: true } : undefined;
       if (!answer.ok && answer.error.code === 'NOT_FOUND') continue;
       const responded = entry.respond(task, hidesOutput ? withoutStack(unwrap(answer)) : unwrap(answer));
       if (responded !== undefined) await responded;
@@ -114,10 +134,8 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
     if (!isCharged) await control.charge(exchange, null);
     entry.refuse(known ?? INTERNAL_ERROR);
   }
-  const status = exchange.status ?? CLIENT_CLOSED;
-  const seconds = (clock.monotonicMs() - startedAtMs) / 1000;
   span?.end(exchange.status);
-  control.observe(exchange, { route: entry.route, status, seconds, traceparent, refusal: entry.refusal });
+  observe(abandoned ?? entry.refusal);
 }
 
 const withoutStack = (result: ExecutedCall): ExecutedCall =>

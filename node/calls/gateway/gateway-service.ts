@@ -147,7 +147,8 @@ export class GatewayService {
     for (const report of calls) gatewayCalls.record(report);
     for (const { method, route, status, seconds, count, refusal } of requests) {
       if (refusal !== undefined) invocations.recordRefusal(refusal, status, count);
-      control.observeRequest(method, route, status, seconds, count);
+      // An abandoned call is reported again when it ends.
+      if (refusal?.outcome !== 'abandoned') control.observeRequest(method, route, status, seconds, count);
     }
     for (const { usedMs, ...payer } of traffic) charge(payer, usedMs);
     onPaths(paths);

@@ -4,6 +4,7 @@
  */
 
 import { type BudgetBlock, fenceOf, type SiteCondition } from '../../../protocols/schema/budget.ts';
+import type { CrashLoop } from '../../../protocols/schema/call-outcomes.ts';
 import { type Call, type CallResult, NO_INSTANCE, notStarted } from '../../../protocols/schema/invocation.ts';
 import type { PreloadRequest, PreloadStatus } from '../../../protocols/schema/preload.ts';
 import type { Mode } from '../../../protocols/schema/run.ts';
@@ -12,10 +13,11 @@ import { siteWorkload, workerWorkload } from '../../worker/workload.ts';
 import type { BudgetRules } from './budget.ts';
 import { errorChunk } from './call-log.ts';
 import { PlacedSite, type PlacedSiteDependencies, type SiteRole } from './placed-site.ts';
+import { shortLine } from './site-health.ts';
 import { combine } from './site-preload.ts';
 import type { SiteSet } from './site-set.ts';
 import type { HostedProcess, Loan, LoanListener, LogWriter, RoutedCall } from './types.ts';
-import type { WorkerState } from './worker-state.ts';
+import { isInCrashLoop, type WorkerState } from './worker-state.ts';
 
 export interface HostDependencies extends PlacedSiteDependencies {
   readonly sites: Pick<SiteSet, 'open' | 'domainsLike' | 'unownedProcesses' | 'stopUnowned'>;
@@ -53,7 +55,7 @@ interface HostedFunction {
 /** The rules for a deleted function. It takes no calls, even if it still has blocks. */
 const DELETED: BudgetRules = { concurrency: 1, isLimited: true, isReserved: false };
 
-export type HostedProcesses = Pick<FunctionHost, 'processes' | 'stopProcess'>;
+export type HostedProcesses = Pick<FunctionHost, 'processes' | 'stopProcess' | 'crashLoops'>;
 
 export class FunctionHost {
   readonly #deps: HostDependencies;
@@ -157,6 +159,14 @@ export class FunctionHost {
 
   workerState({ spec }: BudgetBlock): WorkerState | undefined {
     return this.#functions.get(spec.taskId)?.workers.get(spec.id)?.site.workerState;
+  }
+
+  /** Returns the always-on versions whose process keeps ending. */
+  crashLoops(): CrashLoop[] {
+    return [...this.#functions].flatMap(([taskId, { sites }]) => {
+      const state = [...sites.values()].map(({ site }) => site.workerState).find(isInCrashLoop);
+      return state ? { taskId, reason: shortLine(state.reason) } : [];
+    });
   }
 
   /** Kills the process, and fails its calls. Returns false if this node has no such process. */

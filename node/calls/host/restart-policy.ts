@@ -23,6 +23,7 @@ export const NO_EXITS: WorkerExits = { exits: 0, ranMs: 0, reason: '' };
 export class RestartPolicy {
   /** Why the last process could not load the handler. */
   initFault: Fault | null = null;
+  /** Counted for the processes that should always run: workers and always-on instances. */
   workerExits: WorkerExits = NO_EXITS;
   #failures = 0;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
@@ -40,12 +41,16 @@ export class RestartPolicy {
     this.initFault = null;
   }
 
-  /** @param isClean whether the worker exited with status 0, as one does that ends after a number of jobs */
-  recordWorkerEnd(ranMs: number, isClean: boolean, reason: string, nowMs: number): void {
+  /** @param isClean whether the process exited with status 0, as one does that ends after a number of jobs */
+  countExit(ranMs: number, isClean: boolean, reason: string): void {
     const hadRecovered = ranMs >= (isClean ? WORKER_STEADY_MS : WORKER_RECOVERED_MS);
     const exits = hadRecovered ? 1 : this.workerExits.exits + 1;
     this.workerExits = { exits, ranMs: Math.round(ranMs), reason };
-    this.#notBeforeMs = nowMs + backOff(AFTER_WORKER_END, exits - 1);
+  }
+
+  recordWorkerEnd(ranMs: number, isClean: boolean, reason: string, nowMs: number): void {
+    this.countExit(ranMs, isClean, reason);
+    this.#notBeforeMs = nowMs + backOff(AFTER_WORKER_END, this.workerExits.exits - 1);
   }
 
   recordEnd(hasServed: boolean, initFault: Fault | null, nowMs: number): void {

@@ -261,6 +261,12 @@ export class SiteProcesses implements Owner {
     const fault = initFaultOf(process);
     this.restarts.recordEnd(process.session.served > 0, fault, clock.monotonicMs());
     const problem = process.launchFailure?.message;
+    if (process.workload.policy.alwaysOn && (fault !== null || process.fault === null))
+      this.restarts.countExit(
+        clock.monotonicMs() - (process.launchedAtMs ?? clock.monotonicMs()),
+        fault === null && process.end?.exitStatus === 0,
+        fault?.error.message ?? describeWorkerEnd(null, process.end),
+      );
     const failure = fault !== null ? { fault, output } : problem !== undefined ? { problem } : null;
     if (failure !== null) this.lastStart = { atMs: clock.monotonicMs(), result: failure };
     onChange(failure ?? 'crashed');

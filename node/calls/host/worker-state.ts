@@ -1,4 +1,5 @@
-/** Describes what the site of a worker is doing. Pure. */
+/** Describes what the site of a worker or of an always-on instance is doing. Pure. */
+import { CRASH_LOOP_EXITS, WORKER_STEADY_MS } from '../../../protocols/schema/process-types.ts';
 import { NO_MEMORY } from '../../worker/handlers/admission.ts';
 import { NO_EXITS, type WorkerExits } from './restart-policy.ts';
 import type { Running } from './site-queue.ts';
@@ -30,3 +31,7 @@ export function workerStateOf(running: Pick<Running, 'processes'> | null, nowMs:
     return { ...down, upMs: Math.round(nowMs - (process.launchedAtMs ?? nowMs)) };
   return process.isStopping ? down : { ...down, obstacle: OBSTACLES.launch };
 }
+
+/** A process that has outlived the one before it by far has probably recovered. */
+export const isInCrashLoop = ({ exits, ranMs, upMs }: WorkerState): boolean =>
+  exits >= CRASH_LOOP_EXITS && (upMs ?? 0) < 2 * ranMs + WORKER_STEADY_MS;

@@ -304,8 +304,8 @@ export class Invocations implements DirectInvocations {
     const task = this.#resolver.resolve(reference, tenant);
     if (!task.ok) return;
     this.outcomes.recordResponse(task.value, refusal, status, count);
-    // The statistics already count a call that failed as an error.
-    if (outcome === 'error' || (outcome === 'value' && status < 500)) return;
+    // The statistics count a call that fails as an error.
+    if (outcome !== undefined && (outcome !== 'value' || status < 500)) return;
     const log = outcome === 'value' ? this.#failedResponses : this.#refusals;
     log.record(task.value.id, { cause, status, count, lastAtMs: this.#deps.clock.nowMs() }, tenant);
   }

@@ -2,6 +2,7 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { TenantMemory } from '../../../protocols/schema/budget.ts';
+import { MAX_CRASH_LOOPS } from '../../../protocols/schema/call-outcomes.ts';
 import { MAX_OVERVIEW_CLASSES, type NodeOverview } from '../../../protocols/schema/call-overview.ts';
 import {
   MAX_LISTED_PROCESSES,
@@ -76,8 +77,10 @@ export async function answerActivity(
           .map((task) => ({ tenant: tenantOf(task), name: task.name }))
           .filter(({ tenant }) => isWithin(tenant, request.within ?? tenant)),
       };
-    case 'call-outcomes':
-      return { type: request.type, ...deps.outcomes.answer(request) };
+    case 'call-outcomes': {
+      const crashLoops = request.taskIds.length > 0 ? [] : deps.hosted.crashLoops().slice(0, MAX_CRASH_LOOPS);
+      return { type: request.type, ...deps.outcomes.answer(request), crashLoops };
+    }
     case 'tenant-memory':
       return { type: request.type, tenants: deps.usage?.memory() ?? [] };
     case 'process-list': {

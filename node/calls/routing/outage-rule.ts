@@ -9,11 +9,17 @@ import { sumOf } from '../../../protocols/schema/statistics.ts';
 
 /** A sample with a smaller share of failures is background noise. */
 const NOISE = 0.05;
-/** The shares of failures must add up to `sum` in the last `samples`. The longest windows come first. */
+/**
+ * The shares of failures must add up to `sum` in the last `samples`, of which `bad` must be above the noise. The longest
+ * windows come first.
+ */
 const RULES = [
-  { long: { samples: 90, sum: 9 }, short: { samples: 18, sum: 1.8 } },
-  { long: { samples: 7, sum: 3 }, short: { samples: 7, sum: 3 } },
+  { long: { samples: 90, sum: 9 }, short: { samples: 18, sum: 1.8 }, bad: 0 },
+  { long: { samples: 8, sum: 1.2 }, short: { samples: 8, sum: 1.2 }, bad: 7 },
+  { long: { samples: 7, sum: 3 }, short: { samples: 7, sum: 3 }, bad: 0 },
 ];
+/** If a stranger may have caused all failures, they must go on for this many samples, which most scans do not. */
+const DOUBTFUL_SAMPLES = 6;
 /** So many failures in a row need no window, unless a stranger may have caused them. So many successes stop a start. */
 export const REPEATED = 3;
 /** A window needs this many failures, of which a certain one counts as `REPEATED`. */
@@ -90,10 +96,11 @@ function startOf(samples: readonly Sample[], ended: number, isFinal: boolean): n
     samples.findIndex((each, at) => at > after && at >= samples.length - count && isBadSample(each));
   if (isFinal) return firstBadIn(JOINED_SAMPLES);
   const recent = samples.slice(ended + 1);
-  for (const { long, short } of RULES) {
+  for (const { long, short, bad } of RULES) {
     const window = samples.slice(-long.samples);
     if (
       sumOf(window, shareOf) >= long.sum &&
+      window.filter(isBadSample).length >= Math.max(bad, certainIn(window) > 0 ? 0 : DOUBTFUL_SAMPLES) &&
       sumOf(recent.slice(-short.samples), shareOf) >= short.sum &&
       sumOf(window, ({ failures }) => failures) + (REPEATED - 1) * certainIn(window) >= EVIDENCE
     )

@@ -61,6 +61,16 @@ export function count(sample: Counts, calls: number, failures: number): void {
   sample.streak = failures > 0 ? 0 : sample.streak + calls;
 }
 
+function uncount(sample: Counts, calls: number, haveFailed: boolean): void {
+  const known = Math.min(
+    calls,
+    haveFailed ? sample.failures - sample.doubtful : sample.calls - sample.failures,
+  );
+  sample.calls = Math.max(0, sample.calls - known);
+  if (haveFailed) sample.failures -= known;
+  else sample.streak = Math.max(0, sample.streak - known);
+}
+
 function isSuspect({ samples, unanswered }: Entry): boolean {
   const since = Math.max(
     samples.findLastIndex(({ isEnd }) => isEnd),
@@ -100,27 +110,31 @@ export class OutcomeLog {
   /** Call this after `recordCall` for the same requests, whose outcome it corrects. */
   recordResponse(
     task: Task,
-    { cause, outcome, isDoubtful }: Refusal,
+    { cause, outcome, isDoubtful, isVoid }: Refusal,
     status: number,
     requests: number,
   ): void {
     if (outcome === undefined && isStrangersStatus(status)) return;
     const entry = this.#entryOf(task);
+    const isCounted = outcome === 'value' || outcome === 'error';
     const hasRoom = ({ calls, failures, doubtful }: Sample): boolean =>
       (outcome === 'error' ? failures - doubtful : calls - failures) > 0;
-    const called = outcome && entry.samples.slice(-2).findLast(hasRoom);
-    const sample = called || sampleAt(entry.samples, this.#clock.nowMs());
+    const called = isCounted ? entry.samples.slice(-2).findLast(hasRoom) : undefined;
+    if (isVoid) return void (called && uncount(called, requests, outcome === 'error'));
+    const sample = called ?? sampleAt(entry.samples, this.#clock.nowMs());
     if (outcome === 'value' && isStrangersStatus(status)) {
       // A site whose database is down still answers 404, so that proves no recovery.
       sample.streak = Math.max(0, sample.streak - requests);
       return;
     }
     if (outcome !== 'error') {
-      count(sample, outcome === undefined ? requests : 0, requests);
-      entry.cause = shortened(`HTTP ${status}, ${cause}`, MAX_FAILURE_LENGTH);
+      count(sample, isCounted ? 0 : requests, requests);
+      entry.cause = shortened(
+        outcome === 'abandoned' ? cause : `HTTP ${status}, ${cause}`,
+        MAX_FAILURE_LENGTH,
+      );
     }
-    if (isDoubtful || outcome === undefined)
-      sample.doubtful = Math.min(sample.failures, sample.doubtful + requests);
+    if (isDoubtful || !isCounted) sample.doubtful = Math.min(sample.failures, sample.doubtful + requests);
   }
 
   /** @param problem how the version failed the check of its deploy; null if it has answered */

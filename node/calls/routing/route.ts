@@ -209,7 +209,8 @@ export class Route {
   }
 
   #refusalFor(cause: DropCause): ApiFailure {
-    if (cause === 'abandoned') return { code: 'UNAVAILABLE', message: 'the client has disconnected' };
+    if (cause === 'abandoned')
+      return { code: 'UNAVAILABLE', message: 'its client gave up waiting for a free instance' };
     return this.#refusal(
       'QUEUE_FULL',
       cause === 'full'

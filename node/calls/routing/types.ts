@@ -99,8 +99,13 @@ export interface Refusal {
   readonly reference: string;
   /** For the function's owner. It can say more than the response did. */
   readonly cause: string;
-  /** How the call ended, if there was one. After a `value`, the status was 4xx or 5xx, or the response was invalid. */
-  readonly outcome?: ExecutedCall['type'];
+  /**
+   * How the call ended, if there was one. After a `value`, the status was 4xx or 5xx, or the response was invalid. A
+   * call is `abandoned` if it goes on although its client has given up.
+   */
+  readonly outcome?: ExecutedCall['type'] | 'abandoned';
+  /** Whether the call's result says nothing about the function's health. */
+  readonly isVoid?: boolean;
   /** Whether a stranger may have caused the failure with an odd request. */
   readonly isDoubtful?: boolean;
 }

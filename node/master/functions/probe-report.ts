@@ -52,13 +52,9 @@ function lastLines(output: string): string[] {
     .slice(-REPORT_LIMITS.lines);
 }
 
-/** Returns the lines that follow the headline. Debug pages and tracebacks may quote the values of `secrets`. */
-export function explainProbe(
-  { body, output, flaw }: Pick<Probe, 'body' | 'output' | 'flaw'>,
-  secrets: readonly Pick<Secret, 'value'>[],
-): string[] {
-  const hidden = secrets
-    .flatMap(({ value }) => Buffer.from(value).toString().split('\n'))
+/** Returns a function that removes colours from a program's text, and replaces the secrets in it. */
+export function secretsHider(secrets: readonly Pick<Secret, 'value'>[]): (text: string) => string {
+  const hidden = [...new Set(secrets.flatMap(({ value }) => Buffer.from(value).toString().split('\n')))]
     // A program may print one part of a URL, or escape the punctuation of a key.
     .flatMap((line) => [
       line.trim(),
@@ -68,8 +64,16 @@ export function explainProbe(
     .filter(({ length }) => length >= MIN_SECRET_LENGTH)
     .sort((a, b) => b.length - a.length)
     .slice(0, MAX_HIDDEN);
-  const cleaned = (text: string): string =>
+  return (text) =>
     hidden.reduce((rest, value) => rest.replaceAll(value, '[secret]'), text.replace(COLOURS, ''));
+}
+
+/** Returns the lines that follow the headline. Debug pages and tracebacks may quote the values of `secrets`. */
+export function explainProbe(
+  { body, output, flaw }: Pick<Probe, 'body' | 'output' | 'flaw'>,
+  secrets: readonly Pick<Secret, 'value'>[],
+): string[] {
+  const cleaned = secretsHider(secrets);
   const excerpt = cleaned(textOfBody(cleaned(body)))
     .replace(/\s+/g, ' ')
     .trim();

@@ -62,13 +62,26 @@ function pureAuthorizers({ routeSets }: FunctionState): ReadonlySet<string> {
   return keysOf('authorizers').difference(keysOf('routes'));
 }
 
+function crashLoopsIn(overviews: readonly NodeOutcomes[], stateStore: FunctionState): Problem[] {
+  const found = new Map<string, Problem>();
+  for (const { taskId, reason } of overviews.flatMap(({ crashLoops = [] }) => crashLoops)) {
+    const task = stateStore.task(taskId);
+    if (!task || !servingIds(stateStore, { tenant: tenantOf(task), name: task.name }).includes(taskId))
+      continue;
+    const problem = ofFunction('crash-loop', task, `its always-on process keeps ending: ${reason}`);
+    found.set(functionKey(task), { ...problem, isOutage: true });
+  }
+  return [...found.values()];
+}
+
 /** @param open the problems of the last search, whose functions are examined even if no node suspects them */
 export async function findFailingCalls(
   open: readonly Problem[],
   stateStore: FunctionState,
   ask: AskOutcomes,
 ): Promise<Problem[]> {
-  const listed = (await ask({ taskIds: [], recovered: [] })).flatMap(({ suspects }) => suspects);
+  const overviews = await ask({ taskIds: [], recovered: [] });
+  const listed = overviews.flatMap(({ suspects }) => suspects);
   const suspects = Map.groupBy(
     listed.flatMap((id) => stateStore.task(id) ?? []).filter(({ staged }) => !staged),
     functionKey,
@@ -93,7 +106,7 @@ export async function findFailingCalls(
   );
   const failedAtMs = new Map(open.map((each) => [functionKey(nameOf(each)), each.failedAtMs ?? 0]));
   const authorizers = pureAuthorizers(stateStore);
-  const found: Problem[] = [];
+  const found = crashLoopsIn(overviews, stateStore);
   const recovered: OutcomeRequest['recovered'][number][] = [];
   for (const { key, serving, ids, newest } of functions) {
     await setImmediate();

@@ -7,6 +7,7 @@ import {
   codesOf,
   functionNameIn,
   keyOfProblem,
+  MAX_LISTED_PROBLEMS,
   ofFunction,
   type Problem,
   type Subject,
@@ -21,7 +22,7 @@ import { failedEventCounts } from '../../cluster/store/history/failed-events.ts'
 import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
 import { scheduleIdOf } from '../scheduler/demand.ts';
 import { type AskOutcomes, type Finding, findFailingCalls, nameOf, servingIds, UNPROVEN } from './calls.ts';
-import { findOverdue, hasOutcome, ofRuns, ofSchedule } from './runs.ts';
+import { findOverdue, hasOutcome, ofRuns, ofSchedule, type Present } from './runs.ts';
 import { findLostSites } from './sites.ts';
 
 export interface ProblemFinderDependencies {
@@ -111,10 +112,19 @@ export class ProblemFinder {
     };
     const finished = [...stateStore.finishedRuns()].filter(hasOutcome);
     const bySchedule = Map.groupBy(finished, ({ spec }) => scheduleIdOf(spec));
+    const active = [...stateStore.activeRuns()];
+    const activeBySchedule = Map.groupBy(active, ({ spec }) => scheduleIdOf(spec));
+    let reasons = 0;
+    const present: Present = {
+      nowMs: certainMs(clock),
+      // Each reason takes a pass over the queue.
+      reasonOf: (run) => (reasons++ < MAX_LISTED_PROBLEMS && scheduler.waitOf(run)?.why) || 'it is queued',
+    };
     for (const state of stateStore.schedules.all()) {
       const { id, name } = state.schedule;
       const subject = { kind: 'schedule', tenant: tenantOf(state.schedule), name } as const;
-      add(ofSchedule(state, bySchedule.get(id) ?? []), { code: 'schedule-failing', subject });
+      const finding = ofSchedule(state, bySchedule.get(id) ?? [], activeBySchedule.get(id) ?? [], present);
+      add(finding, { code: 'schedule-failing', subject });
     }
 
     const unscheduled = (bySchedule.get(null) ?? []).filter(({ spec }) => spec.purpose === 'run');
@@ -127,10 +137,7 @@ export class ProblemFinder {
           add(ofRuns(code, task, runs), ofFunction(code, task, ''));
     }
 
-    const reasonOf = (run: Run): string | undefined => scheduler.waitOf(run)?.why;
-    found.push(
-      ...findOverdue(stateStore.activeRuns(), certainMs(clock), (id) => stateStore.task(id), reasonOf),
-    );
+    found.push(...findOverdue(active, (id) => stateStore.task(id), present));
     found.push(...findLostSites(stateStore));
     this.#found = found;
   }

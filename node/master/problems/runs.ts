@@ -1,11 +1,6 @@
 /** Finds the schedules, events and other runs that fail, and the work that is overdue to start. Pure. */
 import { MAX_FAILURE_LENGTH, type Sample } from '../../../protocols/schema/call-outcomes.ts';
-import {
-  functionNameIn,
-  MAX_LISTED_PROBLEMS,
-  ofFunction,
-  type Problem,
-} from '../../../protocols/schema/problem.ts';
+import { functionNameIn, ofFunction, type Problem } from '../../../protocols/schema/problem.ts';
 import { isPlaced, type Run } from '../../../protocols/schema/run.ts';
 import type { ScheduleState } from '../../../protocols/schema/schedule.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -19,6 +14,15 @@ import { UNFINISHED } from '../triggers/cron-runner.ts';
 import { describeEpisode, type Finding } from './calls.ts';
 
 export const OVERDUE_MS = { timed: 60_000, event: 300_000 };
+/** A scheduled run hangs once it has taken `factor` times as long as any success, or `unknownMs` if there was none. */
+export const HANGING = { factor: 10, leastMs: 90_000, unknownMs: 300_000 };
+
+/** What is needed to judge the runs that have not finished. */
+export interface Present {
+  readonly nowMs: number;
+  /** Why a queued run waits. */
+  readonly reasonOf: (run: Run) => string;
+}
 
 /** Whether the run says something about its function. */
 export const hasOutcome = ({ state, spec }: Run): boolean =>
@@ -29,7 +33,7 @@ function judgeRuns(
   runs: readonly Run[],
   noun: string,
   isFinal: boolean,
-): (Episode & { details: string }) | null {
+): (Episode & { details: string; runId: string }) | null {
   const samples: Sample[] = [];
   let latestMs = 0;
   for (const { state, finishedAtMs } of runs) {
@@ -40,7 +44,7 @@ function judgeRuns(
   const last = runs.findLast(({ state }) => state !== 'succeeded');
   if (episode === null || last === undefined) return null;
   const cause = `${shortened(last.error ?? last.state, MAX_FAILURE_LENGTH)} (run ${last.spec.id})`;
-  return { ...episode, details: describeEpisode(episode, noun, cause) };
+  return { ...episode, details: describeEpisode(episode, noun, cause), runId: last.spec.id };
 }
 
 export function ofRuns(code: 'events-failing' | 'runs-failing', task: Task, runs: readonly Run[]): Finding {
@@ -50,9 +54,40 @@ export function ofRuns(code: 'events-failing' | 'runs-failing', task: Task, runs
   return { ...ofFunction(code, task, found.details), isTentative: found.isTentative };
 }
 
+const hasWaited = ({ state, spec, notBeforeMs = 0 }: Run, limitMs: number, nowMs: number): boolean =>
+  state === 'queued' &&
+  spec.after === undefined &&
+  nowMs - Math.max(spec.createdAtMs, notBeforeMs) >= limitMs;
+
+const minutesSince = (atMs: number, nowMs: number): number => Math.floor((nowMs - atMs) / 60_000);
+
+const describeWait = (run: Run, { nowMs, reasonOf }: Present): string =>
+  `run ${run.spec.id} has waited ${minutesSince(run.spec.createdAtMs, nowMs)} min to start: ${reasonOf(run)}`;
+
+/** Returns a run that takes far longer than usual, if a later time has come and no later run has succeeded. */
+function findHanging(active: readonly Run[], finished: readonly Run[], dueAtMs: number, nowMs: number) {
+  const successes = finished.filter(({ state }) => state === 'succeeded');
+  const longestMs = successes.reduce(
+    (most, { startedAtMs, finishedAtMs }) => Math.max(most, (finishedAtMs ?? 0) - (startedAtMs ?? nowMs)),
+    0,
+  );
+  const limitMs =
+    successes.length > 0 ? Math.max(HANGING.leastMs, HANGING.factor * longestMs) : HANGING.unknownMs;
+  return active.find(
+    ({ state, startedAtMs, spec: { createdAtMs } }) =>
+      state === 'running' &&
+      nowMs - (startedAtMs ?? nowMs) >= limitMs &&
+      dueAtMs > createdAtMs &&
+      successes.every(({ spec }) => spec.createdAtMs < createdAtMs),
+  );
+}
+
+/** @param runs the schedule's runs that have an outcome, in the order in which they finished */
 export function ofSchedule(
   { schedule, paused, lastRun, lastSkipped }: ScheduleState,
   runs: readonly Run[],
+  active: readonly Run[],
+  present: Present,
 ): Finding {
   if (paused) return undefined;
   const problem = {
@@ -64,41 +99,43 @@ export function ofSchedule(
   // biome-ignore lint/plugin: The log stores only the text of a skip.
   if (isSkipped && !lastSkipped.reason.endsWith(UNFINISHED))
     return { ...problem, details: `its last time was skipped: ${lastSkipped.reason}` };
+  const { nowMs } = present;
+  const dueAtMs = Math.max(lastRun?.dueAtMs ?? 0, lastSkipped?.dueAtMs ?? 0);
+  const hanging = findHanging(active, runs, dueAtMs, nowMs);
+  if (hanging !== undefined) {
+    const { id } = hanging.spec;
+    const minutes = minutesSince(hanging.startedAtMs ?? nowMs, nowMs);
+    const details = `run ${id} has not finished after ${minutes} min, and a later time is due; if it hangs, run "fsched cancel ${id}"`;
+    return { ...problem, details };
+  }
+  const waiting = active.find((run) => hasWaited(run, OVERDUE_MS.timed, nowMs));
+  if (waiting !== undefined) return { ...problem, details: describeWait(waiting, present) };
   const found = judgeRuns(runs, 'run', true);
   if (found === null) return runs.length > 0 ? undefined : null;
-  return { ...problem, details: found.details, isTentative: found.isTentative };
+  return { ...problem, details: found.details, runId: found.runId, isTentative: found.isTentative };
 }
 
-/** Other runs may wait for long, because a batch queue is meant to. */
+/** Other runs may wait for long, because a batch queue is meant to. Scheduled ones count for their schedule. */
 export function findOverdue(
   active: Iterable<Run>,
-  nowMs: number,
   taskOf: (id: string) => Task | undefined,
-  reasonOf: (run: Run) => string | undefined,
+  present: Present,
 ): Problem[] {
   const oldest = new Map<string, { readonly run: Run; readonly task: Task; readonly isTimed: boolean }>();
   const working = new Set<string>();
   for (const run of active) {
-    const { spec, notBeforeMs = 0 } = run;
-    const isTimed = ['build', 'release', 'exec'].includes(spec.purpose) || scheduleIdOf(spec) !== null;
+    const { spec } = run;
+    const isTimed = ['build', 'release', 'exec'].includes(spec.purpose);
     const task = isTimed || spec.asyncEvent !== undefined ? taskOf(spec.taskId) : undefined;
     if (task === undefined) continue;
     const key = functionKey(task);
     if (isPlaced(run)) working.add(key);
-    const waitedMs = nowMs - Math.max(spec.createdAtMs, notBeforeMs);
-    const isOverdue = run.state === 'queued' && waitedMs >= OVERDUE_MS[isTimed ? 'timed' : 'event'];
-    if (isOverdue && spec.after === undefined && Number(isTimed) > Number(oldest.get(key)?.isTimed ?? -1))
+    const isOverdue =
+      scheduleIdOf(spec) === null && hasWaited(run, OVERDUE_MS[isTimed ? 'timed' : 'event'], present.nowMs);
+    if (isOverdue && Number(isTimed) > Number(oldest.get(key)?.isTimed ?? -1))
       oldest.set(key, { run, task, isTimed });
   }
-  return [...oldest].flatMap(([key, { run, task, isTimed }], at) => {
-    if (!isTimed && working.has(key)) return [];
-    const minutes = Math.floor((nowMs - run.spec.createdAtMs) / 60_000);
-    // Each reason takes a pass over the queue.
-    const reason = (at < MAX_LISTED_PROBLEMS && reasonOf(run)) || 'it is queued';
-    return ofFunction(
-      'work-overdue',
-      task,
-      `run ${run.spec.id} has waited ${minutes} min to start: ${reason}`,
-    );
-  });
+  return [...oldest].flatMap(([key, { run, task, isTimed }]) =>
+    !isTimed && working.has(key) ? [] : ofFunction('work-overdue', task, describeWait(run, present)),
+  );
 }

@@ -1,10 +1,15 @@
-/** Finds the domains and routes whose visitors reach no function. Pure. */
-import type { Problem } from '../../../protocols/schema/problem.ts';
+/** Finds the domains, URLs and routes whose visitors reach no function. Pure. */
+
+import { ofFunction, type Problem } from '../../../protocols/schema/problem.ts';
 import { calleesOf } from '../../../protocols/schema/route-set.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { hasSite, type SiteState } from '../functions/domain-targets.ts';
+import { missingUrlAlias } from '../functions/url-alias.ts';
 
-export function* findLostSites(stateStore: SiteState & Pick<StateStore, 'domains'>): Generator<Problem> {
+export function* findLostSites(
+  stateStore: SiteState & Pick<StateStore, 'domains' | 'tasks'>,
+): Generator<Problem> {
   for (const domain of stateStore.domains.all()) {
     if (hasSite(stateStore, domain)) continue;
     const { tenant, name, target } = domain;
@@ -15,6 +20,16 @@ export function* findLostSites(stateStore: SiteState & Pick<StateStore, 'domains
       ...(target.type === 'function' && { functionName: target.name, isOutage: true }),
     };
   }
+  for (const task of stateStore.tasks()) {
+    if (task.settings?.urlAlias === undefined || task.settings.url === undefined) continue;
+    const tenant = tenantOf(task);
+    const newest = stateStore.taskNamed(task.name, tenant);
+    if (newest?.id !== task.id) continue;
+    const exists = (alias: string): boolean =>
+      stateStore.aliasNamed(`${task.name}@${alias}`, tenant) !== undefined;
+    for (const details of missingUrlAlias(newest, exists))
+      yield { ...ofFunction('route-broken', task, details), isOutage: true };
+  }
   for (const set of stateStore.routeSets.all()) {
     const { tenant, name } = set;
     const lost = calleesOf(set).find(({ functionName }) => !stateStore.taskNamed(functionName, tenant));
@@ -22,7 +37,7 @@ export function* findLostSites(stateStore: SiteState & Pick<StateStore, 'domains
     yield {
       code: 'route-broken',
       subject: { kind: 'routes', tenant, name },
-      details: `${lost.name} fails, because ${lost.functionName} was deleted: deploy that, or change the routes`,
+      details: `${lost.name} fails, because ${lost.functionName} does not exist: ${lost.functionName.includes('@') ? 'set that alias' : 'deploy that'}, or change the routes, which "fsched routes list" shows`,
     };
   }
 }

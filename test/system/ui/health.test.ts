@@ -35,22 +35,23 @@ test('the dashboard opens on the health of functions', { skip: WITHOUT_BROWSER }
 
   await t.test("the list and the function's page have the CLI's word", async () => {
     await page.goto(`${node.rest}/ui#/functions/shop`);
-    for (const [word, event] of [
-      ['idle', { item: 'mug' }],
-      ['healthy', {}],
-      ['failing', {}],
+    for (const [word, events] of [
+      ['idle', [{ item: 'mug' }]],
+      ['healthy', [{}]],
+      ['degraded', [{}, {}]],
+      ['failing', []],
     ] as const) {
       assert.equal((await user.json('function', 'list')).functions[0].health, word);
       await page.getByRole('list', { name: 'Functions' }).getByText(word, { exact: true }).waitFor();
       await region('Health').getByText(word, { exact: true }).waitFor();
-      await api.request('POST', '/functions/shop/invoke', event);
+      for (const event of events) await api.request('POST', '/functions/shop/invoke', event);
     }
   });
 
   await t.test('a function with problems has its cause and a link to its logs', async () => {
     await user.fails(1, 'deploy', 'blog', '--serve', 'python3 main.py');
     await page.goto(`${node.rest}/ui#/`);
-    await overview.getByText('2 of 3 calls failed').waitFor();
+    await overview.getByText(/3 of \d calls failed/).waitFor();
     await overview.getByRole('link', { name: 'Output of blog' }).waitFor();
     await page.setViewportSize({ width: 375, height: 700 });
     assert.deepEqual(await barriers(page), []);

@@ -41,3 +41,7 @@ test('other text is never shortened', () => {
     },
   );
 });
+
+test('shortening splits no character', () => {
+  for (const length of [10, 11, 12, 13]) assert.match(shortened('😀'.repeat(20), length), /^(😀)+…(😀)+$/u);
+});

@@ -1,12 +1,13 @@
 /** The HTTP client's end of a streamed call. Frames the response so that a failed response never looks complete. */
 
 import type { Readable } from 'node:stream';
-import type {
-  CallStream,
-  Header,
-  RequestHead,
-  ResponseHead,
-  StreamProducer,
+import {
+  type CallStream,
+  type Header,
+  isEndless,
+  type RequestHead,
+  type ResponseHead,
+  type StreamProducer,
 } from '../../../../protocols/schema/call-stream.ts';
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
@@ -44,6 +45,8 @@ export class ClientStream implements CallStream {
   beganAtMs: number | undefined;
   /** What is wrong with the function's response. */
   problem: string | null = null;
+  /** The status and headers that were sent. */
+  #head: ResponseHead | null = null;
   readonly #exchange: Exchange;
   readonly #options: ClientStreamOptions;
   #state: 'new' | 'body' | 'bodiless' | 'tunnel' | 'ended' | 'cancelled' = 'new';
@@ -57,6 +60,10 @@ export class ClientStream implements CallStream {
     this.request = options.request;
     this.#exchange = exchange;
     this.#options = options;
+  }
+
+  get isEndless(): boolean {
+    return this.#head !== null && isEndless(this.#head);
   }
 
   attach(producer: StreamProducer): void {
@@ -152,6 +159,7 @@ export class ClientStream implements CallStream {
 
   #send(status: number, headers: readonly Header[]): void {
     this.beganAtMs = this.#options.clock.monotonicMs();
+    this.#head = { status, headers };
     this.#exchange.begin(status, headers);
   }
 

@@ -182,6 +182,8 @@ class UrlEntry implements Entry {
       cause: this.#fault,
       outcome: result.type,
       isDoubtful: !isPlain && this.#principal === null && this.#grant === null,
+      // The client of an event stream connects again after the time limit.
+      isVoid: result.type === 'error' && result.failure === 'timeout' && stream.isEndless,
     };
   }
 

@@ -3,6 +3,7 @@
 import { tenantOfCaller } from '../../../../protocols/schema/callers.ts';
 import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { NO_TENANT } from '../../../base/lib/tenant-shares.ts';
+import { AbandonedCalls } from '../../entries/abandoned-calls.ts';
 import { Authorizers } from '../../entries/authorizers/authorizers.ts';
 import type { KeySource } from '../../entries/authorizers/signing-keys.ts';
 import type { Control } from '../../entries/control.ts';
@@ -82,6 +83,7 @@ export function createRemoteControl(dependencies: RemoteControlDependencies): Co
     ...dependencies,
     authenticator: remoteAuthenticator(dependencies),
     authorizers: new Authorizers(),
+    abandoned: new AbandonedCalls(dependencies.clock),
     lookUp: remoteLookUp(dependencies),
     count: (counter) => credits.count(counter),
     charge: ({ pace }, payer) => pace.moveTo(payer === null ? accounts.other : accounts.of(payer)),

@@ -2,11 +2,12 @@
 
 import type { Readable } from 'node:stream';
 import { isStrangersStatus } from '../../../../protocols/schema/call-outcomes.ts';
-import type {
-  CallStream,
-  RequestHead,
-  ResponseHead,
-  StreamProducer,
+import {
+  type CallStream,
+  isEndless,
+  type RequestHead,
+  type ResponseHead,
+  type StreamProducer,
 } from '../../../../protocols/schema/call-stream.ts';
 import { type CallResult, notStarted, STREAMED_VALUE } from '../../../../protocols/schema/invocation.ts';
 import { afterUnpaused } from '../../../base/lib/paused-time.ts';
@@ -58,10 +59,6 @@ export interface ServerProcess extends Omit<CallProcess, 'session'> {
 
 /** Whether a request may be sent again although the server may have read it (RFC 9110, section 9.2). */
 const isSafe = ({ method, input }: RequestHead): boolean => input !== 'body' && SAFE_METHODS.has(method);
-
-const isEndless = ({ status, headers }: ResponseHead): boolean =>
-  status === 101 ||
-  headers.some(([name, value]) => name === 'content-type' && /^text\/event-stream/i.test(value));
 
 export class ServerCall implements StreamProducer, ResponseListener {
   readonly #request: ServerRequest;

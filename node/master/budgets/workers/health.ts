@@ -4,7 +4,11 @@
  * may still serve the function's calls.
  */
 import type { BudgetBlock, WorkerReport } from '../../../../protocols/schema/budget.ts';
-import { WORKER_RECOVERED_MS, WORKER_STEADY_MS } from '../../../../protocols/schema/process-types.ts';
+import {
+  CRASH_LOOP_EXITS,
+  WORKER_RECOVERED_MS,
+  WORKER_STEADY_MS,
+} from '../../../../protocols/schema/process-types.ts';
 import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { NO_EXITS } from '../../../calls/host/restart-policy.ts';
 import { shortLine } from '../../../calls/host/site-health.ts';
@@ -22,7 +26,7 @@ const EJECTION_TIMES: Omit<EjectionTimes, 'leastTruceMs'> = {
   trialMs: 600_000,
 };
 /** A crash loop is this many exits, or one fewer if each takes a while, as with a connection that times out. */
-const CRASH_LOOP = { exits: 3, slowMs: 4000 };
+const CRASH_LOOP = { exits: CRASH_LOOP_EXITS, slowMs: 4000 };
 const RUNNING_MS = 1000;
 /** A responsive node that has not reported a worker for this long has not started it. */
 const UNREPORTED_MS = 15_000;

@@ -38,6 +38,8 @@ export interface ProblemNotifierDependencies {
   /** Brings `problems` up to date. */
   readonly search: () => Promise<void>;
   readonly problems: () => readonly Problem[];
+  /** Returns a problem as a receiver may see it. */
+  readonly explain: (problem: Problem) => Promise<Problem>;
   readonly cluster: () => ClusterName;
   readonly sender: Pick<WebhookSender, 'notify'>;
   /** A restored copy must not tell the original's monitors that the original is up, or that it has problems. */
@@ -129,9 +131,12 @@ export class ProblemNotifier {
   }
 
   get healthWarning(): string | null {
-    return [...this.#turns.values()].some(({ failures }) => failures >= WARNED_FAILURES)
-      ? 'a webhook for problems or heartbeats takes no messages: "fsched webhook list" shows why'
-      : null;
+    const names = [...this.#turns].flatMap(([id, { failures }]) =>
+      failures >= WARNED_FAILURES ? (this.#deps.stateStore.webhooks.get(id)?.webhook.name ?? []) : [],
+    );
+    return names.length === 0
+      ? null
+      : `a webhook for problems or heartbeats takes no messages (${names.slice(0, 3).join(', ')}): "fsched webhook list" shows why`;
   }
 
   /** The problems that a webhook would hear of, as of the latest search. */
@@ -194,8 +199,9 @@ export class ProblemNotifier {
     }
   }
 
-  async #send(id: string, { notification, problem }: Step): Promise<boolean> {
-    const { stateStore, sender, propose, clock } = this.#deps;
+  async #send(id: string, { notification: plain, problem }: Step): Promise<boolean> {
+    const { stateStore, sender, propose, explain, clock } = this.#deps;
+    const notification = 'problem' in plain ? { ...plain, problem: await explain(plain.problem) } : plain;
     const state = stateStore.webhooks.get(id);
     if (state === undefined || this.#cancel === null) return false;
     const { webhook, lastSentAtMs } = state;

@@ -74,9 +74,18 @@ interface Request {
   readonly body?: string | Buffer;
   readonly result?: ExecutedCall;
   readonly entry?: OpenEntry;
+  readonly givesUp?: boolean;
 }
 
-async function call({ name = 'f', query = {}, headers = {}, body = '1', result = VALUE, entry }: Request) {
+async function call({
+  name = 'f',
+  query = {},
+  headers = {},
+  body = '1',
+  result = VALUE,
+  entry,
+  givesUp,
+}: Request) {
   const clock = new FakeClock();
   const seen = {
     calls: [] as Call[],
@@ -102,6 +111,7 @@ async function call({ name = 'f', query = {}, headers = {}, body = '1', result =
   const control: Control = {
     retries: { claim: unexpected, settle: unexpected },
     authorizers: new Authorizers(),
+    abandoned: { watch: (_exchange, _id, onFailed) => () => givesUp && onFailed() },
     sites: { get: unexpected, copy: unexpected },
     clock,
     options: restDefaults,
@@ -379,4 +389,12 @@ test("a relayed request is charged to its token's tenant, and never waits for an
   assert.deepEqual(await payerOfToken({ authenticator }, 'Bearer own'), { tenant: 't', hasTarget: false });
   for (const header of [undefined, 'Basic own', 'Bearer operator', 'Bearer revoked', 'Bearer new'])
     assert.equal(await payerOfToken({ authenticator }, header), null, header);
+});
+
+test('an abandoned call is reported at once, and its late result is void', async () => {
+  const { served } = await call({ givesUp: true });
+  assert.partialDeepStrictEqual(served, [
+    { status: 499, refusal: { reference: TASK.id, outcome: 'abandoned' } },
+    { refusal: { reference: TASK.id, outcome: 'value', isVoid: true } },
+  ]);
 });

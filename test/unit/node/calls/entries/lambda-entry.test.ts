@@ -64,6 +64,7 @@ async function call(
     clock,
     options: restDefaults,
     authorizers: new Authorizers(),
+    abandoned: { watch: () => () => {} },
     sites: { get: unexpected, copy: unexpected },
     random: { id: () => 'r', next: unexpected },
     logger: { error() {} },

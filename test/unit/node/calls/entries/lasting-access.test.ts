@@ -75,6 +75,7 @@ async function open(
     lookUp: (name, ...query) => Reflect.apply(lookups[name], undefined, query),
     responses,
     retries: { claim: unexpected, settle: unexpected },
+    abandoned: { watch: () => () => {} },
     authorizers,
     sites: { get: unexpected, copy: unexpected },
     count: unexpected,

@@ -83,6 +83,7 @@ function setUp(level = 4) {
       return fail({ code: 'UNREACHABLE', message: 'the stream was reset' });
     const hosted = {
       processes: () => node.processes,
+      crashLoops: () => [],
       stopProcess: (id: string) => {
         node.processes = node.processes.filter((each) => each.id !== id);
         return true;

@@ -65,6 +65,7 @@ test("a node lists a tenant's processes oldest first, and a function's with its 
     failedResponses: new RefusalLog(),
     outcomes: new OutcomeLog({ stateStore: { task: () => undefined }, clock: { nowMs: () => 0 } }),
     hosted: {
+      crashLoops: () => [],
       stopProcess: unexpected,
       processes: () => [process(1, 'a', 'f'), process(2, 'b', 'f'), process(3, 'a.x', 'g')],
     },

@@ -198,7 +198,7 @@ test('a node reads its disk only for logs and time ranges, and lists its oldest 
     refusals: new RefusalLog(),
     failedResponses: new RefusalLog(),
     outcomes: new OutcomeLog({ stateStore: { task: () => undefined }, clock: { nowMs: () => 0 } }),
-    hosted: { processes: () => processes, stopProcess: unexpected },
+    hosted: { processes: () => processes, crashLoops: () => [], stopProcess: unexpected },
     clock: { nowMs: () => 0 },
   };
   const ask = async (request: ActivityRequest, more: { history?: CallHistory } = { history }) => {

@@ -33,7 +33,8 @@ for (const [title, cases] of Object.entries({
     '. ?????': 'well',
     '. ?? ??': 'well',
     '. ? ? ? ? ? ? ?': 'well',
-    '. ??? ??? ??': 'failing',
+    '. ???? ???? ???? ???? ????': 'well',
+    '. ?? ?? ? ? ? ?': 'failing',
     '. x x ?': 'well',
     '. x x ??': 'failing',
     '? ?': 'well',
@@ -53,6 +54,11 @@ for (const [title, cases] of Object.entries({
     '. xxx 4444 4': 'failing',
     '. x4 x4 x4': 'failing',
     '. x. x. x.': 'failing',
+  },
+  'a page that always fails is not hidden by its assets': {
+    ['...x '.repeat(6)]: 'well',
+    ['...x '.repeat(7)]: 'failing',
+    ['.........x '.repeat(9)]: 'well',
   },
   'one failure after an outage starts no other': { [`${'x '.repeat(30)}. x`]: 'well' },
   'a tenth of the calls must fail for long, and still': {

@@ -126,3 +126,17 @@ test('a handler that has only been loaded has no success', () => {
   log.recordCheck(task.id, null);
   assert.partialDeepStrictEqual(read()?.samples, [{ calls: 0, streak: 0 }]);
 });
+
+for (const outcome of ['value', 'error'] as const)
+  test(`an abandoned call is one doubtful failure, whatever its late result: ${outcome}`, () => {
+    const { call, respond, read, time } = setUp();
+    respond(499, { outcome: 'abandoned' });
+    assert.equal(read()?.cause, 'returned');
+    time.ms = 60_000;
+    call(outcome);
+    respond(499, { outcome, isVoid: true });
+    assert.deepEqual(read()?.samples, [
+      { atMs: 0, calls: 1, failures: 1, doubtful: 1, streak: 0 },
+      { atMs: 60_000, calls: 0, failures: 0, doubtful: 0, streak: 0 },
+    ]);
+  });

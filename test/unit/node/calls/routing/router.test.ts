@@ -236,7 +236,7 @@ test('a tick drops a call whose client has left, even behind one that still wait
   const { call, tick, messages } = setUp();
   for (const hasLeft of [false, false, true, false]) call(1, () => hasLeft);
   await tick();
-  assert.deepEqual(messages, ['the client has disconnected']);
+  assert.deepEqual(messages, ['its client gave up waiting for a free instance']);
 });
 
 test('in an overload, a node gets few more calls than it can work on', async () => {

@@ -93,3 +93,13 @@ test('a success that is older than the failure does not end an open problem', as
   assert.deepEqual(await afterSuccessAt(10_000), ['web']);
   assert.deepEqual(await afterSuccessAt(20_000), []);
 });
+
+test('a crash loop is a problem without calls, unless its version no longer serves', async () => {
+  const { stateStore } = site();
+  const find = (taskId: string) =>
+    findFailingCalls([], stateStore, async () => [
+      { suspects: [], versions: [], crashLoops: [{ taskId, reason: 'status 1' }] },
+    ]);
+  assert.partialDeepStrictEqual(await find('web-3'), [{ code: 'crash-loop', isOutage: true }]);
+  assert.deepEqual(await find('web-2'), []);
+});

@@ -1,11 +1,19 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { findOverdue, hasOutcome, OVERDUE_MS, ofSchedule } from '../../../../../node/master/problems/runs.ts';
+import {
+  findOverdue,
+  HANGING,
+  hasOutcome,
+  OVERDUE_MS,
+  ofSchedule,
+} from '../../../../../node/master/problems/runs.ts';
 import type { Run } from '../../../../../protocols/schema/run.ts';
 import { occurrenceKey, type ScheduleState } from '../../../../../protocols/schema/schedule.ts';
 import { scheduleOf } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { runOf } from '../../../../support/builders/scheduling.ts';
+
+const at = (nowMs: number) => ({ nowMs, reasonOf: () => 'no CPU' });
 
 test('a schedule has a problem if its own runs fail, or a time was lost', () => {
   const schedule = scheduleOf('nightly', { tenant: 'acme', functionName: 'shop@live' });
@@ -20,6 +28,8 @@ test('a schedule has a problem if its own runs fail, or a time was lost', () => 
     ofSchedule(
       { ...state, ...changes },
       states.map((each) => runOf({ state: each, error: 'no such row' })),
+      [],
+      at(0),
     );
   const skipped = (dueAtMs: number, reason: string) =>
     find({ lastSkipped: { dueAtMs, reason } }, 'succeeded');
@@ -34,24 +44,19 @@ test('a schedule has a problem if its own runs fail, or a time was lost', () => 
   assert.equal(skipped(6, 'run r had not finished yet'), undefined);
 });
 
-test('scheduled runs and commands are overdue after a minute, and events only if none runs', () => {
+test('commands are overdue after a minute, and events only if none runs', () => {
   const run = (spec: Partial<Run['spec']>, more: Partial<Run> = {}) =>
     runOf({ state: 'queued', spec: { ...runOf().spec, createdAtMs: 0, ...spec }, ...more });
   const isOverdue = (nowMs: number, ...runs: Run[]) =>
-    findOverdue(
-      runs,
-      nowMs,
-      () => handlerTask('f'),
-      () => 'no CPU',
-    ).length === 1;
-  const scheduled = { idempotencyKey: occurrenceKey('s', 0) };
+    findOverdue(runs, () => handlerTask('f'), at(nowMs)).length === 1;
+  const command = { purpose: 'exec' } as const;
   const event = run({ asyncEvent: {} });
-  assert.equal(isOverdue(OVERDUE_MS.timed - 1, run(scheduled)), false);
-  assert.equal(isOverdue(OVERDUE_MS.timed, run(scheduled), run(scheduled, { state: 'running' })), true);
+  assert.equal(isOverdue(OVERDUE_MS.timed - 1, run(command)), false);
+  assert.equal(isOverdue(OVERDUE_MS.timed, run(command), run(command, { state: 'running' })), true);
   assert.equal(isOverdue(OVERDUE_MS.timed, run({ purpose: 'release' })), true);
-  assert.equal(isOverdue(OVERDUE_MS.timed, run(scheduled, { notBeforeMs: 1 })), false, 'a retry');
+  assert.equal(isOverdue(OVERDUE_MS.timed, run(command, { notBeforeMs: 1 })), false, 'a retry');
   assert.equal(
-    isOverdue(OVERDUE_MS.timed, run({ ...scheduled, after: { runId: 'r', succeeded: true } })),
+    isOverdue(OVERDUE_MS.timed, run({ ...command, after: { runId: 'r', succeeded: true } })),
     false,
     'a dependency',
   );
@@ -59,10 +64,40 @@ test('scheduled runs and commands are overdue after a minute, and events only if
   assert.equal(isOverdue(OVERDUE_MS.event, event), true);
   assert.equal(isOverdue(OVERDUE_MS.event, event, { ...event, state: 'running' }), false);
   assert.equal(isOverdue(10 * OVERDUE_MS.event, run({})), false, 'a batch');
+  const scheduled = run({ idempotencyKey: occurrenceKey('s', 0), asyncEvent: {} });
+  assert.equal(isOverdue(OVERDUE_MS.event, scheduled), false, 'its schedule has the problem');
 });
 
 test('a speculative copy says nothing about its function', () => {
   const run = runOf({ state: 'failed' });
   assert.equal(hasOutcome(run), true);
   assert.equal(hasOutcome({ ...run, spec: { ...run.spec, rivalOf: { runId: 'r', expectedMs: 1 } } }), false);
+});
+
+test('a schedule has a problem if a run waits, or takes far longer than usual while a later time is due', () => {
+  const run = (state: Run['state'], createdAtMs: number, finishedAtMs: number | null = null) =>
+    runOf({ state, spec: { ...runOf().spec, createdAtMs }, startedAtMs: createdAtMs, finishedAtMs });
+  const find = (nowMs: number, state: Run['state'], finished: Run[] = [], dueAtMs = 1) => {
+    const lastSkipped = { dueAtMs, reason: 'run r had not finished yet' };
+    const schedule = {
+      schedule: scheduleOf('often'),
+      paused: false,
+      settledAtMs: 0,
+      lastRun: null,
+      lastSkipped,
+    };
+    return ofSchedule(schedule, finished, [run(state, 0)], at(nowMs))?.details ?? '';
+  };
+  assert.equal(find(OVERDUE_MS.timed - 1, 'queued'), '');
+  assert.match(find(OVERDUE_MS.timed, 'queued'), /waited 1 min to start: no CPU/);
+  for (const [limitMs, finished] of [
+    [HANGING.unknownMs, []],
+    [HANGING.leastMs, [run('succeeded', -60_000, -59_000)]],
+    [HANGING.factor * 50_000, [run('succeeded', -120_000, -70_000), run('succeeded', -60_000, -59_000)]],
+  ] as [number, Run[]][]) {
+    assert.equal(find(limitMs - 1, 'running', finished), '');
+    assert.match(find(limitMs, 'running', finished), /has not finished/);
+  }
+  assert.equal(find(HANGING.unknownMs, 'running', [], 0), '', 'no later time');
+  assert.equal(find(HANGING.unknownMs, 'running', [run('succeeded', 1, 2)]), '', 'a later success');
 });

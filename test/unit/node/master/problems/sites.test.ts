@@ -17,3 +17,14 @@ test("routes are broken without their function, even if another tenant's has its
     [{ code: 'route-broken', subject: { tenant: 'acme', name: 'shop' } }],
   );
 });
+
+test('a URL is broken while the alias that its newest version calls is missing', () => {
+  const { stateStore, deploy } = domainState();
+  deploy('web', { url: 'public', urlAlias: 'live' });
+  assert.partialDeepStrictEqual(
+    [...findLostSites(stateStore)],
+    [{ code: 'route-broken', functionName: 'web', isOutage: true }],
+  );
+  deploy('web#2', { url: 'public' });
+  assert.deepEqual([...findLostSites(stateStore)], []);
+});

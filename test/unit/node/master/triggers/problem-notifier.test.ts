@@ -73,6 +73,7 @@ function setUp(...hooks: Partial<Webhook>[]) {
       isSilent: () => world.isSilent,
       cluster: () => ({ id: 'c', name: 'a' }),
       problems: () => world.problems,
+      explain: async (each) => ({ ...each, details: 'explained' }),
       async search() {
         world.searches += 1;
         if (world.hangs) await new Promise(() => {});
@@ -81,6 +82,7 @@ function setUp(...hooks: Partial<Webhook>[]) {
       sender: {
         async notify({ name: hook }, id, { body }) {
           const { type, data } = JSON.parse(body);
+          assert.equal(data.message?.startsWith('explained') ?? true, true);
           sent.push({ hook, id, line: [type, data.name].filter(Boolean).join(' ') });
           await world.onSend();
           return !world.isDown;
