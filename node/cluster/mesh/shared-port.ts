@@ -11,8 +11,13 @@ export type OnCallLink = (passId: string, socket: Socket) => void;
 
 /** `pause` stops reading only once the stream's buffer is full, so this uses the socket's private handle. */
 function stopReading(socket: Socket): void {
-  const { _handle: handle } = socket as Socket & { readonly _handle?: { readStop(): void } | null };
-  handle?.readStop();
+  const { _handle: handle } = socket as Socket & {
+    readonly _handle?: { reading: boolean; readStop(): void } | null;
+  };
+  if (!handle) return;
+  // A gateway inside the daemon gets this very socket, and TLS starts reading only if the flag is clear.
+  handle.reading = false;
+  handle.readStop();
 }
 
 /** @param maxSilent with more connections that have sent nothing, the oldest goes to libp2p at once */

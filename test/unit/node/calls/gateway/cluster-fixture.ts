@@ -164,8 +164,6 @@ export function gatewayCluster(task: Task, { ids = [NODE_A, NODE_B], level = SUP
       async takeLinks() {
         const server = createServer();
         divertCallLinks(server, (ticket, socket) => {
-          // A gateway gets a new socket object, which reads again.
-          (socket as unknown as { _handle: { readStart(): void } })._handle.readStart();
           void parts.host.accept(socket, passes.redeem(ticket) ?? assert.fail());
         });
         meshPort.port = await listenOnFreePort(server);

@@ -122,8 +122,6 @@ async function linked(given?: PeerHost) {
   divertCallLinks(server, (ticket, socket) => {
     const pass = passes.redeem(ticket) ?? assert.fail();
     sockets.add(socket.once('close', () => sockets.delete(socket)));
-    // A gateway gets a new socket object, which reads again.
-    (socket as unknown as { _handle: { readStart(): void } })._handle.readStart();
     void (given ?? host).accept(socket, pass);
   });
   const port = await listenOnFreePort(server);
