@@ -30,7 +30,7 @@ const RECENT_VERSIONS = 16;
 const SEARCHED_CHARACTERS = 64 * 1024;
 /** The line of a stack trace that names the exception, as most languages write it. */
 const EXCEPTION =
-  /(?:Error|Exception)(?::| \[|\)|$)|^(?:panic|Error|[\w.]+\.errors?\.\w+):|Fatal error:|\bFATAL\b/;
+  /(?:Error|Exception)(?::| \[)|\w(?:Error|Exception)\)?$|^(?:panic|Error|[\w.]+\.errors?\.\w+):|Fatal error:|\bFATAL\b/;
 
 /** Returns the line that best says why a program failed. @param hasEnded whether any last line will do */
 export function causeIn(output: string, hasEnded: boolean): string {

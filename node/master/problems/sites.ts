@@ -8,7 +8,7 @@ import { hasSite, type SiteState } from '../functions/domain-targets.ts';
 import { missingUrlAlias } from '../functions/url-alias.ts';
 
 export function* findLostSites(
-  stateStore: SiteState & Pick<StateStore, 'domains' | 'tasks'>,
+  stateStore: SiteState & Pick<StateStore, 'domains' | 'tasks' | 'versionsOf'>,
 ): Generator<Problem> {
   for (const domain of stateStore.domains.all()) {
     if (hasSite(stateStore, domain)) continue;
@@ -27,7 +27,9 @@ export function* findLostSites(
     if (newest?.id !== task.id) continue;
     const exists = (alias: string): boolean =>
       stateStore.aliasNamed(`${task.name}@${alias}`, tenant) !== undefined;
-    for (const details of missingUrlAlias(newest, exists))
+    if (exists(task.settings.urlAlias)) continue;
+    const { version } = stateStore.versionsOf(task.name, tenant).findLast(({ id }) => id === task.id) ?? {};
+    for (const details of missingUrlAlias(newest, exists, version))
       yield { ...ofFunction('route-broken', task, details), isOutage: true };
   }
   for (const set of stateStore.routeSets.all()) {

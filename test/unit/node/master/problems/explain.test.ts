@@ -61,6 +61,6 @@ test('the cause is the line that names the exception', () => {
     'panic: nil map',
   ])
     assert.equal(causeIn(`Error: earlier\n${line}\n  at main\n`, false), line);
-  assert.equal(causeIn('GET / 500\n', false), '');
+  assert.equal(causeIn('GET / 500 Internal Server Error\n', false), '');
   assert.equal(causeIn('one\ntwo\n\n', true), 'two');
 });

@@ -25,6 +25,7 @@ test('a URL is broken while the alias that its newest version calls is missing',
     [...findLostSites(stateStore)],
     [{ code: 'route-broken', functionName: 'web', isOutage: true }],
   );
+  assert.match([...findLostSites(stateStore)][0]?.details ?? '', /fsched alias set web@live 1"/);
   deploy('web#2', { url: 'public' });
   assert.deepEqual([...findLostSites(stateStore)], []);
 });
