@@ -173,7 +173,7 @@ testOnLoopback(
       assert.match(said, /does not work yet.*127\.0\.0\.9:80.*DNS records/);
       assert.match(await user.ok('domains', 'list'), /late\.example\.com +failed/);
       await eventually('the health warning', async () =>
-        (await second.get('/cluster')).json.health.reasons.join().includes('HTTPS certificate'),
+        (await second.get('/cluster')).json.health.reasons.join().includes('certificate late.example.com'),
       );
       await pebble.point(name, SECOND);
       assert.match(await user.ok('domains', 'add', name, 'page'), /has a certificate/);
