@@ -10,7 +10,7 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { OwnedKind } from '../../cluster/state/relations.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { type FunctionResources, resourcesOf } from './function-resources.ts';
+import { type FunctionResources, referencesTo, resourcesOf } from './function-resources.ts';
 
 type Deletion = Promise<Answer<unknown>>;
 
@@ -53,10 +53,17 @@ export async function deleteFunction(
     triggers: (name) => ownerOfTrigger(name).remove({ tenant, name }),
     domains: (name) => owners.domains.delete(name, (domain) => domain.tenant === tenant),
   };
+  const removeOwned = async (): Promise<Answer<unknown> | undefined> => {
+    const kinds = Object.keys(remove) as OwnedKind[];
+    const removals = kinds.flatMap((kind) => referencesTo(stateStore, wanted, kind).map(remove[kind]));
+    return (await Promise.all(removals)).find(hasFailed);
+  };
   // These go first, because they would start new runs while the old ones are cancelled.
-  const kinds = Object.keys(remove) as OwnedKind[];
-  const answers = await Promise.all(kinds.flatMap((kind) => resources.value[kind].map(remove[kind])));
-  const outcome = answers.find(hasFailed) ?? (await deleteVersions(wanted, stateStore, owners));
+  const deleted = (await removeOwned()) ?? (await deleteVersions(wanted, stateStore, owners));
+  if (!deleted.ok) return deleted;
+  if (stateStore.versionsOf(wanted.name, tenant).length > 0) return resources;
+  // Removing a trigger takes seconds. A schedule created meanwhile would call the next function of this name.
+  const outcome = (await removeOwned()) ?? deleted;
   return outcome.ok ? resources : outcome;
 }
 

@@ -15,14 +15,23 @@ export interface FunctionResources extends QualifiedName, Readonly<Record<OwnedK
   readonly namedBy: Readonly<Record<SharedKind, readonly string[]>>;
 }
 
+/** Returns the names of the objects of a kind that name the function, which need not exist. */
+export function referencesTo(
+  stateStore: StateStore,
+  { tenant, name }: QualifiedName,
+  kind: ReferenceKind,
+): string[] {
+  // Another function may itself be called NAME@WORD, and then takes precedence over a version or an alias.
+  const isTarget = ({ functionName: reference }: { readonly functionName: string }): boolean =>
+    refersTo(name, reference) && (stateStore.taskNamed(reference, tenant)?.name ?? name) === name;
+  return stateStore.referencesTo({ tenant, name, isTarget }, kind);
+}
+
 export function resourcesOf(stateStore: StateStore, wanted: QualifiedName): Answer<FunctionResources> {
   const { tenant, name } = wanted;
   const versions = stateStore.versionsOf(name, tenant);
   if (versions.length === 0) return notAFunction(stateStore, wanted);
-  // Another function may itself be called NAME@WORD, and then takes precedence over a version or an alias.
-  const isTarget = ({ functionName: reference }: { readonly functionName: string }): boolean =>
-    refersTo(name, reference) && (stateStore.taskNamed(reference, tenant)?.name ?? name) === name;
-  const named = (kind: ReferenceKind): string[] => stateStore.referencesTo({ tenant, name, isTarget }, kind);
+  const named = (kind: ReferenceKind): string[] => referencesTo(stateStore, wanted, kind);
   const tasks = stateStore.tasks().filter((task) => task.name === name && tenantOf(task) === tenant);
   const ids = new Set(tasks.map(({ id }) => id));
   return succeed({

@@ -259,3 +259,15 @@ test('a function counts as being deployed from its build until its commit or fai
   apply({ type: 'task-create', task: { ...live, id: 'of-an-earlier-master', staged: true } });
   assert.equal(isDeploying(), true);
 });
+
+test('a schedule that is created during the deletion goes too, unless the function was deployed again', async () => {
+  for (const isDeployed of [false, true]) {
+    const { run, left, remove, deploy } = setUp();
+    const deletion = remove();
+    while (left().includes('shop-0')) await Promise.resolve();
+    if (isDeployed) deploy('shop#3');
+    run({ type: 'schedule-put', schedule: scheduleOf('late', { functionName: 'shop' }) });
+    assert.equal(codeOf(await deletion), 'OK');
+    assert.equal(left().includes('late'), isDeployed);
+  }
+});
