@@ -135,7 +135,7 @@ test("a function's page", { skip: WITHOUT_BROWSER }, async (t) => {
   await t.test('a warning is shown only to those who can act on it', async () => {
     await user.ok('submit', 'shop', '{"item": "mug"}');
     await region('Health warnings')
-      .getByText(/^node-1 .*deliveries/)
+      .getByText(/shop.*: deliveries to its \S+ destination fail/)
       .waitFor();
     const warningsOf = async (grant: object): Promise<readonly string[]> => {
       const { token } = await api.ok('POST', '/tokens', { kind: 'api', ...grant });
@@ -156,7 +156,7 @@ test("a function's page", { skip: WITHOUT_BROWSER }, async (t) => {
     );
     await region('Health warnings').getByText('node-2').waitFor();
     const own = await warningsOf({ scope: 'submit', tenant: 'default' });
-    assert.match(own.join('\n'), /^deliveries .*$/);
+    assert.match(own.join('\n'), /^.*shop.*: deliveries to its .*$/);
   });
   assert.deepEqual(complaints, []);
 

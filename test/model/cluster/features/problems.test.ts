@@ -211,7 +211,7 @@ test('a scheduled run that cannot start is a problem', async () => {
   await api.ok('POST', '/schedules', { name: 'often', function_name: 'job', cron: '* * * * *' });
   const { during } = await watch(cluster);
   await api.ok('POST', `/cluster/workers/${id}/drain`, { drained: true });
-  assert.deepEqual(await during(3), ['started work-overdue job']);
+  assert.deepEqual(await during(3), ['started schedule-failing often']);
   await api.ok('POST', `/cluster/workers/${id}/drain`, { drained: false });
-  assert.deepEqual(await during(2), ['ended work-overdue job']);
+  assert.deepEqual(await during(2), ['ended schedule-failing often']);
 });
