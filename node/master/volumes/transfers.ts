@@ -3,6 +3,7 @@ import { Readable } from 'node:stream';
 import { type Answer, badRequest, conflict, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import { topTenantOf } from '../../../protocols/schema/tenant.ts';
 import { ARCHIVE_CHUNK_BYTES, VOLUME_BYTES } from '../../../protocols/schema/volume.ts';
+import { unwrap } from '../../calls/http/errors.ts';
 import type { Name } from '../../cluster/state/table.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { type AttachDependencies, suits } from './attach.ts';
@@ -50,11 +51,11 @@ async function send(content: AsyncIterable<Uint8Array>, job: VolumeJob): Promise
 
 export async function* receive(job: Pick<VolumeJob, 'ask'>, size: number): AsyncGenerator<Uint8Array> {
   for (let offset = 0; offset < size; ) {
-    const read = await job.ask({ type: 'read', offset });
-    if (!read.ok || !read.value.chunk?.length)
-      throw new Error(read.ok ? 'the archive ended early' : read.error.message);
-    yield read.value.chunk;
-    offset += read.value.chunk.length;
+    // Before the first byte, the client still gets this failure as its response.
+    const { chunk } = unwrap(await job.ask({ type: 'read', offset }));
+    if (!chunk?.length) throw new Error('the archive ended early');
+    yield chunk;
+    offset += chunk.length;
   }
 }
 

@@ -42,3 +42,15 @@ test('an archive may exceed the limit of uploads', async () => {
   });
   assert.equal(status, 200);
 });
+
+test('an export that fails before its first byte names the cause', async () => {
+  const { apply, service, transfers, replies, refuse } = volumeCluster();
+  await using rest = await startRest();
+  rest.backend.withVolumes = (use) => use({ volumes: service, volumeTransfers: transfers });
+  apply(putVolume());
+  replies.pack = () => ({ type: 'volume', archiveBytes: 1000 });
+  refuse('read');
+  const { status, json } = await rest.call('POST', '/volumes/data/export');
+  assert.deepEqual([status, json.code], [409, 'CONFLICT']);
+  assert.match(json.message, /broken/);
+});
