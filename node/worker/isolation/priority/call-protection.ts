@@ -126,8 +126,12 @@ export class CallProtection {
 
   #roomBeside(calls: readonly ManagedProcess[]): Room {
     const neededCpus = calls.reduce((sum, { busyCpus }) => sum + Math.max(1, busyCpus), 0);
+    // Calls with a target do not pause each other. Where placement has gathered them, pausing neighbours that weigh
+    // less than they do on each other would gain little.
+    const pressures = calls.map(({ policy }) => policy.pressure ?? 0);
+    const mutual = pressures.reduce((sum, each) => sum + each, -Math.max(0, ...pressures));
     return {
-      pressure: Math.min(...calls.map((each) => this.#tolerance(each))),
+      pressure: Math.max(mutual, Math.min(...calls.map((each) => this.#tolerance(each)))),
       cpus: calls.length === 0 ? Number.POSITIVE_INFINITY : Math.max(0, this.#options.cpus - neededCpus),
     };
   }

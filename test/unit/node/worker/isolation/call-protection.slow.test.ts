@@ -205,3 +205,13 @@ test('without weights, a process that has served an urgent call is not taken for
     [false, true],
   );
 });
+
+test('a neighbour that weighs no more than the protected calls do on each other keeps running', () => {
+  const { start } = modelNode({ cpus: 16 });
+  const light = start('call', 1, { pressure: 0.3 });
+  const heavy = start('call', 1, { pressure: 0.4 });
+  start('call', 1, { ...SENSITIVE, pressure: 1 });
+  assert.deepEqual([light.isPaused, heavy.isPaused], [true, true]);
+  start('call', 1, { ...SENSITIVE, pressure: 0.3 });
+  assert.deepEqual([light.isPaused, heavy.isPaused], [false, true]);
+});
