@@ -139,6 +139,9 @@ export const FunctionUse = Type.Object({
   minRunCpus: Type.Optional(amount({ maximum: 1 })),
   /** The CPUs that the function's direct calls used recently. */
   cpus: amount({ maximum: 0xffff }),
+  /** The mean duration of a call, and the time that a process takes to load. Absent from older releases. */
+  callMs: Type.Optional(amount()),
+  startMs: Type.Optional(amount()),
   /** The memory of one process. Null until it is measured. */
   memoryBytes: nullable(whole()),
   /**

@@ -92,6 +92,11 @@ export const HostLoad = Type.Object({
   cpuShare: amount({ maximum: 0xffff }),
   /** How many more simultaneous calls the function's loaded processes can take. */
   idleSlots: whole(),
+  /**
+   * Present if the function's calls get exclusive cache ways: those that one busy process needs, those that work in
+   * progress needs, and all that the function's LLC domains have.
+   */
+  ways: Type.Optional(Type.Object({ need: whole(), used: whole(), all: whole() })),
 });
 export type HostLoad = Value<typeof HostLoad>;
 

@@ -91,6 +91,10 @@ export class FunctionSite {
     return workerStateOf(this.#state.running, this.#deps.clock.monotonicMs());
   }
 
+  get ways(): SiteDomains['ways'] {
+    return this.#state.running?.domains.ways;
+  }
+
   hasDomain(id: number): boolean {
     return this.#state.running?.domains.all.some((each) => each.id === id) === true;
   }

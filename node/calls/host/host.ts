@@ -5,6 +5,7 @@
 
 import { type BudgetBlock, fenceOf, type SiteCondition } from '../../../protocols/schema/budget.ts';
 import type { CrashLoop } from '../../../protocols/schema/call-outcomes.ts';
+import type { HostLoad } from '../../../protocols/schema/invocation.ts';
 import { type Call, type CallResult, NO_INSTANCE, notStarted } from '../../../protocols/schema/invocation.ts';
 import type { PreloadRequest, PreloadStatus } from '../../../protocols/schema/preload.ts';
 import type { Mode } from '../../../protocols/schema/run.ts';
@@ -140,6 +141,10 @@ export class FunctionHost {
     return sites
       .flatMap(({ site }) => site.processes())
       .filter(({ state, calls }) => state === 'idle' || (state === 'active' && calls > 0)).length;
+  }
+
+  waysOf(taskId: string): HostLoad['ways'] {
+    return this.#functions.get(taskId)?.sites.values().next().value?.site.ways;
   }
 
   /** Lists the handler processes, including those of durable runs, and of deleted functions that still have calls. */

@@ -1,5 +1,6 @@
 /** The LLC domains on which one site may run its processes: their cache classes, and the choice among them. */
-import { UNKNOWN_PRESSURE } from '../../../predictor/interference.ts';
+import type { HostLoad } from '../../../protocols/schema/invocation.ts';
+import { sumOf } from '../../../protocols/schema/statistics.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { extraWaysFor } from '../../llc/classes/claim.ts';
 import { SLEEP_POLL_MS, SleepingCalls } from '../../llc/classes/sleeping-calls.ts';
@@ -12,10 +13,16 @@ import type {
 } from '../../llc/classes/types.ts';
 import type { Partitions } from '../../llc/partitions/types.ts';
 import type { LlcDomain } from '../../llc/types.ts';
-import type { Estimate } from '../../worker/handlers/use-meter.ts';
 import type { Workload } from '../../worker/workload.ts';
-import { type CallProfile, cheapest, type DomainOption, Spreader } from './domain-choice.ts';
-import { type DomainLoad, type DomainLoads, pressureOf } from './domain-loads.ts';
+import {
+  type CallProfile,
+  cheapest,
+  type DomainOption,
+  type Measured,
+  profileOf,
+  Spreader,
+} from './domain-choice.ts';
+import type { DomainLoad, DomainLoads } from './domain-loads.ts';
 
 export interface SiteDomainsDependencies {
   readonly partitions: Pick<Partitions, 'joinClass' | 'sharedWays'>;
@@ -38,11 +45,6 @@ export interface CallingProcess {
     sample(): { readonly cpuMs: number } | null;
   } | null;
 }
-
-/** A call with a slowdown target that nothing enforces weighs as much as this many best-effort calls. */
-const UNENFORCED_LIMIT_WEIGHT = 30;
-
-type Measured = Pick<Estimate, 'cpuShare' | 'callMs' | 'startMs'>;
 
 /** One function on one domain. It joins its cache class there on first use. */
 export class SiteDomain implements DomainOption {
@@ -237,6 +239,15 @@ export class SiteDomains {
     return this.latest.room !== null;
   }
 
+  get ways(): HostLoad['ways'] {
+    if (!this.hasGuaranteedWays) return undefined;
+    return {
+      need: this.#profile.neededWays,
+      used: sumOf(this.all, ({ ways, room }) => Math.max(0, Math.ceil(ways - (room?.freeWays ?? 0)))),
+      all: sumOf(this.all, ({ ways }) => ways),
+    };
+  }
+
   /** Whether calls have guaranteed ways and wait long enough to return them. A lent process could not do that. */
   get sleepsOnWays(): boolean {
     const { cpus, callMs } = this.#profile;
@@ -270,24 +281,8 @@ export class SiteDomains {
     await Promise.all(this.all.map((each) => each.close()));
   }
 
-  /** A function that has not been measured is assumed to only compute. */
-  #profileOf({ cpuShare, callMs, startMs }: Measured): CallProfile {
-    const { slowdowns, yields, bandwidthBytesPerSecond: traffic, guaranteedWays = 0 } = this.#workload.policy;
-    const { maxSlowdown, sensitivity = 1, pressure } = this.#workload.policy;
-    const slowdown = Math.max(1, slowdowns?.[0] ?? 1);
-    const stalled = ((yields?.waiting ?? 0) + slowdown - 1) / slowdown;
-    const predicted = slowdowns === undefined ? UNKNOWN_PRESSURE : stalled;
-    // A guaranteed class is safe from its neighbours. Without resctrl, a neighbour on the same domain must be paused.
-    const hasTarget = guaranteedWays > 0 || maxSlowdown !== undefined;
-    const weight = !hasTarget ? 1 : this.latest.room === null ? UNENFORCED_LIMIT_WEIGHT : 0;
-    return {
-      cpus: cpuShare ?? 1,
-      callMs,
-      startMs,
-      neededWays: guaranteedWays,
-      sensitivity: weight * (Math.max(slowdown, sensitivity) - 1),
-      pressure: Math.min(1, pressure ?? (traffic === undefined ? predicted : pressureOf(traffic))),
-    };
+  #profileOf(measured: Measured): CallProfile {
+    return profileOf(this.#workload.policy, this.latest.room !== null, measured);
   }
 }
 

@@ -119,11 +119,13 @@ export class SiteSet {
       if (cpuMs === null) continue;
       const site = sites.get(taskId)?.find((each) => each.hasDomain(domain));
       if (site !== undefined) this.#used.add(site);
-      const { cpuShare, memoryBytes } = meter.estimate;
+      const { cpuShare, memoryBytes, callMs, startMs } = meter.estimate;
       uses.push({
         taskId,
         domain,
         memoryBytes,
+        callMs,
+        startMs,
         cpuShare: cpuShare && Math.min(MAX_CPUS, cpuShare),
         cpus: Math.min(MAX_CPUS, cpuMs / Math.max(1, elapsedMs)),
         minRunCpus: meter.minRunCpus(Math.max(1, cpus), concurrency),

@@ -56,8 +56,9 @@ export interface Host {
   /** The number of call slots that are taken to be warm while no recent result tells. */
   assumedWarm: number;
   calls: number;
-  /** The work of `calls`, as last added to the node's load. */
+  /** The work and the exclusive cache ways of `calls`, as last added to the node's load. */
   work: number;
+  ways: number;
   refusals: number;
   /** The number of calls in a row that have failed. Null until one has ended. */
   failures: number | null;
@@ -108,6 +109,7 @@ export class Balancer {
           capacity: Number.POSITIVE_INFINITY,
           calls: 0,
           work: 0,
+          ways: 0,
           refusals: 0,
           failures: null,
           isUnreachable: false,
@@ -214,20 +216,30 @@ export class Balancer {
       isLocal: node === this.#self,
       isWarm,
       backlog: isWarm ? 0 : Math.max(0, calls + 1 - useful * depth) / useful,
+      lacksWays: this.#loads.lacksWays(node, this.#waysOf(node, calls + 1) - host.ways, nowMs),
     });
   }
 
   #count(host: Host, change: 1 | -1): void {
     host.calls += change;
     const work = workOf(host.calls, this.#recent.cpuShare, this.#concurrency);
-    this.#loads.addSent(host.node, work - host.work);
+    const ways = this.#waysOf(host.node, host.calls);
+    this.#loads.addSent(host.node, work - host.work, ways - host.ways);
     host.work = work;
+    host.ways = ways;
+  }
+
+  /** Calls that share a process share its ways. */
+  #waysOf(node: NodeId, calls: number): number {
+    return (this.#recent.ways.get(node) ?? 0) * Math.ceil(calls / this.#concurrency);
   }
 
   #learn({ node, calls, capacity }: Host, { type, load, durationMs }: ExecutedCall, nowMs: number): void {
     if (load !== undefined) {
       this.#loads.observe(node, load, nowMs);
       this.#recent.cpuShare = load.cpuShare;
+      if (load.ways) this.#recent.ways.set(node, load.ways.need);
+      else this.#recent.ways.delete(node);
     }
     // A call that never reached a handler, or whose node was lost, says nothing about the next call.
     if (type !== 'value' && durationMs === 0) return;

@@ -32,6 +32,7 @@ export interface HostedWorkDependencies {
   readonly cpus: number;
   readonly concurrencyOf: (taskId: string) => number;
   readonly countLoaded: (taskId: string) => number;
+  readonly waysOf: (taskId: string) => HostLoad['ways'];
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
@@ -64,11 +65,13 @@ export class HostedWork {
 
   loadFor(taskId: string): HostLoad {
     const { cpuShare, concurrency, calls } = this.#functionOf(taskId);
+    const ways = this.#deps.waysOf(taskId);
     return {
       work: Math.min(MAX_WORK, this.current),
       cpus: this.cpus,
       cpuShare,
       idleSlots: Math.max(0, Math.max(concurrency, this.warmSlots(taskId)) - calls),
+      ...(ways && { ways }),
     };
   }
 

@@ -163,6 +163,7 @@ export class Invocations implements DirectInvocations {
     this.#work = new HostedWork({
       ...common,
       countLoaded: (taskId) => this.#host.countLoaded(taskId),
+      waysOf: (taskId) => this.#host.waysOf(taskId),
       concurrencyOf: (taskId) => {
         const task = stateStore.task(taskId);
         return task === undefined ? 1 : policyOf(stateStore, task).concurrency;

@@ -12,6 +12,8 @@ const AVERAGED_CALLS = 8;
 export class RecentCalls implements TypicalCall {
   durationMs = UNKNOWN_MS;
   cpuShare = 1;
+  /** The exclusive cache ways that one busy process needs on each node. */
+  readonly ways = new Map<NodeId, number>();
   #calls = 0;
   readonly #warm = new Map<NodeId, { readonly slots: number; readonly untilMs: number }>();
 

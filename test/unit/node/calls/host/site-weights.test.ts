@@ -158,3 +158,10 @@ test("on full CPUs, a site may fill its part of its tenant's share, and most of 
     [8, 1, 1, 1, 1, 2],
   );
 });
+
+test('a site reports the ways of all its domains only if its calls get exclusive ones', () => {
+  const waysOf = (room: GuaranteeRoom | null, order = {}) => setUp(room).open(order).ways;
+  assert.deepEqual(waysOf({ ...ROOM, freeWays: -1 }, { guaranteedWays: 2 }), { need: 2, used: 39, all: 36 });
+  assert.equal(waysOf(null, { guaranteedWays: 2 }), undefined);
+  assert.equal(waysOf(ROOM), undefined);
+});

@@ -294,3 +294,34 @@ test('a node that is still loading its first process counts as cold', () => {
   balancer.release(loading, { ...REFUSED, waitedFor: 'start' } as CallResult, 0);
   assert.deepEqual([loading.node, next(1000)], ['s', 'a']);
 });
+
+test('a protected call goes where its ways are free, but causes no cold start', () => {
+  const load = (used: number, idleSlots = 4) => ({
+    load: { work: 0, cpus: 4, cpuShare: 0.1, idleSlots, ways: { need: 6, used, all: 14 } },
+  });
+  const { balancer, take, next, nodeLoads, recent } = setUp([block('s', 8), block('a', 8)]);
+  const local = take();
+  balancer.release(local, served(50, load(9)), 0);
+  assert.equal(next(), 's', 'the other node is cold');
+  recent.setWarm('a', 4, 9000);
+  assert.equal(next(), 'a');
+  assert.equal(next(HALF_LIFE_MS), 's', 'the report has faded');
+  nodeLoads.observe('s', load(8).load, 0);
+  assert.equal(next(), 's', 'the ways just suffice');
+  nodeLoads.observe('s', load(0).load, 0);
+  assert.deepEqual([take().node, take().node, take().node], ['s', 's', 'a'], 'sent calls count at once');
+  balancer.release(local, served(50), 0);
+  assert.equal(next(), 's');
+});
+
+test('calls that share a process need its ways once, and none after the node has stopped giving them', () => {
+  const { balancer, take, recent, nodeLoads } = setUp([block('s', 8), block('a', 8)], { concurrency: 3 });
+  const load = { work: 0, cpus: 4, cpuShare: 0.1, idleSlots: 9 };
+  balancer.release(take(), served(50, { load: { ...load, ways: { need: 14, used: 0, all: 14 } } }), 0);
+  recent.setWarm('a', 4, 9000);
+  const hosts = [take(), take(), take(), take()];
+  assert.equal(hosts.map(({ node }) => node).join(''), 'sssa');
+  balancer.release(hosts[0] ?? assert.fail(), served(50, { load }), 0);
+  assert.equal([take(), take()].map(({ node }) => node).join(''), 'ss');
+  assert.equal(nodeLoads.lacksWays('s', 14, 0), false);
+});

@@ -7,6 +7,7 @@ function setUp() {
   const clock = new FakeClock();
   const loaded = new Map<string, number>();
   const work = new HostedWork({
+    waysOf: (taskId) => (taskId === 'protected' ? { need: 4, used: 6, all: 14 } : undefined),
     cpus: 2,
     clock,
     countLoaded: (taskId) => loaded.get(taskId) ?? 0,
@@ -71,4 +72,8 @@ test('loaded processes are counted once per period, and a function is forgotten 
   assert.equal(work.warmSlots('server'), 0);
   begin('server', 1);
   assert.deepEqual(work.end('server'), { work: 0, cpus: 2, cpuShare: 1, idleSlots: 4 });
+});
+
+test("a protected call's result carries the use of the ways", () => {
+  assert.deepEqual(setUp().work.loadFor('protected').ways, { need: 4, used: 6, all: 14 });
 });
