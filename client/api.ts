@@ -1804,6 +1804,8 @@ export type FunctionSummary = {
     unavailable: boolean;
   }> | undefined;
   url: string | null;
+  /** Why the newest version runs on its node. Present with `name`, while it has an instance. */
+  placement?: string | undefined;
   /** Direct calls of all versions in the last 15 minutes. */
   calls: number;
   /** The calls that failed or returned a 5xx status. */

@@ -25,7 +25,7 @@ export const SECTIONS: readonly Section[] = Object.entries({
     'invocations function-urls streaming authorizers domains runs arrays schedules async-events function-calls event-sources triggers webhooks',
   ),
   Cache: [
-    ...pagesIn('cache', 'noisy-neighbours cache-allocation observation profiling self-test'),
+    ...pagesIn('cache', 'noisy-neighbours placement cache-allocation observation profiling self-test'),
     'predictor/data/README.md',
   ],
   Operate: pagesIn(

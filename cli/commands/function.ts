@@ -98,6 +98,7 @@ async function showFunction(name: string, flags: ApiFlags): Promise<void> {
     ['function', `${name}@${summary.version}, ${summary.kind}`],
     ['health', [summary.health, ...summary.problems].join('; ')],
     ['calls', `${summary.calls} direct in the last 15 minutes, ${summary.errors} failed`],
+    ['placement', summary.placement ?? ''],
     ['url', [task.settings?.url, summary.url].filter(Boolean).join(', ')],
     ...ownedFacts(resources),
     ['routes', routeSets.join(', ')],

@@ -94,6 +94,7 @@ export const FEATURES = {
   memberAddresses: { level: 9, title: 'lists of all addresses of a member' },
   answeredStarts: { level: 9, title: 'records of the detected start that last answered' },
   problemCodes: { level: 10, title: 'notifications about domains, the quorum and nodes of the same name' },
+  cacheMoves: { level: 10, title: 'moves of functions to nodes that suit their cache need' },
   sealedAddresses: { level: 10, title: 'encrypted addresses of chat webhooks' },
 } as const;
 export type Feature = keyof typeof FEATURES;

@@ -735,6 +735,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     },
     moreTests: ['predictor/model/calibration'],
   },
+  'node-placement': {
+    sources: ['node/master/budgets/cache/*.ts', 'node/calls/routing/{call-delay,node-loads}.ts'],
+    moreTests: ['node/calls/routing/balancer'],
+  },
   scaling: {
     sources: [
       'node/calls/host/{budget,function-site,local-scaling,site-queue,site-scaler}.ts',

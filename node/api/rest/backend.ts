@@ -313,6 +313,8 @@ export interface FunctionsBackend {
   functionNamed(name: QualifiedName): Answer<TaskView>;
   /** Fails with CONFLICT if there are workers, and the feature level is too low to check them. */
   processTypes(): Answer<readonly WorkerStatus[]>;
+  /** See `BudgetService.placement`. */
+  placementOf(taskId: string): string | null;
   functionResources(name: QualifiedName): Answer<FunctionResources>;
   /** Resolves once all reachable nodes have applied the deletion. */
   deleteFunction(name: QualifiedName): Promise<Answer<FunctionResources>>;

@@ -11,6 +11,7 @@ import type { NodeId } from '../../cluster/consensus/types.ts';
 import { changesFunctions } from '../../cluster/state/references.ts';
 import { isTenant } from '../access/tenants.ts';
 import { describeSickNodes } from '../scheduler/ejections.ts';
+import { CachePlacer, type CachePlacerDependencies, PLACEMENT_REVIEW_MS } from './cache/cache-placer.ts';
 import type { FunctionScalerDependencies } from './function-budget.ts';
 import { type Contention, FunctionScaler } from './function-scaler.ts';
 import { Loads } from './loads.ts';
@@ -23,11 +24,13 @@ import { WorkerScaler, type WorkerScalerDependencies } from './workers/scaler.ts
 const REVIEW_MS = 250;
 const EXPIRY_MS = 1000;
 
-export type AutoscalerDependencies = Omit<FunctionScalerDependencies, 'loads' | 'nodes'> &
+export type AutoscalerDependencies = Omit<FunctionScalerDependencies, 'loads' | 'nodes' | 'placer'> &
+  Pick<CachePlacerDependencies, 'traitsOf'> &
   Pick<WorkerScalerDependencies, 'statusCache'>;
 
 export class Autoscaler {
   readonly workers: WorkerScaler;
+  readonly placer: CachePlacer;
   readonly #deps: AutoscalerDependencies;
   readonly #loads = new Loads();
   readonly #nodes = new NodeConditions();
@@ -44,11 +47,9 @@ export class Autoscaler {
 
   constructor(dependencies: AutoscalerDependencies) {
     this.#deps = dependencies;
-    this.workers = new WorkerScaler({
-      ...dependencies,
-      nodes: this.#nodes,
-      scalerOf: (id) => this.scalerOf(id),
-    });
+    const parts = { ...dependencies, nodes: this.#nodes, scalerOf: (id: string) => this.scalerOf(id) };
+    this.placer = new CachePlacer({ ...parts, loads: this.#loads });
+    this.workers = new WorkerScaler(parts);
   }
 
   start(): readonly Cancel[] {
@@ -56,6 +57,7 @@ export class Autoscaler {
     return [
       clock.every(REVIEW_MS, () => this.#review()),
       clock.every(REBALANCE_MS, () => this.#rebalance()),
+      clock.every(PLACEMENT_REVIEW_MS, () => this.placer.review()),
       clock.every(EXPIRY_MS, () => demands.ejections.expire()),
       demands.beforeRuns(() => this.#grow((scaler) => scaler.overtakesRuns)),
       stateStore.onApplied((command) => {
@@ -83,6 +85,7 @@ export class Autoscaler {
       if (budget.policy.isReserved && budget.needed === 0) this.#deps.demands.arrive(tenantOf(task));
     this.#loads.report(from, report, this.#deps.clock.monotonicMs());
     for (const use of report.uses ?? []) this.#scalers.get(use.taskId)?.budget.candidates.observe(from, use);
+    this.placer.report(from, report.uses ?? []);
     const cutOff = report.loads.flatMap(
       ({ taskId, unreachable }) => (unreachable && this.scalerOf(taskId)) || [],
     );
@@ -104,7 +107,12 @@ export class Autoscaler {
     const known = this.#scalers.get(taskId);
     // Replace the scaler when a staged version goes live, because the function's limits then apply to the version.
     if (known !== undefined && known.task.staged === task.staged) return known;
-    const scaler = new FunctionScaler(task, { ...this.#deps, loads: this.#loads, nodes: this.#nodes });
+    const scaler = new FunctionScaler(task, {
+      ...this.#deps,
+      loads: this.#loads,
+      nodes: this.#nodes,
+      placer: this.placer,
+    });
     this.#scalers.set(taskId, scaler);
     return scaler;
   }

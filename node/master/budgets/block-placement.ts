@@ -48,6 +48,9 @@ export const budgetFor = ({ processes, isExact }: Pick<Need, 'processes' | 'isEx
 export const blockSize = ({ room, maximum, isExact }: Need, wanted: number): number =>
   Math.max(0, Math.min(room, isExact ? 1 : Math.max(MIN_BLOCK, wanted), Math.ceil(maximum / MIN_PARTS)));
 
+/** See `FunctionBudget.byCache`. */
+export type ByCache<T> = (byLoad: T, others: readonly T[]) => T;
+
 /** Returns the items with the lowest cost. */
 export function lowest<T>(items: readonly T[], costOf: (item: T) => number): T[] {
   const least = Math.min(...items.map(costOf));
@@ -58,7 +61,10 @@ export function lowest<T>(items: readonly T[], costOf: (item: T) => number): T[]
  * Chooses a node that can start more processes and is not clearly busier than another. The function stays on its
  * current nodes if one of them qualifies. If no node can start more, the budget is spread evenly.
  */
-export function bestCandidate<T extends Candidate>(candidates: readonly T[]): T | null {
+export function bestCandidate<T extends Candidate>(
+  candidates: readonly T[],
+  byCache: ByCache<T> = (byLoad) => byLoad,
+): T | null {
   const open = candidates.filter(({ held, useful }) => held < useful);
   const [calmest] = lowest(open, ({ load }) => load);
   const choices =
@@ -71,7 +77,9 @@ export function bestCandidate<T extends Candidate>(candidates: readonly T[]): T 
   // The load is capped, so that a burst on one node does not send all new functions to the others.
   const costOf = ({ load, standingLoad, isEntry }: T): number =>
     Math.min(1, load) + standingLoad - (isEntry ? ENTRY_PREFERENCE : 0);
-  return lowest(choices, costOf)[0] ?? null;
+  const [byLoad] = lowest(choices, costOf);
+  const current = open.filter(({ held, sustainedLoad }) => held > 0 && sustainedLoad < 1);
+  return byLoad === undefined ? null : byCache(byLoad, [...choices, ...current]);
 }
 
 /**
@@ -81,8 +89,9 @@ export function bestCandidate<T extends Candidate>(candidates: readonly T[]): T 
 export function nextBlock<T extends Candidate>(
   need: Need,
   candidates: readonly T[],
+  byCache?: ByCache<T>,
 ): { readonly candidate: T; readonly size: number } | null {
-  const candidate = bestCandidate(candidates);
+  const candidate = bestCandidate(candidates, byCache);
   if (candidate === null) return null;
   const held = sum(candidates.map((each) => each.held));
   const effective = sum(candidates.map((each) => Math.min(each.held, each.useful)));

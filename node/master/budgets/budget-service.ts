@@ -37,9 +37,9 @@ const NOT_EJECTED: ControlResponse = {
 };
 
 export interface BudgetServiceDependencies
-  extends Omit<AutoscalerDependencies, 'ledger'>,
+  extends Omit<AutoscalerDependencies, 'ledger' | 'traitsOf'>,
     Pick<LedgerDependencies, 'propose'> {
-  readonly dispatcher: Pick<Dispatcher, 'buildDispatch'>;
+  readonly dispatcher: Pick<Dispatcher, 'buildDispatch' | 'traitsOf'>;
   /** Receives the nodes' measurements, for the placement of runs. */
   readonly onUses: (from: NodeId, uses: readonly FunctionUse[]) => void;
   readonly logger: Logger;
@@ -57,7 +57,11 @@ export class BudgetService {
     this.#deps = dependencies;
     this.#ledger = new BlockLedger(dependencies);
     this.#evidence = new CallEvidence(dependencies);
-    this.#autoscaler = new Autoscaler({ ...dependencies, ledger: this.#ledger });
+    this.#autoscaler = new Autoscaler({
+      ...dependencies,
+      ledger: this.#ledger,
+      traitsOf: (...work) => dependencies.dispatcher.traitsOf(...work),
+    });
   }
 
   /**
@@ -128,6 +132,7 @@ export class BudgetService {
     }
     if (request.type === 'instance-condition') {
       const scaler = this.#autoscaler.scalerOf(request.taskId);
+      if (request.state === 'loaded') scaler?.move.noteLoaded(from);
       if (scaler?.ejector.report(from, request) !== true) return NOT_EJECTED;
       this.#autoscaler.reconsider([scaler]);
       return OK;
@@ -142,6 +147,12 @@ export class BudgetService {
         ? await this.#replace(block, request.reason)
         : await this.#released(block);
     return isDone ? OK : STALE;
+  }
+
+  /** Says why a version runs where it does. Null if it has no instance for calls. */
+  placement(taskId: string): string | null {
+    const scaler = this.#ledger.ofTask(taskId).length > 0 ? this.#autoscaler.scalerOf(taskId) : undefined;
+    return scaler ? this.#autoscaler.placer.explain(scaler) : null;
   }
 
   /** The input size for which a function's direct calls get their ways now. It is 0 if that is unknown. */

@@ -40,6 +40,13 @@ export interface FunctionScalerDependencies extends CandidatesDependencies {
   readonly ledger: BlockLedger;
   readonly nodes: NodeConditions;
   readonly demands: Omit<Demands, 'lacksCapacity' | 'offerCapacity' | 'feasible'>;
+  readonly placer: {
+    choose<T extends { readonly node: NodeId }>(
+      work: { readonly budget: FunctionBudget; readonly processType?: string | undefined },
+      byLoad: T,
+      others: readonly T[],
+    ): T;
+  };
   readonly planner: Pick<WayPlanner, 'guaranteedWays'>;
   /** Describes a typical call of the task, with its predicted cache ways. */
   readonly specOf: (task: Task, inputSize: number | null) => RunSpec;
@@ -227,6 +234,13 @@ export class FunctionBudget {
       ? this.candidates.list(spec, blocks, new Set(this.unfit.keys()))
       : [];
   }
+
+  /** Replaces the place that CPU load has chosen, if the cache of another is clearly better for the calls or workers. */
+  readonly byCache = <T extends { readonly node: NodeId }>(
+    byLoad: T,
+    others: readonly T[],
+    processType?: string,
+  ): T => this.#deps.placer.choose({ budget: this, processType }, byLoad, others);
 
   /** The nodes that could get blocks if none were ejected. */
   suitableNodes(): NodeId[] {

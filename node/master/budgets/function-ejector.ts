@@ -100,7 +100,7 @@ export class FunctionEjector {
     if (this.#move?.from === from) return;
     const usable = budget.usable();
     const isOnlyHost = usable.length > 0 && usable.every(({ assignment }) => assignment.node === from);
-    const to = isOnlyHost ? bestCandidate(budget.places([])) : null;
+    const to = isOnlyHost ? bestCandidate(budget.places([]), budget.byCache) : null;
     if (to === null) return void this.#drain(from, reason);
     const untilMs = this.#deps.clock.monotonicMs() + MOVE_WAIT_MS;
     this.#move = { from, reason, to: to.node, blockId: this.#preload(to), untilMs };

@@ -16,6 +16,7 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { type Policy, TICK_MS } from '../../calls/routing/policy.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { bestCandidate, blockSize, budgetFor, nextBlock } from './block-placement.ts';
+import { CacheMove } from './cache/cache-move.ts';
 import { heldByNode, type NodeCandidate } from './candidates.ts';
 import { FunctionBudget, type FunctionScalerDependencies } from './function-budget.ts';
 import { FunctionEjector } from './function-ejector.ts';
@@ -41,6 +42,7 @@ export class FunctionScaler {
   readonly budget: FunctionBudget;
   readonly spreader: FunctionSpreader;
   readonly ejector: FunctionEjector;
+  readonly move: CacheMove;
   /** Why the last attempt to add processes failed. */
   shortage: Shortage | null = null;
   grownAtMs = 0;
@@ -58,6 +60,7 @@ export class FunctionScaler {
     this.budget = new FunctionBudget(task, dependencies);
     this.spreader = new FunctionSpreader(this.budget, dependencies);
     this.ejector = new FunctionEjector(this.budget, dependencies);
+    this.move = new CacheMove(this.budget, dependencies);
   }
 
   /** Whether the function's blocks count against a limit or reserve CPUs. */
@@ -144,7 +147,8 @@ export class FunctionScaler {
     for (const candidate of budget.places(budget.live()))
       add(candidate, (modelled.get(candidate.node) ?? 0) - candidate.held);
     const first =
-      budget.usable().length === 0 && nextBlock({ ...budget.need(), processes: 1 }, budget.places([]));
+      budget.usable().length === 0 &&
+      nextBlock({ ...budget.need(), processes: 1 }, budget.places([]), budget.byCache);
     if (first) add(first.candidate, first.size);
   }
 
@@ -159,6 +163,7 @@ export class FunctionScaler {
     const nowMs = clock.monotonicMs();
     this.budget.expire(nowMs);
     this.ejector.review(nowMs);
+    this.move.review(nowMs);
     const isNewest = stateStore.taskNamed(name, tenantOf(this.task))?.id === taskId;
     const isAlwaysOn = this.task.settings?.alwaysOn === true;
     const isUnfunded = isAlwaysOn && this.#deps.demands.isOverQuota(this.task);
@@ -166,7 +171,12 @@ export class FunctionScaler {
     const minimum = isCurrent ? Math.min(policy.minInstances, nodes.mostIdle) : 0;
     const retained = new Set(this.budget.usable().filter(isPreloaded).slice(0, minimum));
     const [last] = isCurrent ? this.budget.usable() : [];
-    const used = new Set([...this.budget.used(), ...this.spreader.used(), ...this.ejector.used()]);
+    const used = new Set([
+      ...this.budget.used(),
+      ...this.spreader.used(),
+      ...this.ejector.used(),
+      ...this.move.used(),
+    ]);
     const isHeld = this.#holds > 0 || this.task.staged === true;
     const isOutdated = isAlwaysOn && !isCurrent;
     const usualIdleMs = Math.min(
@@ -265,7 +275,7 @@ export class FunctionScaler {
       void ledger.update(idle, { state: 'active', assignment });
       return true;
     }
-    const block = nextBlock(need, this.budget.places(this.budget.activeBlocks()));
+    const block = nextBlock(need, this.budget.places(this.budget.activeBlocks()), this.budget.byCache);
     if (block === null || (isLimited && this.budget.active >= need.processes)) return false;
     if (block.size > 0) {
       const size = supports(stateStore.featureLevel, 'budgets') && { processes: block.size };
@@ -321,6 +331,7 @@ export class FunctionScaler {
     }
     const candidate = bestCandidate(
       this.budget.places(this.budget.live()).map((each) => ({ ...each, useful: 0 })),
+      this.budget.byCache,
     );
     if (candidate !== null)
       void ledger.create({

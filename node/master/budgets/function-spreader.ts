@@ -17,7 +17,10 @@ export const MOVE_MS = 30_000;
 
 export const BUDGET_MOVES = 'budget moves to a less busy node';
 
-type SpreadBudget = Pick<FunctionBudget, 'task' | 'policy' | 'need' | 'places' | 'activeBlocks' | 'blockOn'>;
+type SpreadBudget = Pick<
+  FunctionBudget,
+  'task' | 'policy' | 'need' | 'places' | 'activeBlocks' | 'blockOn' | 'byCache'
+>;
 type SpreaderDependencies = Omit<FunctionScalerDependencies, 'ledger'> & {
   readonly ledger: Pick<FunctionScalerDependencies['ledger'], 'ofTask' | 'isChanging' | 'create' | 'update'>;
 };
@@ -64,8 +67,11 @@ export class FunctionSpreader {
       calmer.filter((each) => spare(each) > 0),
       ({ held }) => Number(held === 0),
     );
-    const [to] = lowest(open, ({ load, standingLoad }) => Math.min(1, load) + standingLoad);
-    if (to === undefined) return null;
+    const [byLoad] = lowest(open, ({ load, standingLoad }) => Math.min(1, load) + standingLoad);
+    if (byLoad === undefined) return null;
+    const to = budget.byCache(byLoad, open);
+    // While no call lacks a CPU, the function does not go where the cache would send it back.
+    if (from.sustainedLoad < 1 && budget.byCache<{ node: NodeId }>(to, [from]) === from) return null;
     // Under a limit, the budget must not exceed the calls.
     const processes = isLimited ? 0 : blockSize(need, Math.min(spare(to), 2 * need.processes - to.held));
     if (processes === 0) return this.#startMove(from, to, work);

@@ -14,6 +14,7 @@ import type { TraceParent } from '../../../protocols/schema/trace.ts';
 import { backOff } from '../../base/lib/back-off.ts';
 import type { Logger } from '../../base/lib/ports.ts';
 import { type Tracing, traced } from '../../base/tracing/tracing.ts';
+import type { CacheTraits } from '../../calls/host/domain-choice.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
@@ -92,6 +93,11 @@ function wantedWays(spec: RunSpec, { choice }: Assignment, llc: DomainCapacity |
   return llc !== undefined && 1 / llc.cpus.length < MIN_UNPROFILED_SHARE ? llc.ways : spec.ways;
 }
 
+type Work = RunSpec & PredictedWork;
+
+const workOf = (spec: RunSpec, processType: string | undefined): Work =>
+  processType === undefined ? spec : { ...spec, processType, sizeGuess: { field: null } };
+
 export class Dispatcher {
   readonly #deps: DispatcherDependencies;
   readonly #sent = new Map<string, { readonly attempt: number; acknowledged: boolean }>();
@@ -135,6 +141,12 @@ export class Dispatcher {
       ...this.#cacheSettings(spec, assignment),
       ...this.#interference(spec, assignment),
     });
+  }
+
+  /** What is predicted of a function's calls, or of its workers of one type, on an LLC domain. */
+  traitsOf(spec: RunSpec, llc: CacheGeometry, processType?: string): CacheTraits {
+    const work = workOf(spec, processType);
+    return { ...this.#callSettings(work, llc), ...this.#interferenceOn(work, llc) };
   }
 
   async send(run: Run): Promise<void> {
@@ -187,24 +199,31 @@ export class Dispatcher {
   /** A profile describes neither a function's builds and commands, nor its runs under a profiler. */
   #interference(spec: RunSpec, { node, domain }: Assignment): Pick<Dispatch, 'sensitivity' | 'pressure'> {
     const llc = this.#deps.statusCache.get(node)?.notice.domains.find(({ id }) => id === domain);
-    if (llc === undefined || spec.purpose !== 'run') return {};
-    const { sensitivity, pressure } = this.#deps.interference?.(this.#workOf(spec), llc) ?? {};
+    return llc === undefined || spec.purpose !== 'run' ? {} : this.#interferenceOn(this.#workOf(spec), llc);
+  }
+
+  #interferenceOn(work: PredictedWork, llc: CacheGeometry): Pick<Dispatch, 'sensitivity' | 'pressure'> {
+    const { sensitivity, pressure } = this.#deps.interference?.(work, llc) ?? {};
     return {
       ...(sensitivity && { sensitivity: sensitivity.value }),
       ...(pressure && { pressure: pressure.value }),
     };
   }
 
-  #workOf(spec: RunSpec): PredictedWork {
-    const processType = this.#deps.stateStore.blocks.get(spec.id)?.processType;
-    return processType === undefined ? spec : { ...spec, processType, sizeGuess: { field: null } };
+  #workOf(spec: RunSpec): Work {
+    return workOf(spec, this.#deps.stateStore.blocks.get(spec.id)?.processType);
   }
 
-  #traffic(spec: RunSpec, llc: CacheGeometry, ways: number): number | null {
-    const work = this.#workOf(spec);
-    const profiles = work.processType === undefined ? this.#deps.stateStore.profiles(spec.taskId) : [];
+  #callSettings(work: Work, llc: CacheGeometry): Pick<Dispatch, keyof CallCurve> {
+    // A call shares its cache, so its traffic is that with one way. An observed curve brings its own estimate.
+    const traffic = this.#traffic(work, llc, 1);
+    return { ...(traffic && { bandwidthBytesPerSecond: traffic }), ...this.#deps.callCurve?.(work, llc) };
+  }
+
+  #traffic(work: Work, llc: CacheGeometry, ways: number): number | null {
+    const profiles = work.processType === undefined ? this.#deps.stateStore.profiles(work.taskId) : [];
     const observed = this.#deps.observedTraffic?.(work, llc)?.[ways - 1];
-    return observed ?? neededBandwidth(profiles, spec, ways * llc.wayBytes);
+    return observed ?? neededBandwidth(profiles, work, ways * llc.wayBytes);
   }
 
   /** The cache settings of a dispatch. Measurement runs get no bandwidth limit. */
@@ -213,14 +232,8 @@ export class Dispatcher {
     const { node, domain, ways } = assignment;
     const notice = statusCache.get(node)?.notice;
     const llc = notice?.domains.find(({ id }) => id === domain);
-    if (stateStore.blocks.get(spec.id) !== undefined) {
-      // A call shares its cache, so its traffic is that with one way. An observed curve brings its own estimate.
-      const traffic = llc && this.#traffic(spec, llc, 1);
-      return {
-        ...(traffic && { bandwidthBytesPerSecond: traffic }),
-        ...(llc && this.#deps.callCurve?.(this.#workOf(spec), llc)),
-      };
-    }
+    if (stateStore.blocks.get(spec.id) !== undefined)
+      return llc ? this.#callSettings(this.#workOf(spec), llc) : {};
     // A node refuses a request for more exclusive cache ways than are free, even if the node does not enforce
     // partitions.
     const isOnlyCounted = notice?.enforcement === 'unenforced' && isGuaranteedRun(spec);

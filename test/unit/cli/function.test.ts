@@ -100,6 +100,7 @@ test('show asks for the one function, and prints the command only of a plain pro
   );
   const show = (kind: FunctionSummary['kind']) => {
     const shop = { task_id: 't8', version: 8, kind, health: 'idle', problems: [], calls: 0, errors: 0 };
+    Object.assign(shop, kind === 'program' && { placement: 'on a by CPU load' });
     return runCommand(t, registerFunction, 'function show shop', {
       ...ANSWERS,
       'GET /functions': [200, { functions: [shop], unreachable: [] }],
@@ -109,7 +110,8 @@ test('show asks for the one function, and prints the command only of a plain pro
   const { requests, stdout } = await show('program');
   assert.ok(requests.includes('GET /functions?name=shop'), requests.join());
   assert.match(stdout, /^command +\.\/shop$/m);
-  assert.doesNotMatch((await show('server')).stdout, /^command/m);
+  assert.match(stdout, /^placement +on a by CPU load$/m);
+  assert.doesNotMatch((await show('server')).stdout, /^(command|placement)/m);
 });
 
 test('show prints the URL and its access in one line', async (t) => {

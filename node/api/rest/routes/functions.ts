@@ -41,7 +41,12 @@ export function functionRoutes(app: App, context: RouteContext): void {
       const { functions, unreachable } = await examine(items, within, context);
       if (within && page.total === 0 && !backend.tenants().some(({ tenant }) => tenant.name === within))
         unwrap(unknownTenant(within));
-      return { functions, unreachable, ...page };
+      const placement = wanted !== null && items[0] ? backend.placementOf(items[0].id) : null;
+      return {
+        functions: functions.map((each) => (placement === null ? each : { ...each, placement })),
+        unreachable,
+        ...page,
+      };
     },
   });
 

@@ -36,6 +36,9 @@ const FunctionSummary = named('FunctionSummary', {
     ),
   ),
   url: nullable(text('The function URL, or else the URL of a route set that calls the function.')),
+  placement: Type.Optional(
+    text('Why the newest version runs on its node. Present with `name`, while it has an instance.'),
+  ),
   calls: integer('Direct calls of all versions in the last 15 minutes.'),
   errors: integer('The calls that failed or returned a 5xx status.'),
 });

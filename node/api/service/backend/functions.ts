@@ -77,6 +77,8 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
       return master === null ? fail(NO_MASTER) : checkedStatuses(master.budgets.workers.statuses(), deps);
     },
 
+    placementOf: (taskId) => deps.master()?.budgets.placement(taskId) ?? null,
+
     functionResources(name) {
       const found = resourcesOf(deps.stateStore, name);
       return !found.ok && deps.master()?.functions.service.isDeploying(name) ? beingDeployed(name) : found;

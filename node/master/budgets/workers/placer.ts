@@ -122,7 +122,7 @@ export class WorkerPlacer {
 
   /** @param moved a worker whose place the result must beat */
   #choose(
-    { key, task }: Kind,
+    { key, task, type }: Kind,
     budget: FunctionBudget,
     candidates: readonly NodeCandidate[],
     moved?: BudgetBlock,
@@ -145,7 +145,11 @@ export class WorkerPlacer {
       },
     );
     const better = offers.filter((offer) => moved === undefined || order(offer, moved.assignment) < 0);
-    for (const { node, domain, freeCpus } of better.sort(order)) {
+    const [first] = better.sort(order);
+    // The cache decides only among equal places, so that no worker is restarted to undo its choice.
+    const equals = better.filter((offer) => first && order(offer, first) === 0);
+    if (first !== undefined && moved === undefined) better.unshift(budget.byCache(first, equals, type));
+    for (const { node, domain, freeCpus } of new Set(better)) {
       if (!budget.policy.isReserved) return { node, domain, ways: 1 };
       // The first attempt also tells the scheduler that a worker is waiting.
       if (freeCpus < cpus && node !== better[0]?.node) continue;

@@ -398,6 +398,7 @@ export class FakeBackend implements RestBackend {
     return view ? succeed(view) : unknownName('function', wanted);
   }
 
+  placementOf: RestBackend['placementOf'] = () => null;
   functionResources: RestBackend['functionResources'] = (wanted) => {
     const found = this.functionNamed(wanted);
     if (!found.ok) return found;

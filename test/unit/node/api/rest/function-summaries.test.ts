@@ -214,3 +214,18 @@ test('a function that nobody calls has the health of its own volumes', async () 
   });
   assert.deepEqual(functions.find(({ name }) => name === 'damaged')?.problems, ['broken']);
 });
+
+test('only the request for one function says why it runs where it does', async () => {
+  const backend = new FakeBackend();
+  backend.stateStore.tasks = [handlerTask('placed'), handlerTask('cold')];
+  backend.placementOf = (taskId) => (taskId === 'placed' ? 'on a' : null);
+  await using rest = await startRest({}, backend);
+  const placementsAt = async (path: string) => {
+    const { functions }: FunctionList = (await rest.call('GET', path)).json;
+    return functions.map(({ placement }) => placement);
+  };
+  assert.deepEqual(await placementsAt('/functions?name=placed'), ['on a']);
+  assert.deepEqual(await placementsAt('/functions?name=cold'), [undefined]);
+  assert.deepEqual(await placementsAt('/functions?name=missing'), []);
+  assert.deepEqual(await placementsAt('/functions'), [undefined, undefined]);
+});

@@ -5,6 +5,7 @@
  */
 
 import { pause } from '../../../../../node/base/lib/pause.ts';
+import type { CacheTraits } from '../../../../../node/calls/host/domain-choice.ts';
 import type { HostDependencies } from '../../../../../node/calls/host/host.ts';
 import { SiteSet } from '../../../../../node/calls/host/site-set.ts';
 import type { CallHistory } from '../../../../../node/calls/routing/call-stats.ts';
@@ -107,6 +108,8 @@ export function cluster(
       }),
     );
   };
+  /** What is predicted of each task, or of `TASK TYPE` for workers. */
+  const traits = new Map<string, CacheTraits>();
   const createMaster = () =>
     new BudgetService({
       stateStore,
@@ -132,7 +135,10 @@ export function cluster(
           ...(needs && { needs }),
         }),
       awaitsBuild: () => null,
-      dispatcher: { buildDispatch },
+      dispatcher: {
+        buildDispatch,
+        traitsOf: ({ taskId }, _llc, type) => traits.get(type ? `${taskId} ${type}` : taskId) ?? {},
+      },
       term: () => 1,
     });
   let master = createMaster();
@@ -305,6 +311,7 @@ export function cluster(
     machine,
     faults,
     bodies,
+    traits,
     silent,
     dropped,
     elect,

@@ -25,6 +25,7 @@ function setUp(nodes: string, processes: number, room = 99) {
     activeBlocks: () => blocks,
     places: () => [{ ...at('b', 0), held, useful: 9, isEntry: false, offers: [] }],
     blockOn: () => blockOn('b'),
+    byCache: <T>(byLoad: T) => byLoad,
   };
   const commit = async (change: string) => {
     changes.push(change);
@@ -94,4 +95,14 @@ test('a move adds no block if its destination has left', () => {
   need.room = 3;
   budget.places = () => [];
   assert.deepEqual([spreader.completeMove(), changes], [false, ['drain 2']]);
+});
+
+test('a function spreads to a node whose cache suits it less only once its own lacks CPUs', () => {
+  const { spreader, budget, changes } = setUp('a', 2);
+  Object.assign(budget, {
+    byCache: (byLoad: object, others: { node: string }[]) =>
+      others.find(({ node }) => node === 'a') ?? byLoad,
+  });
+  assert.equal(spreader.relieve(at('a', 0.99), 1), null);
+  assert.deepEqual([spreader.relieve(at('a', 1), 1)?.node, changes], ['b', ['add 4']]);
 });

@@ -129,6 +129,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
       }),
     onUses: (from: string) => world.events.push(`uses of ${from}`),
     dispatcher: {
+      traitsOf: () => ({}),
       buildDispatch: ({ id, taskId, inputSize, ways }) =>
         world.orderFault === null
           ? succeed(dispatchOf({ runId: id, taskId, inputSize, ways }))
@@ -158,6 +159,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
         ledger: new BlockLedger(dependencies),
         loads: new Loads(),
         nodes: conditions,
+        placer: { choose: (_work, byLoad) => byLoad },
       };
     },
     /**

@@ -221,3 +221,14 @@ test('a function with a slowdown target is placed on nodes that partition their 
     ['ab', 'b', 'a'],
   );
 });
+
+test('the cache may keep a function on its busier node, unless that lacks CPUs', () => {
+  const calm = candidate();
+  const choiceBeside = (sustainedLoad: number) =>
+    bestCandidate(
+      [candidate({ held: 1, load: 2, sustainedLoad }), calm],
+      (_, others) => others.at(-1) ?? calm,
+    );
+  assert.equal(choiceBeside(0.99)?.held, 1);
+  assert.equal(choiceBeside(1), calm);
+});

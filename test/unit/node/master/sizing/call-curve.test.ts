@@ -119,7 +119,8 @@ function blockWith(changes: Partial<RunSpec>, worker: { processType?: string } =
     assert.ok(order.ok);
     return order.value;
   };
-  return { benchmark, observe, dispatch, curve, need, interference, behaviour };
+  const traits = (type?: string) => dispatcher.traitsOf(block.spec, { ways: 16, wayBytes: 1024 }, type);
+  return { benchmark, observe, dispatch, curve, need, interference, behaviour, traits };
 }
 const NONE = [undefined, undefined];
 
@@ -212,4 +213,14 @@ test('an observed run is dispatched with its median traffic, even if its size wa
   const bounds = { expectedSlowdown: 1, atMost: 1, maxSlowdown: 1.05 };
   const choice = { ...bounds, needed: 1, ways: 1, model: 'm', modelVersion: 1 };
   assert.equal(dispatch({ id: 'run', choice, sizeGuess: { field: null } }).bandwidthBytesPerSecond, 5e8);
+});
+
+test("placement sees the traits that a function's dispatch has, and a worker only its own", () => {
+  const { benchmark, dispatch, traits } = blockWith({ yields: true });
+  assert.deepEqual(traits(), {});
+  benchmark();
+  const { slowdowns, yields, sensitivity } = dispatch();
+  assert.ok((sensitivity ?? 0) > 1);
+  assert.deepEqual(traits(), { slowdowns, yields, sensitivity });
+  assert.deepEqual(traits('mail'), {});
 });
