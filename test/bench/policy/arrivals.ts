@@ -26,7 +26,7 @@ Simulates guaranteed and best-effort runs arriving at 32- to 128-core servers.
   --variation N       the work of a function's runs varies by N % (default: 29)`;
 
 export async function benchmarkArrivals(args: string[]): Promise<void> {
-  const options = await readOptions(args, USAGE, POLICIES);
+  const options = await readOptions(args, USAGE, POLICIES, SCENARIOS);
   if (options === null) return;
   const { seed, seeds, variation, scenarios, policies, programs, isJson } = options;
   const trials: (Trial & { readonly seed: number; readonly scenario: string; readonly policy: string })[] =

@@ -109,7 +109,7 @@ export const withoutBestEffort = ({ calls, ...rest }: Traffic): Traffic => ({
   batch: [],
 });
 
-function poisson(meanGapMs: number, durationMs: number, random: Prng): number[] {
+export function poisson(meanGapMs: number, durationMs: number, random: Prng): number[] {
   const timesMs: number[] = [];
   const gapMs = (): number => -Math.log(1 - random.next()) * meanGapMs;
   for (let atMs = gapMs(); atMs < durationMs; atMs += gapMs()) timesMs.push(Math.ceil(atMs));

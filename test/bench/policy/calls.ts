@@ -67,11 +67,16 @@ const COLUMNS: Readonly<Record<string, (row: Summary) => string>> = {
 };
 
 export async function benchmarkCalls(args: string[]): Promise<void> {
-  const options = await readOptions(args, USAGE, [
-    ...POLICIES,
-    ...(args.includes('--rogue') ? [ONE_CLASS] : []),
-    ...(args.includes('--smt') ? [SHARED_CORES] : []),
-  ]);
+  const options = await readOptions(
+    args,
+    USAGE,
+    [
+      ...POLICIES,
+      ...(args.includes('--rogue') ? [ONE_CLASS] : []),
+      ...(args.includes('--smt') ? [SHARED_CORES] : []),
+    ],
+    SCENARIOS,
+  );
   if (options === null) return;
   const { seed, seeds, scenarios, policies, programs, isJson, hasCosts, hasRogues, hasSmt, seconds } =
     options;

@@ -56,10 +56,12 @@ export interface Variant {
    */
   readonly knowledge?: 'observed' | 'benchmarked' | 'none';
   readonly disabledScores?: readonly string[];
+  /** Nodes without cache allocation, by id, which replace the one server. */
+  readonly nodes?: ReadonlyMap<string, Server>;
 }
 
 export async function startCluster(
-  { isEnforced, knowledge = 'observed', ...options }: Variant,
+  { isEnforced, knowledge = 'observed', nodes, ...options }: Variant,
   server: Server,
   clock: EventClock,
   jobs: readonly Job[],
@@ -70,9 +72,10 @@ export async function startCluster(
   const commit = (command: Command) => stateStore.applyDecoded(command, ++index);
   const propose = async (command: Command) => succeed(commit(command));
   const subjects = subjectsOf(jobs, functions);
+  const members = [...(nodes?.keys() ?? [NODE])];
   const setUp: Command[] = [
-    { type: 'member-put', member: memberOf(NODE) },
-    { type: 'feature-level', level: SUPPORTED_LEVEL, members: [NODE] },
+    ...members.map((id): Command => ({ type: 'member-put', member: memberOf(id) })),
+    { type: 'feature-level', level: SUPPORTED_LEVEL, members },
     ...subjects.map(({ task }): Command => ({ type: 'task-create', task })),
     ...(knowledge === 'benchmarked' ? benchmarks(subjects, server, clock.nowMs()) : []),
   ];
@@ -100,19 +103,24 @@ export async function startCluster(
     return succeed({ type: 'ok' });
   };
   const statusCache = new NodeStatusCache({ clock, logger });
+  const gossiping = Array.from(nodes ?? [[NODE, server] as const], ([id, own]) => ({
+    id,
+    topology: topologyOf(own),
+    cpus: own.domains * own.cores,
+    partitions: nodes ? partitionsOf(own, false, clock) : partitions,
+  }));
   const gossip = (): void => {
-    const capacity = describeCapacity(topologyOf(server), partitions);
-    const cpus = server.domains * server.cores;
-    statusCache.receive(
-      noticeOf(NODE, {
-        ...capacity,
-        cpus,
-        platforms: { python: 'simulated' },
-        featureLevel: SUPPORTED_LEVEL,
-        enforcement: isEnforced ? 'enforced' : 'unenforced',
-        sequence: clock.monotonicMs(),
-      }),
-    );
+    for (const { id, topology, cpus, partitions } of gossiping)
+      statusCache.receive(
+        noticeOf(id, {
+          ...describeCapacity(topology, partitions),
+          cpus,
+          platforms: { python: 'simulated' },
+          featureLevel: SUPPORTED_LEVEL,
+          enforcement: isEnforced ? 'enforced' : 'unenforced',
+          sequence: clock.monotonicMs(),
+        }),
+      );
   };
   gossip();
   clock.every(GOSSIP_MS, gossip);
@@ -185,6 +193,7 @@ export async function startCluster(
     orders,
     unallocated,
     counts,
+    observe: () => observe(subjects, stateStore, propose),
   };
 }
 

@@ -2,7 +2,10 @@
 import { parseArgs } from 'node:util';
 import { wholeNumber } from '../../../predictor/research/eval/options.ts';
 import { hardwarePrograms, heldOutPrograms, shippedPrograms } from './programs.ts';
-import { SCENARIOS } from './scenarios.ts';
+
+interface Named {
+  readonly name: string;
+}
 
 const OPTIONS = `  --hardware FILE     PBBCache's metrics.csv (default: the shipped functions)
   --held-out          the programs that no model was trained on
@@ -14,16 +17,18 @@ const OPTIONS = `  --hardware FILE     PBBCache's metrics.csv (default: the ship
   --json              print JSON`;
 
 /** Parses the command line and returns the options. Returns null if it printed the help instead. */
-export async function readOptions<Policy extends { readonly name: string }>(
+export async function readOptions<Policy extends Named, Scenario extends Named>(
   args: string[],
   usage: string,
   all: readonly Policy[],
+  allScenarios: readonly Scenario[],
 ) {
   const { values } = parseArgs({
     args,
     options: {
       arrivals: { type: 'boolean' },
       calls: { type: 'boolean' },
+      nodes: { type: 'boolean' },
       costs: { type: 'boolean' },
       smt: { type: 'boolean' },
       rogue: { type: 'boolean' },
@@ -51,9 +56,9 @@ export async function readOptions<Policy extends { readonly name: string }>(
   const seed = wholeNumber('--seed', values.seed, 0);
   const variation =
     values.variation === undefined ? null : wholeNumber('--variation', values.variation, 0) / 100;
-  if (variation !== null && (values.calls || variation > 0.5))
+  if (variation !== null && (values.calls || values.nodes || variation > 0.5))
     throw new Error('--variation needs --arrivals, and is at most 50');
-  const scenarios = matching(SCENARIOS, '--scenario', values.scenario);
+  const scenarios = matching(allScenarios, '--scenario', values.scenario);
   const policies = matching(all, '--policy', values.policy);
   const recordedPrograms = values['held-out'] ? heldOutPrograms : shippedPrograms;
   const programs = await (values.hardware === undefined
@@ -74,11 +79,7 @@ export async function readOptions<Policy extends { readonly name: string }>(
   };
 }
 
-function matching<T extends { readonly name: string }>(
-  all: readonly T[],
-  flag: string,
-  pattern: string,
-): T[] {
+function matching<T extends Named>(all: readonly T[], flag: string, pattern: string): T[] {
   const found = all.filter(({ name }) => new RegExp(pattern).test(name));
   if (found.length > 0) return found;
   throw new Error(`${flag} ${pattern} matches none of: ${all.map(({ name }) => name).join('; ')}`);

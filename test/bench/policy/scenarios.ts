@@ -10,6 +10,8 @@ export interface Server {
   readonly cores: number;
   readonly ways: number;
   readonly wayBytes: number;
+  /** The size of each domain's ways, if some are smaller than `wayBytes`. */
+  readonly wayBytesByDomain?: readonly number[];
   readonly sockets: number;
   readonly memory: Memory;
   /** If present, `cores` counts SMT threads, and calls with a target get their own cores or share them. */
@@ -23,7 +25,7 @@ export interface Memory {
 }
 
 /** Measured by the Barcelona Supercomputing Center with about 57 % reads (github.com/bsc-mem/Mess-Results). */
-const XEON_5218: Memory = { bytesPerSecondPerCore: 5.8e9, latencies: [1.2, 1.5, 2.2] };
+export const XEON_5218: Memory = { bytesPerSecondPerCore: 5.8e9, latencies: [1.2, 1.5, 2.2] };
 const XEON_8480: Memory = { bytesPerSecondPerCore: 3.4e9, latencies: [1.3, 1.8, 2.8] };
 const EPYC_7742: Memory = { bytesPerSecondPerCore: 2.2e9, latencies: [1.03, 1.3, 1.5] };
 /** An M/D/1 queue, which is far steeper than any of these. */

@@ -29,6 +29,8 @@ export interface Usage {
 }
 
 export interface CallSeat extends Seat {
+  /** The CPU time that a cold start adds to the call. */
+  readonly startMs?: number;
   /** Ends the call. Returns whether the call's response would report guaranteed cache ways. */
   end(): boolean;
 }
@@ -153,21 +155,22 @@ export async function simulateCalls(
     }
     const computing = Array.from({ length: server.domains }, (): StartedCall[] => []);
     for (const each of started) if (each.usage.isComputing) computing[each.seat.domain]?.push(each);
+    const counts = computing.map(({ length }) => length);
     for (const call of queued) {
       const { callee: owner } = call;
       const computesAtMs = nowMs + firstWaitMs(owner);
       const usage = { isComputing: computesAtMs === nowMs, cpuMs: 0 };
-      const counts = computing.map(({ length }) => length);
       const seat = await policy.start(call, counts, usage);
       if (seat === null) continue;
       const program = owner.actual ?? owner.program;
-      const own = { call, seat, owner, program, usage, computesAtMs, leftMs: owner.cpuMs, ranUntilMs: 0 };
+      const leftMs = owner.cpuMs + (seat.startMs ?? 0);
+      const own = { call, seat, owner, program, usage, computesAtMs, leftMs, ranUntilMs: 0 };
       queued.delete(call);
       started.add(own);
       // A poll cannot see a call that wakes in the same step.
       const isSeen = (): boolean => usage.isComputing && usage.cpuMs > 0;
       siblings[seat.domain]?.begin(own, owner.maxSlowdown, isSeen);
-      if (usage.isComputing) computing[seat.domain]?.push(own);
+      if (usage.isComputing) counts[seat.domain] = computing[seat.domain]?.push(own) ?? 0;
     }
     await settled();
     for (const each of started) {
@@ -176,7 +179,8 @@ export async function simulateCalls(
     }
     const batch = Map.groupBy(runs.values(), ({ seat }) => (seat.isPaused ? null : seat.domain));
     const paired = new Set<Task>();
-    const running = computing.map((own, domain) => {
+    const running = computing.map((all, domain) => {
+      const own = all.filter(({ seat }) => !seat.isPaused);
       const targets = own.filter(({ call }) => call.callee.maxSlowdown !== null);
       const others = own.filter(({ call }) => call.callee.maxSlowdown === null);
       const runnable = [targets, others, batch.get(domain) ?? []].flatMap(inTurn);
@@ -214,7 +218,7 @@ function compute(
   const { ways, wayBytes } = server;
   const all = running.flatMap((tasks, domain) => {
     const occupants = tasks.map(({ owner, program, seat }) => ({ owner, program, mask: seat.mask }));
-    const occupancy = occupancyAcross(occupants, ways, wayBytes);
+    const occupancy = occupancyAcross(occupants, ways, server.wayBytesByDomain?.[domain] ?? wayBytes);
     costs.fill(domain, occupants);
     return tasks.map((task, at) => ({ task, bytes: occupancy[at] ?? 0 }));
   });
