@@ -1411,12 +1411,14 @@ export type Explanation = {
     max_slowdown: number;
     /** True if no partition meets the target. The function then gets all allocatable ways. */
     target_unreachable: boolean;
+    /** The smaller need that was predicted, if measured times contradict it. */
+    widened_from?: number | undefined;
     source: "observation" | "benchmark" | "runs" | null;
     observed: {
       footprint_bytes: number;
       samples: number;
       input_size: number;
-      /** The number of measured times that have corrected the curve, if any have. */
+      /** The number of measured times that the curve was checked against, if any. */
       times?: number | undefined;
       /** True if the footprint is mostly huge pages, which can inflate it. */
       huge_pages?: boolean | undefined;
@@ -1437,12 +1439,14 @@ export type Explanation = {
     max_slowdown: number;
     /** True if no partition meets the target. The function then gets all allocatable ways. */
     target_unreachable: boolean;
+    /** The smaller need that was predicted, if measured times contradict it. */
+    widened_from?: number | undefined;
     source: "observation" | "benchmark" | "runs" | null;
     observed: {
       footprint_bytes: number;
       samples: number;
       input_size: number;
-      /** The number of measured times that have corrected the curve, if any have. */
+      /** The number of measured times that the curve was checked against, if any. */
       times?: number | undefined;
       /** True if the footprint is mostly huge pages, which can inflate it. */
       huge_pages?: boolean | undefined;

@@ -19,7 +19,7 @@ export const DEFAULT_CONFIDENCE = 0.9;
 export const DEFAULT_RISK = 2;
 /** The risk that work with a target takes while its times correct its curve. */
 const TARGET_RISK = 0.07;
-/** Such work gets one way less, at up to this risk, until the narrower width has this many times too. */
+/** Such a run gets one way less, at up to this risk, until the narrower width has this many times too. */
 const PROBE = { risk: 0.2, times: 4 };
 /** The additional cost per unit of slowdown beyond the limit, in units of the whole cache. */
 const EXCESS_RISK = 1.25;
@@ -52,8 +52,8 @@ export interface ChoiceOptions {
    * relative to a cache that also includes these ways. @default 0
    */
   readonly reservedWays?: number | undefined;
-  /** The ways that the work gets, and so is timed with, for a need. @default the need itself */
-  readonly widthOf?: (needed: number) => number;
+  /** Whether the work may get one way less than is safe, so that its times show the curve. @default true */
+  readonly mayProbe?: boolean;
   /** The curve that states the choice's risk, if the prediction is known to understate it. It changes no choice. */
   readonly doubted?: PredictedCurve | undefined;
 }
@@ -62,6 +62,8 @@ export interface WayChoice {
   readonly ways: number;
   /** The number of cache ways that are predicted to be necessary to meet the slowdown target. */
   readonly needed: number;
+  /** The smaller need that was predicted, if the program's own times contradict it. */
+  readonly widenedFrom?: number;
   /** Expected slowdown with `ways`. */
   readonly expected: number;
   /** An upper bound on the slowdown that holds with probability `confidence`. Equals `expected` for an exact curve. */
@@ -76,7 +78,7 @@ export interface WayChoice {
 }
 
 type PredictedCurve = Pick<Prediction, 'slowdown' | 'quantiles'> &
-  Partial<Pick<Prediction, 'tail' | 'calibration' | 'steadyTimes'>>;
+  Partial<Pick<Prediction, 'tail' | 'calibration' | 'steadyTimes' | 'widening'>>;
 
 /**
  * Returns the slowdown to aim for in order to stay within `maxSlowdown`. This target is stricter than the limit while
@@ -101,31 +103,40 @@ export function chooseWays(prediction: PredictedCurve, options: ChoiceOptions = 
   const reserve = reserveSlowdown(slowdown, options.reservedWays);
   const aimed = aimedSlowdown(allocatableTarget(maxSlowdown, reserve), prediction);
   const needed = prediction.steadyTimes
-    ? learningWays(prediction, aimed, options.widthOf)
+    ? learningWays(prediction, aimed, options.mayProbe ?? true)
     : leastCost(prediction, aimed, options.risk ?? DEFAULT_RISK);
   const ways = Math.min(addSpareWays(slowdown, needed, price), options.most ?? all);
   const expected = slowdown[ways - 1] ?? 1;
   const upperBound =
     quantileCurve(prediction, options.confidence ?? DEFAULT_CONFIDENCE)[ways - 1] ?? expected;
   const risk = exceedProbabilities(options.doubted ?? prediction, aimed)[ways - 1] ?? 0;
+  const predicted = prediction.widening ? chooseWays(prediction.widening.original, options).needed : needed;
+  const why =
+    reserve > maxSlowdown
+      ? `no partition stays within ${percent(maxSlowdown - 1)} of the full cache: without the ways of the system reserve, it is predicted to be ${percent(reserve - 1)} slower`
+      : explain({ ways, needed, all, maxSlowdown, aimed: aimed * reserve, price, risk });
   return {
     ways,
     needed,
+    ...(predicted < needed && { widenedFrom: predicted }),
     expected: expected * reserve,
     // With a rare but very large slowdown, the mean can exceed the quantile.
     atMost: Math.max(expected, upperBound) * reserve,
     risk,
-    why:
-      reserve > maxSlowdown
-        ? `no partition stays within ${percent(maxSlowdown - 1)} of the full cache: without the ways of the system reserve, it is predicted to be ${percent(reserve - 1)} slower`
-        : explain({ ways, needed, all, maxSlowdown, aimed: aimed * reserve, price, risk }),
+    why: predicted < needed ? `${why}; ${describeWidening(predicted)}` : why,
   };
 }
 
+export const describeWidening = (fromWays: number): string =>
+  `widened from ${fromWays}, because measured times contradict that prediction`;
+
 /** Probability that the slowdown exceeds `maxSlowdown`, for 1..n ways. */
-export function exceedProbabilities({ slowdown, tail }: PredictedCurve, maxSlowdown: number): number[] {
+export function exceedProbabilities(prediction: PredictedCurve, maxSlowdown: number): number[] {
+  const { slowdown, tail, widening } = prediction;
   if (tail == null) return slowdown.map((value) => (value <= maxSlowdown ? 0 : 1));
-  return tail.exceeds.map((exceeds) => probabilityAbove(tail.thresholds, exceeds, maxSlowdown));
+  return tail.exceeds.map((exceeds, at) =>
+    (widening?.floor[at] ?? 1) > maxSlowdown ? 1 : probabilityAbove(tail.thresholds, exceeds, maxSlowdown),
+  );
 }
 
 /**
@@ -164,20 +175,16 @@ function leastCost(prediction: PredictedCurve, maxSlowdown: number, risk: number
   return best.ways;
 }
 
-/** Times at a single width say nothing about the curve, so work that always got the safe width would never learn. */
-function learningWays(
-  prediction: PredictedCurve,
-  maxSlowdown: number,
-  widthOf = (ways: number) => ways,
-): number {
+/** Times at a single width say nothing about the curve, so runs that always got the safe width would never learn. */
+function learningWays(prediction: PredictedCurve, maxSlowdown: number, mayProbe: boolean): number {
   // A small risk of a large slowdown is too much as well.
   const risks = exceedProbabilities(prediction, maxSlowdown).map((risk, at) =>
     (prediction.slowdown[at] ?? 1) > maxSlowdown ? 1 : risk,
   );
   const safe = risks.findIndex((risk) => risk <= TARGET_RISK) + 1;
-  const isTimed = (ways: number): boolean =>
-    (prediction.steadyTimes?.[widthOf(ways) - 1] ?? 0) >= PROBE.times;
-  return isTimed(safe) && !isTimed(safe - 1) && (risks[safe - 2] ?? 1) <= PROBE.risk ? safe - 1 : safe;
+  const isTimed = (ways: number): boolean => (prediction.steadyTimes?.[ways - 1] ?? 0) >= PROBE.times;
+  const isDue = mayProbe && isTimed(safe) && !isTimed(safe - 1);
+  return isDue && (risks[safe - 2] ?? 1) <= PROBE.risk ? safe - 1 : safe;
 }
 
 /**

@@ -203,7 +203,7 @@ function decayOf(
   return { sinceMs: drift.sinceMs, timeWeight, cacheWeight };
 }
 
-interface AgedCurve extends Pick<MeasuredCurve, 'hierarchy' | 'reuse'> {
+interface AgedCurve extends Pick<MeasuredCurve, 'hierarchy' | 'reuse' | 'isWarm'> {
   readonly inputSize: number;
   readonly profiler: string;
   readonly wayBytes: number;
@@ -259,6 +259,7 @@ function agedRuns(grouped: GroupedRuns, decay: Decay | null): AgedCurve[] {
   agedCache.set(grouped, { sinceMs, curves });
   return curves.map((curve) => ({
     ...curve,
+    ...((grouped.warm || grouped.isCpuTime) && { isWarm: true }),
     weight: weightOf(curve.profiler, curve.atMs, decay),
   }));
 }

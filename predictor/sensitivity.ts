@@ -15,7 +15,7 @@ import type { Prediction } from './types.ts';
  * @param prediction must come from profiles that depend on the cache
  */
 export function gainsFromCache(
-  prediction: Pick<Prediction, 'mode' | 'slowdown' | 'quantiles' | 'tail' | 'calibration'>,
+  prediction: Pick<Prediction, 'mode' | 'slowdown' | 'quantiles' | 'tail' | 'calibration' | 'widening'>,
   options: { readonly maxSlowdown?: number; readonly confidence?: number } = {},
 ): boolean {
   const isSure = prediction.quantiles.length > 0 || prediction.mode === 'BENCHMARKED';

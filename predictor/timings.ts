@@ -44,16 +44,38 @@ const noiseOf = (timings: Timings): number =>
 export const isSteady = (timings: Timings): boolean => noiseOf(timings) <= MAX_STEADY_NOISE;
 
 /**
+ * Returns the largest difference between the `meanLog` of two widths that noise can explain. Many pairs are compared,
+ * so it is about Student's t for three standard deviations. NaN unless some width has two times.
+ */
+export function marginOf(timings: Timings, one: Width, other: Width): number {
+  const deviations = 3 + 12 / (countOf(timings) - timings.length);
+  return deviations * noiseOf(timings) * Math.sqrt(1 / one.count + 1 / other.count) + BIAS;
+}
+
+/**
+ * Whether some width was clearly faster than a wider one. Less cache cannot cause that, so the work itself has changed
+ * between the two, as in a warm-up. Such a change can also hide a real loss at other widths.
+ */
+export const isConfounded = (timings: Timings): boolean =>
+  timings.some((narrow) =>
+    timings.some(
+      (wide) => wide.ways > narrow.ways && wide.meanLog - narrow.meanLog > marginOf(timings, narrow, wide),
+    ),
+  );
+
+/**
  * Whether a curve consists of runs that cannot show a slowdown. A slowdown is relative to the time with the whole
- * cache, so it needs that time and one with fewer ways. Runs also differ in their work, so their times must be steady.
+ * cache, so it needs that time and one with fewer ways. Runs also differ in their work, so their times must be steady
+ * and comparable.
  */
 export function isFragment(curve: MeasuredCurve, geometry: CacheGeometry): boolean {
   if (curve.origin !== 'run' || !seesCache(curve)) return false;
+  if (curve.isWarm) return true;
   const timings = timingsOf(curve);
   const hasWholeCache = timings.some(
     ({ ways }) => ways * curve.wayBytes >= geometry.ways * geometry.wayBytes,
   );
-  return !(hasWholeCache && timings.length > 1 && isSteady(timings));
+  return !(hasWholeCache && timings.length > 1 && isSteady(timings) && !isConfounded(timings));
 }
 
 /** Reduces each fragment to a duration. Its widest point would otherwise count as the whole cache. */

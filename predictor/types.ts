@@ -29,6 +29,11 @@ export interface MeasuredCurve {
    */
   readonly origin?: 'benchmark' | 'run';
   /**
+   * Set for the times of direct calls and warm starts. Their process gets faster as it warms up, which can hide the
+   * loss of a narrower partition.
+   */
+  readonly isWarm?: true;
+  /**
    * The curve's weight as evidence, in (0, 1]. The weight decays after the task's behaviour has changed. @default 1
    */
   readonly weight?: number;
@@ -106,6 +111,12 @@ export interface Prediction {
   readonly calibration?: Calibration | null;
   /** How many times with little noise have corrected it, for 1..ways ways. Only a target's observed curve has it. */
   readonly steadyTimes?: readonly number[];
+  /** Present if the program's own times have raised the curve. */
+  readonly widening?: {
+    /** The least slowdown for 1..ways ways. `slowdown` and `quantiles` include it, but `tail` does not. */
+    readonly floor: readonly number[];
+    readonly original: Prediction;
+  };
 }
 
 /** The prediction for a task without benchmarks or run times. */

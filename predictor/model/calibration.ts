@@ -11,6 +11,7 @@ import { projected } from '../hierarchy/simulation.ts';
 import {
   BIAS,
   countOf,
+  isConfounded,
   isFragment,
   isTimedOn,
   likelihoodOf,
@@ -128,7 +129,7 @@ const isEnforced = (curve: MeasuredCurve, geometry: CacheGeometry): boolean =>
 const isUnenforced = ({ profiler, origin }: MeasuredCurve): boolean =>
   origin === 'run' && profiler === 'wallclock';
 
-/** Returns null unless `held` has several widths, and its input size was simulated. */
+/** Returns null unless `held` has several comparable widths, and its input size was simulated. */
 function machineOf(
   held: MeasuredCurve,
   curves: readonly MeasuredCurve[],
@@ -137,7 +138,7 @@ function machineOf(
   const same = curves.find(({ inputSize }) => inputSize === held.inputSize);
   const simulated = same && KnownCurve.of(same, geometry);
   const timings = timingsOf(held);
-  return simulated && timings.length > 1 ? { timings, simulated } : null;
+  return simulated && timings.length > 1 && !isConfounded(timings) ? { timings, simulated } : null;
 }
 
 /** The posterior mean and standard deviation of the log price. */

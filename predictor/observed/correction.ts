@@ -7,7 +7,7 @@ import { sumOf } from '../../protocols/schema/statistics.ts';
 import { postprocess } from '../model/postprocess.ts';
 import { normalFrom, randomFrom } from '../random.ts';
 import { quantileOf, type SlowdownTail } from '../slowdown-tail.ts';
-import { countOf, isSteady, likelihoodOf, normalized, type Timings } from '../timings.ts';
+import { countOf, isConfounded, isSteady, likelihoodOf, normalized, type Timings } from '../timings.ts';
 import type { Prediction } from '../types.ts';
 
 /** The prior probability that the network is wrong. Without a target, it is believed until times refute it. */
@@ -59,7 +59,8 @@ export function corrected(prediction: Prediction, correction: Correction): Predi
   const { tail } = prediction;
   if (tail == null) return prediction;
   const { thresholds } = tail;
-  const { timed, hasTarget } = correction;
+  const { hasTarget } = correction;
+  const timed = correction.timed.filter((each) => !isConfounded(each));
   const candidates = candidatesOf(tail, correction);
   const likelihoods = timed.filter(({ length }) => length > 1).map(likelihoodOf);
   const weights = normalized(

@@ -6,7 +6,7 @@ import { exceedProbabilities } from '../choose-ways.ts';
 import { poissonTail } from '../onepass/counts.ts';
 import type { Prediction } from '../types.ts';
 
-export type PredictedCurve = Pick<Prediction, 'slowdown' | 'quantiles' | 'tail'>;
+export type PredictedCurve = Pick<Prediction, 'slowdown' | 'quantiles' | 'tail' | 'widening'>;
 
 export interface UtilityCurve {
   /**

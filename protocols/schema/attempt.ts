@@ -138,7 +138,7 @@ export const Dispatch = Type.Object({
   bandwidthBytesPerSecond: Type.Optional(amount()),
   /** Expected slowdowns with 1, 2, … cache ways, relative to the whole cache. Absent if more ways would not help. */
   slowdowns: Type.Optional(listOf(amount(), MAX_WAYS)),
-  /** For direct calls: set if `slowdowns` is predicted from observations, without a benchmark or steady times. */
+  /** For direct calls: set if `slowdowns` is predicted from observations, without a benchmark. */
   isCurveObserved: Type.Optional(Type.Literal(true)),
   /** For a function with a slowdown target: the cache ways that each process needs while it serves a direct call. */
   guaranteedWays: Type.Optional(Ways),

@@ -212,6 +212,9 @@ export const CacheNeed = Type.Object(
     targetUnreachable: Type.Boolean({
       description: 'True if no partition meets the target. The function then gets all allocatable ways.',
     }),
+    widenedFrom: Type.Optional(
+      whole({ description: 'The smaller need that was predicted, if measured times contradict it.' }),
+    ),
     source: nullable(
       oneOf(['observation', 'benchmark', 'runs'], {
         description:
@@ -226,7 +229,7 @@ export const CacheNeed = Type.Object(
           inputSize: whole(),
           times: Type.Optional(
             whole({
-              description: 'The number of measured times that have corrected the curve, if any have.',
+              description: 'The number of measured times that the curve was checked against, if any.',
             }),
           ),
           hugePages: Type.Optional(

@@ -1,5 +1,6 @@
 /** A function's cache need in words, for the CLI, the dashboard and the SVG chart. Pure. */
 import type { Explanation } from '../../../client/index.ts';
+import { describeWidening } from '../../../predictor/choose-ways.ts';
 import { formatBytes, plural } from '../../base/lib/format.ts';
 
 type Need = NonNullable<Explanation['cache_need']>;
@@ -34,7 +35,8 @@ function describeSource({ source, observed, benchmark_outdated: isOutdated }: Ne
 function factsOf(need: Need, cache: Explanation['cache']): Fact[] {
   const { sensitivity, pressure } = need;
   const source = describeSource(need);
-  const facts: Fact[] = [['cache need', describeWays(need, cache)]];
+  const widened = need.widened_from === undefined ? '' : `; ${describeWidening(need.widened_from)}`;
+  const facts: Fact[] = [['cache need', `${describeWays(need, cache)}${widened}`]];
   if (source !== null) facts.push(['source', source]);
   if (sensitivity !== null) facts.push(['sensitivity', `${sensitivity.toFixed(2)}x beside heavy neighbours`]);
   if (pressure !== null) facts.push(['pressure', `${pressure.toFixed(2)} (0 only computes, 1 streams)`]);

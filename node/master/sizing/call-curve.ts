@@ -1,6 +1,6 @@
 /** The prediction for the direct calls of a handler. Pure. */
 
-import { chooseWays } from '../../../predictor/choose-ways.ts';
+import { chooseWays, type WayChoice } from '../../../predictor/choose-ways.ts';
 import { COSTS } from '../../../predictor/hierarchy/miss-cost.ts';
 import { gainsFromCache } from '../../../predictor/sensitivity.ts';
 import type { CacheGeometry, Prediction } from '../../../predictor/types.ts';
@@ -8,7 +8,6 @@ import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { Observation } from '../../../protocols/schema/observation.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Profile } from '../../../protocols/schema/task.ts';
-import { waysFor } from '../../llc/classes/claim.ts';
 import { neededBandwidth } from '../scheduler/scores/bandwidth.ts';
 
 /** A run, a typical call, or a background worker. */
@@ -24,10 +23,8 @@ export interface Expected {
   readonly waiting: number;
   /** Returns the more cautious curve that sizes work with a target, if there is one. */
   readonly forTarget?: () => Prediction;
-  /** The number of measured times that have corrected an observed curve. */
+  /** The number of measured times that an observed curve was checked against. */
   readonly times?: number;
-  /** Whether the work's times are steady enough to show a lack of ways. */
-  readonly isSteady?: boolean;
   /** Present if the prediction comes from live work, with its memory traffic per second for 1..ways ways. */
   readonly observation?: Observation;
   readonly traffic?: readonly number[];
@@ -61,22 +58,22 @@ export type CallCurve = Required<Pick<Dispatch, 'slowdowns' | 'yields'>> &
  * Returns the slowdown curve by which a node chooses the function's cache class. A cache-insensitive function needs
  * only one cache way.
  */
-export function callCurveOf({
-  predictedCurve,
-  waiting,
-  observation,
-  callTraffic,
-  isSteady,
-}: Expected): CallCurve {
+export function callCurveOf({ predictedCurve, waiting, observation, callTraffic }: Expected): CallCurve {
   const wanted = gainsFromCache(predictedCurve) ? chooseWays(predictedCurve).needed : 1;
   return {
     slowdowns: predictedCurve.slowdown,
     yields: { wanted, waiting },
-    // The wide margin of an untimed curve would give every call the same ways, so their times would teach nothing.
-    ...(observation && !isSteady && { isCurveObserved: true }),
+    ...(observation && { isCurveObserved: true }),
     ...(callTraffic && { bandwidthBytesPerSecond: callTraffic }),
   };
 }
+
+/** Calls never probe, because narrower partitions gain them too little (docs/decisions/0021). */
+export const callChoice = (
+  curve: Prediction,
+  { reservedWays }: CacheGeometry,
+  maxSlowdown: number,
+): WayChoice => chooseWays(curve, { maxSlowdown, reservedWays, mayProbe: false });
 
 /**
  * Returns the cache ways that one process needs to stay within `maxSlowdown`. A function without a curve needs all
@@ -88,7 +85,6 @@ export function neededWays(
   maxSlowdown: number,
 ): number | null {
   if (curve === null) return cache.ways;
-  const widthOf = (need: number): number => Math.min(cache.ways, waysFor(need, 1));
-  const { needed, expected } = chooseWays(curve, { maxSlowdown, reservedWays: cache.reservedWays, widthOf });
+  const { needed, expected } = callChoice(curve, cache, maxSlowdown);
   return expected > maxSlowdown ? null : Math.min(needed, cache.ways);
 }

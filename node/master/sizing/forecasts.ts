@@ -22,7 +22,7 @@ import { geometryKey, geometryOf } from '../scheduler/capacity/offers.ts';
 import { neededBandwidth } from '../scheduler/scores/bandwidth.ts';
 import { countedWaiting, type Expected, type PredictedWork } from './call-curve.ts';
 import { type Observed, ObservedForecasts } from './observed-forecasts.ts';
-import { withTimes } from './timed-forecasts.ts';
+import { widenedAt, withTimes } from './timed-forecasts.ts';
 
 export interface ForecastDependencies {
   readonly stateStore: StateStore;
@@ -185,7 +185,8 @@ export class Forecasts {
           waitingShare(cacheAwareCurves, inputSize, cache),
           countedWaiting(profiles, { command: command ?? task.command ?? '', inputSize }, cache),
         );
-        return { evidence, prediction, cacheAware, expected: { predictedCurve: cacheAware, waiting } };
+        const predictedCurve = widenedAt(cacheAware, evidence.curves, inputSize, cache);
+        return { evidence, prediction, cacheAware, expected: { predictedCurve, waiting } };
       },
     });
   }

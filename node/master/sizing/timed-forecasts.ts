@@ -1,7 +1,8 @@
-/** Corrects an observed forecast by the times of runs and calls. The result is cached while those stay the same. */
+/** Corrects a forecast by the times of runs and calls. An observed one is cached while those stay the same. */
 import { corrected } from '../../../predictor/observed/correction.ts';
-import { countOf, isSteady, isTimedOn, timingsOf } from '../../../predictor/timings.ts';
+import { countOf, isTimedOn, timingsOf } from '../../../predictor/timings.ts';
 import type { CacheGeometry, MeasuredCurve, Prediction } from '../../../predictor/types.ts';
+import { widenedByTimes } from '../../../predictor/widening.ts';
 import type { Expected } from './call-curve.ts';
 import type { Observed } from './observed-forecasts.ts';
 
@@ -10,41 +11,50 @@ const cached = new WeakMap<
   { readonly curves: readonly MeasuredCurve[]; readonly expected: Expected }
 >();
 
-/**
- * An observation covers one doubling of the input size. Times from before a change of behaviour do not count, so the
- * function then gets its ways back.
- */
-function describes(
-  { observation, factor }: Observed,
-  { inputSize, origin, weight = 1 }: MeasuredCurve,
-): boolean {
-  const isSameSize =
-    Math.max(inputSize, observation.inputSize) < 2 * Math.min(inputSize, observation.inputSize);
-  return (
-    factor === 1 && origin === 'run' && weight === 1 && (isSameSize || inputSize === observation.inputSize)
-  );
+/** Times from before a change of behaviour do not count. */
+const isCurrent = (curve: MeasuredCurve, cache: CacheGeometry): boolean =>
+  isTimedOn(curve, cache) && curve.origin === 'run' && (curve.weight ?? 1) === 1;
+
+/** An observation covers one doubling of the input size. */
+const isNear = (size: number, other: number): boolean =>
+  size === other || Math.max(size, other) < 2 * Math.min(size, other);
+
+/** Widens a curve from measurements, which is specific to its input size. */
+export function widenedAt(
+  prediction: Prediction,
+  all: readonly MeasuredCurve[],
+  inputSize: number,
+  cache: CacheGeometry,
+): Prediction {
+  const curves = all.filter((each) => isCurrent(each, cache) && each.inputSize === inputSize);
+  return widenedByTimes(prediction, curves.map(timingsOf));
 }
 
+/** All times can raise the curve. Only those of cold starts can lower it, and not for an extrapolated size. */
 export function withTimes(observed: Observed, all: readonly MeasuredCurve[], cache: CacheGeometry): Expected {
-  const curves = all.filter((each) => isTimedOn(each, cache) && describes(observed, each));
+  const { predictedCurve, observation, factor } = observed;
+  const curves = all.filter(
+    (each) => isCurrent(each, cache) && isNear(each.inputSize, observation.inputSize),
+  );
   const last = cached.get(observed);
   if (
     last?.curves.length === curves.length &&
     curves.every(({ points }, at) => points === last.curves[at]?.points)
   )
     return last.expected;
-  const { predictedCurve, observation, factor } = observed;
   const sizes = { footprintBytes: factor * observation.footprint.peakBytes, wayBytes: cache.wayBytes };
-  const timed = curves.map(timingsOf);
+  const cold = curves.filter(({ isWarm }) => !isWarm && factor === 1).map(timingsOf);
   const correct = ({ hasTarget = false } = {}): Prediction =>
-    corrected(predictedCurve, { ...sizes, hasTarget, timed });
-  const times = countOf(timed.filter(({ length }) => length > 1).flat());
+    corrected(predictedCurve, { ...sizes, hasTarget, timed: cold });
+  const likely = cold.some(({ length }) => length > 1) ? correct() : predictedCurve;
+  const timed = curves.map(timingsOf).filter(({ length }) => length > 1);
+  const times = countOf(timed.flat());
   let cautious: Prediction | undefined;
   const expected = {
     ...observed,
-    ...(times > 0 && { times, predictedCurve: correct() }),
-    ...(timed.some(isSteady) && { isSteady: true }),
-    forTarget: () => (cautious ??= correct({ hasTarget: true })),
+    ...(times > 0 && { times }),
+    predictedCurve: widenedByTimes(likely, timed),
+    forTarget: () => (cautious ??= widenedByTimes(correct({ hasTarget: true }), timed)),
   };
   cached.set(observed, { curves, expected });
   return expected;

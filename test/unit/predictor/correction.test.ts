@@ -51,6 +51,18 @@ test('a function stops at the ways that it needs', () => {
   assert.ok(widths.filter((ways) => ways < 6).length <= 4);
 });
 
+test('times lower nothing if fewer ways were clearly faster, as after a warm-up', () => {
+  const after = (wideSeconds: number): number =>
+    needOf(
+      [0.995, 1, 1, 1.005].flatMap((each): Time[] => [
+        [10, wideSeconds * each],
+        [2, each],
+      ]),
+    );
+  assert.ok(after(1.005) <= 2);
+  assert.equal(after(1.1), needOf([]));
+});
+
 test('a function whose work varies much is not probed', () => {
   assert.equal(new Set(widthsOf(() => 1, 0.3)).size, 1);
 });

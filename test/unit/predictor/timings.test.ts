@@ -40,6 +40,10 @@ test('runs are a curve only with steady times for the whole cache, in bytes, and
   };
   const fragments = {
     narrow: ranWith([2, 15]),
+    warm: ranWith([2, 16], { isWarm: true }),
+    fasterWithFewerWays: ranWith([], {
+      points: [2, 16].map((ways) => ({ ways, seconds: [ways, ways] })),
+    }),
     oneWidth: ranWith([16]),
     noisy: ranWith([2, 16], {}, 1.2),
     smallerWays: ranWith([2, 16], { wayBytes: GEOMETRY.wayBytes / 2 }),

@@ -32,7 +32,7 @@ function benchmarkStep(task: Task, inputSize: number): string {
 export function nextStepOf(need: CacheNeed, facts: StepFacts): string | null {
   const { task, hasTarget, inputSize, profiles } = facts;
   const { observed, obstacle, ways } = need;
-  const mayNeedLess = observed !== null && observed.times === undefined && ways !== 1;
+  const mayNeedLess = observed !== null && ways !== 1;
   // This comes first, because an inflated footprint can also outdate a benchmark, and make a target seem unreachable.
   if (mayNeedLess && observed.hugePages)
     return 'if the program reads its memory sparsely, turn off its transparent huge pages';

@@ -66,6 +66,7 @@ describe('calibration', () => {
       [ran(4, [16])],
       [ran(4, [1, 16], { inputSize: 200 })],
       [ran(4, [1, 16], { weight: 0.2 })],
+      [ran(-0.1, [1, 16])],
       [ran(4, [1, 16], { wayBytes: 2 * GEOMETRY.wayBytes })],
     ];
     for (const runs of others)

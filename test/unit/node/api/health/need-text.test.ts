@@ -25,6 +25,10 @@ test('a need has its ways, bytes and target, unless no partition meets that', ()
   assert.match(factsOf({ ways: 14, target_unreachable: true })['cache need'] ?? '', /^no partition.* all 14/);
 });
 
+test('a widened need names the predicted one', () => {
+  assert.match(factsOf({ ways: 9, widened_from: 4 })['cache need'] ?? '', /^9 of 16 .*widened from 4/);
+});
+
 test('the source names an input size and an outdated benchmark only if there is one', () => {
   const observed = { footprint_bytes: 2 ** 21, samples: 3, input_size: 0 };
   for (const [need, source] of [

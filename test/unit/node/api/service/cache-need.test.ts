@@ -146,7 +146,7 @@ test("the need is the one that a target's calls get, at the size for which they 
   assert.equal(explain(null, true, 100).cacheNeed.ways, allocated);
 });
 
-test('the next step follows the evidence, and times at two widths leave none', () => {
+test('the next step follows the evidence, and times of calls leave the benchmark to do', () => {
   const { apply, observe, explain } = setUp({ maxSlowdown: 1.05 });
   const step = () => explain().cacheNeed.nextStep ?? '';
   assert.match(step(), /more calls/);
@@ -164,7 +164,31 @@ test('the next step follows the evidence, and times at two widths leave none', (
   apply({ type: 'call-times', series: [{ taskId: task.id, inputSize: 100, times }] });
   const { observed, nextStep } = explain(null, true, 0, task).cacheNeed;
   assert.equal(observed?.times, 4);
-  assert.equal(nextStep, undefined);
+  assert.match(nextStep ?? '', /fsched benchmark/);
+});
+
+test('a need says that it was widened, unless its target allows the measured loss', () => {
+  const explainedFor = (settings: Task['settings']) => {
+    const { apply, observe, explain } = setUp(settings);
+    observe();
+    const before = explain().cacheNeed.ways;
+    const llc = { ...CACHE, cpuModel: 'a' };
+    const times = [5, 5, 6, 6].map(
+      (ways) => ({ ways, seconds: ways === 5 ? 1.3 : 1, llc, enforcement: 'enforced', atMs: 3 }) as const,
+    );
+    apply({ type: 'call-times', series: [{ taskId: TASK.id, inputSize: 100, times }] });
+    return { before, ...explain() };
+  };
+  for (const settings of [{}, { maxSlowdown: 1.05 }]) {
+    const { before, cacheNeed, plan } = explainedFor(settings);
+    assert.equal(cacheNeed.ways, 6);
+    assert.equal(cacheNeed.widenedFrom, before);
+    assert.match(plan.why, /widened from/);
+  }
+  const lax = explainedFor({ maxSlowdown: 2 });
+  assert.equal(lax.cacheNeed.ways, lax.before);
+  assert.equal(lax.cacheNeed.widenedFrom, undefined);
+  assert.doesNotMatch(lax.plan.why, /widened/);
 });
 
 test('a best-effort function is told to benchmark only if its benchmark is outdated', () => {

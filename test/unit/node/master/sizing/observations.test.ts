@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { extraWaysFor, waysFor } from '../../../../../node/llc/classes/claim.ts';
 import { sized } from '../../../../../node/master/scheduler/sizing.ts';
 import { COMMIT_MS, ObservationService } from '../../../../../node/master/sizing/observation-service.ts';
 import { observedAt } from '../../../../../node/master/sizing/observed-size.ts';
@@ -9,12 +8,13 @@ import { programKey } from '../../../../../node/worker/observation/subject.ts';
 import { chooseWays } from '../../../../../predictor/choose-ways.ts';
 import type { FootprintSample, Observation } from '../../../../../protocols/schema/observation.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import type { RunResult } from '../../../../../protocols/schema/run.ts';
 import { profileOf, specOf } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { footprintOf, MIB, observationOf, sampleOf } from '../../../../support/builders/observation.ts';
 import { CurveFitHost } from '../../../../support/curve-fit-host.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
-import { TASK as PLAIN, restoredFrom } from '../../cluster/state/fixtures.ts';
+import { assignment, finish, TASK as PLAIN, restoredFrom } from '../../cluster/state/fixtures.ts';
 import { NODE_A, setUp } from '../runs/scheduling-fixture.ts';
 
 const CACHE = { ways: 16, wayBytes: 2 * MIB };
@@ -189,64 +189,87 @@ test('a benchmark applies until live work is clearly heavier, or has grown since
   assert.deepEqual(bases(), [true, 'observation']);
 });
 
-test('a target covers the footprint until times at that size show less, and again when they worsen', () => {
-  const { planner, observe, apply, clock } = cluster();
-  observe(0, { footprint: footprintOf(19, { readings: [{ cpuMs: 4000, bytes: 19 * MIB }] }) });
-  const need = () => planner.guaranteedWays(TASK, WORK, CACHE) ?? 0;
+function timedCluster(mib: number) {
+  const own = cluster();
+  const { planner, observe, apply, clock } = own;
+  observe(0, { footprint: footprintOf(mib, { readings: [{ cpuMs: 4000, bytes: mib * MIB }] }) });
   const llc = { ...CACHE, cpuModel: 'a' };
   const time = (ways: number, seconds: number, inputSize = 10) => {
     const times = Array(6).fill({ ways, seconds, llc, enforcement: 'enforced', atMs: clock.nowMs() });
     assert.ok(apply({ type: 'call-times', series: [{ taskId: 'f', inputSize, times }] }).ok);
     clock.advance(1000);
   };
-  const first = need();
-  assert.ok(first * CACHE.wayBytes >= 19 * MIB, `${first} ways`);
-  for (const ways of [16, 3]) time(ways, 1, 5);
-  assert.equal(need(), first);
-  for (const ways of [16, 3]) time(ways, 1);
-  assert.ok(need() <= 3, `${need()} ways`);
-  time(3, 1.5);
-  assert.equal(need(), first);
-});
-
-test('calls learn to take fewer ways, although they get more than their need', () => {
-  const { planner, observe, apply, clock } = cluster();
-  observe(0, { footprint: footprintOf(19, { readings: [{ cpuMs: 4000, bytes: 19 * MIB }] }) });
-  const llc = { ...CACHE, cpuModel: 'a' };
-  const widths = Array.from({ length: 12 }, () => {
-    const need = planner.guaranteedWays(TASK, WORK, CACHE) ?? 0;
-    const extra = extraWaysFor(need, { ...planner.callCurve(WORK, CACHE), maxSlowdown: 1.05 }, false);
-    const time = {
-      ways: Math.min(CACHE.ways, waysFor(need + extra, 1)),
-      seconds: 1,
-      llc,
-      enforcement: 'enforced',
-      atMs: clock.nowMs(),
-    };
-    assert.ok(
-      apply({ type: 'call-times', series: [{ taskId: 'f', inputSize: 10, times: Array(6).fill(time) }] }).ok,
-    );
-    clock.advance(1000);
-    return time.ways;
-  });
-  assert.ok((widths.at(-1) ?? 0) <= (widths[0] ?? 0) / 2, widths.join());
-});
-
-test('calls whose times vary keep the wide margin of an observed curve', () => {
-  const isWide = (seconds: number[]) => {
-    const { planner, observe, apply, clock } = cluster();
-    observe(0);
-    const time = {
-      ways: 16,
-      llc: { ...CACHE, cpuModel: 'a' },
-      enforcement: 'enforced',
-      atMs: clock.nowMs(),
-    } as const;
-    const times = seconds.map((each) => ({ ...time, seconds: each }));
-    assert.ok(apply({ type: 'call-times', series: [{ taskId: 'f', inputSize: 10, times }] }).ok);
-    return planner.callCurve(WORK, CACHE)?.isCurveObserved === true;
+  let runs = 0;
+  const run = (ways: number, seconds: number, changes: Partial<RunResult> = {}) => {
+    for (let left = 4; left > 0; left--) {
+      const id = `r${++runs}`;
+      apply({ type: 'run-create', spec: specOf({ ...WORK, id }), assignment: assignment({ ways }) });
+      const result = { llc, executionTimeNs: seconds * 1e9, enforcement: 'enforced', ...changes } as const;
+      assert.ok(apply({ ...finish(id, 1, 1, result), atMs: clock.nowMs() }).ok);
+      clock.advance(1000);
+    }
   };
-  assert.deepEqual([[1], [1, 1.3, 0.8, 1], [1, 1.01, 0.99, 1]].map(isWide), [true, true, false]);
+  const need = (inputSize = 10) => planner.guaranteedWays(TASK, { ...WORK, inputSize }, CACHE) ?? 0;
+  return { ...own, time, run, need };
+}
+
+test('a target covers the footprint until runs at that size show less, and again when they worsen', () => {
+  const { run, need } = timedCluster(19);
+  const first = need();
+  const larger = need(11);
+  assert.ok(first * CACHE.wayBytes >= 19 * MIB, `${first} ways`);
+  for (const ways of [16, 3]) run(ways, 1);
+  assert.ok(need() <= 3, `${need()} ways`);
+  assert.equal(need(11), larger, 'an extrapolated size');
+  for (const ways of [3, 3]) run(ways, 1.5);
+  assert.equal(need(), first);
+});
+
+test('calls and warm starts never lower a need, because a warm-up can hide a loss', () => {
+  const { time, run, need } = timedCluster(19);
+  const first = need();
+  for (const ways of [16, 3]) time(ways, 1);
+  assert.equal(need(), first, 'calls');
+  for (const ways of [16, 3]) run(ways, 1, { warm: true, value: { json: '1' } });
+  assert.equal(need(), first, 'warm starts');
+});
+
+test('a run probes one way below the need, but a call does not', () => {
+  const { planner, run, need } = timedCluster(19);
+  const first = need();
+  run(first, 1);
+  const curve = planner.expected(WORK, CACHE)?.forTarget?.() ?? assert.fail();
+  assert.equal(chooseWays(curve).needed, first - 1);
+  assert.equal(need(), first);
+});
+
+test('times near the observed size widen the need, with and without a target, and for larger inputs', () => {
+  const { planner, time, need } = timedCluster(1);
+  const first = need();
+  time(6, 0.0228, 5);
+  time(10, 0.0205, 5);
+  assert.equal(need(), first, 'half the size');
+  time(6, 0.0228, 6);
+  time(10, 0.0205, 6);
+  assert.equal(need(), 9);
+  assert.equal(need(20), 9, 'twice the size');
+  assert.equal(planner.callCurve(WORK, CACHE)?.yields.wanted, 9, 'best effort');
+});
+
+test('times from before a change of behaviour widen nothing', () => {
+  const { time, need } = timedCluster(1);
+  const first = need();
+  time(6, 2);
+  time(10, 1);
+  assert.equal(need(), 10);
+  time(10, 0.5);
+  assert.equal(need(), first);
+});
+
+test('calls keep the wide margin of an observed curve, however steady their times are', () => {
+  const { planner, time } = timedCluster(19);
+  time(16, 1);
+  assert.equal(planner.callCurve(WORK, CACHE)?.isCurveObserved, true);
 });
 
 test("a run without a target is told the risk that the model's curve is wrong", () => {

@@ -105,3 +105,13 @@ test('runs that were faster with more ways overrule a flat benchmark of another 
   ran([2, 8]);
   assert.equal(plan().choice?.needed, 8);
 });
+
+test('runs that were faster with more ways widen the need of a flat benchmark of their size', () => {
+  const { ran, benchmarked, plan, callWays } = setUp();
+  benchmarked({}, undefined, () => 1);
+  ran([4, 8, 4, 8], { inputSize: SIZE + 10 });
+  assert.equal(plan().choice?.needed, 1, 'another size');
+  ran([4, 8, 4, 8]);
+  assert.equal(plan().choice?.widenedFrom, 1);
+  assert.equal(callWays(), 8);
+});
