@@ -1,7 +1,6 @@
 /** The path from a node's timed calls to the ways of a function that was never benchmarked, with the real planner. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { waysFor } from '../../../../../node/llc/classes/claim.ts';
 import { BATCH_MS } from '../../../../../node/master/budgets/call-evidence.ts';
 import { REST_MS } from '../../../../../node/master/budgets/review-turns.ts';
 import { WayPlanner } from '../../../../../node/master/sizing/way-planner.ts';
@@ -66,15 +65,15 @@ async function setUp(inputSize: number | null, wayLimit: number, level = 7) {
 }
 
 for (const inputSize of [null, 10])
-  test(`calls of size ${inputSize} give up ways as their times allow, and get them back`, async () => {
+  test(`calls of size ${inputSize} keep their ways if fewer seem enough, and get more if more are faster`, async () => {
     const { need, time, granted } = await setUp(inputSize, 16);
     const first = await need();
     await time(first, 10);
-    const lowered = await time(3, 10);
-    assert.ok(first >= 10 && lowered <= 3, `from ${first} to ${lowered} ways`);
-    assert.equal(granted(), lowered);
-    assert.equal(await time(3, 15), first);
+    assert.ok(first >= 10, `${first} ways`);
+    assert.equal(await time(3, 10), first);
     assert.equal(granted(), first);
+    assert.equal(await time(first + 2, 5), first + 2);
+    assert.equal(granted(), first + 2);
   });
 
 test("faked times raise the need, but gain no more than the tenant's quota", async () => {
@@ -101,16 +100,13 @@ test('a quota below the cautious need still gives a partition, if that probably 
   assert.deepEqual([await need(), granted()], [cautious - 1, cautious - 1]);
 });
 
-test('from feature level 8, the width settles, because the times of other widths are kept', async () => {
+test('from feature level 8, a widened need lasts, because the times of other widths are kept', async () => {
   for (const level of [7, 8]) {
     const { need, time } = await setUp(null, 16, level);
-    const widths = [waysFor(await need(), 1)];
-    for (const ways of widths)
-      if (widths.length < 30) widths.push(waysFor(await time(ways, ways < 5 ? 12 : 10), 1));
-    assert.equal(
-      widths.slice(10).every((ways) => ways === 5),
-      level === 8,
-      widths.join(),
-    );
+    const first = await need();
+    await time(first, 20);
+    assert.equal(await time(first + 2, 10), first + 2);
+    for (let batch = 0; batch < 10; batch++) await time(first + 2, 10);
+    assert.equal(await need(), level === 8 ? first + 2 : first);
   }
 });
