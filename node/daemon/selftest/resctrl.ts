@@ -6,7 +6,7 @@ import type { Clock } from '../../base/lib/ports.ts';
 import { GroupNames } from '../../llc/groups/group-names.ts';
 import { type Detection, detectResctrl } from '../../llc/resctrl/detect.ts';
 import { inGroup, nullIf, type ResctrlFs } from '../../llc/resctrl/port.ts';
-import { formatSchemata, parseSchemata } from '../../llc/resctrl/schemata.ts';
+import { formatSchemata, parseL3Masks } from '../../llc/resctrl/schemata.ts';
 import { SelftestError } from './types.ts';
 
 /** The id is fixed, so that a self-test removes the resctrl groups left by an earlier self-test that was killed. */
@@ -33,7 +33,7 @@ export function timeMaskWrites(
     await nullIf(['ENOENT'], fs.rmdir(group));
     await fs.mkdir(group);
     try {
-      const caches = parseSchemata(await fs.read(file)).filter(({ resource }) => resource.startsWith('L3'));
+      const caches = parseL3Masks(await fs.read(file));
       const timesMs: number[] = [];
       for (let index = 0; index < MASK_WRITES; index++) {
         const lines = caches.map(({ resource, values }) => {

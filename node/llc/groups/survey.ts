@@ -6,7 +6,7 @@ import { parseCpuList } from '../cpu-list.ts';
 import { fullMask, intersect, unite, without } from '../masks.ts';
 import { inGroup, nullIf, ResctrlError, type ResctrlFs, readIfThere } from '../resctrl/port.ts';
 import type { ResctrlTopology } from '../resctrl/resctrl-topology.ts';
-import { formatSchemata, parseSchemata } from '../resctrl/schemata.ts';
+import { formatSchemata, parseL3Masks } from '../resctrl/schemata.ts';
 import { type GroupNames, isClassGroup } from './group-names.ts';
 
 /** Masks by online domain id. With CDP, each is the union of the data and code masks. */
@@ -37,10 +37,8 @@ export async function readMasks(fs: ResctrlFs, group: string): Promise<Map<numbe
   const text = await readIfThere(fs, inGroup(group, 'schemata'));
   if (text === null) return null;
   const masks = new Map<number, number>();
-  for (const { resource, values } of parseSchemata(text)) {
-    if (!resource.startsWith('L3')) continue;
+  for (const { values } of parseL3Masks(text))
     for (const [domain, mask] of values) masks.set(domain, unite(masks.get(domain) ?? 0, mask));
-  }
   return masks;
 }
 

@@ -5,7 +5,7 @@ import type { GroupNames } from '../groups/group-names.ts';
 import { listGroups, type Masks, readMasks } from '../groups/survey.ts';
 import { formatMask, popCount } from '../masks.ts';
 import { type ResctrlFs, readIfThere } from '../resctrl/port.ts';
-import { parseSchemata } from '../resctrl/schemata.ts';
+import { parseL3Masks, parseSchemata } from '../resctrl/schemata.ts';
 
 export interface Leftovers {
   readonly groups: readonly string[];
@@ -37,8 +37,8 @@ export async function findLeftovers(
  */
 export async function describeUnusedWays(fs: ResctrlFs, root: string): Promise<string | null> {
   if ((await listGroups(fs)).length > 0) return null;
-  for (const { resource, values } of parseSchemata(await fs.read('schemata'))) {
-    const text = resource.startsWith('L3') ? await readIfThere(fs, `info/${resource}/cbm_mask`) : null;
+  for (const { resource, values } of parseL3Masks(await fs.read('schemata'))) {
+    const text = await readIfThere(fs, `info/${resource}/cbm_mask`);
     if (text === null) continue;
     const full = Number.parseInt(text, 16);
     const fewest = Math.min(...[...values.values()].map(popCount));

@@ -4,19 +4,23 @@ import { formatMask } from '../masks.ts';
 export interface SchemataLine {
   /** `L3`, `L3DATA`, `L3CODE`, `L2`, `MB`, or a resource that a future kernel adds. */
   readonly resource: string;
-  /** By domain id, in file order: capacity masks for caches, and percent or MB/s for bandwidths. */
+  /** By domain id, in file order: capacity masks, percentages or bandwidths. */
   readonly values: ReadonlyMap<number, number>;
 }
 
-/** Caches are written in hexadecimal, bandwidths (`MB`, `SMBA`) in decimal. */
-const isCache = (resource: string): boolean => /^L\d/.test(resource);
+/** Masks are hexadecimal. Bandwidths (`MB`, `SMBA`) and Arm's percentages (`L3_MAX`, `L3_MIN`) are decimal. */
+const isMask = (resource: string): boolean => /^L\d(CODE|DATA)?$/.test(resource);
+
+/** Returns the lines of a `schemata` file that are masks of the level-3 cache: one, or two with CDP. */
+export const parseL3Masks = (text: string): SchemataLine[] =>
+  parseSchemata(text).filter(({ resource }) => isMask(resource) && resource.startsWith('L3'));
 
 /**
  * Parses a `schemata` file, and never fails. Skips non-numeric values, such as `L3:uninitialized` in a group that is
  * being pseudo-locked.
  */
 export function parseSchemata(text: string): SchemataLine[] {
-  return parseLines(text, (resource) => (isCache(resource) ? 16 : 10));
+  return parseLines(text, (resource) => (isMask(resource) ? 16 : 10));
 }
 
 /** Parses a `size` file, which gives the size of each domain's mask in bytes. All values are decimal. */
@@ -28,7 +32,7 @@ export function parseSizes(text: string): SchemataLine[] {
 export function formatSchemata(lines: readonly SchemataLine[]): string {
   return lines
     .map(({ resource, values }) => {
-      const format = isCache(resource) ? formatMask : String;
+      const format = isMask(resource) ? formatMask : String;
       const fields = [...values].map(([domain, value]) => `${domain}=${format(value)}`);
       return `${resource}:${fields.join(';')}\n`;
     })
