@@ -37,6 +37,8 @@ export interface Profiler {
   readonly name: ProfilerName;
   /** Checks that the profiler works. A failure says why the profiler is unavailable here, and how to fix that. */
   available(): Promise<Outcome<void, string>>;
+  /** For a profiler that comes and goes while the node runs: why it is unavailable now, or null. */
+  whyUnavailable?(): string | null;
   instrument(measure: Measure): Instrument;
 }
 

@@ -32,16 +32,21 @@ export class ProfilerSet {
 
   /** The names of the usable profilers, best first. */
   names(): ProfilerName[] {
-    return PROFILERS.filter((name) => this.#usable.some((profiler) => profiler.name === name));
+    return PROFILERS.filter((name) => this.#find(name).ok);
   }
 
   /** Returns an instrument for the measurement. A failure says why the profiler is unavailable. */
   instrument(measure: Measure): Outcome<Instrument, string> {
-    const profiler = this.#usable.find(({ name }) => name === measure.profiler);
-    if (profiler !== undefined) return succeed(profiler.instrument(measure));
-    return fail(
-      `this node can't measure with ${measure.profiler}: ${this.#missing.get(measure.profiler) ?? 'the profiler is unknown'}`,
-    );
+    const found = this.#find(measure.profiler);
+    if (found.ok) return succeed(found.value.instrument(measure));
+    return fail(`this node can't measure with ${measure.profiler}: ${found.error}`);
+  }
+
+  #find(name: ProfilerName): Outcome<Profiler, string> {
+    const profiler = this.#usable.find((each) => each.name === name);
+    if (profiler === undefined) return fail(this.#missing.get(name) ?? 'the profiler is unknown');
+    const reason = profiler.whyUnavailable?.();
+    return reason ? fail(reason) : succeed(profiler);
   }
 }
 
@@ -58,12 +63,13 @@ export const wallclockProfiler: Profiler = {
   instrument: () => stopwatch,
 };
 
-/** Times programs inside their cache partitions. It is available only on nodes that enforce partitions. */
+/** Times programs inside their cache partitions. It is available only while the node enforces partitions. */
 export const resctrlProfiler = (options: { readonly enforces: () => boolean }): Profiler => ({
   name: 'resctrl',
-  available: async () =>
+  available: async () => succeed(undefined),
+  whyUnavailable: () =>
     options.enforces()
-      ? succeed(undefined)
-      : fail('this node does not enforce cache partitions: it needs a CPU with cache allocation and resctrl'),
+      ? null
+      : 'this node does not enforce cache partitions: it needs a CPU with cache allocation and resctrl',
   instrument: ({ warmCalls }) => (warmCalls ? callStopwatch() : stopwatch),
 });

@@ -236,6 +236,16 @@ describe('the profilers of a node', () => {
     assert.match(partition.ok ? '' : partition.error, /does not enforce cache partitions/);
   });
 
+  test('the resctrl profiler comes and goes with the enforcement of partitions', async () => {
+    let enforces = false;
+    const set = new ProfilerSet([resctrlProfiler({ enforces: () => enforces })], { logger: silentLogger });
+    await set.start();
+    for (enforces of [true, false]) {
+      assert.deepEqual(set.names(), enforces ? ['resctrl'] : []);
+      assert.equal(set.instrument({ ...measure, profiler: 'resctrl' }).ok, enforces);
+    }
+  });
+
   test('the resctrl profiler comes first if cache ways are enforced, and wallclock reports run time', async () => {
     const set = new ProfilerSet([wallclockProfiler, resctrlProfiler({ enforces: () => true })], {
       logger: silentLogger,
