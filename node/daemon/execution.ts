@@ -38,7 +38,7 @@ export async function openExecution(
 
   const llc = await openPartitions(context, { nodeId: mesh.id, onChange, logger: log('llc') });
   const { partitions, topology } = llc;
-  parts.cache.isPartitioned = () => enforcementOf(llc) !== 'unenforced';
+  parts.cache.isPartitioned = () => partitions.partitionsCalls;
   parts.cache.observer = openObserver(context, parts, llc);
   const volumes = openVolumes(context, parts, topology);
   const profilers = new ProfilerSet(
@@ -107,6 +107,7 @@ export async function openExecution(
     logger: log('worker'),
   });
   health.add('resources-short', () => attempts.healthWarning);
+  health.add('resctrl-crowded', () => partitions.healthWarning);
   health.add('stopping', () => shutdown.healthWarning);
   return { attempts, sites, volumes, topology, profilers, interpreters, enforcement, shutdown };
 }
@@ -128,8 +129,6 @@ export async function startExecution(context: Context, parts: StorageParts & Exe
       "programs run as the daemon's user and can reach its API, so that user also needs a token on loopback";
     log('rest').warn({ tokenFile: apiTokenFile(config) }, message);
   }
-  // Start the profilers after the cache partitions, because the resctrl profiler works only if partitions are
-  // enforced.
   await profilers.start();
   await interpreters.start();
   stack.defer(() => interpreters.stop());

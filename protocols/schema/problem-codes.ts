@@ -106,6 +106,7 @@ export const PROBLEMS = {
   'key-missing': node('The node lacks the key of some secrets'),
   'launcher-missing': node('Programs start slowly without the native launcher'),
   'sandbox-impaired': node('The sandbox cannot start programs, enforce a limit or clean up'),
+  'resctrl-crowded': node("Other programs' resctrl groups leave no CLOSID or no ways for a partition"),
   'builds-unconfined': node('Builds have more network access than the default'),
   'volume-leftover': node('The node has files of a volume that the cluster does not know'),
   'token-revoked': node('The node keeps a revoked join token'),

@@ -635,16 +635,16 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   classes: {
     sources: ['node/llc/classes/!(root-group).ts', 'node/llc/traffic-limit.ts'],
-    moreTests: ['node/llc/{classes-property,kept-guarantees}.slow'],
+    moreTests: ['node/llc/{classes-property,kept-guarantees}.slow', 'node/llc/partitions-crowded'],
   },
   partitions: {
     sources: [
-      'node/llc/groups/{overlaps,survey}.ts',
-      'node/llc/partitions/{foreign-changes,lease-changes,lease-threads,rebalance}.ts',
+      'node/llc/groups/{overlaps,shortage,survey}.ts',
+      'node/llc/partitions/{foreign-changes,lease-changes,lease-threads,mount-monitor,rebalance}.ts',
     ],
     moreTests: [
       'node/llc/{classes,offline-domains,partitions-coexistence,partitions-recovery,partitions-writes}',
-      'node/llc/{partitions,root-group,spare-ways.slow,warm-processes,yielding.slow}',
+      'node/llc/{partitions,partitions-crowded,root-group,spare-ways.slow,warm-processes,yielding.slow}',
     ],
   },
   runs: {

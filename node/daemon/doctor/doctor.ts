@@ -11,7 +11,7 @@ import { shellLine } from '../../base/lib/shell-quote.ts';
 import { defaultsOf, RuntimeFinder } from '../../code/runtimes/installed.ts';
 import { libraryCommand } from '../../code/runtimes/python/standard-library.ts';
 import type { Installation } from '../../code/runtimes/types.ts';
-import { describeUnusedWays } from '../../llc/partitions/leftovers.ts';
+import { describeCrowding, describeUnusedWays } from '../../llc/partitions/leftovers.ts';
 import { detectResctrl } from '../../llc/resctrl/detect.ts';
 import { RealResctrl } from '../../llc/resctrl/real.ts';
 import { resolveProgram } from '../../worker/command.ts';
@@ -182,10 +182,10 @@ async function checkResctrl({ llc }: NodeConfig): Promise<Finding> {
   const { message } = found;
   if (found.kind === 'usable') {
     await using fs = new RealResctrl({ root: found.root });
-    const waste = await describeUnusedWays(fs, found.root);
-    return waste === null
+    const flaw = (await describeCrowding(fs)) ?? (await describeUnusedWays(fs, found.root));
+    return flaw === null
       ? finding('resctrl', 'ok', message)
-      : finding('resctrl', 'missing', `${message}, but ${waste}`);
+      : finding('resctrl', 'missing', `${message}, but ${flaw}`);
   }
   return finding('resctrl', llc === 'resctrl' ? 'failed' : 'missing', message);
 }

@@ -30,13 +30,15 @@ export function openWays(
   return { closids, limits, nextArrival: 1, domains };
 }
 
-/**
- * Returns how many more partitions the domain has CLOSIDs for. Each CLOSID has a mask in every domain, and one CLOSID
- * is reserved for the shared pool.
- */
+/** The CLOSIDs for partitions. One is reserved for the shared pool, unless that would leave none. */
+export const partitionClosids = ({ closids }: WayState): number => (closids > 1 ? closids - 1 : closids);
+
+/** Returns how many more partitions the domain has CLOSIDs for. Each CLOSID has a mask in every domain. */
 export function partitionsLeft(state: WayState, domainId: number): number {
   const domain = state.domains.find(({ id }) => id === domainId);
-  return state.closids - 1 - (domain === undefined ? 0 : domain.partitions.length + domain.yielded.length);
+  return (
+    partitionClosids(state) - (domain === undefined ? 0 : domain.partitions.length + domain.yielded.length)
+  );
 }
 
 /**
@@ -203,7 +205,8 @@ function joinPool(
   isScarce: boolean,
 ): Outcome<Allocation, Refusal> {
   const { closids, limits, nextArrival } = state;
-  if (closids < 1) return refuse('NO_CLOSID', 'other programs hold all classes of service');
+  if (closids === partitionClosids(state))
+    return refuse('NO_CLOSID', 'other programs leave no class of service (CLOSID) for the shared pool');
   const member: PoolMember = {
     id,
     ways,

@@ -78,10 +78,13 @@ export const DEFAULT_POOL_LIMITS: PoolLimits = {
   bandwidthPercent: null,
 };
 
+/** The ways of each domain that are never allocated. */
+export const DEFAULT_RESERVE_WAYS = 2;
+
 export interface WayState {
   /**
-   * The number of CLOSIDs available to this node, which excludes those of the root group and of other programs. One
-   * available CLOSID is reserved for the pool.
+   * The number of CLOSIDs available to this node, which excludes those of the root group and of other programs. See
+   * `partitionClosids`.
    */
   readonly closids: number;
   readonly limits: PoolLimits;

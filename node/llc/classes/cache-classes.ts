@@ -6,6 +6,9 @@
 import type { CallCache } from '../../../protocols/schema/invocation.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
+import { allocatableMask } from '../allocation/domain.ts';
+import type { WayState } from '../allocation/types.ts';
+import type { Lack } from '../groups/shortage.ts';
 import { isAbsent } from '../groups/survey.ts';
 import type { Topology } from '../types.ts';
 import { cacheOf } from './call-cache.ts';
@@ -31,6 +34,8 @@ const MAX_CALL_DELAY_MS = 2000;
 const IDLE_VERIFY_ROUNDS = 10;
 
 export class CacheClasses implements Functions, MemberHost {
+  /** Why some function with a target could get no partition in the latest maintenance round, or null. */
+  lack: Lack | null = null;
   readonly #isEmulated: boolean;
   readonly #deps: CacheClassesDependencies;
   readonly #members = new Set<ClassMembership>();
@@ -199,6 +204,7 @@ export class CacheClasses implements Functions, MemberHost {
           'a cache class could not be applied',
         );
       });
+    this.lack = this.#findLack(mount);
     await mount.unowned.classes.verify();
     const includesIdle = this.#rounds++ % IDLE_VERIFY_ROUNDS === 0;
     await findStrays(
@@ -206,6 +212,19 @@ export class CacheClasses implements Functions, MemberHost {
       this.#deps,
     );
     this.onMasks();
+  }
+
+  #findLack({ unowned, state }: ClassMount): Lack | null {
+    const called = this.#calledKeys();
+    // An idle function gets the CLOSID of such a class at its next call.
+    const canTakeOver = unowned.classes.all.some((group) => !called.has(group.key));
+    const full = state.domains.filter((domain) => allocatableMask(domain) === 0).map(({ id }) => id);
+    for (const member of this.#members) {
+      if (member.request.guarantee === null) continue;
+      if (full.includes(member.request.domain)) return 'ways';
+      if (this.#guaranteedGroup(member) === null && (member.isActive || !canTakeOver)) return 'closids';
+    }
+    return null;
   }
 
   #callsOn(domain: number): DomainCalls {
@@ -263,6 +282,7 @@ export class CacheClasses implements Functions, MemberHost {
 /** What the cache classes ask of the resctrl mount. `Mount` and `MountMonitor` of the partitions implement it. */
 interface ClassMount {
   readonly unowned: UnownedWays;
+  readonly state: WayState;
   readonly leases: readonly LeasedWays[];
   sharedGroup(): Promise<ClassGroup | null>;
   guaranteedGroup(

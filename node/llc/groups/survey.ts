@@ -8,6 +8,7 @@ import { inGroup, nullIf, ResctrlError, type ResctrlFs, readIfThere } from '../r
 import type { ResctrlTopology } from '../resctrl/resctrl-topology.ts';
 import { formatSchemata, parseL3Masks } from '../resctrl/schemata.ts';
 import { type GroupNames, isClassGroup } from './group-names.ts';
+import { describeLack, findLack } from './shortage.ts';
 
 /** Masks by online domain id. With CDP, each is the union of the data and code masks. */
 export type Masks = ReadonlyMap<number, number>;
@@ -17,6 +18,8 @@ export interface Survey {
   readonly ours: ReadonlySet<string>;
   /** The names of other programs' groups. */
   readonly foreign: readonly string[];
+  /** The CLOSIDs that this node may use: all except those of the root group and of other programs. */
+  readonly closids: number;
   /** Ways that other programs hold. */
   readonly foreignMasks: Masks;
   /** By the name of another program's group: the ways that it can fill, although this node may allocate them. */
@@ -56,11 +59,14 @@ export async function survey(fs: ResctrlFs, topology: ResctrlTopology, names: Gr
   const entries = await listGroups(fs);
   const others = entries.filter((name) => !names.isOurs(name));
   const groups: { name: string; masks: Masks; exclusive: boolean }[] = [];
+  let closids = topology.closids - 1;
   for (const name of others) {
     const masks = await readMasks(fs, name);
     if (masks === null) continue;
     const mode = (await readIfThere(fs, inGroup(name, 'mode')))?.trim() ?? 'shareable';
     groups.push({ name, masks, exclusive: mode !== 'shareable' });
+    // A group returns its CLOSID once its region is locked (resctrl.rst, "Cache Pseudo-Locking").
+    if (mode !== 'pseudo-locked') closids--;
   }
   const held = new Map<number, number>();
   const hold = (masks: Iterable<readonly [number, number]>) => {
@@ -86,7 +92,8 @@ export async function survey(fs: ResctrlFs, topology: ResctrlTopology, names: Gr
     const used = beyond.filter(([id]) => isUsedOn(id));
     if (used.length > 0) overlapping.set(name, new Map(used));
   }
-  return { root, ours, foreign: groups.map(({ name }) => name), foreignMasks: held, overlapping };
+  const foreign = groups.map(({ name }) => name);
+  return { root, ours, foreign, closids: Math.max(0, closids), foreignMasks: held, overlapping };
 }
 
 /**
@@ -138,7 +145,7 @@ export async function unlessVanished(
 
 /** The allocator's state with nothing allocated. */
 export function openState(
-  { root: masks, foreignMasks, foreign }: Survey,
+  { root: masks, foreignMasks, closids }: Survey,
   parts: { readonly topology: ResctrlTopology; readonly reserveWays: number; readonly limits: PoolLimits },
   root: { original(domain: number): number },
 ): WayState {
@@ -149,6 +156,15 @@ export function openState(
     const rootMask = root.original(id);
     return openDomain({ id, ways, minBits, ioMask, foreignMask, rootMask, reserveWays });
   });
-  // This node may use all CLOSIDs except those of the root group and of other programs.
-  return openWays(Math.max(0, topology.closids - 1 - foreign.length), domains, limits);
+  return openWays(closids, domains, limits);
+}
+
+/** Returns why this node could give no work a partition, with the remedy. Null if it can. */
+export function whyNoPartitions(
+  seen: Survey,
+  parts: Parameters<typeof openState>[1] & { readonly names: GroupNames },
+): string | null {
+  const state = openState(seen, parts, { original: () => fullMask(parts.topology.ways) });
+  const lack = findLack(state, parts.names.hasSiblingNode(seen.foreign));
+  return lack && describeLack(lack, seen.foreign);
 }

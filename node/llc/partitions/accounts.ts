@@ -4,7 +4,7 @@
  * Unenforced leases must consume capacity, or their number would be unbounded.
  */
 import { STREAMING_BYTES_PER_SECOND, UNKNOWN_PRESSURE } from '../../../predictor/interference.ts';
-import { largestAllocation } from '../allocation/allocator.ts';
+import { largestAllocation, partitionClosids } from '../allocation/allocator.ts';
 import { holdersOf, unreservedWays } from '../allocation/domain.ts';
 import { poolCapacity, sharedWays } from '../allocation/pool.ts';
 import { spanMask } from '../allocation/spans.ts';
@@ -156,7 +156,7 @@ export class Accounts {
     return {
       masks: { reserve: spanMask(reserve), foreign, io, pool: pool === null ? 0 : spanMask(pool) },
       minWays,
-      partitions: Math.max(0, mount.state.closids - 1),
+      partitions: partitionClosids(mount.state),
       poolBandwidthPercent: pool === null ? null : mount.state.limits.bandwidthPercent,
     };
   }

@@ -9,6 +9,7 @@ import type { Mount } from './mount.ts';
 export async function refresh(mount: Mount): Promise<void> {
   const { fs, topology, names } = mount.parts;
   const seen = await survey(fs, topology, names);
+  mount.seen = seen;
   mount.unowned.root.seen(seen.root);
   mount.unowned.hasSiblingNode = names.hasSiblingNode(seen.foreign);
   mount.unowned.overlaps.update(seen, mount.state.domains);

@@ -1,6 +1,7 @@
 /** Creates this node's groups, writes the masks that the allocator plans, and limits memory bandwidth. */
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Logger } from '../../base/lib/ports.ts';
+import { partitionClosids } from '../allocation/allocator.ts';
 import { nominalSpan } from '../allocation/domain.ts';
 import { type Span, sameSpan, spanMask } from '../allocation/spans.ts';
 import type { DomainState, PoolLimits, Step, WayState } from '../allocation/types.ts';
@@ -84,11 +85,12 @@ export class OwnGroups {
    * that leaves its own domain's CPUs could fill the group's other partition. Best-effort runs share groups once half
    * of the CLOSIDs are taken, which leaves the others for guarantees.
    */
-  async claim(lease: HeldLease, { closids }: WayState): Promise<'made' | 'there' | Shortage> {
+  async claim(lease: HeldLease, state: WayState): Promise<'made' | 'there' | Shortage> {
+    const closids = partitionClosids(state);
     const { id, domain, isBestEffort } = lease;
     const used = this.table.groups.size + this.#parts.guaranteedClasses();
-    const early = isBestEffort && used >= (closids - 1) / 2 ? this.table.unusedIn(domain, true) : undefined;
-    const reused = early ?? (used < closids - 1 ? undefined : this.table.unusedIn(domain));
+    const early = isBestEffort && used >= closids / 2 ? this.table.unusedIn(domain, true) : undefined;
+    const reused = early ?? (used < closids ? undefined : this.table.unusedIn(domain));
     const made = reused === undefined ? await this.make(id, !isBestEffort) : 'made';
     if (made === 'made' || made === 'there') this.table.add(id, reused ?? id, domain, isBestEffort);
     return made;

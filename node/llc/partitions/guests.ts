@@ -3,7 +3,7 @@
  * shares the partition of another lease, which is called its host. When the host ends, a guest takes over the host's
  * place, so no thread ever has to move. Pure.
  */
-import { partitionsLeft } from '../allocation/allocator.ts';
+import { partitionClosids, partitionsLeft } from '../allocation/allocator.ts';
 import type { WayState } from '../allocation/types.ts';
 import { bestEffortPartitions } from '../allocation/yielding.ts';
 import type { HeldLease } from './held-lease.ts';
@@ -19,7 +19,7 @@ export const guestsOf = (host: HeldLease, leases: readonly HeldLease[]): HeldLea
 export function mustShare(lease: HeldLease, leases: readonly HeldLease[], state: WayState): boolean {
   if (lease.yields === null || !lease.sensitive) return false;
   const peers = peersOf(lease, leases);
-  if (peers.length >= bestEffortPartitions(state.closids - 1)) return true;
+  if (peers.length >= bestEffortPartitions(partitionClosids(state))) return true;
   return partitionsLeft(state, lease.domain) <= 0 && peers.some(({ hold }) => hold === 'partition');
 }
 

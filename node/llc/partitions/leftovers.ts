@@ -1,10 +1,12 @@
-/** Finds the groups and masks that a node left in resctrl when it did not stop cleanly. Read-only. */
+/** Finds the groups and masks that a node or another program has left in resctrl. Read-only. */
 
+import { DEFAULT_POOL_LIMITS, DEFAULT_RESERVE_WAYS } from '../allocation/types.ts';
 import type { RootMaskStore } from '../classes/root-group.ts';
-import type { GroupNames } from '../groups/group-names.ts';
-import { listGroups, type Masks, readMasks } from '../groups/survey.ts';
+import { GroupNames } from '../groups/group-names.ts';
+import { listGroups, type Masks, readMasks, survey, whyNoPartitions } from '../groups/survey.ts';
 import { formatMask, popCount } from '../masks.ts';
 import { type ResctrlFs, readIfThere } from '../resctrl/port.ts';
+import { readResctrlTopology } from '../resctrl/resctrl-topology.ts';
 import { parseL3Masks, parseSchemata } from '../resctrl/schemata.ts';
 
 export interface Leftovers {
@@ -29,6 +31,17 @@ export async function findLeftovers(
     ([id, mask]) => mask !== original?.get(id) && left.some((masks) => masks.get(id) === mask),
   );
   return { groups, narrowed: new Map(narrowed) };
+}
+
+/** Returns why a node that started now could give no work a partition. Null if it could, or if a node has groups. */
+export async function describeCrowding(fs: ResctrlFs): Promise<string | null> {
+  const topology = await readResctrlTopology(fs, { domains: [] });
+  if (!topology.ok) return null;
+  const names = new GroupNames('');
+  const seen = await survey(fs, topology.value, names);
+  if (names.hasSiblingNode(seen.foreign)) return null;
+  const defaults = { limits: DEFAULT_POOL_LIMITS, reserveWays: DEFAULT_RESERVE_WAYS };
+  return whyNoPartitions(seen, { ...defaults, topology: topology.value, names });
 }
 
 /**

@@ -10,7 +10,7 @@ import type { CacheUse } from '../../../protocols/schema/run.ts';
 import { backOff } from '../../base/lib/back-off.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
-import { DEFAULT_POOL_LIMITS, type PoolLimits } from '../allocation/types.ts';
+import { DEFAULT_POOL_LIMITS, DEFAULT_RESERVE_WAYS, type PoolLimits } from '../allocation/types.ts';
 import { CacheClasses } from '../classes/cache-classes.ts';
 import type { ClassMember, ClassRequest } from '../classes/types.ts';
 import { GroupNames } from '../groups/group-names.ts';
@@ -77,7 +77,7 @@ export interface PartitionManagerDependencies extends Omit<MountMonitorDependenc
 }
 
 const DEFAULTS = {
-  reserveWays: 2,
+  reserveWays: DEFAULT_RESERVE_WAYS,
   pool: DEFAULT_POOL_LIMITS,
   runBandwidth: false,
   limboTries: 5,
@@ -194,6 +194,18 @@ export class PartitionManager implements Partitions {
     return this.#classes.sharedCache(domain);
   }
 
+  get partitionsCalls(): boolean {
+    return this.#monitor.mount !== null && this.#classes.lack === null;
+  }
+
+  get healthWarning(): string | null {
+    const { mount, isCrowdedOut, reason } = this.#monitor;
+    if (isCrowdedOut) return `no work gets a cache partition: ${reason}`;
+    const { lack } = this.#classes;
+    const cause = lack && mount?.describeLack(lack);
+    return cause ? `some calls with a target get no cache partition: ${cause}` : null;
+  }
+
   view(): PartitionsView {
     const { state, mount, reason } = this.#monitor;
     const domains = this.#accounts.view(mount);
@@ -210,6 +222,7 @@ export class PartitionManager implements Partitions {
       if (this.#monitor.state === 'lost') await this.#monitor.open();
       await this.#monitor.alone(async (mount) => {
         await refresh(mount);
+        if (await this.#monitor.leaveIfCrowdedOut(mount)) return;
         for (const lease of mount.leases) if (lease.released) await releaseLease(mount, lease);
         await this.#classes.maintain(mount);
         await verifyAll(mount);

@@ -1,11 +1,13 @@
 /**
- * Finds the resctrl mount, owns this node's state in the mount, and reports when the mount is lost. The only lock is
- * the filesystem's `ResctrlLock`. Operations take the lock through `alone`, so each operation sees the mount as the
- * previous operation left it. Accounting for leases that are not enforced is synchronous and needs no lock.
+ * Finds the resctrl mount, owns this node's state in the mount, and reports when the mount is lost. A mount in which
+ * other programs leave no room for any partition counts as lost too, so the node then works as one without resctrl.
+ *
+ * The only lock is the filesystem's `ResctrlLock`. Operations take the lock through `alone`, so each operation sees the
+ * mount as the previous operation left it. Accounting for leases that are not enforced is synchronous and needs no lock.
  */
 
 import { messageOf } from '../../../protocols/schema/outcome.ts';
-import { isAbsent } from '../groups/survey.ts';
+import { isAbsent, survey, whyNoPartitions } from '../groups/survey.ts';
 import { readIfThere } from '../resctrl/port.ts';
 import { readResctrlTopology } from '../resctrl/resctrl-topology.ts';
 import type { Topology } from '../types.ts';
@@ -24,7 +26,7 @@ export interface MountMonitorDependencies
 }
 
 type Phase =
-  | { readonly name: 'new' | 'lost' | 'stopped'; readonly reason: string }
+  | { readonly name: 'new' | 'lost' | 'stopped'; readonly reason: string; readonly isCrowdedOut?: boolean }
   | { readonly name: 'holding'; readonly mount: Mount };
 
 export class MountMonitor {
@@ -49,6 +51,21 @@ export class MountMonitor {
   /** Why resctrl is not in use. */
   get reason(): string {
     return this.#phase.name === 'holding' ? '' : this.#phase.reason;
+  }
+
+  /** Whether resctrl is mounted, but other programs leave this node nothing to partition. */
+  get isCrowdedOut(): boolean {
+    return this.#phase.name === 'lost' && this.#phase.isCrowdedOut === true;
+  }
+
+  /** Gives the mount up if its latest survey leaves no room for a partition. Call this inside `alone`. */
+  async leaveIfCrowdedOut(mount: Mount): Promise<boolean> {
+    const reason = whyNoPartitions(mount.seen, mount.parts);
+    if (reason === null) return false;
+    const { leases } = mount;
+    await mount.close();
+    this.#lose(leases, reason, true);
+    return true;
   }
 
   /** Stops allocating. Call this after all leases have been released. */
@@ -100,15 +117,14 @@ export class MountMonitor {
   async #refused(mount: Mount, error: unknown): Promise<string> {
     const { fs, logger } = this.#dependencies;
     const isGone = isAbsent(error) && (await readIfThere(fs, 'schemata').catch(() => null)) === null;
-    if (isGone) return this.#lose(mount);
+    if (isGone) return this.#lose(mount.leases, 'resctrl was unmounted');
     logger.warn({ err: error }, 'resctrl refused');
     return messageOf(error);
   }
 
-  #lose(mount: Mount): string {
-    const reason = 'resctrl was unmounted';
-    this.#phase = { name: 'lost', reason };
-    for (const lease of mount.leases) lease.lose(reason);
+  #lose(leases: Mount['leases'], reason: string, isCrowdedOut = false): string {
+    this.#phase = { name: 'lost', reason, isCrowdedOut };
+    for (const lease of leases) lease.lose(reason);
     this.#dependencies.functions.onMasks();
     this.#dependencies.logger.error({ reason }, 'cache partitions are no longer enforced');
     this.#dependencies.onChange?.();
@@ -131,15 +147,20 @@ export class MountMonitor {
           return this.#markUnavailable(
             `resctrl has ${ways} ways, more than this node detected at startup: restart it`,
           );
-        const parts = { fs, logger, topology: read.value, names, note, runBandwidth, functions };
+        const parts = { fs, logger, topology: read.value, names, limits, reserveWays };
+        const crowded = whyNoPartitions(await survey(fs, read.value, names), parts);
+        // Opening removes what a crash has left, which is needed only once.
+        if (crowded !== null && this.isCrowdedOut) return this.#markUnavailable(crowded, true);
         const mount = await Mount.open({
           ...parts,
+          note,
+          runBandwidth,
+          functions,
           threadsOf,
           listFamilies,
-          limits,
-          reserveWays,
           redistribute,
         });
+        if (crowded !== null) return this.#markUnavailable(crowded, true);
         this.#phase = { name: 'holding', mount };
         const fields = { domains: read.value.domains.length, ways };
         logger.info(fields, `cache partitions are ${emulated ? 'emulated' : 'enforced'}`);
@@ -150,11 +171,11 @@ export class MountMonitor {
     }
   }
 
-  #markUnavailable(reason: string): void {
+  #markUnavailable(reason: string, isCrowdedOut = false): void {
     const { logger } = this.#dependencies;
     const known = this.#phase.name === 'lost' && this.#phase.reason === reason;
     if (this.#phase.name === 'new') logger.error({ reason }, 'cache partitions are not enforced');
     else if (!known) logger.debug({ reason }, 'cache partitions are still not enforced');
-    this.#phase = { name: 'lost', reason };
+    this.#phase = { name: 'lost', reason, isCrowdedOut };
   }
 }

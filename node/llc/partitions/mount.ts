@@ -5,6 +5,7 @@
  */
 
 import { messageOf } from '../../../protocols/schema/outcome.ts';
+import { partitionClosids } from '../allocation/allocator.ts';
 import { nominalSpan } from '../allocation/domain.ts';
 import { type Span, sameSpan, spanMask } from '../allocation/spans.ts';
 import { mayKeepSpare } from '../allocation/spare.ts';
@@ -12,6 +13,7 @@ import type { DomainState, PoolLimits, Step, WayState } from '../allocation/type
 import type { ClassGroup, ClassGroupsParts } from '../classes/class-groups.ts';
 import { RootGroup, type RootGroupParts, type RootMaskStore } from '../classes/root-group.ts';
 import { type Functions, UnownedWays } from '../classes/unowned-ways.ts';
+import { describeLack, type Lack } from '../groups/shortage.ts';
 import { isAbsent, openState, removeGroup, type Survey, survey } from '../groups/survey.ts';
 import { type ListFamilies, readTasks, type ThreadsOf } from '../groups/tasks.ts';
 import { intersect, unite } from '../masks.ts';
@@ -40,11 +42,14 @@ export class Mount {
   readonly leaseById = new Map<string, HeldLease>();
   /** The allocator's state. A change that affects a mask must go through `applyPlan`. */
   state: WayState;
+  /** The latest survey. */
+  seen: Survey;
 
   private constructor(parts: MountParts, root: RootGroup, seen: Survey) {
     const { topology, names } = parts;
     this.topology = topology;
     this.parts = parts;
+    this.seen = seen;
     this.unowned = new UnownedWays(root, parts);
     this.unowned.hasSiblingNode = names.hasSiblingNode(seen.foreign);
     this.ownGroups = new OwnGroups({
@@ -123,9 +128,17 @@ export class Mount {
     return classes.get(key);
   }
 
-  /** One CLOSID is kept for the pool. */
+  /** Returns why calls lack something, with the remedy. Null unless other programs' groups are the cause. */
+  describeLack(lack: Lack): string | null {
+    const { foreign, closids, ours } = this.seen;
+    if (foreign.length === 0 || this.unowned.hasSiblingNode) return null;
+    // With a free CLOSID, the kernel lacks monitoring ids.
+    if (lack === 'closids' && this.#hasSpareClosid && ours.size < closids) return null;
+    return describeLack(lack, foreign);
+  }
+
   get #hasSpareClosid(): boolean {
-    return this.state.closids - 1 - this.groups.size - this.unowned.classes.all.length > 0;
+    return partitionClosids(this.state) - this.groups.size - this.unowned.classes.all.length > 0;
   }
 
   async #freeGroup(guaranteed: readonly ClassGroup[]): Promise<boolean> {

@@ -112,6 +112,10 @@ export interface PartitionsView {
 }
 
 export interface Partitions extends AsyncDisposable {
+  /** Whether each function with a target can have a partition. If not, the node must protect calls in another way. */
+  readonly partitionsCalls: boolean;
+  /** Why other programs' resctrl groups prevent partitions, and the remedy. Null if they do not. */
+  readonly healthWarning: string | null;
   start(): Promise<void>;
   /** Releases everything. Idempotent. */
   stop(): Promise<void>;

@@ -35,6 +35,8 @@ const newLease = (request: PartitionRequest): HeldLease =>
   new HeldLease(`${request.runId}-${request.attempt}`, request);
 
 export class UnenforcedPartitions implements Partitions {
+  readonly partitionsCalls = false;
+  readonly healthWarning = null;
   readonly #reason: string;
   readonly #topology: Pick<Topology, 'domains'>;
   readonly #accounts: Accounts;

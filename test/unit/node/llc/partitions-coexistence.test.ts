@@ -58,17 +58,14 @@ describe('other programs', () => {
     assert.deepEqual(await rig.groups(), ['theirs']);
   });
 
-  test('a run gets shared or unenforced cache ways when other programs hold the CLOSIDs', async () => {
+  test('a run gets unenforced cache ways when other programs hold the CLOSIDs', async () => {
     await using rig = new Rig({ machine: { closids: 3 } });
     await rig.fs.mkdir('one');
     const node = await rig.node();
-    const shared = await take(rig, node);
-    assert.equal(shared.enforcement, 'shared');
-    await node.release(shared);
     await rig.fs.mkdir('two');
     const bare = await take(rig, node);
     assert.equal(bare.enforcement, 'unenforced');
-    assert.match(bare.reason ?? '', /classes of service/);
+    assert.match(bare.reason ?? '', /CLOSID/);
     assert.equal(bare.group, null);
     assert.equal(freeWaysOf(node, 0), 8, 'its ways count all the same');
     assert.ok(rig.log.some(({ level }) => level === 'warn'));

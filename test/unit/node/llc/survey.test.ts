@@ -34,6 +34,12 @@ const group = (mask: string, more: Record<string, string> = { tasks: '7\n' }, na
 for (const [title, files, held, overlapping] of [
   ['with a narrow mask holds its ways', group('3'), 0x3, []],
   ['holds its data and its code ways', group('', { schemata: 'L3CODE:0=3\nL3DATA:0=4\n' }), 0x7, []],
+  [
+    'holds no ways by its other resources',
+    group('', { schemata: 'L3_MAX:0=100\nL3_MIN:0=5\nL2:0=c\nSMBA:0=8\nL3:0=3\n' }),
+    0x3,
+    [],
+  ],
   ['holds its ways beside those of another', { ...group('3'), ...group('8', {}, 'x') }, 0xb, []],
   ['holds its ways in a domain that has just come online', { ...group('3'), schemata: 'L3:1=f0\n' }, 0x3, []],
   ["that covers the root group's mask overlaps", group('f8'), 0, ['g']],
@@ -90,4 +96,19 @@ test("only resctrl's own error for a group that is really gone counts as its rem
   ] as const)
     assert.equal(await outcomeOf(name, error), error.message);
   assert.equal(await outcomeOf('g', 'text'), 'text');
+});
+
+test('each group of another program takes a CLOSID, unless its region is locked', async () => {
+  const files = {
+    schemata: 'L3:0=f0\n',
+    mba_MBps_event: 'mbm_local_bytes\n',
+    ...group('1', { mode: 'pseudo-locked\n' }, 'locked'),
+    ...group('', { mode: 'pseudo-locksetup\n', schemata: 'L3:uninitialized\n' }, 'locking'),
+    ...group('ff', {}, 'idle'),
+    ...group('ff', {}, NAMES.pool),
+  };
+  const closidsOf = async (closids: number) =>
+    (await survey(fsWith(files), { ...TOPOLOGY, closids }, NAMES)).closids;
+  assert.equal(await closidsOf(8), 5);
+  assert.equal(await closidsOf(2), 0);
 });

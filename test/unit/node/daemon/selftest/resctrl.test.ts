@@ -10,6 +10,7 @@ import { GroupNames } from '../../../../../node/llc/groups/group-names.ts';
 import { listGroups } from '../../../../../node/llc/groups/survey.ts';
 import type { Topology } from '../../../../../node/llc/types.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
+import { withOtherResources } from '../../../../support/resctrl/other-resources.ts';
 
 const TOPOLOGY: Topology = {
   source: 'sysfs',
@@ -40,6 +41,11 @@ test('each timed write changes the mask of one domain', async (t) => {
     mock.calls.slice(0, 3).map((call) => call.arguments[1]),
     ['L3:1=7f\n', 'L3:1=ff\n', 'L3:1=7f\n'],
   );
+});
+
+test('the timed writes leave other resources alone', async () => {
+  await using fs = emulated();
+  await assert.doesNotReject(timeMaskWrites(withOtherResources(fs), 0, systemClock));
 });
 
 test('a refused mask write leaves no group', async () => {
