@@ -39,7 +39,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   resctrl: {
     sources: ['node/llc/**'],
-    tests: ['unit/node/llc/*.slow', ...daemons('partitions memory-traffic')],
+    tests: ['unit/node/llc/*.slow', ...daemons('partitions memory-traffic resctrl-crowded')],
   },
   'valgrind and page tables': {
     sources: ['node/worker/{profilers,observation}/**', 'node/master/profiling/**', 'predictor/onepass/**'],

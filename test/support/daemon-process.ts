@@ -255,7 +255,8 @@ export class TestCluster implements AsyncDisposable {
    * @param bundle the bundle that the nodes run
    */
   static async create(flags: readonly string[] = [], bundle = BUNDLE): Promise<TestCluster> {
-    const geometry = flags.includes('--llc-geometry') ? [] : GEOMETRY;
+    // With `--llc resctrl`, the geometry is that of resctrl.
+    const geometry = flags.includes('--llc-geometry') || flags.includes('resctrl') ? [] : GEOMETRY;
     const root = await mkdtemp(join(tmpdir(), 'fsched-test-'));
     const timeouts = [...LONG_ELECTION_TIMEOUT, ...(bundle === BUNDLE ? SLOW_HEARTBEAT : []), ...NO_DRAIN];
     return new TestCluster(root, [...geometry, ...timeouts, ...flags], bundle);
