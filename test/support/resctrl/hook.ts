@@ -22,8 +22,10 @@ function intercept(module: object, name: string, handle: (...args: any[]) => unk
   Reflect.set(module, name, new Proxy(original, { apply }));
 }
 
-const callBack = (work: Promise<unknown>, callback: Callback): Promise<void> =>
+function callBack(work: Promise<unknown>, callback: Callback): true {
   work.then((value) => callback(null, value), callback);
+  return true;
+}
 
 function mount(root: string): void {
   const isInside = (path: unknown): path is string =>
