@@ -33,7 +33,7 @@ function mount(root: string): void {
 
   async function send(name: Operation['name'], path: string, text = ''): Promise<unknown> {
     const operation: Operation = { name, path: path.slice(root.length + 1), text };
-    const reply = (await new Promise((resolve, reject) => {
+    const reply = (await new Promise<unknown>((resolve, reject) => {
       request({ socketPath: `${root}.socket`, method: 'POST' }, (response) => resolve(json(response)))
         .on('error', reject)
         .end(JSON.stringify(operation));
