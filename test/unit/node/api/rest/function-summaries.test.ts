@@ -221,7 +221,7 @@ test('only the request for one function says why it runs where it does', async (
   backend.placementOf = (taskId) => (taskId === 'placed' ? 'on a' : null);
   await using rest = await startRest({}, backend);
   const placementsAt = async (path: string) => {
-    const { functions }: FunctionList = (await rest.call('GET', path)).json;
+    const { functions } = (await rest.call('GET', path)).json as FunctionList;
     return functions.map(({ placement }) => placement);
   };
   assert.deepEqual(await placementsAt('/functions?name=placed'), ['on a']);

@@ -52,5 +52,5 @@ test('an export that fails before its first byte names the cause', async () => {
   refuse('read');
   const { status, json } = await rest.call('POST', '/volumes/data/export');
   assert.deepEqual([status, json.code], [409, 'CONFLICT']);
-  assert.match(json.message, /broken/);
+  assert.match(String(json.message), /broken/);
 });
