@@ -16,6 +16,8 @@ import { type Domain, type Outlook, outlookOf, type Profile, type Resident } fro
 const TRAITS_MS = 30_000;
 /** The map is drawn again at most this often, or after a move. */
 const DRAWN_MS = 1_000;
+/** A drawing predicts for this long. The other functions keep their earlier traits, or wait for the next one. */
+export const PREDICTING_MS = 20;
 const UNMEASURED = { cpuShare: null, callMs: 0, startMs: 0 };
 
 type Budget = Pick<FunctionBudget, 'task' | 'typicalCall' | 'guaranteedWays'>;
@@ -44,6 +46,7 @@ interface Drawing {
   readonly atMs: number;
   readonly largest: DomainOffer | undefined;
   readonly nodes: Map<NodeId, MappedDomain[]>;
+  readonly isComplete: boolean;
 }
 
 interface Known {
@@ -69,6 +72,11 @@ export class CacheMap {
 
   get nodes(): NodeId[] {
     return [...this.#drawn().nodes.keys()];
+  }
+
+  /** False while the traits of some functions have never been predicted, as after a failover. */
+  get isComplete(): boolean {
+    return this.#drawn().isComplete;
   }
 
   /** Whether an observation or a benchmark shows how the work uses the cache. */
@@ -101,7 +109,7 @@ export class CacheMap {
         residents: each.residents.filter(({ taskId }) => taskId !== task.id),
       })),
       { tenant: tenantOf(task), cpus },
-      (at) => this.#profileOf(work, (domains[at] as MappedDomain).offer, largest),
+      (at) => profileOn(work, this.#knownOf(work, largest), (domains[at] as MappedDomain).offer),
     );
   }
 
@@ -126,6 +134,9 @@ export class CacheMap {
     });
     const nodes = Map.groupBy(mapped, ({ offer }) => offer.node);
     const workers = Map.groupBy(ledger.workers(), ({ spec }) => spec.taskId);
+    let isComplete = true;
+    // Separate budgets keep the renewals of many functions from starving a new one.
+    const spentMs = { first: 0, again: 0 };
     for (const taskId of this.uses.taskIds) {
       const blocks = [...ledger.ofTask(taskId), ...(workers.get(taskId) ?? [])];
       const budget = blocks.length > 0 ? budgetOf(taskId) : undefined;
@@ -135,11 +146,21 @@ export class CacheMap {
         );
         const home = nodes.get(node)?.find(({ offer }) => offer.domain === domain);
         if (!budget || !block || !home || !largest) continue;
-        const profile = this.#profileOf({ budget, processType: block.processType }, home.offer, largest);
+        const work = { budget, processType: block.processType };
+        let known = this.#known.get(budget)?.get(work.processType);
+        const kind = known === undefined ? 'first' : 'again';
+        if (spentMs[kind] < PREDICTING_MS) {
+          const sinceMs = clock.monotonicMs();
+          known = this.#knownOf(work, largest);
+          spentMs[kind] += clock.monotonicMs() - sinceMs;
+        }
+        isComplete &&= known !== undefined;
+        if (known === undefined) continue;
+        const profile = profileOn(work, known, home.offer);
         home.residents.push({ taskId, tenant: tenantOf(budget.task), cpus, profile });
       }
     }
-    this.#drawing = { atMs, largest, nodes };
+    this.#drawing = { atMs, largest, nodes, isComplete };
     return this.#drawing;
   }
 
@@ -156,26 +177,24 @@ export class CacheMap {
     this.#known.set(budget, byType.set(processType, known));
     return known;
   }
+}
 
-  #profileOf(work: Work, offer: DomainOffer, largest: DomainOffer): Profile {
-    const { budget, processType } = work;
-    const { traits, profiles } = this.#knownOf(work, largest);
-    const isPartitioned = offer.isPartitioned !== false;
-    const key = `${isPartitioned} ${geometryKey(offer)}`;
-    const known = profiles.get(key);
-    if (known !== undefined) return known;
-    const maxSlowdown = processType === undefined ? budget.task.settings?.maxSlowdown : undefined;
-    const guaranteedWays = maxSlowdown !== undefined && isPartitioned ? budget.guaranteedWays(offer) : null;
-    const policy = {
-      ...traits,
-      ...(maxSlowdown && { maxSlowdown }),
-      ...(guaranteedWays && { guaranteedWays }),
-    };
-    const profile = {
-      ...profileOf(policy, guaranteedWays !== null, UNMEASURED),
-      ...(maxSlowdown && { tolerance: toleratedPressure(policy) }),
-    };
-    profiles.set(key, profile);
-    return profile;
-  }
+function profileOn({ budget, processType }: Work, { traits, profiles }: Known, offer: DomainOffer): Profile {
+  const isPartitioned = offer.isPartitioned !== false;
+  const key = `${isPartitioned} ${geometryKey(offer)}`;
+  const known = profiles.get(key);
+  if (known !== undefined) return known;
+  const maxSlowdown = processType === undefined ? budget.task.settings?.maxSlowdown : undefined;
+  const guaranteedWays = maxSlowdown !== undefined && isPartitioned ? budget.guaranteedWays(offer) : null;
+  const policy = {
+    ...traits,
+    ...(maxSlowdown && { maxSlowdown }),
+    ...(guaranteedWays && { guaranteedWays }),
+  };
+  const profile = {
+    ...profileOf(policy, guaranteedWays !== null, UNMEASURED),
+    ...(maxSlowdown && { tolerance: toleratedPressure(policy) }),
+  };
+  profiles.set(key, profile);
+  return profile;
 }

@@ -13,9 +13,9 @@ import { CacheMap, type CacheMapDependencies, type Work } from './cache-map.ts';
 import { gainOf, hasBetterCache, hopCostOf, type Outlook } from './node-choice.ts';
 
 export const PLACEMENT_REVIEW_MS = 1_000;
-/** A function is reviewed this often, unless more than `PER_REVIEW` would be due at once. */
+/** A function is reviewed this often, unless a review would exceed `PER_REVIEW`. */
 export const TURN_MS = 5_000;
-const PER_REVIEW = 200;
+export const PER_REVIEW = { functions: 200, ms: 25 };
 /** A move needs this many reviews in a row, so that a burst causes none. */
 export const CONFIRMATIONS = 2;
 /** A function whose traits stay unknown is placed by the defaults after this time. */
@@ -86,7 +86,11 @@ export class CachePlacer {
       this.#turns.set(scaler, turn);
       return turn.dueAtMs <= nowMs ? { scaler, turn } : [];
     });
-    for (const { scaler, turn } of due.sort((a, b) => a.turn.dueAtMs - b.turn.dueAtMs).slice(0, PER_REVIEW)) {
+    if (due.length === 0 || !this.#map.isComplete) return;
+    due.sort((a, b) => a.turn.dueAtMs - b.turn.dueAtMs);
+    const endMs = clock.monotonicMs() + PER_REVIEW.ms;
+    for (const { scaler, turn } of due.slice(0, PER_REVIEW.functions)) {
+      if (clock.monotonicMs() >= endMs) return;
       const move = this.#findMove(scaler, nowMs);
       turn.confirmations = move === null ? 0 : turn.confirmations + 1;
       turn.dueAtMs = nowMs + TURN_MS;
