@@ -116,7 +116,9 @@ test('restic is stopped when it stalls or is aborted, and saves nothing', { skip
   const restic = resticFor({ ...options, signal: aborted.signal }, clock);
   const stall = () =>
     textOf(restic(['backup', '--stdin'], { input: new Readable({ read() {} }), silenceMs: 100 }));
-  const locks = () => readdirSync(`${options.address}/locks`).length;
+  // restic writes NAME-tmp-N and renames it. That file locks nothing, and stays if restic is stopped meanwhile.
+  const locks = () =>
+    readdirSync(`${options.address}/locks`).filter((name) => !name.includes('-tmp-')).length;
   for (const [end, expected] of [
     [() => clock.advance(100), /no progress/],
     [() => aborted.abort(new Error('deposed')), /deposed/],
