@@ -8,9 +8,13 @@ import type { Consensus, ProposalFailure } from '../cluster/consensus/types.ts';
 import { encodeCommand } from '../cluster/state/commands.ts';
 import type { StateStore } from '../cluster/state/state-store.ts';
 import type { ApplyResult } from '../cluster/state/types.ts';
+import { unknownTenant } from './access/tenants.ts';
 
 /** `INVALID` means that the command violates its schema, and so never reaches the log. */
-export type ProposeFailure = ProposalFailure | { readonly code: 'INVALID'; readonly reason: string };
+export type ProposeFailure =
+  | ProposalFailure
+  | { readonly code: 'INVALID'; readonly reason: string }
+  | { readonly code: 'NO_TENANT'; readonly tenant: string };
 /**
  * Proposes a command. An invalid command returns a failure instead of throwing, because its content may come from
  * another node.
@@ -38,11 +42,13 @@ export function proposeTo(
       return fail({ code: 'INVALID', reason: error.message });
     }
     const outcome = await consensus.propose(entry);
-    return outcome.ok ? { ok: true, value: outcome.value.result } : outcome;
+    if (!outcome.ok) return outcome;
+    const { result } = outcome.value;
+    return !result.ok && result.code === 'NO_TENANT' ? fail(result) : { ok: true, value: result };
   };
 }
 
-/** The API error for a proposal that was not committed, or whose outcome is unknown. */
+/** The API error for a proposal that changed nothing, or whose outcome is unknown. */
 export function unavailable(failure: ProposeFailure): { readonly ok: false; readonly error: ApiFailure } {
   const retryAfterSeconds = 1;
   switch (failure.code) {
@@ -52,6 +58,8 @@ export function unavailable(failure: ProposeFailure): { readonly ok: false; read
         message: 'too many changes are waiting for a quorum to store them; try again in a moment',
         retryAfterSeconds,
       });
+    case 'NO_TENANT':
+      return unknownTenant(failure.tenant);
     case 'INVALID':
       return fail({ code: 'UNPROCESSABLE', message: `the request can't be recorded: ${failure.reason}` });
     case 'INVALID_CHANGE':

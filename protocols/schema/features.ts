@@ -95,6 +95,7 @@ export const FEATURES = {
   answeredStarts: { level: 9, title: 'records of the detected start that last answered' },
   problemCodes: { level: 10, title: 'notifications about domains, the quorum and nodes of the same name' },
   cacheMoves: { level: 10, title: 'moves of functions to nodes that suit their cache need' },
+  ownedRecords: { level: 10, title: 'the refusal of writes that arrive after the deletion of their tenant' },
   sealedAddresses: { level: 10, title: 'encrypted addresses of chat webhooks' },
 } as const;
 export type Feature = keyof typeof FEATURES;

@@ -43,4 +43,5 @@ export type ApplyResult =
         | 'IN_USE'
         | TokenFault;
       readonly runId?: string;
-    };
+    }
+  | { readonly ok: false; readonly code: 'NO_TENANT'; readonly tenant: string; readonly runId?: undefined };

@@ -1,5 +1,5 @@
 /** Checks that a tenant exists, and goes on existing. */
-import { type Answer, fail } from '../../../protocols/schema/outcome.ts';
+import { type ApiFailure, fail } from '../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { incarnationOf } from '../../cluster/state/tenants.ts';
@@ -8,7 +8,7 @@ import { incarnationOf } from '../../cluster/state/tenants.ts';
 export const isTenant = ({ tenants }: Pick<StateStore, 'tenants'>, name: string): boolean =>
   name === DEFAULT_TENANT || tenants.get(name) !== undefined;
 
-export const unknownTenant = (name: string): Answer<never> =>
+export const unknownTenant = (name: string): { readonly ok: false; readonly error: ApiFailure } =>
   fail({ code: 'NOT_FOUND', message: `there is no tenant ${name}; GET /tenants lists them` });
 
 /**

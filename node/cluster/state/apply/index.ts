@@ -25,7 +25,7 @@ import { ROUTE_HANDLERS } from './route-sets.ts';
 import { RUN_HANDLERS } from './runs.ts';
 import { TASK_HANDLERS } from './tasks.ts';
 import { REFERENCE_HANDLERS } from './tenant-references.ts';
-import { TENANT_HANDLERS } from './tenants.ts';
+import { missingOwner, TENANT_HANDLERS } from './tenants.ts';
 import { VOLUME_HANDLERS } from './volumes.ts';
 
 const HANDLERS: Handlers = {
@@ -191,7 +191,8 @@ export function applyCommand<T extends Command['type']>(
   type: T,
   command: CommandOf<T>,
 ): ApplyResult {
-  return HANDLERS[type](state, command);
+  const tenant = missingOwner(state, command);
+  return tenant === undefined ? HANDLERS[type](state, command) : { ok: false, code: 'NO_TENANT', tenant };
 }
 
 function changeArray(state: State, command: ArrayCommand): ApplyResult {

@@ -1,10 +1,11 @@
 /**
  * Commands for tenants. Rows name their tenant, and names can be reused, so a name is emptied twice: when its tenant is
- * deleted, and again in the entry that creates the next one. The second time covers late writes, and the run history,
- * which operators can read until then.
+ * deleted, and again in the entry that creates the next one. The second time covers the late writes of older
+ * feature levels, and the run history, which operators can read until then.
  */
+import type { Command } from '../../../../protocols/schema/command.ts';
 import { runsBefore } from '../../../../protocols/schema/run.ts';
-import { DEFAULT_TENANT, isWithin, tenantOf } from '../../../../protocols/schema/tenant.ts';
+import { DEFAULT_TENANT, isWithin, lineageOf, tenantOf } from '../../../../protocols/schema/tenant.ts';
 import type { State } from '../registry.ts';
 import { RELATIONS } from '../relations.ts';
 import { IN_USE, NOT_FOUND } from '../results.ts';
@@ -31,6 +32,44 @@ export const TENANT_HANDLERS = {
     return changed(state, 'members');
   },
 } satisfies Partial<Handlers>;
+
+/**
+ * Returns the tenant for which a command would create a record, if that tenant is gone. The master cannot rule this
+ * out, because the deletion may be in the log and not yet applied when it checks.
+ */
+export function missingOwner({ tenants, versions }: State, command: Command): string | undefined {
+  const owner = ownerOfNew(command) ?? DEFAULT_TENANT;
+  const isGone = owner !== DEFAULT_TENANT && tenants.get(owner) === undefined;
+  return isGone && versions.supports('ownedRecords') ? owner : undefined;
+}
+
+/** The other records need a function or a volume, or their handlers look for the tenant. */
+function ownerOfNew(command: Command): string | undefined {
+  switch (command.type) {
+    case 'task-create':
+      return command.task.tenant;
+    case 'project-put':
+      return command.project.tenant;
+    case 'routes-put':
+      return command.routeSet.tenant;
+    case 'schedule-put':
+      return command.schedule.tenant;
+    case 'webhook-put':
+      return command.webhook.tenant;
+    case 'api-token-put':
+      return command.token.tenant;
+    case 'file-put':
+      return command.file.tenant;
+    case 'run-create':
+      return command.spec.tenant;
+    case 'array-create':
+      return command.array.tenant;
+    case 'tenant-put':
+      return lineageOf(command.tenant.name).at(-2);
+    default:
+      return undefined;
+  }
+}
 
 /** The default tenant exists with or without its record, so its runs stay. */
 const losesHistory = ({ versions }: State, name: string): boolean =>

@@ -23,3 +23,16 @@ test('a command with an oversized field fails as INVALID without throwing or rea
   assert.ok((await requeue('r')).ok);
   assert.ok((await requeue('r', 'x'.repeat(65_537))).ok, 'a sentence is shortened instead');
 });
+
+test('a write for a tenant that has just been deleted is answered like one for an unknown tenant', async () => {
+  const result = { ok: false, code: 'NO_TENANT', tenant: 'red' } as const;
+  const propose = proposeTo(
+    { propose: async () => succeed({ index: 1, term: 1, result }) },
+    { logger: silentLogger },
+  );
+  const outcome = await propose({ type: 'schedule-delete', id: 's' });
+  assert.ok(!outcome.ok);
+  const { code, message } = unavailable(outcome.error).error;
+  assert.equal(code, 'NOT_FOUND');
+  assert.match(message, /no tenant red/);
+});

@@ -3,7 +3,19 @@ import { test } from 'node:test';
 import { TenantTable } from '../../../../../node/cluster/state/tenants.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
-import { assignment, EXPIRE, finish, restoredFrom, spec, stateWithTask, TASK } from './fixtures.ts';
+import { apiTokenOf, scheduleOf, webhookOf } from '../../../../support/builders/entities.ts';
+import { aRouteSet } from '../../../../support/builders/routes.ts';
+import {
+  arraySpec,
+  assignment,
+  EXPIRE,
+  finish,
+  restoredFrom,
+  spec,
+  stateAtLevel,
+  stateWithTask,
+  TASK,
+} from './fixtures.ts';
 
 const DAY_MS = 86_400_000;
 const put = (name: string): Command => ({
@@ -172,4 +184,41 @@ test('a tenant is bound by the network rules of its lineage, outermost first, ev
   assert.equal(tenants.hasNetworkRules({ tenant: 'a.b' }), true);
   assert.equal(tenants.hasNetworkRules({ tenant: 'ab' }), false);
   assert.equal(tenants.hasNetworkRules({}), false);
+});
+
+test('from feature level 10, a write that follows the deletion of its tenant creates nothing', () => {
+  const tenant = 'a.b';
+  const task = { ...TASK, id: 'late', tenant };
+  const contents = { functions: [], schedules: [], hasRoutes: false };
+  const project = { tenant, name: 'mall', revision: 'r', deployedAtMs: 1, ...contents };
+  const writes: Command[] = [
+    { type: 'task-create', task },
+    {
+      type: 'project-put',
+      project,
+      replaces: null,
+      tasks: [task],
+      schedules: [],
+      aliases: [],
+      routeSet: null,
+    },
+    { type: 'routes-put', routeSet: aRouteSet({ tenant }) },
+    { type: 'schedule-put', schedule: { ...scheduleOf('nightly'), tenant } },
+    { type: 'webhook-put', webhook: { ...webhookOf('hook', { secrets: [] }), tenant } },
+    { type: 'api-token-put', token: { ...apiTokenOf('t'), tenant }, replaces: null },
+    { type: 'file-put', file: { tenant, sha256: 'c'.repeat(64), size: 1, uploadedAtMs: 4 } },
+    { type: 'run-create', spec: spec('r', { tenant }), assignment: null },
+    { type: 'array-create', array: { ...arraySpec(), tenant } },
+    put('a.b.c'),
+  ];
+  const afterDeletion = (level: number) => {
+    const { apply } = stateAtLevel(level);
+    for (const command of [put('a'), put(tenant), { type: 'tenant-delete', name: tenant } as const])
+      assert.ok(apply(command).ok);
+    return apply;
+  };
+  for (const write of writes)
+    assert.deepEqual(afterDeletion(10)(write), { ok: false, code: 'NO_TENANT', tenant }, write.type);
+  assert.ok(afterDeletion(10)(put(tenant)).ok, 'the name can be used again');
+  assert.ok(afterDeletion(9)({ type: 'task-create', task }).ok, 'an older log replays as it was applied');
 });

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { aliasesOfOriginal, aliasProblems } from '../../../../../node/master/functions/pinned-aliases.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
+import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { aliasOf } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { mounting } from '../../../../support/builders/volumes.ts';
@@ -11,6 +12,7 @@ import { stateAtLevel } from '../../cluster/state/fixtures.ts';
 
 function stateOf(versions: readonly Task[], ...alias: Parameters<typeof aliasOf>) {
   const { stateStore, apply } = stateAtLevel(SUPPORTED_LEVEL);
+  apply({ type: 'tenant-put', tenant: { name: 'red', weight: 1, limits: NO_LIMITS, createdAtMs: 1 } });
   for (const task of versions) apply({ type: 'task-create', task });
   assert.ok(apply({ type: 'alias-put', alias: aliasOf(...alias), replaces: null }).ok);
   return stateStore;
