@@ -17,10 +17,8 @@ export const DEFAULT_CONFIDENCE = 0.9;
  * is certainly too slow is never chosen. `npm run research -- trade-off` plots other values.
  */
 export const DEFAULT_RISK = 2;
-/** The risk that work with a target takes while its times correct its curve. */
+/** The risk that work with a target takes on a curve that is only observed. */
 const TARGET_RISK = 0.07;
-/** Such a run gets one way less, at up to this risk, until the narrower width has this many times too. */
-const PROBE = { risk: 0.2, times: 4 };
 /** The additional cost per unit of slowdown beyond the limit, in units of the whole cache. */
 const EXCESS_RISK = 1.25;
 
@@ -52,8 +50,6 @@ export interface ChoiceOptions {
    * relative to a cache that also includes these ways. @default 0
    */
   readonly reservedWays?: number | undefined;
-  /** Whether the work may get one way less than is safe, so that its times show the curve. @default true */
-  readonly mayProbe?: boolean;
   /** The curve that states the choice's risk, if the prediction is known to understate it. It changes no choice. */
   readonly doubted?: PredictedCurve | undefined;
 }
@@ -78,7 +74,7 @@ export interface WayChoice {
 }
 
 type PredictedCurve = Pick<Prediction, 'slowdown' | 'quantiles'> &
-  Partial<Pick<Prediction, 'tail' | 'calibration' | 'steadyTimes' | 'widening'>>;
+  Partial<Pick<Prediction, 'tail' | 'calibration' | 'isCautious' | 'widening'>>;
 
 /**
  * Returns the slowdown to aim for in order to stay within `maxSlowdown`. This target is stricter than the limit while
@@ -102,8 +98,8 @@ export function chooseWays(prediction: PredictedCurve, options: ChoiceOptions = 
   const all = Math.max(1, slowdown.length);
   const reserve = reserveSlowdown(slowdown, options.reservedWays);
   const aimed = aimedSlowdown(allocatableTarget(maxSlowdown, reserve), prediction);
-  const needed = prediction.steadyTimes
-    ? learningWays(prediction, aimed, options.mayProbe ?? true)
+  const needed = prediction.isCautious
+    ? safeWays(prediction, aimed)
     : leastCost(prediction, aimed, options.risk ?? DEFAULT_RISK);
   const ways = Math.min(addSpareWays(slowdown, needed, price), options.most ?? all);
   const expected = slowdown[ways - 1] ?? 1;
@@ -175,16 +171,12 @@ function leastCost(prediction: PredictedCurve, maxSlowdown: number, risk: number
   return best.ways;
 }
 
-/** Times at a single width say nothing about the curve, so runs that always got the safe width would never learn. */
-function learningWays(prediction: PredictedCurve, maxSlowdown: number, mayProbe: boolean): number {
+function safeWays(prediction: PredictedCurve, maxSlowdown: number): number {
   // A small risk of a large slowdown is too much as well.
   const risks = exceedProbabilities(prediction, maxSlowdown).map((risk, at) =>
     (prediction.slowdown[at] ?? 1) > maxSlowdown ? 1 : risk,
   );
-  const safe = risks.findIndex((risk) => risk <= TARGET_RISK) + 1;
-  const isTimed = (ways: number): boolean => (prediction.steadyTimes?.[ways - 1] ?? 0) >= PROBE.times;
-  const isDue = mayProbe && isTimed(safe) && !isTimed(safe - 1);
-  return isDue && (risks[safe - 2] ?? 1) <= PROBE.risk ? safe - 1 : safe;
+  return risks.findIndex((risk) => risk <= TARGET_RISK) + 1;
 }
 
 /**

@@ -109,8 +109,8 @@ export interface Prediction {
   readonly isSimulated?: boolean;
   /** The estimated real cost of a miss. Null or absent if no curve was simulated or ways are not enforced. */
   readonly calibration?: Calibration | null;
-  /** How many times with little noise have corrected it, for 1..ways ways. Only a target's observed curve has it. */
-  readonly steadyTimes?: readonly number[];
+  /** Set for the observed curve of work with a target, which is sized by a fixed risk. */
+  readonly isCautious?: true;
   /** Present if the program's own times have raised the curve. */
   readonly widening?: {
     /** The least slowdown for 1..ways ways. `slowdown` and `quantiles` include it, but `tail` does not. */

@@ -75,7 +75,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/cluster/state/observations.ts',
       'node/master/sizing/{call-curve,observation-service,observed-forecasts,observed-size,timed-forecasts}.ts',
       'node/worker/observation/{call-sizes,correction,observer,sample-budget,series,subject}.ts',
-      'predictor/observed/{correction,features,footprint-model,light-event,sampling,summary,traits}.ts',
+      'predictor/observed/{cautious-curve,features,footprint-model,light-event,sampling,summary,traits}.ts',
       'predictor/{choose-ways,timings,widening}.ts',
     ],
     partly: { sources: ['node/master/sizing/forecasts.ts'], mentioning: /observed|grewAtMs/ },

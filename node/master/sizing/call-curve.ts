@@ -1,6 +1,6 @@
 /** The prediction for the direct calls of a handler. Pure. */
 
-import { chooseWays, type WayChoice } from '../../../predictor/choose-ways.ts';
+import { chooseWays } from '../../../predictor/choose-ways.ts';
 import { COSTS } from '../../../predictor/hierarchy/miss-cost.ts';
 import { gainsFromCache } from '../../../predictor/sensitivity.ts';
 import type { CacheGeometry, Prediction } from '../../../predictor/types.ts';
@@ -68,13 +68,6 @@ export function callCurveOf({ predictedCurve, waiting, observation, callTraffic 
   };
 }
 
-/** Calls never probe, because narrower partitions gain them too little (docs/decisions/0021). */
-export const callChoice = (
-  curve: Prediction,
-  { reservedWays }: CacheGeometry,
-  maxSlowdown: number,
-): WayChoice => chooseWays(curve, { maxSlowdown, reservedWays, mayProbe: false });
-
 /**
  * Returns the cache ways that one process needs to stay within `maxSlowdown`. A function without a curve needs all
  * ways. Returns null if no partition is predicted to meet the limit.
@@ -85,6 +78,6 @@ export function neededWays(
   maxSlowdown: number,
 ): number | null {
   if (curve === null) return cache.ways;
-  const { needed, expected } = callChoice(curve, cache, maxSlowdown);
+  const { needed, expected } = chooseWays(curve, { maxSlowdown, reservedWays: cache.reservedWays });
   return expected > maxSlowdown ? null : Math.min(needed, cache.ways);
 }

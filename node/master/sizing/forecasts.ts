@@ -85,7 +85,7 @@ export class Forecasts {
     return this.#choose(this.measured(task, this.#sized(work), cache), task, work, cache);
   }
 
-  /** Only a benchmark outranks an observation. Run times correct it. */
+  /** Only a benchmark outranks an observation. Run times can raise it. */
   #choose(measured: Forecast | null, task: Task, work: PredictedWork, cache: CacheGeometry): Expected | null {
     const observed = this.#observed.of(task, work, cache);
     if (observed === null) return measured?.expected ?? null;

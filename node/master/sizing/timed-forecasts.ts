@@ -1,5 +1,5 @@
-/** Corrects a forecast by the times of runs and calls. An observed one is cached while those stay the same. */
-import { corrected } from '../../../predictor/observed/correction.ts';
+/** Widens a forecast by the times of runs and calls. An observed one is cached while those stay the same. */
+import { cautiousCurve } from '../../../predictor/observed/cautious-curve.ts';
 import { countOf, isTimedOn, timingsOf } from '../../../predictor/timings.ts';
 import type { CacheGeometry, MeasuredCurve, Prediction } from '../../../predictor/types.ts';
 import { widenedByTimes } from '../../../predictor/widening.ts';
@@ -30,7 +30,7 @@ export function widenedAt(
   return widenedByTimes(prediction, curves.map(timingsOf));
 }
 
-/** All times can raise the curve. Only those of cold starts can lower it, and not for an extrapolated size. */
+/** Times only raise the curve, because a warm-up can hide a loss (docs/decisions/0021). */
 export function withTimes(observed: Observed, all: readonly MeasuredCurve[], cache: CacheGeometry): Expected {
   const { predictedCurve, observation, factor } = observed;
   const curves = all.filter(
@@ -43,18 +43,14 @@ export function withTimes(observed: Observed, all: readonly MeasuredCurve[], cac
   )
     return last.expected;
   const sizes = { footprintBytes: factor * observation.footprint.peakBytes, wayBytes: cache.wayBytes };
-  const cold = curves.filter(({ isWarm }) => !isWarm && factor === 1).map(timingsOf);
-  const correct = ({ hasTarget = false } = {}): Prediction =>
-    corrected(predictedCurve, { ...sizes, hasTarget, timed: cold });
-  const likely = cold.some(({ length }) => length > 1) ? correct() : predictedCurve;
   const timed = curves.map(timingsOf).filter(({ length }) => length > 1);
   const times = countOf(timed.flat());
   let cautious: Prediction | undefined;
   const expected = {
     ...observed,
     ...(times > 0 && { times }),
-    predictedCurve: widenedByTimes(likely, timed),
-    forTarget: () => (cautious ??= widenedByTimes(correct({ hasTarget: true }), timed)),
+    predictedCurve: widenedByTimes(predictedCurve, timed),
+    forTarget: () => (cautious ??= widenedByTimes(cautiousCurve(predictedCurve, sizes), timed)),
   };
   cached.set(observed, { curves, expected });
   return expected;

@@ -13,7 +13,7 @@ import { DEFAULT_GEOMETRY } from '../../curves/sidecar.ts';
 import { FOOTPRINT_FILES } from '../../model/shipped.ts';
 import { openBackend } from '../../model/tensor-backend.ts';
 import { encodeWeights } from '../../model/weights-file.ts';
-import { corrected } from '../../observed/correction.ts';
+import { cautiousCurve } from '../../observed/cautious-curve.ts';
 import { FootprintModel } from '../../observed/footprint-model.ts';
 import { hash } from '../../random.ts';
 import { bytesOf, doublingsToFill, SERVERS } from '../dataset/servers.ts';
@@ -39,7 +39,7 @@ function judge({ footprint, geometry, slowdown }: Case, model: FootprintModel) {
   const { curve } = model.predict(footprint, geometry);
   const withWays = (ways: number): Verdict => scoreAnswer({ ...curve, ways }, truth);
   const sizes = { footprintBytes: footprint.peakBytes, wayBytes: geometry.wayBytes };
-  const doubted = corrected(curve, { ...sizes, hasTarget: true, timed: [] });
+  const doubted = cautiousCurve(curve, sizes);
   const { needed, risk } = chooseWays(doubted);
   const usual = chooseWays(curve, { doubted });
   return {

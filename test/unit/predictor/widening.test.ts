@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { chooseWays } from '../../../predictor/choose-ways.ts';
 import { postprocess } from '../../../predictor/model/postprocess.ts';
 import { THRESHOLDS } from '../../../predictor/model/thresholds.ts';
-import { corrected } from '../../../predictor/observed/correction.ts';
+import { cautiousCurve } from '../../../predictor/observed/cautious-curve.ts';
 import { normalFrom, randomFrom } from '../../../predictor/random.ts';
 import { gainsFromCache } from '../../../predictor/sensitivity.ts';
 import { reserveSlowdown } from '../../../predictor/system-reserve.ts';
@@ -18,7 +18,7 @@ const FLAT: Prediction = {
   mode: 'ASSISTED',
 };
 const cautiousFor = (footprintBytes: number): Prediction =>
-  corrected(FLAT, { footprintBytes, wayBytes: 1, hasTarget: true, timed: [] });
+  cautiousCurve(FLAT, { footprintBytes, wayBytes: 1 });
 const exact = (...first: number[]): Prediction => ({
   ...NOTHING_KNOWN,
   slowdown: FLAT.slowdown.map((_, at) => first[at] ?? 1),

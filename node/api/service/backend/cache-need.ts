@@ -9,7 +9,7 @@ import type { CacheNeed, WorkerCacheNeed } from '../../../../protocols/schema/vi
 import { WORKERS } from '../../../cluster/state/blocks.ts';
 import type { StateStore } from '../../../cluster/state/state-store.ts';
 import { predictedSize } from '../../../master/inputs/input-size.ts';
-import { callChoice, neededWays, type PredictedWork } from '../../../master/sizing/call-curve.ts';
+import { neededWays, type PredictedWork } from '../../../master/sizing/call-curve.ts';
 import { runTimesOf } from '../../../master/sizing/forecasts.ts';
 import { slowdownLimit, wayQuotas } from '../../../master/sizing/guarantee-needs.ts';
 import { observedAt } from '../../../master/sizing/observed-size.ts';
@@ -111,7 +111,8 @@ function needOf(task: Task, work: PredictedWork, known: Known, deps: NeedDepende
   const { sensitivity, pressure } = deps.planner.interference(work, geometry);
   const ways = curve && (target === null ? chooseWays(curve).needed : neededWays(curve, geometry, target));
   const isUnreachable = curve !== null && ways === null;
-  const choice = curve && (target === null ? chooseWays(curve) : callChoice(curve, geometry, target));
+  const options = target === null ? {} : { maxSlowdown: target, reservedWays: geometry.reservedWays };
+  const choice = curve && chooseWays(curve, options);
   const measured = hasBenchmark ? 'benchmark' : 'runs';
   const times = deps.planner.expected(work, geometry)?.times;
   const need: CacheNeed = {

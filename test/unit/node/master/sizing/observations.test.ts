@@ -213,34 +213,28 @@ function timedCluster(mib: number) {
   return { ...own, time, run, need };
 }
 
-test('a target covers the footprint until runs at that size show less, and again when they worsen', () => {
-  const { run, need } = timedCluster(19);
+test('a target covers the footprint, and no times lower it, because a warm-up can hide a loss', () => {
+  const { planner, time, run, need } = timedCluster(19);
   const first = need();
-  const larger = need(11);
   assert.ok(first * CACHE.wayBytes >= 19 * MIB, `${first} ways`);
-  for (const ways of [16, 3]) run(ways, 1);
-  assert.ok(need() <= 3, `${need()} ways`);
-  assert.equal(need(11), larger, 'an extrapolated size');
-  for (const ways of [3, 3]) run(ways, 1.5);
-  assert.equal(need(), first);
-});
-
-test('calls and warm starts never lower a need, because a warm-up can hide a loss', () => {
-  const { time, run, need } = timedCluster(19);
-  const first = need();
   for (const ways of [16, 3]) time(ways, 1);
   assert.equal(need(), first, 'calls');
+  for (const ways of [first, 16, 3]) run(ways, 1);
+  assert.equal(need(), first, 'cold starts');
+  assert.equal(
+    chooseWays(planner.expected(WORK, CACHE)?.forTarget?.() ?? assert.fail()).needed,
+    first,
+    'the next run',
+  );
   for (const ways of [16, 3]) run(ways, 1, { warm: true, value: { json: '1' } });
   assert.equal(need(), first, 'warm starts');
 });
 
-test('a run probes one way below the need, but a call does not', () => {
-  const { planner, run, need } = timedCluster(19);
-  const first = need();
-  run(first, 1);
-  const curve = planner.expected(WORK, CACHE)?.forTarget?.() ?? assert.fail();
-  assert.equal(chooseWays(curve).needed, first - 1);
-  assert.equal(need(), first);
+test('the times of runs widen the need too', () => {
+  const { run, need } = timedCluster(1);
+  run(6, 2);
+  run(10, 1);
+  assert.equal(need(), 10);
 });
 
 test('times near the observed size widen the need, with and without a target, and for larger inputs', () => {
