@@ -106,3 +106,14 @@ test('a function spreads to a node whose cache suits it less only once its own l
   assert.equal(spreader.relieve(at('a', 0.99), 1), null);
   assert.deepEqual([spreader.relieve(at('a', 1), 1)?.node, changes], ['b', ['add 4']]);
 });
+
+test('a function spreads to the calmer node whose cache suits it', () => {
+  const { relieve, budget } = setUp('a', 2);
+  const places = budget.places().flatMap((place) => [place, { ...place, ...at('c', 0.1) }]);
+  Object.assign(budget, {
+    places: () => places,
+    byCache: (byLoad: object, others: { node: string }[]) =>
+      others.find(({ node }) => node === 'c') ?? byLoad,
+  });
+  assert.equal(relieve()?.node, 'c');
+});
