@@ -250,6 +250,16 @@ test('times near the observed size widen the need, with and without a target, an
   assert.equal(planner.callCurve(WORK, CACHE)?.yields.wanted, 9, 'best effort');
 });
 
+test('further times of the same widths can widen the need', () => {
+  const { time, need } = timedCluster(1);
+  const first = need();
+  time(6, 1);
+  time(10, 1);
+  assert.equal(need(), first);
+  for (let left = 4; left > 0; left--) time(6, 1.15);
+  assert.ok(need() > 6, `${need()} ways`);
+});
+
 test('times from before a change of behaviour widen nothing', () => {
   const { time, need } = timedCluster(1);
   const first = need();
