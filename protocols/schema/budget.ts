@@ -199,5 +199,7 @@ export const WorkerReport = Type.Object({
   isStuck: Type.Boolean(),
   /** Why it is stuck, or else why it last exited. */
   reason: SiteCondition.properties.reason,
+  /** The CPUs that it has used since the last report with this field. Needs the feature `cacheMoves`. */
+  cpus: Type.Optional(FunctionUse.properties.cpus),
 });
 export type WorkerReport = Value<typeof WorkerReport>;

@@ -737,7 +737,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   'node-placement': {
     sources: ['node/master/budgets/cache/*.ts', 'node/calls/routing/{call-delay,node-loads}.ts'],
-    moreTests: ['node/calls/routing/balancer'],
+    moreTests: ['node/calls/routing/balancer', 'node/master/budgets/cache/cache-placer.slow'],
   },
   scaling: {
     sources: [

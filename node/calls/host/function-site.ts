@@ -91,6 +91,12 @@ export class FunctionSite {
     return workerStateOf(this.#state.running, this.#deps.clock.monotonicMs());
   }
 
+  /** Precondition: the site is that of a worker. */
+  readWorkerCpuMs(): number | undefined {
+    const [process] = this.#state.running?.processes.all ?? [];
+    return process?.resident?.sample()?.cpuMs;
+  }
+
   get ways(): SiteDomains['ways'] {
     return this.#state.running?.domains.ways;
   }

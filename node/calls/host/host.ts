@@ -166,6 +166,10 @@ export class FunctionHost {
     return this.#functions.get(spec.taskId)?.workers.get(spec.id)?.site.workerState;
   }
 
+  readWorkerCpuMs({ spec }: BudgetBlock): number | undefined {
+    return this.#functions.get(spec.taskId)?.workers.get(spec.id)?.site.readWorkerCpuMs();
+  }
+
   /** Returns the always-on versions whose process keeps ending. */
   crashLoops(): CrashLoop[] {
     return [...this.#functions].flatMap(([taskId, { sites }]) => {

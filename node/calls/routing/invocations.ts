@@ -158,6 +158,7 @@ export class Invocations implements DirectInvocations {
     this.#workers = new WorkerReporter({
       ...common,
       stateOf: (block) => this.#host.workerState(block),
+      cpuMsOf: (block) => this.#host.readWorkerCpuMs(block),
       onDismissal: () => this.#followSoon(),
     });
     this.#work = new HostedWork({

@@ -9,11 +9,15 @@ import { shortLine } from '../host/site-health.ts';
 import { WITHOUT_SETTINGS, type WorkerState } from '../host/worker-state.ts';
 
 const REPORT_MS = 1000;
+/** Workers take turns to have their CPU time read, because a reading visits each thread. */
+const REPORTS_PER_READING = 5;
 
 export interface WorkerReporterDependencies {
   readonly self: NodeId;
   readonly stateStore: Pick<StateStore, 'blocks' | 'featureLevel'>;
   readonly stateOf: (block: BudgetBlock) => WorkerState | undefined;
+  /** The CPU time of the block's current process. */
+  readonly cpuMsOf: (block: BudgetBlock) => number | undefined;
   readonly callMaster: CallMaster;
   readonly onDismissal: () => void;
   readonly clock: Pick<Clock, 'every' | 'monotonicMs'>;
@@ -24,6 +28,8 @@ export class WorkerReporter {
   #dismissed: ReadonlySet<string> = new Set();
   /** Since when each worker has had its current obstacle. */
   #sinceMs = new Map<string, number>();
+  readonly #readings = new WeakMap<BudgetBlock['spec'], { readonly atMs: number; readonly cpuMs: number }>();
+  #turn = 0;
 
   constructor(dependencies: WorkerReporterDependencies) {
     this.#deps = dependencies;
@@ -59,14 +65,27 @@ export class WorkerReporter {
     const before = this.#sinceMs;
     this.#sinceMs = new Map();
     const blocks = stateStore.blocks.onNode(self).filter(({ processType }) => processType !== undefined);
-    return blocks.slice(0, MAX_REPORTED).map((block) => {
+    this.#turn = (this.#turn + 1) % REPORTS_PER_READING;
+    return blocks.slice(0, MAX_REPORTED).map((block, at) => {
       const { id } = block.spec;
       const { obstacle, reason, ...state } = stateOf(block) ?? WITHOUT_SETTINGS;
       const key = `${id} ${obstacle?.text}`;
       const sinceMs = before.get(key) ?? nowMs;
       this.#sinceMs.set(key, sinceMs);
       const isStuck = obstacle !== null && nowMs - sinceMs >= obstacle.patienceMs;
-      return { id, ...state, isStuck, reason: isStuck ? obstacle.text : shortLine(reason) };
+      const use = at % REPORTS_PER_READING === this.#turn && this.#readUse(block, nowMs);
+      return { id, ...state, isStuck, reason: isStuck ? obstacle.text : shortLine(reason), ...use };
     });
+  }
+
+  #readUse(block: BudgetBlock, atMs: number): Pick<WorkerReport, 'cpus'> {
+    const { stateStore, cpuMsOf } = this.#deps;
+    const cpuMs = supports(stateStore.featureLevel, 'cacheMoves') ? cpuMsOf(block) : undefined;
+    if (cpuMs === undefined) return {};
+    const before = this.#readings.get(block.spec);
+    this.#readings.set(block.spec, { atMs, cpuMs });
+    // The time of a restarted worker begins at 0 again.
+    if (before === undefined || cpuMs < before.cpuMs) return {};
+    return { cpus: (cpuMs - before.cpuMs) / Math.max(REPORT_MS, atMs - before.atMs) };
   }
 }

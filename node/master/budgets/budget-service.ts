@@ -137,8 +137,10 @@ export class BudgetService {
       this.#autoscaler.reconsider([scaler]);
       return OK;
     }
-    if (request.type === 'instance-workers')
+    if (request.type === 'instance-workers') {
+      this.#autoscaler.placer.reportWorkers(request.workers);
       return { type: request.type, dismissed: this.#autoscaler.workers.report(from, request.workers) };
+    }
     const block = stateStore.blocks.get(request.id);
     if (block?.generation !== request.generation || block.assignment.node !== from) return STALE;
     if (request.type === 'instance-order') return this.#order(block);

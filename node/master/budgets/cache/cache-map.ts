@@ -9,7 +9,7 @@ import type { StateStore } from '../../../cluster/state/state-store.ts';
 import { type DomainOffer, geometryKey } from '../../scheduler/capacity/offers.ts';
 import type { FunctionBudget } from '../function-budget.ts';
 import type { BlockLedger } from '../ledger.ts';
-import { MeanUses } from './mean-uses.ts';
+import { MeanUses, type Use } from './mean-uses.ts';
 import { type Domain, type Outlook, outlookOf, type Profile, type Resident } from './node-choice.ts';
 
 /** Predictions are costly, so traits are kept for this long, unless there is a new observation. */
@@ -39,7 +39,7 @@ export interface Work {
 
 interface MappedDomain extends Domain {
   readonly offer: DomainOffer;
-  readonly residents: (Resident & { readonly taskId: string })[];
+  readonly residents: (Resident & { readonly work: Work })[];
 }
 
 interface Drawing {
@@ -106,7 +106,9 @@ export class CacheMap {
     return outlookOf(
       domains.map((each) => ({
         ...each,
-        residents: each.residents.filter(({ taskId }) => taskId !== task.id),
+        residents: each.residents.filter(
+          ({ work: other }) => other.budget.task.id !== task.id || other.processType !== work.processType,
+        ),
       })),
       { tenant: tenantOf(task), cpus },
       (at) => profileOn(work, this.#knownOf(work, largest), (domains[at] as MappedDomain).offer),
@@ -122,7 +124,7 @@ export class CacheMap {
   }
 
   #drawn(): Drawing {
-    const { domains, ledger, budgetOf, clock } = this.#deps;
+    const { domains, clock } = this.#deps;
     const atMs = clock.monotonicMs();
     if (this.#drawing !== null && atMs - this.#drawing.atMs < DRAWN_MS) return this.#drawing;
     const offers = domains();
@@ -133,35 +135,44 @@ export class CacheMap {
       return { offer, cpus: Math.max(1, cpus), ways, isPartitioned, size, residents: [] };
     });
     const nodes = Map.groupBy(mapped, ({ offer }) => offer.node);
-    const workers = Map.groupBy(ledger.workers(), ({ spec }) => spec.taskId);
     let isComplete = true;
     // Separate budgets keep the renewals of many functions from starving a new one.
     const spentMs = { first: 0, again: 0 };
-    for (const taskId of this.uses.taskIds) {
-      const blocks = [...ledger.ofTask(taskId), ...(workers.get(taskId) ?? [])];
-      const budget = blocks.length > 0 ? budgetOf(taskId) : undefined;
-      for (const { node, domain, cpus } of budget ? this.uses.of(taskId, atMs) : []) {
-        const block = blocks.find(
-          ({ assignment, state }) => assignment.node === node && state !== 'draining',
-        );
-        const home = nodes.get(node)?.find(({ offer }) => offer.domain === domain);
-        if (!budget || !block || !home || !largest) continue;
-        const work = { budget, processType: block.processType };
-        let known = this.#known.get(budget)?.get(work.processType);
-        const kind = known === undefined ? 'first' : 'again';
-        if (spentMs[kind] < PREDICTING_MS) {
-          const sinceMs = clock.monotonicMs();
-          known = this.#knownOf(work, largest);
-          spentMs[kind] += clock.monotonicMs() - sinceMs;
-        }
-        isComplete &&= known !== undefined;
-        if (known === undefined) continue;
-        const profile = profileOn(work, known, home.offer);
-        home.residents.push({ taskId, tenant: tenantOf(budget.task), cpus, profile });
+    for (const { work, node, domain, cpus } of this.#loads(atMs)) {
+      const home = nodes.get(node)?.find(({ offer }) => offer.domain === domain);
+      if (!home || !largest) continue;
+      let known = this.#known.get(work.budget)?.get(work.processType);
+      const kind = known === undefined ? 'first' : 'again';
+      if (spentMs[kind] < PREDICTING_MS) {
+        const sinceMs = clock.monotonicMs();
+        known = this.#knownOf(work, largest);
+        spentMs[kind] += clock.monotonicMs() - sinceMs;
       }
+      isComplete &&= known !== undefined;
+      if (known === undefined) continue;
+      const profile = profileOn(work, known, home.offer);
+      home.residents.push({ work, tenant: tenantOf(work.budget.task), cpus, profile });
     }
     this.#drawing = { atMs, largest, nodes, isComplete };
     return this.#drawing;
+  }
+
+  /** The work that uses CPUs, on the nodes on which it will stay. */
+  *#loads(atMs: number): Generator<Use & { readonly work: Work }> {
+    const { ledger, budgetOf } = this.#deps;
+    for (const taskId of this.uses.taskIds) {
+      const blocks = ledger.ofTask(taskId).filter(({ state }) => state !== 'draining');
+      const budget = blocks.length > 0 ? budgetOf(taskId) : undefined;
+      if (budget === undefined) continue;
+      for (const use of this.uses.of(taskId, atMs))
+        if (blocks.some(({ assignment }) => assignment.node === use.node)) yield { ...use, work: { budget } };
+    }
+    for (const { spec, assignment, state, processType } of ledger.workers()) {
+      const cpus = state === 'draining' ? 0 : this.uses.ofWorker(spec.id);
+      const budget = cpus > 0 ? budgetOf(spec.taskId) : undefined;
+      if (budget)
+        yield { node: assignment.node, domain: assignment.domain, cpus, work: { budget, processType } };
+    }
   }
 
   /** Sensitivity and pressure refer to the largest cache, so that the costs of different caches are comparable. */

@@ -2,7 +2,7 @@
  * Places functions by their cache need. CPU load chooses a node first, and this replaces it with one that is clearly
  * better. It also reviews the running functions in turn, because their traits are known only once they have worked.
  */
-import type { FunctionUse } from '../../../../protocols/schema/budget.ts';
+import type { FunctionUse, WorkerReport } from '../../../../protocols/schema/budget.ts';
 import { supports } from '../../../../protocols/schema/features.ts';
 import { backOff } from '../../../base/lib/back-off.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
@@ -59,6 +59,11 @@ export class CachePlacer {
     for (const use of uses) this.#map.uses.add(node, use, this.#deps.clock.monotonicMs());
   }
 
+  reportWorkers(reports: readonly WorkerReport[]): void {
+    for (const { id, cpus } of reports)
+      if (cpus !== undefined && this.#deps.stateStore.blocks.get(id)) this.#map.uses.addWorker(id, cpus);
+  }
+
   /**
    * Returns the place for new processes.
    * @param byLoad the choice by CPU load
@@ -77,6 +82,7 @@ export class CachePlacer {
     const { uses } = this.#map;
     const nowMs = clock.monotonicMs();
     uses.expire(nowMs, (taskId) => stateStore.task(taskId) !== undefined);
+    uses.expireWorkers((id) => stateStore.blocks.get(id) !== undefined);
     if (nodes.cpusByNode.size < 2 || !nodes.isSettled || !supports(stateStore.featureLevel, 'cacheMoves'))
       return;
     const due = uses.taskIds.flatMap((taskId) => {
@@ -182,12 +188,13 @@ export class CachePlacer {
         budget.policy.minInstances,
         leaving.filter((each) => each.processes === undefined).length,
       );
+      const hosts = new Set(budget.usable().map(({ assignment }) => assignment.node));
       // Minimum instances stay on different nodes, so that they survive the loss of one.
       const isOpen = ({ node, held, useful, sustainedLoad }: NodeCandidate): boolean =>
         nodes.openMs(node) >= SETTLED_MS &&
         sustainedLoad < 1 &&
         cpus <= useful &&
-        (held === 0 || minimum === 0);
+        (held === 0 || (minimum === 0 && hosts.size > budget.policy.minInstances));
       const better = this.#better(work, from, cpus, budget.places(budget.usable()).filter(isOpen));
       if (better === null) continue;
       const { place, outlook, gain } = better;

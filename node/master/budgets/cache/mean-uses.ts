@@ -1,4 +1,4 @@
-/** The CPUs that each function version has used on each LLC domain, as a mean over about a minute. Pure. */
+/** The CPUs that each function version and each worker has used on each LLC domain, as a mean over about a minute. Pure. */
 import type { FunctionUse } from '../../../../protocols/schema/budget.ts';
 import { TICK_MS } from '../../../calls/routing/policy.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
@@ -11,6 +11,9 @@ const SHORTEST_MS = 10_000;
 export const FORGOTTEN_MS = 600_000;
 /** A node with less than this share of a version's work does not count as one of its nodes. */
 const MINOR_SHARE = 0.05;
+
+/** The weight of a worker's report, which comes every five seconds. */
+const WORKER_WEIGHT = 0.1;
 
 export interface Use {
   readonly node: NodeId;
@@ -29,6 +32,8 @@ export interface VersionUse {
 
 export class MeanUses {
   readonly #versions = new Map<string, VersionUse>();
+  /** By block id. */
+  readonly #workers = new Map<string, number>();
 
   get taskIds(): string[] {
     return [...this.#versions.keys()];
@@ -48,6 +53,19 @@ export class MeanUses {
     if (callMs !== undefined && startMs !== undefined)
       version.times = { cpuMs: callMs * (cpuShare ?? 1), startMs };
     addTo(version, { node, domain }, cpus * TICK_MS);
+  }
+
+  addWorker(id: string, cpus: number): void {
+    const mean = this.#workers.get(id) ?? cpus;
+    this.#workers.set(id, mean + WORKER_WEIGHT * (cpus - mean));
+  }
+
+  ofWorker(id: string): number {
+    return this.#workers.get(id) ?? 0;
+  }
+
+  expireWorkers(isKept: (id: string) => boolean): void {
+    for (const id of this.#workers.keys()) if (!isKept(id)) this.#workers.delete(id);
   }
 
   version(taskId: string): Pick<VersionUse, 'sinceMs' | 'times'> | undefined {

@@ -447,3 +447,46 @@ for (const [title, claimant, traits] of [
       'a tenant may make room for its own function',
     );
   });
+
+test("a tenant that has moved to an empty node does not keep a busy tenant's next function away", async () => {
+  const own = { ...withTarget(MOVABLE), tenant: 'red' };
+  const [next = assert.fail(), ...busy] = [0, 1, 2, 3].map((at) => ({
+    ...handlerTask(`compute-${at}`),
+    tenant: 'blue',
+  }));
+  const world = cluster([own, next, ...busy], { cpus: 16 });
+  world.traits.set(own.id, { sensitivity: 1000, pressure: 1 });
+  for (const task of [next, ...busy]) world.traits.set(task.id, STREAMING);
+  world.load(own, 1, 250, 1);
+  for (const task of busy) world.load(task, 4, 250, 1);
+  await world.pass(40_000);
+  assert.equal(startsOf(world, own), 'ab');
+  await world.within(500, world.call(next));
+  assert.equal(startsOf(world, next), 'b');
+});
+
+test('a function leaves a streaming worker, but not one that sleeps', async () => {
+  const startsBeside = async (cpus: number) => {
+    const worker = version('v1', { processes: { mail: 'mail' }, scale: { mail: 1 } });
+    const world = cluster([MOVABLE, worker], { cpus: 32 });
+    world.state.onLaunch = (_node, id, process) => {
+      if (id !== worker.id) return;
+      const sample = process.sample() ?? assert.fail();
+      process.sample = () => ({ ...sample, cpuMs: cpus * world.clock.monotonicMs() });
+      process.onCall = () => {};
+    };
+    world.traits.set(MOVABLE.id, SENSITIVE).set('v1 mail', STREAMING);
+    await world.pass(1000);
+    world.load(MOVABLE, 1, 250, 1);
+    await world.pass(40_000);
+    return { worker: startsOf(world, worker), calls: startsOf(world, MOVABLE) };
+  };
+  assert.deepEqual(await startsBeside(1), { worker: 'a', calls: 'ab' });
+  assert.deepEqual(await startsBeside(0), { worker: 'a', calls: 'a' });
+});
+
+test('a function stays on two nodes for its minimum instances, also if both were loaded on one', async () => {
+  const { pass, isRunningOnA } = await onSmallCache(handlerTask('compute-f', { minInstances: 2 }));
+  await pass(45_000);
+  assert.ok(isRunningOnA());
+});
