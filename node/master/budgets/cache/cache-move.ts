@@ -21,6 +21,8 @@ export class CacheMove {
   readonly #budget: FunctionBudget;
   readonly #deps: Pick<FunctionScalerDependencies, 'ledger' | 'clock' | 'logger'>;
   #move: Move | null = null;
+  /** The destination of the last move, if that was given up. */
+  failedOn: NodeId | null = null;
 
   constructor(
     budget: FunctionBudget,
@@ -38,9 +40,21 @@ export class CacheMove {
     // Under a limit, a draining instance is stopped even if it has a long response in progress.
     if (policy.isLimited && isServer(task))
       return 'a move under a concurrency limit or quota could cut long responses';
+    // A server that listens may still fail every request, and the instance that worked would be gone by then.
+    if (
+      isServer(task) &&
+      task.settings?.healthPath === undefined &&
+      task.deployment?.handler?.site === undefined
+    )
+      return 'a server moves only with a --health-path, which shows that the new instance works';
     return this.#budget.need().room <= 0 && this.#move === null
-      ? 'a move needs room below --max-instances'
+      ? 'its calls may need all of its --max-instances, and a move needs one more'
       : null;
+  }
+
+  /** The nodes of the move in progress. */
+  get current(): Pick<Move, 'from' | 'to'> | null {
+    return this.#move;
   }
 
   /** Whether a deploy, a fault or another move is changing the version's blocks. */
@@ -83,6 +97,7 @@ export class CacheMove {
     const usable = this.#budget.usable();
     if (move?.to !== node || !usable.some(({ assignment }) => assignment.node === node)) return;
     this.#move = null;
+    this.failedOn = null;
     this.#deps.logger.info(
       { function: task.name, tenant: tenantOf(task), from: move.from, to: node },
       FUNCTION_MOVES,
@@ -93,8 +108,9 @@ export class CacheMove {
 
   /** Gives up a move whose destination has not loaded the version. */
   review(nowMs: number): void {
-    if (this.#move === null || nowMs < this.#move.untilMs) return;
+    if (this.#move === null || (nowMs < this.#move.untilMs && this.used().length > 0)) return;
     this.#drain(this.used().filter(({ state }) => state === 'idle'));
+    this.failedOn = this.#move.to;
     this.#move = null;
   }
 

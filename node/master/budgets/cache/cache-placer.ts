@@ -5,6 +5,7 @@
 import type { FunctionUse, WorkerReport } from '../../../../protocols/schema/budget.ts';
 import { supports } from '../../../../protocols/schema/features.ts';
 import { backOff } from '../../../base/lib/back-off.ts';
+import { sumProcesses } from '../../../calls/host/budget.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
 import type { NodeCandidate } from '../candidates.ts';
 import type { FunctionScalerDependencies } from '../function-budget.ts';
@@ -114,7 +115,13 @@ export class CachePlacer {
     const [home] = hosts.toSorted((a, b) => (used.get(b) ?? 0) - (used.get(a) ?? 0));
     if (home === undefined) return null;
     const nameOf = (node: NodeId): string => this.#deps.stateStore.member(node)?.name ?? node;
-    const where = `on ${nameOf(home)}${hosts.length > 1 ? ` and ${hosts.length - 1} more` : ''}`;
+    if (move.current)
+      return `on ${nameOf(move.current.from)}, and moving to ${nameOf(move.current.to)} once it has loaded there`;
+    // A block allows processes, but only work shows that there are any.
+    const more = hosts.filter((node) => node !== home && used.has(node)).length;
+    const where = `on ${nameOf(home)}${more > 0 ? ` and ${more} more` : ''}`;
+    if (move.failedOn !== null)
+      return `${where}; its last move failed, because it did not load on ${nameOf(move.failedOn)}`;
     const others = budget.places([]).filter(({ node }) => node !== home);
     if (others.length === 0) return `${where}, the only node that can run it now`;
     const work = { budget };
@@ -139,7 +146,7 @@ export class CachePlacer {
     const worse = outlooks.find(({ outlook }) => hasBetterCache(outlook, here));
     if (worse === undefined)
       return `${where} by CPU load; no other node's cache is clearly better or worse for it`;
-    return `${where}, because on ${worse.name} ${here.hasGuarantee ? 'fewer cache ways are free for it' : 'it would compete more for the cache'}`;
+    return `${where}${move.obstacle === null ? ', because' : ' by CPU load;'} on ${worse.name} ${here.hasGuarantee ? 'fewer cache ways are free for it' : 'it would compete more for the cache'}`;
   }
 
   #better<T extends { readonly node: NodeId }>(
@@ -198,7 +205,7 @@ export class CachePlacer {
       const better = this.#better(work, from, cpus, budget.places(budget.usable()).filter(isOpen));
       if (better === null) continue;
       const { place, outlook, gain } = better;
-      const wanted = Math.max(1, minimum, Math.min(budget.needed, place.useful));
+      const wanted = Math.max(1, minimum, Math.min(budget.needed, sumProcesses(leaving), place.useful));
       const processes = place.held > 0 && used.has(place.node) ? 0 : Math.min(wanted, budget.need().room);
       if (gain * cpus * PAYBACK_MS < processes * times.startMs && task.settings?.maxSlowdown === undefined)
         continue;

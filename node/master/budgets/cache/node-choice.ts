@@ -22,6 +22,8 @@ export const MAX_LOAD = 0.7;
  */
 export const KEPT_LOAD = 0.5;
 export const IDLE_LOAD = 0.25;
+/** A neighbour with less than this share of a function's load claims no ways against it, so an idle one holds no node. */
+const RIVAL_SHARE = 0.1;
 /** Work that has no load yet counts as this many CPUs. */
 const LEAST_CPUS = 0.001;
 
@@ -72,8 +74,8 @@ function optionOf(
     load.cpus += used;
     load.pressure += used * profile.pressure;
     load.sensitivity += used * profile.sensitivity;
-    // The calls of different functions often come together, so a rare call needs its ways as much as a frequent one.
-    claimed += Math.max(1, used) * profile.neededWays;
+    // The calls of different functions often come together, so rare calls claim their ways in full.
+    if (used >= RIVAL_SHARE * ownCpus) claimed += Math.max(1, used) * profile.neededWays;
     taken += used * profile.neededWays;
   }
   const room = hasGuarantee ? { freeWays: ways - claimed, isReady: true } : null;

@@ -69,7 +69,7 @@ test('a function moves once its traits are known, loads before the old instance 
   machine.loadMs = 3000;
   learn();
   while (hosts() === 'a') await pass(1000);
-  assert.match(why() ?? '', /^on \S+ and 1 more/);
+  assert.match(why() ?? '', /^on \S+, and moving to \S+ once it has loaded there$/);
   const started = state.started;
   await pass(1500);
   assert.ok(state.started >= started + 11, 'calls continue while the new instance loads');
@@ -99,11 +99,12 @@ test('a function whose traits stay unknown waits, and is then placed by the defa
 });
 
 test('a function stays if the destination cannot load it, and no call fails', async () => {
-  const { pass, hosts, learn, faults, failures, startsOn } = await setUp();
+  const { pass, hosts, learn, faults, failures, startsOn, why } = await setUp();
   faults.set(NODE_B, 'damaged');
   learn();
   await pass(60_000);
   assert.ok(startsOn(NODE_B).length > 0, 'it has tried');
+  assert.match(why() ?? '', /^on \S+; its last move failed, because it did not load on \S+$/);
   assert.deepEqual([hosts()[0], startsOn(NODE_A).length, failures()], ['a', 1, []]);
   assert.notEqual(startsOn(NODE_A)[0]?.process.state, 'ended');
 });
@@ -112,7 +113,7 @@ for (const [title, task, reason] of [
   [
     'one instance at most',
     handlerTask('compute-f', { maxInstances: 1 }),
-    /a move needs room below --max-instances$/,
+    /--max-instances, and a move needs one more$/,
   ],
   [
     'an always-on instance',
@@ -199,7 +200,8 @@ test('reserved CPUs keep a function in place, and so does a limit on a server', 
   };
   assert.equal(obstacleOf({ ...MOVABLE, needs: { cpus: 1 } }), 'its instances reserve CPUs');
   assert.match(obstacleOf({ ...server, maxRunning: 4 }) ?? '', /could cut long responses/);
-  assert.equal(obstacleOf(server), null);
+  assert.match(obstacleOf(server) ?? '', /only with a --health-path/);
+  assert.equal(obstacleOf({ ...server, settings: { healthPath: '/up' } }), null);
 });
 
 test('a function with known traits starts on the best of several better nodes', async () => {
@@ -489,4 +491,20 @@ test('a function stays on two nodes for its minimum instances, also if both were
   const { pass, isRunningOnA } = await onSmallCache(handlerTask('compute-f', { minInstances: 2 }));
   await pass(45_000);
   assert.ok(isRunningOnA());
+});
+
+test('a move loads no more instances than a limit allows, however many calls wait', async () => {
+  const task = { ...MOVABLE, maxRunning: 1 };
+  const { load, pass, starts } = await onSmallCache(task);
+  load(task, 3, 250, 1);
+  await pass(40_000);
+  assert.equal(starts(), 'ab');
+});
+
+test('the line names only the nodes that do work', async () => {
+  const world = cluster([handlerTask('compute-f', { minInstances: 2 })], { cpus: 32 });
+  await world.pass(1000);
+  world.load(MOVABLE, 1, 250, 1);
+  await world.pass(3000);
+  assert.match(world.master.placement(MOVABLE.id) ?? '', /^on \S+ by CPU load/);
 });

@@ -37,7 +37,6 @@ for (const [title, profile, from, to, expected] of [
   ['insensitive work stays on a small cache', QUIET, node([], { size: 0.5 }), node(), false],
   ['sensitive work avoids a cache that guarantees fill', SENSITIVE, node([LARGE]), node([QUIET]), true],
   ['a guarantee leaves another that fills the cache', LARGE, node([LARGE]), node([QUIET]), true],
-  ['a rare call needs its ways too', LARGE, node([LARGE], {}, 0.001), node([QUIET]), true],
   ['a guarantee stays beside a streamer', LARGE, node([STREAMER]), node(), false],
   [
     'ways that are only counted move nothing',
@@ -101,4 +100,15 @@ test('a short call stays at its entry node, because the hop costs more than the 
     gainOf(outlook(SENSITIVE, node([STREAMER])), outlook(SENSITIVE, node()), hopCostOf(cpuMs));
   assert.equal(gain(1), 0);
   assert.ok(gain(50) > 0);
+});
+
+test('a neighbour with under a tenth of the load does not keep a function from its ways', () => {
+  assert.equal(moves(LARGE, node([LARGE]), node([LARGE], {}, 0.04)), true);
+  assert.equal(moves(LARGE, node([LARGE]), node([LARGE], {}, 0.06)), false);
+});
+
+test('a rare call needs its ways too, so it leaves both a busy function and another rare one', () => {
+  const rareOn = (domain: Domain) => outlookOf([domain], { tenant: 'own', cpus: 0.001 }, () => LARGE);
+  for (const cpus of [0.001, 0.5])
+    assert.ok(gainOf(rareOn(node([LARGE], {}, cpus)), rareOn(node([QUIET])), 0) > 0, `${cpus}`);
 });
