@@ -12,6 +12,7 @@ import { CREDENTIALS_PATH, instanceIdOf, type Origin } from '../process/instance
 import { notStarted } from '../process/launch.ts';
 import { PREPARED, type RunContext, type StepFactory, type Variables } from './step.ts';
 
+const API_HOST = '127.0.0.1';
 const API_PORT = PRIVATE_PORT_ON_NODE + 1;
 /** AWS's clients refuse to work without a region. */
 const DEFAULT_REGION = 'us-east-1';
@@ -23,7 +24,7 @@ const DEFAULT_REGION = 'us-east-1';
  * @param reachesRole whether the function can get the credentials of an EC2 instance's role
  */
 export function apiVariables(port: number, token: string, own: Variables, reachesRole = false): Variables {
-  const url = `http://127.0.0.1:${port}`;
+  const url = `http://${API_HOST}:${port}`;
   const region = own.AWS_REGION ?? own.AWS_DEFAULT_REGION ?? DEFAULT_REGION;
   const hasOwnEndpoint =
     Object.keys(own).some((name) => name.startsWith('AWS_CONTAINER_')) ||
@@ -38,6 +39,17 @@ export function apiVariables(port: number, token: string, own: Variables, reache
       AWS_CONTAINER_CREDENTIALS_FULL_URI: url + CREDENTIALS_PATH,
       AWS_CONTAINER_AUTHORIZATION_TOKEN: token,
     }),
+  };
+}
+
+/** Exempts the endpoint from the function's proxy, which would otherwise get its events and its token. */
+export function proxyExemption(own: Variables): Variables {
+  if (!Object.keys(own).some((name) => /^(?:http|all)_proxy$/i.test(name) && own[name])) return {};
+  // Some clients read one spelling first, and some the other. Few understand a port.
+  const extended = (list = ''): string => (list.trim() === '*' ? list : `${list}${list && ','}${API_HOST}`);
+  return {
+    no_proxy: extended(own.no_proxy || own.NO_PROXY),
+    NO_PROXY: extended(own.NO_PROXY || own.no_proxy),
   };
 }
 
@@ -69,6 +81,7 @@ export const identityStep: StepFactory = (run, { isolator, instanceApis }) => {
       plan.access.api = { port, path };
       const reachesRole = isOnNetwork && !plan.access.isConfined && (await isEc2());
       plan.defaultVariables = (own) => apiVariables(port, token, own, reachesRole);
+      plan.amendedVariables = proxyExemption;
       const instance = {
         id: instanceIdOf(run.name, run.attempt),
         caller: callerOf({ tenant: run.policy.tenant?.name ?? DEFAULT_TENANT, name: identity.name }),

@@ -112,6 +112,8 @@ export interface LaunchPlan {
   runtimeVariables: Variables;
   /** Returns variables that the function's own override, given those. */
   defaultVariables?: (own: Variables) => Variables;
+  /** Returns variables that replace the function's own, given those. */
+  amendedVariables?: (own: Variables) => Variables;
   /**
    * Returns the standard input. It is called just before the process starts, because a handler's call contains its
    * deadline.

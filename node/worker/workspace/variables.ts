@@ -45,9 +45,11 @@ export const variablesStep: StepFactory = (
         return name === null ? [] : [{ name, value: Buffer.from(each.value).toString() }];
       });
       const declared = run.job.kind !== 'build' ? [...(run.process.environment ?? []), ...secret] : [];
-      const ofTask = Object.fromEntries(declared.map(({ name, value }) => [name, value]));
+      const written = Object.fromEntries(declared.map(({ name, value }) => [name, value]));
+      const own = { ...plan.image?.variables, ...written };
+      const ofTask = { ...written, ...plan.amendedVariables?.(own) };
       const ofRuntime = {
-        ...plan.defaultVariables?.({ ...plan.image?.variables, ...ofTask }),
+        ...plan.defaultVariables?.(own),
         ...withLayerPaths(plan.runtimeVariables, plan.layers),
       };
       const untrusted = plan.image
