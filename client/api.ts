@@ -3844,7 +3844,7 @@ export type Tenant = {
     /** Maximum bytes of retained run records, logs and return values. */
     bytes?: number | undefined;
   } | undefined;
-  /** The destinations that the tenant's functions may reach with `network`: `public`, an address or a CIDR range, each with an optional port, or a host name with a port. A sub-tenant is also bound by its parents' rules. */
+  /** The destinations that the tenant's functions may reach with `network`: `public`, an address or a CIDR range, each with an optional port, or a host name or a wildcard such as `*.example.com` with a port. A sub-tenant is also bound by its parents' rules. */
   network?: Array<string> | undefined;
   /** Runs placed on a node. All usage figures include sub-tenants. */
   running: number;

@@ -35,7 +35,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/worker/launcher/{firewall,network}.c',
       '{cli,node}/**/network-rules.ts',
     ],
-    tests: daemons('network-rules member-addresses'),
+    tests: daemons('network-rules network-names member-addresses'),
   },
   resctrl: {
     sources: ['node/llc/**'],

@@ -16,8 +16,8 @@ that tenant and its sub-tenants. Each limit is a number, or none.
 TODAY is way-seconds. CALLS and CPU are totals, and MEMORY is in use now.
 
 --network lists what functions with network access may reach: public, addresses,
-ranges and NAME:PORT. A leading + adds to the list, none allows nothing, and
-host removes the rules.
+ranges, NAME:PORT and *.DOMAIN:PORT. A leading + adds to the list, none allows
+nothing, and host removes the rules.
 
 Examples:
   fsched tenants set acme --weight 3 --runs 64

@@ -96,6 +96,7 @@ export const FEATURES = {
   problemCodes: { level: 10, title: 'notifications about domains, the quorum and nodes of the same name' },
   cacheMoves: { level: 10, title: 'moves of functions to nodes that suit their cache need' },
   ownedRecords: { level: 10, title: 'the refusal of writes that arrive after the deletion of their tenant' },
+  wildcardRules: { level: 10, title: 'wildcards in network rules' },
   sealedAddresses: { level: 10, title: 'encrypted addresses of chat webhooks' },
 } as const;
 export type Feature = keyof typeof FEATURES;

@@ -46,7 +46,7 @@ export const MAX_NETWORK_RULES = 64;
 
 export const NetworkRules = listOf(name(300), MAX_NETWORK_RULES, {
   description:
-    "The destinations that the tenant's functions may reach with `network`: `public`, an address or a CIDR range, each with an optional port, or a host name with a port. A sub-tenant is also bound by its parents' rules.",
+    "The destinations that the tenant's functions may reach with `network`: `public`, an address or a CIDR range, each with an optional port, or a host name or a wildcard such as `*.example.com` with a port. A sub-tenant is also bound by its parents' rules.",
   examples: [['public', '127.0.0.1:5432', '10.0.3.0/24', 'db.internal:6379']],
 });
 

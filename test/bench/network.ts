@@ -3,7 +3,7 @@
  * namespace of its own. Run `npm run bench -- network` as root.
  */
 import assert from 'node:assert/strict';
-import { execFile, spawnSync } from 'node:child_process';
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
@@ -11,6 +11,7 @@ import { median } from '../../protocols/schema/statistics.ts';
 import { AS_SHIPPED, TestCluster } from '../support/daemon-process.ts';
 import { FunctionUser } from '../support/function-user.ts';
 import { UNSHARE } from '../support/loopback-only.ts';
+import { NetworkLab } from '../support/network-lab.ts';
 import { startRedis } from '../support/redis.ts';
 import { TenantCaller } from '../support/tenant-caller.ts';
 
@@ -35,6 +36,8 @@ def ping(link):
 def round_trip():
     with connect() as link: return timed(lambda: ping(link), 3000)
 def connection(): return timed(lambda: ping(connect()).close(), 200)
+def lookup(name="same.test"): return timed(lambda: socket.getaddrinfo(name, 80, type=socket.SOCK_STREAM), 100)
+def new_lookup(): return lookup("new.test")
 def call():
     api = http.client.HTTPConnection(os.environ["FSCHED_API"].removeprefix("http://"))
     headers = {"Authorization": "Bearer " + os.environ["FSCHED_API_TOKEN"]}
@@ -52,13 +55,19 @@ if (process.argv[3] !== 'inside') {
 }
 
 await using redis = await startRedis();
-await using cluster = await TestCluster.of(1, [...AS_SHIPPED, '--allow-network']);
-const node = cluster.first;
+using lab = await NetworkLab.open();
+let answers = 0;
+lab.names
+  .set('same.test', '10.0.3.5')
+  .set('new.test', () => `10.8.${(++answers >> 8) & 255}.${answers & 255}`);
+await using cluster = await TestCluster.create([...AS_SHIPPED, '--allow-network']);
+const node = await cluster.add([], undefined, lab.command);
+await cluster.master();
 using user = new FunctionUser(node);
 user.write({ 'app.py': PROGRAM });
 const { host, port } = new URL(redis.url);
 await user.ok('tenants', 'set', 'open');
-await user.ok('tenants', 'set', 'ruled', '--network', `public,10.0.3.0/24,${host}`);
+await user.ok('tenants', 'set', 'ruled', '--network', `public,10.0.3.0/24,${host},*.test:80`);
 const { token } = await user.json('token', 'create', '--of', 'open', '--scope', 'submit');
 
 const deploy = (tenant: string, name: string, ...flags: string[]) =>
@@ -116,9 +125,18 @@ const underRules = (figure: string, measure: (tenant: string) => Promise<number>
     () => measure('ruled'),
     rounds,
   );
+function addBlockList(): void {
+  const ranges = Array.from({ length: 50_000 }, (_, at) => `11.${at >> 8}.${at & 255}.0/25`);
+  const input = `table inet other {\nset blocked { type ipv4_addr; flags interval; elements = { ${ranges} }; }\n}\n`;
+  execFileSync('nft', ['-f', '-'], { input });
+}
+
+addBlockList();
 console.table([
   await underRules('Redis round trip', (tenant) => invoke(tenant, 'client', 'round_trip')),
   await underRules('connection and round trip', (tenant) => invoke(tenant, 'client', 'connection')),
+  await underRules('lookup of a known address', (tenant) => invoke(tenant, 'client', 'lookup')),
+  await underRules('lookup of a new address', (tenant) => invoke(tenant, 'client', 'new_lookup')),
   await compare('call: from a function against a local client', localCallMs, () =>
     invoke('open', 'caller', 'call'),
   ),

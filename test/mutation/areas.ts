@@ -428,7 +428,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
     partly: {
       sources: ['node/master/scheduler/filters/platform.ts', 'node/worker/firewall/machine.ts'],
-      mentioning: /Network|hasRules|lacks\.|ofCalls|nameserver|isIP|addresses\.|word\.|line\b|uid ===/,
+      mentioning: /Network|hasRules|lacks\.|ofCalls|word\.|line\b|uid ===/,
     },
   },
   identities: {

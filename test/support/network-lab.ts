@@ -7,13 +7,19 @@ import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_pr
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import dns from 'dns-packet';
+import { framed, messagesIn } from '../../node/worker/firewall/dns-exchange.ts';
 
 export const NO_NFTABLES = spawnSync('nft', ['--version']).status !== 0 && 'nftables is not installed';
 export const PUBLIC_HOST = '203.0.113.10';
 /** The public address of the machine itself. */
 export const OWN_PUBLIC_ADDRESS = '203.0.113.1';
+/** The first three bytes of 256 public addresses, which echo only over TCP. So does the range of NAT64. */
+export const POOL = '198.51.100';
+const NXDOMAIN = 3;
 const RESOLVER = '127.0.0.53';
 const FAR_V4 = [PUBLIC_HOST, '10.0.3.5', '10.0.4.5', '10.0.5.5', '10.0.5.6', '169.254.169.254'];
 const FAR_V6 = ['2001:db8::10', 'fd00::5', 'fd00:ec2::254'];
@@ -47,9 +53,11 @@ const shell = (script: string, ...prefix: string[]): void => {
 export class NetworkLab implements Disposable {
   readonly #folder = mkdtempSync(join(tmpdir(), 'fsched-lab-'));
   readonly #children: ChildProcess[] = [];
-  readonly #resolver = createSocket('udp4');
+  readonly #servers: { close(): void }[] = [];
+  /** The name of each query. */
+  readonly asked: string[] = [];
   /** The IPv4 addresses that the name server knows. */
-  readonly names = new Map([['db.internal', '10.0.5.5']]);
+  readonly names = new Map<string, string | (() => string | string[])>([['db.internal', '10.0.5.5']]);
 
   static async open(): Promise<NetworkLab> {
     assert.deepEqual(Object.keys(networkInterfaces()), ['lo']);
@@ -75,12 +83,40 @@ export class NetworkLab implements Disposable {
     await lab.#start(
       ...echo(['127.0.0.1', '127.0.0.2', '::1', OWN_PUBLIC_ADDRESS], Object.values(OWN_PORTS)),
     );
-    lab.#resolver.on('message', (query, { port, address }) =>
-      lab.#resolver.send(lab.#answer(query), port, address),
+    shell(
+      `ip route add ${POOL}.0/24 via ${PUBLIC_HOST}; ip route add 64:ff9b::/96 via 2001:db8::10 dev near onlink`,
     );
-    await once(lab.#resolver.bind(53, RESOLVER), 'listening');
+    shell(
+      `ip link set lo up; ip route add local ${POOL}.0/24 dev lo; ip route add local 64:ff9b::/96 dev lo`,
+      ...far,
+    );
+    await lab.addResolver(RESOLVER, lab.names);
     writeFileSync(join(lab.#folder, 'resolv.conf'), `nameserver ${RESOLVER}\n`);
+    writeFileSync(
+      join(lab.#folder, 'hosts'),
+      '::1 localhost\n127.0.0.1 localhost\n10.0.3.5 listed.internal\n',
+    );
     return lab;
+  }
+
+  async addResolver(host: string, names: NetworkLab['names']): Promise<void> {
+    const udp = createSocket('udp4', (query, { port, address }) =>
+      udp.send(this.#answer(query, false, names), port, address),
+    );
+    const tcp = createServer(async (socket) => {
+      socket.on('error', () => undefined);
+      const { value } = await messagesIn(socket.iterator({ destroyOnReturn: false })).next();
+      socket.resume().end(framed(this.#answer(value, true, names)));
+    });
+    this.#servers.push(udp, tcp);
+    await Promise.all([once(udp.bind(53, host), 'listening'), once(tcp.listen(53, host), 'listening')]);
+  }
+
+  /** Gives the process that was started with `command` another file as /etc/resolv.conf. */
+  replaceResolvConf(pid: number, text: string): void {
+    const file = join(this.#folder, 'other.conf');
+    writeFileSync(file, text);
+    execFileSync('nsenter', [`--mount=/proc/${pid}/ns/mnt`, 'mount', '--bind', file, '/etc/resolv.conf']);
   }
 
   /** Adds a machine with a web server on port 80 of all its addresses. `command` is a prefix that execs a program there. */
@@ -110,8 +146,9 @@ export class NetworkLab implements Disposable {
 
   /** A command prefix that execs a program with the lab's name server. */
   get command(): readonly string[] {
-    const script = 'mount --bind "$0" /etc/resolv.conf && exec "$@"';
-    return ['unshare', '--mount', 'sh', '-c', script, join(this.#folder, 'resolv.conf')];
+    const script =
+      'mount --bind "$0/resolv.conf" /etc/resolv.conf && mount --bind "$0/hosts" /etc/hosts && exec "$@"';
+    return ['unshare', '--mount', 'sh', '-c', script, this.#folder];
   }
 
   /** Does what `systemctl reload nftables` does with Debian's configuration. */
@@ -127,7 +164,7 @@ export class NetworkLab implements Disposable {
 
   [Symbol.dispose](): void {
     for (const child of this.#children) child.kill('SIGKILL');
-    this.#resolver.close();
+    for (const server of this.#servers) server.close();
     rmSync(this.#folder, { recursive: true });
   }
 
@@ -138,19 +175,16 @@ export class NetworkLab implements Disposable {
     return child;
   }
 
-  /** RFC 1035, section 4.1. */
-  #answer(query: Buffer): Buffer {
-    const labels = [];
-    let at = 12;
-    for (; query[at]; at += query.readUInt8(at) + 1)
-      labels.push(query.toString('latin1', at + 1, at + 1 + query.readUInt8(at)));
-    const address = this.names.get(labels.join('.'));
-    const records = address && query.readUInt16BE(at + 1) === 1 ? [address.split('.').map(Number)] : [];
-    return Buffer.from([
-      ...query.subarray(0, 2),
-      ...[0x81, address ? 0x80 : 0x83, 0, 1, 0, records.length, 0, 0, 0, 0],
-      ...query.subarray(12, at + 5),
-      ...records.flatMap((bytes) => [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, ...bytes]),
-    ]);
+  #answer(message: Buffer, isOverTcp: boolean, names = this.names): Buffer {
+    const { id, questions = [] } = dns.decode(message);
+    const { name = '', type } = questions[0] ?? {};
+    this.asked.push(name);
+    const known = names.get(name);
+    const addresses = type !== 'A' ? [] : [(typeof known === 'function' ? known() : known) ?? []].flat();
+    const isTruncated = !isOverTcp && addresses.length > 16;
+    const flags =
+      dns.RECURSION_AVAILABLE | (known ? 0 : NXDOMAIN) | (isTruncated ? dns.TRUNCATED_RESPONSE : 0);
+    const answers = isTruncated ? [] : addresses.map((data) => ({ type: 'A' as const, name, ttl: 0, data }));
+    return dns.encode({ type: 'response', id, flags, questions, answers });
   }
 }

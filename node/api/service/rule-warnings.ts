@@ -3,7 +3,7 @@ import pLimit from 'p-limit';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { type ApiListener, exposuresOf, METADATA } from '../../base/net/exposure.ts';
-import { type NetworkRule, parseNetworkRule } from '../../base/net/network-rules.ts';
+import { isWildcard, type NetworkRule, parseNetworkRule } from '../../base/net/network-rules.ts';
 import type { Machines } from '../../cluster/membership/machines.ts';
 
 export const LOOKUP_PATIENCE_MS = 2_000;
@@ -26,7 +26,9 @@ export async function ruleWarnings(
     const parsed = parseNetworkRule(text);
     return parsed.ok ? [{ text, rule: parsed.value }] : [];
   });
-  const names = rules.flatMap(({ rule }) => (rule.kind === 'name' ? [rule.name] : []));
+  const names = rules.flatMap(({ rule }) =>
+    rule.kind === 'name' && !isWildcard(rule.name) ? [rule.name] : [],
+  );
   const resolved = await resolve([...new Set(names)], dependencies);
   const apis = machines.apis();
   const warnings = rules.flatMap(({ text, rule }) => warningsOf(text, rule, resolved, apis));
@@ -45,7 +47,8 @@ function warningsOf(
   resolved: ReadonlyMap<string, readonly string[]>,
   apis: readonly ApiListener[],
 ): string[] {
-  if (rule.kind === 'public') return [];
+  // Neither leads to a member or a metadata service.
+  if (rule.kind === 'public' || (rule.kind === 'name' && isWildcard(rule.name))) return [];
   const ranges = rule.kind === 'range' ? [rule.range] : resolved.get(rule.name);
   if (ranges === undefined)
     return [`the rule ${text} was not checked, because its name did not resolve in time`];

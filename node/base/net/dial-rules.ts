@@ -6,8 +6,17 @@ import { BlockList, isIP } from 'node:net';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { hostOf, isLoopback } from './addresses.ts';
 
+/** Adds to each IPv4 address or range the one through which NAT64 reaches it (RFC 6052). */
+export const withNat64 = (ranges: readonly string[]): string[] => [
+  ...ranges,
+  ...ranges.flatMap((range) => {
+    const { address, prefix, family } = parseNetwork(range) ?? {};
+    return family === 'ipv4' ? `64:ff9b::${address}/${96 + Number(prefix)}` : [];
+  }),
+];
+
 /** Where cloud metadata services hand out credentials. */
-export const METADATA_RANGES: readonly string[] = [
+export const METADATA_RANGES: readonly string[] = withNat64([
   // Link-local. Most are at 169.254.169.254, and those for containers near it.
   '169.254.0.0/16',
   // Alibaba, Oracle and Azure.
@@ -18,14 +27,10 @@ export const METADATA_RANGES: readonly string[] = [
   'fd00:ec2::/32',
   'fd20:ce::254/128',
   'fe80::a9fe:a9fe/128',
-  // The IPv4 ranges above, reached through NAT64 or 6to4.
-  '64:ff9b::a9fe:0/112',
-  '64:ff9b::6464:64c8/128',
-  '64:ff9b::c000:c0/128',
-  '64:ff9b::a83f:8110/128',
+  // The IPv4 ranges above, reached through 6to4.
   '2002:a9fe::/32',
   '2002:6464:64c8::/48',
-];
+]);
 
 /** Address ranges in which no cluster member can be. */
 const FORBIDDEN_RANGES: readonly string[] = [
@@ -50,7 +55,7 @@ const FORBIDDEN_RANGES: readonly string[] = [
 /**
  * Private address ranges. Cluster members may have such addresses, but external endpoints such as webhooks may not.
  */
-export const PRIVATE_RANGES: readonly string[] = [
+export const PRIVATE_RANGES: readonly string[] = withNat64([
   '10.0.0.0/8',
   '100.64.0.0/10',
   '172.16.0.0/12',
@@ -60,10 +65,9 @@ export const PRIVATE_RANGES: readonly string[] = [
   'fc00::/7',
   'fec0::/10',
   // Translated and tunnelled IPv4, which could lead to a private address. Public hosts do not need these ranges.
-  '64:ff9b::/96',
   '64:ff9b:1::/48',
   '2002::/16',
-];
+]);
 
 export const LOOPBACK_RANGES: readonly string[] = ['127.0.0.0/8', '::1/128'];
 

@@ -9,10 +9,13 @@ type Destination =
   | { readonly kind: 'public' }
   /** `range` is an address or a CIDR range. */
   | { readonly kind: 'range'; readonly range: string }
+  /** A name that begins with `*.` stands for all names below the rest. */
   | { readonly kind: 'name'; readonly name: string };
 
 /** A null `port` stands for all ports. */
 export type NetworkRule = Destination & { readonly port: number | null };
+
+export const isWildcard = (name: string): boolean => name.startsWith('*.');
 
 function splitPort(text: string): readonly [host: string, port: string | undefined] {
   const [, bracketed, plain, port] = /^(?:\[(.*:.*)\]|([^:]*))(?::(.*))?$/.exec(text) ?? [];
@@ -23,8 +26,11 @@ function splitPort(text: string): readonly [host: string, port: string | undefin
 function parseDestination(host: string): Outcome<Destination, string> {
   if (host.toLowerCase() === 'public') return succeed({ kind: 'public' });
   const network = parseNetwork(host);
+  const domain = isWildcard(host) ? host.slice(2) : host;
+  if (domain.includes('*'))
+    return fail('write * only as the first label, as in *.example.com:443, or write public');
   if (network === null)
-    return isHost(host) && isIP(host) === 0
+    return isHost(domain) && isIP(domain) === 0
       ? succeed({ kind: 'name', name: host.toLowerCase() })
       : fail('write public, an address, a range such as 10.0.3.0/24, or a name such as db.internal:6379');
   const address = canonicalAddress(network.address);

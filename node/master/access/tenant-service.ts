@@ -12,7 +12,7 @@ import {
   tenantOf,
 } from '../../../protocols/schema/tenant.ts';
 import { KeyedMutex } from '../../base/lib/mutex.ts';
-import { parseNetworkRule } from '../../base/net/network-rules.ts';
+import { isWildcard, parseNetworkRule } from '../../base/net/network-rules.ts';
 import { mayHaveBeenDeleted } from '../../cluster/state/apply/tenant-references.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { dayOf } from '../../cluster/state/tenants.ts';
@@ -108,7 +108,8 @@ export class TenantService {
 
   #checkRules(rules: readonly string[]): Answer<void> {
     const invalid = rules.map(parseNetworkRule).find((parsed) => !parsed.ok);
-    return invalid === undefined ? requireFeature('networkRules', this.#deps) : badRequest(invalid.error);
+    if (invalid !== undefined) return badRequest(invalid.error);
+    return requireFeature(rules.some(isWildcard) ? 'wildcardRules' : 'networkRules', this.#deps);
   }
 
   async delete(name: string): Promise<Answer<void>> {

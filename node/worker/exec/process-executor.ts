@@ -13,6 +13,7 @@ import { openProcessSlots } from '../../base/os/process-slots.ts';
 import { type CommandFailure, resolveProgram } from '../command.ts';
 import { Firewall, type NetworkPolicy } from '../firewall/firewall.ts';
 import { openMachine } from '../firewall/requirements.ts';
+import { ResolverFiles } from '../firewall/resolver-files.ts';
 import { readAccounts } from '../isolation/accounts.ts';
 import { type IsolationDependencies, openIsolation } from '../isolation/open-isolation.ts';
 import type { PriorityPolicy } from '../isolation/priority/types.ts';
@@ -95,6 +96,7 @@ const LOOKUP_TTL_MS = 1000;
 interface Ready extends ExecutionServices {
   readonly driver: Driver;
   readonly firewall: Firewall;
+  readonly resolverFiles: ResolverFiles;
 }
 
 const NO_RULES: NetworkPolicy = { rulesOf: () => [], machines: { hosts: () => [], apis: () => [] } };
@@ -264,9 +266,15 @@ export class ProcessExecutor implements Executor {
         ? spawnDriver({ ...supervisorDeps, pipes: this.#pipes, shell })
         : nativeDriver(isolator.launcher, supervisorDeps);
     const machine = await openMachine(isolator, searchPath, clock);
+    const resolverFiles = new ResolverFiles(
+      { directory: join(directory, '.resolver') },
+      { onChange: () => this.reviewNetwork(), logger },
+    );
+    const policy = this.#deps.networkPolicy ?? NO_RULES;
     this.#ready = {
       isolator,
-      firewall: new Firewall({ policy: this.#deps.networkPolicy ?? NO_RULES, machine, clock, logger }),
+      resolverFiles,
+      firewall: new Firewall({ policy, machine, resolverFiles, clock, logger }),
       instanceApis: this.instanceApis,
       driver,
       searchPath,
@@ -308,6 +316,7 @@ export class ProcessExecutor implements Executor {
     await this.#compiler.stop();
     await this.#warm?.stop();
     await this.#ready?.firewall[Symbol.asyncDispose]();
+    await this.#ready?.resolverFiles[Symbol.asyncDispose]();
     this.#leftovers.stop();
     this.#loopDelay.stop();
     await this.#pipes.stop();

@@ -11,12 +11,16 @@ import { succeeds } from '../../base/lib/or-null.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import { shareCalls } from '../../base/lib/shared-calls.ts';
-import { outermost } from '../../base/net/address-ranges.ts';
+import { canonicalAddress, outermost } from '../../base/net/address-ranges.ts';
 import { type ClusterMachines, exposuresOf } from '../../base/net/exposure.ts';
+import { isWildcard } from '../../base/net/network-rules.ts';
 import { HostNames, namesAmong } from './host-names.ts';
 import type { Machine } from './machine.ts';
-import { describeRefusal, judgeOf, type Level, levelOf, namesIn, type Surroundings } from './policy.ts';
-import { EMPTY, hasChangedRules, rulesetOf } from './ruleset.ts';
+import { NameService } from './name-service.ts';
+import { isQuery, judgeOf, type Level, levelOf, namesIn, type Surroundings } from './policy.ts';
+import { describeRefusal, describeRefusedQuery, RefusalLimit } from './refusal-log.ts';
+import type { ResolverFiles } from './resolver-files.ts';
+import { chainsOf, EMPTY, hasChangedRules, type Ruleset, usersOf } from './ruleset.ts';
 import type { Refusal, Table } from './table.ts';
 
 /** The part of the cluster's state that a firewall follows. */
@@ -30,6 +34,7 @@ export interface FirewallDependencies {
   readonly policy: NetworkPolicy;
   /** The error says why this node cannot enforce rules. */
   readonly machine: Outcome<Machine, string>;
+  readonly resolverFiles: Pick<ResolverFiles, 'settings'>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -51,10 +56,10 @@ export interface Admission {
 
 interface Admitted extends NetworkUser {
   readonly isConfined: boolean;
-  /** When each refusal of the last minute was logged. */
-  readonly loggedAtMs: Map<string, number>;
+  readonly refusals: RefusalLimit;
 }
 
+/** The interval of clean-ups, and the age from which the node looks a name up again when it is used. */
 export const REFRESH_MS = 30_000;
 /** A refusal may mean that a name has a new address, so it causes a lookup unless there was one this recently. */
 const REFUSAL_REFRESH_MS = 2_000;
@@ -64,7 +69,6 @@ export const LOOKUP_PATIENCE_MS = 2_000;
 export const IDLE_MS = 300_000;
 /** How long the node refuses confined work after nftables has failed. */
 export const FAILURE_MS = 30_000;
-export const LOG = { lines: 10, windowMs: 60_000 };
 
 export class Firewall implements AsyncDisposable {
   readonly #deps: FirewallDependencies;
@@ -72,8 +76,14 @@ export class Firewall implements AsyncDisposable {
   /** When each tenant with chains last had a process. */
   readonly #usedAtMs = new Map<string, number>();
   readonly #names: HostNames;
+  /** Null on a node that cannot enforce rules. */
+  readonly #service: NameService | null;
+  /** Whether more than the sets may have changed. A DNS answer waits for the table, and so skips the rest. */
+  #isOutdated = false;
   #table: Table | null = null;
   #applied = EMPTY;
+  /** The tenant of each uid in the table. */
+  #users: ReadonlyMap<number, string> = new Map();
   /** Cached, because each start and end of a process needs them. */
   #members: { readonly key: string; readonly ranges: readonly string[] } = { key: '', ranges: [] };
   #failure: { readonly cause: string; readonly atMs: number } | null = null;
@@ -86,6 +96,16 @@ export class Firewall implements AsyncDisposable {
       lookup: async (name) => (machine.ok ? machine.value.lookup(name) : []),
       clock,
     });
+    this.#service = machine.ok
+      ? new NameService({
+          ...dependencies,
+          machine: machine.value,
+          hostNames: this.#names,
+          tenantOf: (uid) => this.#users.get(uid),
+          onChange: () => this.#sync(),
+          onAsked: (names) => void this.#lookUp(names, REFRESH_MS),
+        })
+      : null;
   }
 
   /** Why this node cannot enforce rules now, or null. */
@@ -106,13 +126,14 @@ export class Firewall implements AsyncDisposable {
     const isConfined = this.hasRules(user.tenant);
     const { lack } = this;
     if (isConfined && lack !== null) return fail(lack);
-    const admitted = { ...user, isConfined, loggedAtMs: new Map() };
+    const admitted = { ...user, isConfined, refusals: new RefusalLimit() };
     this.#admitted.add(admitted);
     const admission = { isConfined, release: () => this.#release(admitted) };
     if (!isConfined) return succeed(admission);
     this.#usedAtMs.set(user.tenant, this.#deps.clock.monotonicMs());
     this.#cancel ??= this.#deps.clock.every(REFRESH_MS, () => void this.#tick());
     await this.#learnNames([user.tenant]);
+    void this.#lookUp(this.#plainNamesOf([user.tenant]), REFRESH_MS);
     const applied = await this.#reconcile();
     if (applied.ok) return succeed(admission);
     await admission.release();
@@ -149,14 +170,22 @@ export class Firewall implements AsyncDisposable {
     return [...this.#admitted].filter(({ isConfined }) => isConfined);
   }
 
-  #namesOf(tenants: readonly string[]): string[] {
-    const { policy } = this.#deps;
-    const ofMembers = tenants.length === 0 ? [] : namesAmong(policy.machines.hosts());
-    return [...tenants.flatMap((tenant) => policy.rulesOf(tenant).flatMap(namesIn)), ...ofMembers];
+  #plainNamesOf(tenants: readonly string[]): string[] {
+    return namesIn(tenants.flatMap((tenant) => this.#levelsOf(tenant))).filter((name) => !isWildcard(name));
+  }
+
+  #memberNames(): string[] {
+    return this.#usedAtMs.size === 0 ? [] : namesAmong(this.#deps.policy.machines.hosts());
+  }
+
+  async #lookUp(names: readonly string[], maxAgeMs: number): Promise<void> {
+    if (await this.#names.refresh(names, maxAgeMs)) await this.#reconcile();
   }
 
   async #learnNames(tenants: readonly string[]): Promise<void> {
-    const unknown = this.#namesOf(tenants).filter((name) => !this.#names.isKnown(name));
+    const unknown = [...this.#plainNamesOf(tenants), ...this.#memberNames()].filter(
+      (name) => !this.#names.isKnown(name),
+    );
     if (unknown.length === 0) return;
     const learnt = new AbortController();
     void this.#names.refresh(unknown, REFRESH_MS).then(() => {
@@ -170,36 +199,45 @@ export class Firewall implements AsyncDisposable {
     const nowMs = this.#deps.clock.monotonicMs();
     for (const { tenant } of this.#confined()) this.#usedAtMs.set(tenant, nowMs);
     for (const [tenant, atMs] of this.#usedAtMs) if (nowMs - atMs >= IDLE_MS) this.#usedAtMs.delete(tenant);
-    const names = this.#namesOf([...this.#usedAtMs.keys()]);
-    this.#names.keepOnly(names);
-    await this.#names.refresh(names, REFRESH_MS / 2);
+    this.#names.keepOnly([...this.#plainNamesOf([...this.#usedAtMs.keys()]), ...this.#memberNames()]);
+    await Promise.all([this.#names.refresh(this.#memberNames(), REFRESH_MS / 2), this.#service?.expire()]);
     await this.#reconcile();
   }
 
   #levelsOf(tenant: string): Level[] {
-    return this.#deps.policy.rulesOf(tenant).map((rules) => levelOf(rules, this.#names.addressesOf));
+    return this.#deps.policy.rulesOf(tenant).map(levelOf);
   }
 
-  #surroundings(machine: Machine): Surroundings {
+  #surroundings(): Surroundings {
     const hosts = this.#names.expand(this.#deps.policy.machines.hosts());
     const key = hosts.join();
     if (key !== this.#members.key) this.#members = { key, ranges: outermost(hosts) };
-    return { resolvers: machine.readResolvers(), members: this.#members.ranges };
+    return {
+      resolvers: this.#deps.resolverFiles.settings.servers.map(canonicalAddress),
+      members: this.#members.ranges,
+    };
   }
 
   /** The kernel knows the machine's own addresses, and a judge must be told. */
   #judgeOf(tenant: string, machine: Machine): ReturnType<typeof judgeOf> {
-    const { resolvers, members } = this.#surroundings(machine);
-    return judgeOf(this.#levelsOf(tenant), { resolvers, members: [...members, ...machine.readAddresses()] });
+    const { resolvers, members } = this.#surroundings();
+    const surroundings = { resolvers, members: [...members, ...machine.readAddresses()] };
+    return judgeOf(this.#levelsOf(tenant), surroundings, this.#service?.of(tenant).addressesOf ?? (() => []));
   }
 
-  readonly #reconcile = shareCalls(async (): Promise<Outcome<void, string>> => {
+  #reconcile(): Promise<Outcome<void, string>> {
+    this.#isOutdated = true;
+    return this.#sync();
+  }
+
+  readonly #sync = shareCalls(async (): Promise<Outcome<void, string>> => {
     const { machine, clock, logger } = this.#deps;
     if (!machine.ok) return machine;
     try {
       await (this.#usedAtMs.size === 0 ? this.#close() : this.#apply(machine.value));
       return succeed(undefined);
     } catch (error) {
+      this.#isOutdated = true;
       const cause = `nftables failed: ${messageOf(error)}`;
       if (this.lack === null) logger.error({ err: error }, "the tenants' network rules cannot be enforced");
       this.#failure = { cause, atMs: clock.monotonicMs() };
@@ -209,10 +247,17 @@ export class Firewall implements AsyncDisposable {
     }
   });
 
+  async #wanted(service: NameService): Promise<Ruleset> {
+    if (!this.#isOutdated) return { ...this.#applied, sets: service.sets };
+    this.#isOutdated = false;
+    this.#users = new Map(this.#confined().map(({ uid, tenant }) => [uid, tenant]));
+    const levels = new Map([...this.#usedAtMs.keys()].map((tenant) => [tenant, this.#levelsOf(tenant)]));
+    const chains = chainsOf(await service.follow(levels), this.#surroundings());
+    return { chains, users: usersOf(this.#users), sets: service.sets };
+  }
+
   async #apply(machine: Machine): Promise<void> {
-    const tenants = new Map([...this.#usedAtMs.keys()].map((tenant) => [tenant, this.#levelsOf(tenant)]));
-    const users = new Map(this.#confined().map(({ uid, tenant }) => [uid, tenant]));
-    const ruleset = rulesetOf(tenants, users, this.#surroundings(machine));
+    const ruleset = await this.#wanted(this.#service as NameService);
     const old = this.#table;
     const isApplied = old?.isSound && (await succeeds(old.apply(ruleset)));
     if (!isApplied) {
@@ -224,7 +269,7 @@ export class Firewall implements AsyncDisposable {
       this.#table = table;
       await old?.close();
     }
-    if (users.size > 0 && hasChangedRules(this.#applied, ruleset)) void this.#closeRefused(machine);
+    if (ruleset.users.size > 0 && hasChangedRules(this.#applied, ruleset)) void this.#closeRefused(machine);
     this.#applied = ruleset;
     this.#failure = null;
   }
@@ -235,6 +280,7 @@ export class Firewall implements AsyncDisposable {
     this.#cancel = null;
     this.#table = null;
     this.#applied = EMPTY;
+    await this.#service?.follow(new Map());
     await table?.close();
   }
 
@@ -252,15 +298,16 @@ export class Firewall implements AsyncDisposable {
   #report({ uid, protocol, ...endpoint }: Refusal, machine: Machine): void {
     const admitted = this.#confined().find((each) => each.uid === uid);
     if (admitted === undefined) return;
-    const { tenant, loggedAtMs } = admitted;
-    const names = this.#deps.policy.rulesOf(tenant).flatMap(namesIn);
-    if (names.length > 0) void this.#names.refresh(names, REFUSAL_REFRESH_MS).then(this.#reconcile);
-    const nowMs = this.#deps.clock.monotonicMs();
-    for (const [key, atMs] of loggedAtMs) if (nowMs - atMs >= LOG.windowMs) loggedAtMs.delete(key);
-    const key = `${protocol} ${endpoint.host} ${endpoint.port}`;
-    if (loggedAtMs.has(key) || loggedAtMs.size >= LOG.lines) return;
-    loggedAtMs.set(key, nowMs);
-    const [exposure] = exposuresOf([endpoint.host], endpoint.port, this.#deps.policy.machines.apis());
-    admitted.log(describeRefusal(protocol, endpoint, this.#judgeOf(tenant, machine)(endpoint), exposure));
+    const { policy, clock } = this.#deps;
+    const { tenant, refusals } = admitted;
+    void this.#lookUp(this.#plainNamesOf([tenant]), REFUSAL_REFRESH_MS);
+    if (!refusals.take(protocol, endpoint, clock.monotonicMs())) return;
+    const [exposure] = exposuresOf([endpoint.host], endpoint.port, policy.machines.apis());
+    const asked = this.#service?.of(tenant).nameOf(endpoint.host);
+    admitted.log(
+      isQuery(endpoint, this.#surroundings())
+        ? describeRefusedQuery(this.#levelsOf(tenant))
+        : describeRefusal(protocol, endpoint, this.#judgeOf(tenant, machine)(endpoint), { exposure, asked }),
+    );
   }
 }

@@ -1,16 +1,16 @@
-/** The addresses of the host names in network rules. The node resolves them, so that a function has no say in it. */
+/**
+ * The node's own lookups of host names. Those in rules need them too, because a function may find a name in /etc/hosts,
+ * or learn its address from another service.
+ */
 import pLimit from 'p-limit';
 import type { Clock } from '../../base/lib/ports.ts';
 import { canonicalAddress } from '../../base/net/address-ranges.ts';
-import { DialRules, parseNetwork } from '../../base/net/dial-rules.ts';
+import { parseNetwork } from '../../base/net/dial-rules.ts';
+import { KEEP_MS } from './resolved-names.ts';
 
-/** Functions cache answers, and some name servers give a different one each time, so old addresses stay this long. */
-export const KEEP_MS = 300_000;
 const MAX_ADDRESSES = 256;
 /** Lookups occupy the thread pool, which the Raft log needs too. */
 const LOOKUPS_AT_A_TIME = 2;
-/** A name may lead to loopback or a private address, but never to a metadata service. */
-const RULES = new DialRules({ listen: [], allowed: [] });
 
 /** The host names in a list that also has addresses and CIDR ranges. */
 export const namesAmong = (hosts: readonly string[]): string[] =>
@@ -49,16 +49,18 @@ export class HostNames {
     return Number.isFinite(this.#entries.get(name)?.askedAtMs);
   }
 
-  /** Looks up the names whose last lookup is at least `maxAgeMs` old. Never rejects. */
-  async refresh(names: readonly string[], maxAgeMs: number): Promise<void> {
-    await Promise.all(names.map((name) => this.#refresh(name, maxAgeMs)));
+  /** Looks up the names whose last lookup is at least `maxAgeMs` old. Returns whether there were any. Never rejects. */
+  async refresh(names: readonly string[], maxAgeMs: number): Promise<boolean> {
+    const lookups = names.flatMap((name) => this.#refresh(name, maxAgeMs) ?? []);
+    await Promise.all(lookups);
+    return lookups.length > 0;
   }
 
   keepOnly(names: readonly string[]): void {
     for (const name of this.#entries.keys()) if (!names.includes(name)) this.#entries.delete(name);
   }
 
-  async #refresh(name: string, maxAgeMs: number): Promise<void> {
+  #refresh(name: string, maxAgeMs: number): Promise<void> | null {
     const entry = this.#entries.get(name) ?? {
       seenAtMs: new Map(),
       askedAtMs: Number.NEGATIVE_INFINITY,
@@ -67,7 +69,7 @@ export class HostNames {
     this.#entries.set(name, entry);
     if (this.#deps.clock.monotonicMs() - entry.askedAtMs >= maxAgeMs)
       entry.lookup ??= this.#lookUp(name, entry);
-    await entry.lookup;
+    return entry.lookup;
   }
 
   async #lookUp(name: string, entry: Entry): Promise<void> {
@@ -82,7 +84,7 @@ export class HostNames {
     const { seenAtMs } = entry;
     for (const address of found.map((each) => canonicalAddress(each.address))) {
       seenAtMs.delete(address);
-      if (RULES.permits(address)) seenAtMs.set(address, nowMs);
+      seenAtMs.set(address, nowMs);
     }
     for (const [address, atMs] of seenAtMs)
       if (nowMs - atMs >= KEEP_MS || seenAtMs.size > MAX_ADDRESSES) seenAtMs.delete(address);

@@ -1,24 +1,23 @@
-/** What the firewall needs from the machine besides nftables: its resolvers, its addresses and its connections. */
+/** What the firewall needs from the machine besides nftables: its name servers, its addresses and its connections. */
 import { execFile } from 'node:child_process';
 import { lookup } from 'node:dns/promises';
-import { readFileSync } from 'node:fs';
-import { isIP } from 'node:net';
 import { delimiter } from 'node:path';
 import { promisify } from 'node:util';
-import { orNull } from '../../base/lib/or-null.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { canonicalAddress } from '../../base/net/address-ranges.ts';
 import { formatHostPort } from '../../base/net/addresses.ts';
 import { listAddresses } from '../../base/os/interfaces.ts';
 import { resolveProgram } from '../command.ts';
 import type { HostNameDependencies } from './host-names.ts';
+import { type NameServer, type NameServerEvents, openNameServer } from './name-server.ts';
 import type { Endpoint } from './policy.ts';
 import { openTable, type Table, type TableEvents } from './table.ts';
 
 export interface Machine extends Pick<HostNameDependencies, 'lookup'> {
   openTable(events: TableEvents): Promise<Table>;
-  readResolvers(): readonly string[];
+  openNameServer(events: NameServerEvents): Promise<NameServer>;
   readAddresses(): readonly string[];
+  listConnections(): Promise<readonly Connection[]>;
   /** Aborts the TCP and UDP connections that `isRefused` selects. */
   closeConnections(isRefused: (uid: number, peer: Endpoint) => boolean): Promise<void>;
 }
@@ -27,16 +26,7 @@ const run = promisify(execFile);
 const SS_OPTIONS = { timeout: 10_000, maxBuffer: 256 * 1024 ** 2 };
 const CLOSED_AT_A_TIME = 200;
 
-/** Without a `nameserver` line, the resolver asks the local machine (resolv.conf(5)). */
-export function parseResolvers(text: string): string[] {
-  const written = [...text.matchAll(/^[ \t]*nameserver[ \t]+([^\s#;]+)/gm)].map(
-    ([, address = '']) => address,
-  );
-  const addresses = written.filter((address) => isIP(address) !== 0).map(canonicalAddress);
-  return addresses.length === 0 ? ['127.0.0.1'] : addresses;
-}
-
-interface Connection {
+export interface Connection {
   readonly uid: number;
   readonly local: Endpoint;
   readonly peer: Endpoint;
@@ -55,12 +45,14 @@ export function parseConnections(text: string): Connection[] {
   });
 }
 
+const listConnections = async (ss: string): Promise<Connection[]> =>
+  parseConnections((await run(ss, ['-tunHe'], SS_OPTIONS)).stdout);
+
 async function closeConnections(
   ss: string,
   isRefused: (uid: number, peer: Endpoint) => boolean,
 ): Promise<void> {
-  const { stdout } = await run(ss, ['-tunHe'], SS_OPTIONS);
-  const filters = parseConnections(stdout)
+  const filters = (await listConnections(ss))
     .filter(({ uid, peer }) => isRefused(uid, peer))
     .map(({ local, peer }) => `( src ${formatHostPort(local)} and dst ${formatHostPort(peer)} )`);
   while (filters.length > 0)
@@ -80,7 +72,8 @@ export async function findMachine(
   return {
     openTable: (events) => openTable({ nft: nft.value, launcher }, events, clock),
     lookup: (name) => lookup(name, { all: true }),
-    readResolvers: () => parseResolvers(orNull(() => readFileSync('/etc/resolv.conf', 'utf8')) ?? ''),
+    openNameServer: (events) => openNameServer(events, clock),
+    listConnections: () => listConnections(ss.value),
     readAddresses: listAddresses,
     closeConnections: (isRefused) => closeConnections(ss.value, isRefused),
   };

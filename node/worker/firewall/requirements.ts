@@ -3,7 +3,7 @@ import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schem
 import type { Clock } from '../../base/lib/ports.ts';
 import type { Isolator } from '../isolation/isolator.ts';
 import { findMachine, type Machine } from './machine.ts';
-import { rulesetOf } from './ruleset.ts';
+import { chainsOf, EMPTY } from './ruleset.ts';
 
 /** The error is the cause, with its remedy. This creates no table, which would load kernel modules on every node. */
 export async function openMachine(
@@ -26,7 +26,9 @@ export async function openMachine(
 export async function tryTable(machine: Machine): Promise<string | null> {
   try {
     const table = await machine.openTable({ onRefusal: () => undefined, onBroken: () => undefined });
-    await table.apply(rulesetOf(new Map(), new Map(), { resolvers: [], members: [] })).finally(table.close);
+    await table
+      .apply({ ...EMPTY, chains: chainsOf(new Map(), { resolvers: [], members: [] }) })
+      .finally(table.close);
     return null;
   } catch (error) {
     return `nftables failed: ${messageOf(error)}; it needs Linux 5.14, nftables 1.0 and CAP_NET_ADMIN`;

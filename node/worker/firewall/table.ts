@@ -40,8 +40,8 @@ export interface TablePrograms {
 }
 
 const REPLY_TIMEOUT_MS = 10_000;
-/** `nft -i` keeps every line in its history, at about 300 bytes each. */
-const MAX_CHANGES = 50_000;
+/** `nft -i` keeps every line in its history, with this overhead. */
+const HISTORY = { lineBytes: 250, maxBytes: 32 * 2 ** 20 };
 /** nft prints nothing for a command that succeeds, so each is followed by one with a known answer. */
 const PING = { command: 'describe meta mark', answer: /^meta expression, datatype mark/ };
 const PROTOCOLS: Readonly<Record<string, Refusal['protocol']>> = { 6: 'TCP', 17: 'UDP' };
@@ -152,15 +152,15 @@ export async function openTable(programs: TablePrograms, events: TableEvents, cl
     await transact(nft, createCommands(name, group));
     void Promise.race([nft.exited, keeper.exited]).then(() => isClosed || events.onBroken());
     let applied = EMPTY;
-    let changes = 0;
+    let historyBytes = 0;
     return {
       get isSound() {
-        return nft.isAlive && keeper.isAlive && changes < MAX_CHANGES;
+        return nft.isAlive && keeper.isAlive && historyBytes < HISTORY.maxBytes;
       },
       async apply(ruleset) {
         const commands = changeCommands(name, applied, ruleset);
         if (commands.length === 0) return;
-        changes += commands.length;
+        historyBytes += commands.reduce((sum, { length }) => sum + length, HISTORY.lineBytes);
         await transact(nft, commands);
         applied = ruleset;
       },

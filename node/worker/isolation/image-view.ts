@@ -39,11 +39,9 @@ export function showImage(
     ...showFiles(root, '/', access),
     ...['--proc', '/proc', '--dev', '/dev'],
     ...['--ro-bind-try', PROGRAM_DIRECTORY, SHOWN_PROGRAMS, '--bind', workDirectory, IMAGE_WORK_DIRECTORY],
-    ...['/etc/hosts', ...(network ? ['/etc/resolv.conf'] : [])].flatMap((path) => [
-      '--ro-bind-try',
-      path,
-      path,
-    ]),
+    ...['/etc/hosts', ...(network ? ['/etc/resolv.conf'] : [])].flatMap((path) =>
+      access.replaced?.[path] === undefined ? ['--ro-bind-try', path, path] : [],
+    ),
     ...['--remount-ro', '/dev'],
     ...(access.layers === undefined ? ['--remount-ro', '/'] : ['--writable-root']),
   ];

@@ -53,7 +53,8 @@ export const layoutStep: StepFactory = (run, services) => ({
     if (isFilledByDriver(run, services) || addsOnlyEntries(run, services)) plan.access.pending = [];
     await addEntries(entries, plan, run);
     plan.access.scratch = scratch;
-    plan.access.replaced = Object.fromEntries(files.map(([name]) => [`/etc/${name}`, join(directory, name)]));
+    const own = Object.fromEntries(files.map(([name]) => [`/etc/${name}`, join(directory, name)]));
+    plan.access.replaced = { ...plan.access.replaced, ...own };
     return PREPARED;
   },
 });

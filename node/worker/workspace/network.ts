@@ -3,6 +3,7 @@ import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import { NEEDS_SANDBOX } from '../../code/environments/proxy/build-network.ts';
 import { PRIVATE_PORT_ON_NODE } from '../../code/runtimes/http/runtime.ts';
 import type { Admission } from '../firewall/firewall.ts';
+import { RESOLV_CONF } from '../firewall/resolver-files.ts';
 import { notStarted } from '../process/launch.ts';
 import {
   type LaunchPlan,
@@ -44,7 +45,7 @@ function chooseNetwork(
 }
 
 export const networkStep: StepFactory = (run, services) => {
-  const { isolator, firewall, functions } = services;
+  const { isolator, firewall, resolverFiles, functions } = services;
   const tenant = run.policy.tenant?.name ?? DEFAULT_TENANT;
   let endGuard: (() => void) | undefined;
   let admission: Admission | undefined;
@@ -64,6 +65,8 @@ export const networkStep: StepFactory = (run, services) => {
         plan.access.isConfined = true;
         plan.access.privatePort = PRIVATE_PORT_ON_NODE;
       }
+      if (isolator.sandboxed)
+        plan.access.replaced = { [RESOLV_CONF]: await resolverFiles.pathOf(admission.isConfined) };
       if (plan.access.network && run.owner === null) endGuard = functions().guardLoopback();
       return PREPARED;
     },

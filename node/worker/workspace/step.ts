@@ -13,6 +13,7 @@ import type { Images } from '../../code/images/image-store.ts';
 import type { Installation, Interpreter, Layers } from '../../code/runtimes/types.ts';
 import type { CommandFailure } from '../command.ts';
 import type { Firewall } from '../firewall/firewall.ts';
+import type { ResolverFiles } from '../firewall/resolver-files.ts';
 import type { AccountFiles } from '../isolation/accounts.ts';
 import type { Isolator } from '../isolation/isolator.ts';
 import type { RunAccess } from '../isolation/types.ts';
@@ -52,6 +53,7 @@ export interface FunctionServices {
 export interface WorkspaceServices {
   readonly isolator: Isolator;
   readonly firewall: Pick<Firewall, 'hasRules' | 'admit'>;
+  readonly resolverFiles: Pick<ResolverFiles, 'pathOf'>;
   readonly instanceApis: Pick<InstanceApis, 'add'>;
   readonly capabilities: ReadonlySet<Capability>;
   readonly searchPath: string;

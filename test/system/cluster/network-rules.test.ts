@@ -5,7 +5,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { orNull } from '../../../node/base/lib/or-null.ts';
-import { LOG } from '../../../node/worker/firewall/firewall.ts';
+import { LOG } from '../../../node/worker/firewall/refusal-log.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
@@ -88,7 +88,7 @@ testOnLoopback("tenants' network rules", options, async (t) => {
     assert.equal(await dial('db.internal', 6379), 'reached');
     assert.equal(await dial('10.0.5.6', 6379), 'ECONNREFUSED');
     lab.names.set('db.internal', '10.0.5.6');
-    await eventually('the new address', async () => (await dial('db.internal', 6379)) === 'reached');
+    assert.equal(await dial('db.internal', 6379), 'reached');
     lab.names.set('db.internal', '10.0.5.5');
   });
 

@@ -5,7 +5,7 @@ import { PRIVATE_PORT_ON_NODE } from '../../../../node/code/runtimes/http/runtim
 import type { NetworkUser } from '../../../../node/worker/firewall/firewall.ts';
 import type { RunAccess } from '../../../../node/worker/isolation/types.ts';
 import { ProcessControl } from '../../../../node/worker/process/process-control.ts';
-import { apiVariables, identityStep } from '../../../../node/worker/workspace/identity.ts';
+import { apiVariables, identityStep, proxyExemption } from '../../../../node/worker/workspace/identity.ts';
 import { networkStep } from '../../../../node/worker/workspace/network.ts';
 import type {
   LaunchPlan,
@@ -19,7 +19,12 @@ import { aLaunch } from '../../../support/builders/workloads.ts';
 const BUILD = { build: { stage: 'build' } };
 const ON = { network: true };
 const RULED = { tenant: { name: 'shop', weights: [1], hasNetworkRules: true } };
-const CONFINED = { isConfined: true, privatePort: PRIVATE_PORT_ON_NODE };
+const CONFINED = {
+  isConfined: true,
+  privatePort: PRIVATE_PORT_ON_NODE,
+  replaced: { '/etc/resolv.conf': 'confined' },
+};
+const OPEN = { ...ON, replaced: { '/etc/resolv.conf': 'host' } };
 
 async function prepare(
   factory: StepFactory,
@@ -56,6 +61,7 @@ async function prepare(
     {
       isolator: { sandboxed, allowsNetwork, sharesNetwork, lacks },
       firewall: { hasRules: () => hasRules, admit },
+      resolverFiles: { pathOf: async (isConfined: boolean) => (isConfined ? 'confined' : 'host') },
       functions: () => ({ buildProxy: { use: () => proxy }, guardLoopback }),
     } as unknown as WorkspaceServices,
   );
@@ -71,9 +77,9 @@ describe("a process's network", () => {
     ['rules stand in for --allow-network', ON, { hasRules: true }, { ...ON, ...CONFINED }, true],
     ["rules bind a node's default network", {}, { hasRules: true, sandboxNetwork: true }, CONFINED, true],
     ['a function can opt out', { network: false }, { sandboxNetwork: true }, { network: false }, false],
-    ['the firewall knows unconfined processes too', ON, { allowsNetwork: true }, ON, true],
+    ['the firewall knows unconfined processes too', ON, { allowsNetwork: true }, OPEN, true],
     ['a build prefers the proxy', BUILD, {}, { network: false }, false],
-    ['a build is on the network without a proxy', BUILD, { proxy: 'off' }, ON, true],
+    ['a build is on the network without a proxy', BUILD, { proxy: 'off' }, OPEN, true],
     ['a build is on the network without a sandbox', BUILD, { sandboxed: false }, ON, true],
     ['a build under rules stays off it', BUILD, { proxy: 'off', hasRules: true }, { network: false }, false],
   ] as const)
@@ -162,6 +168,19 @@ describe("a process's identity", () => {
       AWS_DEFAULT_REGION: 'us-east-1',
       AWS_CONTAINER_CREDENTIALS_FULL_URI: 'http://127.0.0.1:9/credentials',
       AWS_CONTAINER_AUTHORIZATION_TOKEN: 'token',
+    });
+  });
+
+  test("bypasses the function's proxy, whose other exemptions stay", () => {
+    assert.deepEqual(proxyExemption({ https_proxy: 'p', http_proxy: '', no_proxy: 'a' }), {});
+    assert.deepEqual(proxyExemption({ ALL_PROXY: 'p' }), { no_proxy: '127.0.0.1', NO_PROXY: '127.0.0.1' });
+    assert.deepEqual(proxyExemption({ http_proxy: 'p', NO_PROXY: 'a' }), {
+      no_proxy: 'a,127.0.0.1',
+      NO_PROXY: 'a,127.0.0.1',
+    });
+    assert.deepEqual(proxyExemption({ http_proxy: 'p', no_proxy: '*', NO_PROXY: 'b' }), {
+      no_proxy: '*',
+      NO_PROXY: 'b,127.0.0.1',
     });
   });
 

@@ -22,16 +22,18 @@ test('a rule is public, an address, a range or a name, in one spelling', () => {
     'fd00::100/120': range('fd00::100/120'),
     '[::ffff:7f00:1]:80': range('127.0.0.1', 80),
     'DB.internal:6379': { kind: 'name', name: 'db.internal', port: 6379 },
+    '*.Example.org:443': { kind: 'name', name: '*.example.org', port: 443 },
   }))
     assert.deepEqual(parseNetworkRule(text), succeed(rule), text);
 });
 
 test('a refusal quotes the rule and says what to write instead', () => {
   for (const [remedy, texts] of [
-    [/write public, an address/, ['', '*', '*.example.org:443', '300.1.1.1', '10.0.0.0/33', 'a; b:80']],
+    [/write public, an address/, ['', '*.:443', '*.10.0.0.1:80', '300.1.1.1', '10.0.0.0/33', 'a; b:80']],
+    [/only as the first label/, ['*', '*:443', 'a*.example.org:443', '*.*.org:443', 'a.*.org:443']],
     [/host and port of a URL/, ['postgres://db.internal:5432']],
     [/one port from 1 to 65535/, ['public:', 'public:0', 'public:65536', 'db:1e3', 'db:80-90', 'db:1:2']],
-    [/needs a port/, ['db.internal', 'pubic']],
+    [/needs a port/, ['db.internal', 'pubic', '*.example.org']],
     [/for this machine/, ['0.0.0.0', '0.0.0.0:80', '::', '::ffff:0.0.0.0']],
     [/does not start at/, ['10.0.3.1/24', '10.0.3.0/23', 'fd00::100/119', '::1.2.3.4/112']],
     [/public for the internet; this range/, ['0.0.0.0/0', '0.0.0.0/0:443', '::/0']],

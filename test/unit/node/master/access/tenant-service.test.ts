@@ -87,7 +87,10 @@ test('network rules are refused below their feature level, and if one is invalid
   assert.equal(await refusalOf(null), null);
   apply({ type: 'feature-level', level: FEATURES.networkRules.level, members: [NODE] });
   assert.equal(await refusalOf(['public', 'db.internal']), 'BAD_REQUEST');
+  assert.equal(await refusalOf(['public', '*.example.org:443']), 'CONFLICT');
   assert.deepEqual(stateStore.tenants.networkRulesOf('acme'), []);
+  apply({ type: 'feature-level', level: FEATURES.wildcardRules.level, members: [NODE] });
+  assert.equal(await refusalOf(['*.example.org:443']), null);
 });
 
 test('an update keeps the network rules unless it names them, and only null removes them', async () => {

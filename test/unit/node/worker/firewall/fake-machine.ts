@@ -1,5 +1,6 @@
 /** A machine whose tables exist only in memory. */
 import type { Machine } from '../../../../../node/worker/firewall/machine.ts';
+import type { NameServer, NameServerEvents } from '../../../../../node/worker/firewall/name-server.ts';
 import { EMPTY, type Ruleset } from '../../../../../node/worker/firewall/ruleset.ts';
 import type { Table, TableEvents } from '../../../../../node/worker/firewall/table.ts';
 
@@ -20,7 +21,9 @@ export class FakeMachine implements Machine {
   before: (step: Step, table: number) => Promise<void> | void = () => {};
   lookup: Machine['lookup'] = async () => [];
   closeConnections: Machine['closeConnections'] = async () => {};
-  readonly readResolvers = () => ['127.0.0.53'];
+  listConnections: Machine['listConnections'] = async () => [];
+  /** The open name servers, oldest first. */
+  readonly nameServers: NameServerEvents[] = [];
   readonly readAddresses = () => ['203.0.113.2'];
   #opened = 0;
 
@@ -30,6 +33,18 @@ export class FakeMachine implements Machine {
 
   get rules(): string {
     return this.tables.flatMap(({ ruleset }) => [...ruleset.chains.values()].flat()).join('\n');
+  }
+
+  /** The addresses of each name, by "TENANT NAME". */
+  get sets(): Record<string, string> {
+    const sets = this.tables.flatMap(({ ruleset }) => [...ruleset.sets]);
+    return Object.fromEntries(sets.map(([key, addresses]) => [key, addresses.toSorted().join(' ')]));
+  }
+
+  async openNameServer(events: NameServerEvents): Promise<NameServer> {
+    this.nameServers.push(events);
+    const close = () => void this.nameServers.splice(this.nameServers.indexOf(events), 1);
+    return { ports: { udp: 5301, tcp: 5302 }, close };
   }
 
   /** Makes a step fail, for one table or for all. */

@@ -2,58 +2,15 @@ import assert from 'node:assert/strict';
 import { describe, mock, test } from 'node:test';
 import {
   FAILURE_MS,
-  Firewall,
   IDLE_MS,
-  LOG,
   LOOKUP_PATIENCE_MS,
   REFRESH_MS,
 } from '../../../../../node/worker/firewall/firewall.ts';
 import type { Machine } from '../../../../../node/worker/firewall/machine.ts';
-import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
-import { FakeClock, settled } from '../../../../support/fake-clock.ts';
-import { silentLogger } from '../../../../support/silent-logger.ts';
-import { FakeMachine } from './fake-machine.ts';
-
-/** The tenants a and b have rules. */
-function setUp({ rulesOfA = ['10.0.0.1'], members = [] as string[], lack = '' } = {}) {
-  const rules = new Map(Object.entries({ a: rulesOfA, b: ['10.0.0.2'] }));
-  const machine = new FakeMachine();
-  const clock = new FakeClock();
-  const error = mock.fn();
-  const firewall = new Firewall({
-    policy: {
-      rulesOf: (tenant) => (rules.has(tenant) ? [{ tenant, rules: rules.get(tenant) ?? [] }] : []),
-      machines: { hosts: () => members, apis: () => [{ ranges: ['127.0.0.1'], port: 8200 }] },
-    },
-    machine: lack ? fail(lack) : succeed(machine),
-    clock,
-    logger: { ...silentLogger, error },
-  });
-  const logged: string[] = [];
-  const stopped = new Set<number>();
-  const admit = (tenant: string, uid: number) =>
-    firewall.admit({
-      tenant,
-      uid,
-      log: (line) => logged.push(`${uid} ${line}`),
-      stop: () => stopped.add(uid),
-    });
-  const start = async (tenant: string, uid: number) => {
-    const admitted = await admit(tenant, uid);
-    assert.ok(admitted.ok);
-    return admitted.value;
-  };
-  const refuse = (uid: number, port: number, host = '10.0.0.9') =>
-    machine.tables[0]?.events.onRefusal({ uid, protocol: 'TCP', host, port });
-  const pass = async (ms: number) => {
-    clock.advance(ms);
-    await settled();
-  };
-  return { firewall, machine, clock, rules, error, logged, stopped, admit, start, refuse, pass };
-}
-
-const isPending = (promise: Promise<unknown>): Promise<boolean> =>
-  Promise.race([promise.then(() => false), settled().then(() => true)]);
+import { LOG } from '../../../../../node/worker/firewall/refusal-log.ts';
+import { fail } from '../../../../../protocols/schema/outcome.ts';
+import { settled } from '../../../../support/fake-clock.ts';
+import { isPending, setUp } from './fixture.ts';
 
 const answering = (address: string) => async () => [{ address }];
 
@@ -201,7 +158,7 @@ describe('host names', () => {
     const { machine, start } = setUp({ rulesOfA: ['db:80'], members: ['peer'] });
     machine.lookup = async (name) => [{ address: name === 'db' ? '10.0.0.5' : '203.0.113.9' }];
     await start('a', 1);
-    assert.match(machine.rules, /10\.0\.0\.5 .* 80 return/);
+    assert.deepEqual(machine.sets, { 'a db': '10.0.0.5' });
     assert.match(machine.rules, /203\.0\.113\.9 \} goto refuse/);
   });
 
@@ -216,27 +173,30 @@ describe('host names', () => {
     await started;
     answer.resolve([{ address: '10.0.0.5' }]);
     await settled();
-    assert.match(machine.rules, /10\.0\.0\.5/);
+    assert.equal(machine.sets['a db'], '10.0.0.5');
   });
 
-  test('a name is looked up when a rule gets it, after a refusal, and periodically', async () => {
+  test('a name is looked up when a rule gets it, after a refusal, and when a process starts', async () => {
     const { firewall, machine, rules, start, refuse, pass } = setUp();
     await start('a', 1);
     machine.lookup = answering('10.0.0.5');
     rules.set('a', ['db:80']);
     await firewall.review();
-    assert.match(machine.rules, /10\.0\.0\.5/);
+    assert.equal(machine.sets['a db'], '10.0.0.5');
     machine.lookup = answering('10.0.0.6');
     refuse(1, 80);
     await pass(0);
-    assert.doesNotMatch(machine.rules, /10\.0\.0\.6/, 'the last lookup is too recent');
+    assert.equal(machine.sets['a db'], '10.0.0.5', 'the last lookup is too recent');
     await pass(2000);
     refuse(1, 80);
     await pass(0);
-    assert.match(machine.rules, /10\.0\.0\.6/);
+    assert.equal(machine.sets['a db'], '10.0.0.5 10.0.0.6');
     machine.lookup = answering('10.0.0.7');
     await pass(REFRESH_MS);
-    assert.match(machine.rules, /10\.0\.0\.7/);
+    assert.equal(machine.sets['a db'], '10.0.0.5 10.0.0.6', 'nothing polls');
+    await start('a', 2);
+    await settled();
+    assert.equal(machine.sets['a db'], '10.0.0.5 10.0.0.6 10.0.0.7');
   });
 });
 
@@ -248,7 +208,7 @@ test("the members' ranges reach the table without overlaps, and follow a change"
   assert.match(machine.rules, /ip daddr \{ 203\.0\.113\.8\/30 \} goto refuse/);
   members.push('2001:db8::/120');
   await firewall.review();
-  assert.match(machine.rules, /ip6 daddr \{ 2001:db8::\/120 \} goto refuse/);
+  assert.match(machine.rules, /ip6 daddr \{ 64:ff9b::cb00:7108\/126, 2001:db8::\/120 \} goto refuse/);
   assert.equal(lookup.mock.callCount(), 0);
 });
 
@@ -306,6 +266,7 @@ describe('clean-up', () => {
     await b.release();
     await pass(IDLE_MS);
     assert.deepEqual(machine.tables, []);
+    assert.deepEqual(machine.nameServers, []);
     assert.deepEqual(clock.pending(), []);
     await start('a', 1);
     assert.deepEqual(machine.uids, [1]);
@@ -317,6 +278,7 @@ describe('clean-up', () => {
     await (await start('a', 1)).release();
     await firewall[Symbol.asyncDispose]();
     assert.deepEqual(machine.tables, []);
+    assert.deepEqual(machine.nameServers, []);
     assert.deepEqual(clock.pending(), []);
   });
 });

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { HostNames, KEEP_MS } from '../../../../../node/worker/firewall/host-names.ts';
+import { HostNames } from '../../../../../node/worker/firewall/host-names.ts';
+import { KEEP_MS } from '../../../../../node/worker/firewall/resolved-names.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 function setUp() {
@@ -23,11 +24,6 @@ function setUp() {
   };
   return { clock, names, asked, answer };
 }
-
-test('a name may lead to loopback or a private address, but not to a link-local one', async () => {
-  const found = ['::1', '169.254.0.1', '::ffff:169.254.0.1', 'fe80::1%eth0', '::ffff:10.0.0.1', '0.0.0.0'];
-  assert.deepEqual(await setUp().answer(found), ['10.0.0.1', '::1']);
-});
 
 test('an address stays for a while after it was last returned', async () => {
   const { clock, answer } = setUp();

@@ -1,18 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseConnections, parseResolvers } from '../../../../../node/worker/firewall/machine.ts';
-
-test('the resolvers are the valid nameserver lines, or else the local machine', () => {
-  const lines = [
-    '# nameserver 10.0.0.9',
-    'nameserver 10.0.0.1#first',
-    ' nameserver\tFE80::1%eth0 ; second',
-    'nameserver dns.internal',
-    'sortlist 10.0.0.8',
-  ];
-  assert.deepEqual(parseResolvers(lines.join('\n')), ['10.0.0.1', 'fe80::1']);
-  assert.deepEqual(parseResolvers('search internal\n'), ['127.0.0.1']);
-});
+import { parseConnections } from '../../../../../node/worker/firewall/machine.ts';
 
 test('a connection has its uid and plain addresses, however ss writes them', () => {
   for (const [written, host] of Object.entries({
