@@ -163,7 +163,11 @@ testOnLoopback('names in network rules', options, async (t) => {
       },
     );
 
-  await t.test('an answer that needs TCP counts too', async () => {
+  await t.test('an answer that needs TCP counts too, also behind a stateful firewall', async () => {
+    const chains = ['input', 'output'].map(
+      (hook) => `chain ${hook} { type filter hook ${hook} priority filter; ct state invalid drop; }`,
+    );
+    execFileSync('nft', ['-f', '-'], { input: `table inet stateful {\n${chains.join('\n')}\n}\n` });
     lab.names.set('large.cloud.test', () => Array.from({ length: 40 }, (_, at) => `${POOL}.${210 + at}`));
     assert.equal(await evaluate('len(getaddrinfo("large.cloud.test", 80, type=SOCK_STREAM))'), 40);
     assert.equal(await dial(`${POOL}.249`, 80), 'reached');
