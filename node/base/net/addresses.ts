@@ -12,6 +12,9 @@ export interface HostPort {
   readonly port: number;
 }
 
+/** The address at which functions under network rules find their tenant's name server. */
+export const NAME_SERVER = '127.53.0.53';
+
 const HOST_NAME = /^(?!-)[\w-]{1,63}(?<!-)(\.(?!-)[\w-]{1,63}(?<!-))*\.?$/;
 
 /**

@@ -1,7 +1,7 @@
 /** Finds the process that owns a data directory or a listening port, from /proc (proc_locks(5), proc_pid_net(5)). */
 import { readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { HostPort } from '../../base/net/addresses.ts';
+import { type HostPort, NAME_SERVER } from '../../base/net/addresses.ts';
 
 export interface Listener extends HostPort {
   /** The socket's inode. */
@@ -50,10 +50,10 @@ async function socketsOf(pid: number | string): Promise<ReadonlySet<string>> {
   return new Set(links.flatMap((link) => /^socket:\[(\d+)\]$/.exec(link)?.[1] ?? []));
 }
 
-/** The sockets on which a process listens. */
+/** The sockets on which a process listens, without the name server of each tenant. */
 export async function listenersOf(pid: number): Promise<readonly Listener[]> {
   const own = await socketsOf(pid);
-  return (await listeners(pid)).filter(({ inode }) => own.has(inode));
+  return (await listeners(pid)).filter(({ inode, host }) => own.has(inode) && host !== NAME_SERVER);
 }
 
 /** The process that listens on a port, or null if this user cannot see it. */

@@ -8,8 +8,8 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import dns, { type Packet } from 'dns-packet';
 import { orNull } from '../../base/lib/or-null.ts';
 import type { Clock } from '../../base/lib/ports.ts';
+import { NAME_SERVER } from '../../base/net/addresses.ts';
 import { exchange, framed, GIVE_UP_MS, messagesIn, type Transport, type Upstream } from './dns-exchange.ts';
-import { NAME_SERVER } from './policy.ts';
 
 /** Each query in progress holds a socket. The table limits packets, so a connection carries only a few queries. */
 export const LIMITS = { queries: 256, connections: 64, queriesOfConnection: 4 };

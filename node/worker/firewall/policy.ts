@@ -2,12 +2,11 @@
 import type { TenantRules } from '../../../protocols/schema/tenant.ts';
 import { memoized } from '../../base/lib/memoized.ts';
 import { overlapsWith } from '../../base/net/address-ranges.ts';
+import { NAME_SERVER } from '../../base/net/addresses.ts';
 import { LOOPBACK_RANGES, NON_PUBLIC_RANGES, withNat64 } from '../../base/net/dial-rules.ts';
 import { isWildcard, type NetworkRule, parseNetworkRule } from '../../base/net/network-rules.ts';
 
 export const DNS_PORT = 53;
-/** The address at which confined processes find their tenant's name server. */
-export const NAME_SERVER = '127.53.0.53';
 
 export interface Endpoint {
   readonly host: string;

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { orNull } from '../../base/lib/or-null.ts';
 import type { Logger } from '../../base/lib/ports.ts';
 import { shareCalls } from '../../base/lib/shared-calls.ts';
-import { NAME_SERVER } from './policy.ts';
+import { NAME_SERVER } from '../../base/net/addresses.ts';
 
 export const RESOLV_CONF = '/etc/resolv.conf';
 

@@ -13,10 +13,11 @@
 import { hash } from 'node:crypto';
 import { memoized } from '../../base/lib/memoized.ts';
 import { outermost } from '../../base/net/address-ranges.ts';
+import { NAME_SERVER } from '../../base/net/addresses.ts';
 import { NON_PUBLIC_RANGES, withNat64 } from '../../base/net/dial-rules.ts';
 import { isWildcard, type NetworkRule } from '../../base/net/network-rules.ts';
 import type { NameServer } from './name-server.ts';
-import { DNS_PORT, type Level, mayResolve, NAME_SERVER, reachedAs, type Surroundings } from './policy.ts';
+import { DNS_PORT, type Level, mayResolve, reachedAs, type Surroundings } from './policy.ts';
 
 /** The changing part of a table. */
 export interface Ruleset {

@@ -7,6 +7,7 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import dns, { type Packet } from 'dns-packet';
+import { NAME_SERVER } from '../../../../../node/base/net/addresses.ts';
 import {
   framed,
   GIVE_UP_MS,
@@ -15,7 +16,6 @@ import {
   type Upstream,
 } from '../../../../../node/worker/firewall/dns-exchange.ts';
 import { LIMITS, openNameServer, type Resolution } from '../../../../../node/worker/firewall/name-server.ts';
-import { NAME_SERVER } from '../../../../../node/worker/firewall/policy.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
