@@ -39,6 +39,7 @@ test('a node that no longer applies the log stops the workers that the master ha
     self: IDS.a,
     stateStore: { blocks, featureLevel: stateStore.featureLevel },
     stateOf: () => undefined,
+    cpuMsOf: () => undefined,
     callMaster: (request) =>
       request.type === 'instance-workers' ? master.handle(IDS.a, request) : assert.fail(),
     onDismissal: () => states.push(...reporter.withDismissals(blocks.all()).map(({ state }) => state)),
@@ -50,4 +51,30 @@ test('a node that no longer applies the log stops the workers that the master ha
   deploy(version('v2', { scale: { worker: 1 } }));
   await after(4);
   assert.deepEqual(states, ['draining']);
+});
+
+test("every fifth report has a worker's CPUs, except after its restart, and below feature level 10", async () => {
+  const reportedAt = async (featureLevel: number) => {
+    const { after, stateStore, clock } = workerCluster([version('v1', { scale: { worker: 1 } })], 1);
+    await after(1);
+    const cpuMs = [1000, 3500, 100, 5100];
+    const reported: number[] = [];
+    new WorkerReporter({
+      self: IDS.a,
+      stateStore: { blocks: stateStore.blocks, featureLevel },
+      stateOf: () => undefined,
+      cpuMsOf: () => cpuMs.shift(),
+      callMaster: async (request) => {
+        if (request.type === 'instance-workers')
+          reported.push(...request.workers.flatMap(({ cpus }) => cpus ?? []));
+        return null;
+      },
+      onDismissal: () => {},
+      clock,
+    }).start();
+    await after(21);
+    return reported;
+  };
+  assert.deepEqual(await reportedAt(10), [0.5, 1]);
+  assert.deepEqual(await reportedAt(9), []);
 });
