@@ -34,8 +34,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/worker/firewall/**',
       'node/worker/launcher/{firewall,network}.c',
       '{cli,node}/**/network-rules.ts',
+      'node/base/net/{permit,permitted-lookup,outbound-policy,tenant-rules,host-names}.ts',
+      'node/calls/sources/dial-guard.ts',
     ],
-    tests: daemons('network-rules network-names member-addresses'),
+    tests: daemons('network-rules network-names network-daemon member-addresses'),
   },
   resctrl: {
     sources: ['node/llc/**'],

@@ -39,8 +39,8 @@ With --amqp alone, each message body is the JSON event of one run. The result
 goes to the message's reply_to queue. Messages with the same message_id share
 one run. Set AMQP_URL to keep the password off the command line.
 
-For a broker on loopback or a private network, start the nodes with
---allow-dial.
+For a broker on loopback or a private network, give the tenant a network rule,
+or start the nodes with --allow-dial.
 
 Examples:
   fsched trigger add orders process --sqs "$QUEUE_URL"

@@ -142,6 +142,7 @@ async function buildParts(context: Context) {
     acquireVolume,
     networkPolicy: {
       rulesOf: (tenant) => cluster.stateStore.tenants.networkRulesOf(tenant),
+      isExempt: (use) => cluster.stateStore.isExempt(use),
       machines: { hosts: () => membership.machines.hosts(), apis: () => membership.machines.apis() },
     },
   });

@@ -4,9 +4,7 @@ import { MAX_OFFERED_INTERPRETERS } from '../../protocols/schema/runtime-version
 import type { InterpreterOffers } from '../base/lib/interpreter-choice.ts';
 import { pause } from '../base/lib/pause.ts';
 import type { Clock, Logger } from '../base/lib/ports.ts';
-import { DialRules } from '../base/net/dial-rules.ts';
-import type { ClusterMachines } from '../base/net/exposure.ts';
-import { RegistryPolicy } from '../base/net/registry-policy.ts';
+import type { OutsideUse, PermitFor } from '../base/net/outbound-policy.ts';
 import { upstreamOf } from '../base/net/upstream-proxy.ts';
 import type { BlobStore } from '../cluster/store/blobs/blob-store.ts';
 import { BundleCache } from '../code/bundle/cache.ts';
@@ -16,35 +14,24 @@ import { proxyUseOf } from '../code/environments/proxy/build-network.ts';
 import { type BuildRoutes, Dialer } from '../code/environments/proxy/dialer.ts';
 import { BuildProxy } from '../code/environments/proxy/server.ts';
 import { ImageStore, type Images } from '../code/images/image-store.ts';
+import type { RegistryNetwork } from '../code/images/registry-http.ts';
 import { connectByProxy } from '../code/images/registry-proxy.ts';
 import { defaultsOf, type RuntimeFinder } from '../code/runtimes/installed.ts';
 import type { Installation } from '../code/runtimes/types.ts';
-import { REFRESH_MS } from '../worker/firewall/firewall.ts';
-import { HostNames, namesAmong } from '../worker/firewall/host-names.ts';
 import { imageMountPoints } from '../worker/isolation/image-view.ts';
 import type { FunctionServices } from '../worker/workspace/step.ts';
 import type { Environment, NodeConfig } from './config/config.ts';
 import type { System } from './system.ts';
 
 interface FunctionSupportOptions
-  extends Pick<
-    NodeConfig,
-    | 'dataDir'
-    | 'bundleCacheBytes'
-    | 'builds'
-    | 'buildNetwork'
-    | 'listen'
-    | 'allowDial'
-    | 'allowRegistry'
-    | 'maxFileBytes'
-  > {
+  extends Pick<NodeConfig, 'dataDir' | 'bundleCacheBytes' | 'builds' | 'buildNetwork' | 'maxFileBytes'> {
   readonly searchPath: string;
   /** The daemon's variables, from which builds take registry, proxy and CA settings. */
   readonly environment: Environment;
 }
 
 interface FunctionSupportDependencies extends Pick<FunctionServices, 'guardLoopback' | 'revisionOf'> {
-  readonly system: Pick<System, 'findRuntimes' | 'listAddresses' | 'lookUp'>;
+  readonly system: Pick<System, 'findRuntimes' | 'lookUp'>;
   readonly blobs: Pick<BlobStore, 'ingest' | 'path' | 'has' | 'put'>;
   /** Fetches a blob from another member unless it is stored here. Resolves to whether it is stored now. */
   readonly ensureBlob: (sha256: string) => Promise<boolean>;
@@ -52,7 +39,7 @@ interface FunctionSupportDependencies extends Pick<FunctionServices, 'guardLoopb
   readonly onOutput: (sha256: string) => void;
   /** Whether the cluster was created by a release that had no build proxy. */
   readonly predatesProxy: () => boolean;
-  readonly machines: ClusterMachines;
+  readonly permitFor: PermitFor;
   readonly shortage: () => string | null;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -76,7 +63,6 @@ export class FunctionSupport implements AsyncDisposable {
   readonly #deps: FunctionSupportDependencies;
   readonly #finder: Pick<RuntimeFinder, 'scan'>;
   readonly #firstScan: Promise<void>;
-  readonly #memberNames: HostNames;
   #runtimes: readonly Installation[] = [];
   readonly #resources = new AsyncDisposableStack();
   #services: (FunctionServices & { readonly images: Images }) | null = null;
@@ -99,7 +85,6 @@ export class FunctionSupport implements AsyncDisposable {
     this.#options = options;
     this.#deps = dependencies;
     this.#finder = dependencies.system.findRuntimes(options);
-    this.#memberNames = new HostNames({ lookup: dependencies.system.lookUp, clock: dependencies.clock });
     this.#firstScan = this.#scan();
   }
 
@@ -133,15 +118,14 @@ export class FunctionSupport implements AsyncDisposable {
     const bundles = this.#resources.use(
       new BundleCache({ directory, maxBytes: bundleCacheBytes }, { ...this.#deps, blobPath }),
     );
-    const rules = new DialRules({ listen: this.#options.listen, allowed: this.#options.allowDial });
     const upstream = upstreamOf(env);
-    const network = {
-      policy: new RegistryPolicy(this.#options.allowRegistry, rules, this.#deps.machines),
-      connectByProxy: connectByProxy(upstream, () => this.#dialer({ registries: [], upstream })),
-    };
+    const networkFor = (use: OutsideUse): RegistryNetwork => ({
+      permit: () => this.#deps.permitFor(use),
+      connectByProxy: connectByProxy(upstream, () => this.#dialer(use.tenant, { registries: [], upstream })),
+    });
     const images = new ImageStore(
       { cacheBytes: bundleCacheBytes, mountPoints: imageMountPoints(workRoot) },
-      { cache: bundles, blobs: this.#deps.blobs, blobPath, clock, network },
+      { cache: bundles, blobs: this.#deps.blobs, blobPath, clock, networkFor },
     );
     await Promise.all([this.#firstScan, bundles.start()]);
     this.#resources.defer(clock.every(SCAN_PERIOD_MS, () => void this.#scan()));
@@ -173,25 +157,16 @@ export class FunctionSupport implements AsyncDisposable {
   #buildProxy(): FunctionServices['buildProxy'] {
     return {
       use: () => proxyUseOf(this.#options.buildNetwork, this.#deps.predatesProxy()),
-      create: (routes) => new BuildProxy(this.#dialer(routes)),
+      create: (tenant, routes) => new BuildProxy(this.#dialer(tenant, routes)),
     };
   }
 
-  #dialer({ registries, upstream }: BuildRoutes): Dialer {
-    const { listen, allowDial, allowRegistry } = this.#options;
-    const rules = new DialRules({ listen, allowed: allowDial });
-    const machines = { apis: () => this.#deps.machines.apis(), ranges: () => this.#memberRanges() };
-    const routes = { registries: [...registries, ...allowRegistry], upstream };
-    const { listAddresses, lookUp } = this.#deps.system;
-    return new Dialer(routes, { rules, ownAddresses: listAddresses(), machines, lookup: lookUp });
-  }
-
-  async #memberRanges(): Promise<string[]> {
-    const hosts = this.#deps.machines.hosts();
-    const names = namesAmong(hosts);
-    this.#memberNames.keepOnly(names);
-    await this.#memberNames.refresh(names, REFRESH_MS);
-    return this.#memberNames.expand(hosts);
+  #dialer(tenant: string, routes: BuildRoutes): Dialer {
+    const { permitFor, system } = this.#deps;
+    return new Dialer(routes, {
+      permit: () => permitFor({ tenant, purpose: 'build' }),
+      lookup: system.lookUp,
+    });
   }
 
   async #scan(): Promise<void> {

@@ -6,7 +6,6 @@ import { presentEvent } from '../api/rest/schemas/webhooks.ts';
 import { MasterLifecycle } from '../api/service/master-lifecycle.ts';
 import { readOutput } from '../api/service/run-output.ts';
 import { EventLoopMonitor } from '../api/service/status/event-loop-monitor.ts';
-import { DialRules } from '../base/net/dial-rules.ts';
 import { optionsWarning, silenceWarning } from '../master/backups/restoration.ts';
 import { aliasProblems } from '../master/functions/pinned-aliases.ts';
 import { Master, type MasterDependencies } from '../master/master.ts';
@@ -42,7 +41,6 @@ export function createMasterRole(
   const { common, stateStore, consensus, watch, traces } = parts;
   const { host, history } = parts;
 
-  const dialRules = new DialRules({ listen: config.listen, allowed: config.allowDial });
   const masterParts = {
     history,
     ...common,
@@ -55,8 +53,10 @@ export function createMasterRole(
     keys,
     host,
     watch,
-    post: system.postBy({ timeoutMs: WEBHOOK_TIMEOUT_MS }, dialRules),
-    connectBroker: system.brokerBy(dialRules),
+    post: system.postBy({ timeoutMs: WEBHOOK_TIMEOUT_MS }, parts.outbound.ofOperator),
+    connectBroker: system.connectBroker,
+    permitFor: parts.outbound.permitFor,
+    lookup: system.lookUp,
     authority: () => system.loadAuthority(clock),
     ...later,
     ...backupParts(context, parts, later.clusterId),
@@ -106,6 +106,7 @@ export function createMasterRole(
   health.addAll(() => master()?.triggers.problems() ?? []);
   health.addAll(() => master()?.sources.problems() ?? []);
   health.addAll(() => master()?.asyncEvents.deliveries.problems() ?? []);
+  health.addAll(() => master()?.excluded.problems() ?? []);
   health.addAll(() => (master() ? aliasProblems(stateStore) : []));
   return { masterLifecycle, master, loop };
 }

@@ -7,6 +7,7 @@ import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { ExecutionParts } from './execution.ts';
 import type { InvocationParts } from './invocations.ts';
+import type { StorageParts } from './storage.ts';
 
 /** Resolves functions only under the lease for `exclusive` work, because other nodes may have taken the consumers over. */
 export const exclusiveInvoker = (
@@ -19,7 +20,7 @@ export const exclusiveInvoker = (
 });
 
 export function createSourceRunner(
-  { config, system, ports, log }: Context,
+  { system, ports, log }: Context,
   {
     stateStore,
     consensus,
@@ -27,14 +28,16 @@ export function createSourceRunner(
     invocations,
     shutdown,
     gateways,
-  }: ClusterParts & ExecutionParts & InvocationParts & ApiParts,
+    outbound,
+  }: StorageParts & ClusterParts & ExecutionParts & InvocationParts & ApiParts,
 ): SourceRunner {
   const runner = new SourceRunner({
     ...ports,
     stateStore,
     invoker: exclusiveInvoker(invocations),
     gatewayAddress: () => gateways.nextAddress,
-    spawn: system.hostSpawner(config.allowDial),
+    spawn: system.spawnHost,
+    permitFor: outbound.permitFor,
     logger: log('sources'),
     async callMaster(request) {
       const { leader } = consensus.status();

@@ -4,6 +4,11 @@
  */
 
 import { join } from 'node:path';
+import {
+  type NetworkPolicy,
+  type OutboundDependencies,
+  OutboundPolicy,
+} from '../base/net/outbound-policy.ts';
 import { LoopbackGuard } from '../base/os/loopback-guard.ts';
 import { lacksDescriptors } from '../base/os/open-files.ts';
 import { SocketOwners } from '../base/os/socket-owners.ts';
@@ -11,7 +16,6 @@ import { KeyRing } from '../base/secrets/key-ring.ts';
 import { buildNetworkWarning } from '../code/environments/proxy/build-network.ts';
 import { EphemeralTracker } from '../worker/exec/ephemeral/tracker.ts';
 import type { ProcessExecutorOptions } from '../worker/exec/process-executor.ts';
-import type { NetworkPolicy } from '../worker/firewall/firewall.ts';
 import { chooseRunAs } from '../worker/isolation/run-user.ts';
 import { openWorkDirectory } from '../worker/isolation/work-directory.ts';
 import type { Observer } from '../worker/observation/observer.ts';
@@ -27,7 +31,7 @@ export type StorageParts = Awaited<ReturnType<typeof openStorage>>;
 
 interface LaterStages {
   readonly acquireVolume: AcquireVolume;
-  readonly networkPolicy: NetworkPolicy;
+  readonly networkPolicy: NetworkPolicy & Pick<OutboundDependencies, 'isExempt'>;
   readonly ensureBlob: (sha256: string) => Promise<boolean>;
   readonly onOutput: (sha256: string) => void;
   readonly predatesProxy: () => boolean;
@@ -69,6 +73,8 @@ export async function openStorage(
   const { store, token, apiToken, blobStore } = await openDataDirectory(context, disk, makeRoom);
   await stack.use(new ClockKeeper(config.dataDir, { clock, logger: log('clock') })).start();
   const loopback = new LoopbackGuard({ sockets: new SocketOwners(), clock });
+  const { listAddresses, lookUp: lookup } = system;
+  const outbound = new OutboundPolicy(config, { ...networkPolicy, listAddresses, lookup, clock });
   const functions: FunctionSupport = new FunctionSupport(
     { ...config, searchPath: options.searchPath, environment: options.environment ?? {} },
     {
@@ -77,7 +83,7 @@ export async function openStorage(
       ensureBlob,
       onOutput,
       predatesProxy,
-      machines: networkPolicy.machines,
+      permitFor: outbound.permitFor,
       revisionOf,
       shortage: () => reserve.shortage,
       guardLoopback: () => loopback.enter(),
@@ -99,6 +105,7 @@ export async function openStorage(
   );
   health.add('disk-uncounted', () => disk.watch?.healthWarning);
   return {
+    outbound,
     reserve,
     executor,
     ephemeral,

@@ -9,14 +9,13 @@ import type { ModelHost } from '../../predictor/model-host.ts';
 import type { Outcome } from '../../protocols/schema/outcome.ts';
 import type { Clock } from '../base/lib/ports.ts';
 import type { Authority } from '../base/net/authority.ts';
-import type { ConnectBroker } from '../base/net/broker.ts';
-import type { DialRules } from '../base/net/dial-rules.ts';
+import type { Broker, ConnectBroker } from '../base/net/broker.ts';
 import { postBy } from '../base/net/http-client.ts';
 import { systemClock, systemRandom, watchLag } from '../base/os/adapters.ts';
 import { listAddresses } from '../base/os/interfaces.ts';
 import { readMachine } from '../base/os/machine.ts';
 import { gatewayInDaemon } from '../calls/gateway/spawn-gateway.ts';
-import { hostSpawner } from '../calls/sources/spawn-host.ts';
+import { spawnHost } from '../calls/sources/spawn-host.ts';
 import { openMesh } from '../cluster/mesh/libp2p-mesh.ts';
 import type { Mesh } from '../cluster/mesh/types.ts';
 import { resticFor } from '../cluster/recovery/repository/restic.ts';
@@ -54,12 +53,10 @@ export const REAL_SYSTEM = {
   lookUp: (host: string): Promise<LookupAddress[]> => lookup(host, { all: true }),
   openMesh: (...words: Parameters<typeof openMesh>): Promise<Mesh> => openMesh(...words),
   postBy,
-  hostSpawner,
+  spawnHost,
   // Most clusters have no trigger, so the AMQP client is loaded on first use.
-  brokerBy:
-    (rules: DialRules): ConnectBroker =>
-    async (...words) =>
-      (await import('../base/net/amqp.ts')).connectAmqp(rules, ...words),
+  connectBroker: async (...words: Parameters<ConnectBroker>): Promise<Broker> =>
+    (await import('../base/net/amqp.ts')).connectAmqp(...words),
   loadAuthority: async (clock: Clock): Promise<Authority> =>
     (await import('../base/net/acme.ts')).acmeAuthority(clock),
   resticFor,

@@ -25,6 +25,7 @@ import type { ApplyResult } from '../cluster/state/types.ts';
 import type { RunHistory } from '../cluster/store/history/run-history.ts';
 import type { Bundles } from '../code/bundle/types.ts';
 import type { Images } from '../code/images/image-store.ts';
+import { ExcludedUses, type ExcludedUsesDependencies } from './access/excluded-uses.ts';
 import {
   type FoundingTokenDependencies,
   type FoundingTokenOptions,
@@ -91,6 +92,7 @@ import { Speculation } from './runs/speculation.ts';
 import { ObservationService } from './sizing/observation-service.ts';
 import { Trainer } from './sizing/trainer.ts';
 import { WayPlanner } from './sizing/way-planner.ts';
+import { variablesOf } from './sources/credentials.ts';
 import { SourceService, type SourceServiceDependencies } from './sources/service.ts';
 import { CronRunner } from './triggers/cron-runner.ts';
 import { ProblemNotifier, type ProblemNotifierDependencies } from './triggers/problems/notifier.ts';
@@ -129,6 +131,7 @@ export interface MasterDependencies
     Pick<TriggerDependencies, 'connectBroker' | 'readOutput'>,
     Pick<DiskSharesDependencies, 'diskStatus'>,
     Pick<CourierDependencies, 'sendToQueue'>,
+    Pick<ExcludedUsesDependencies, 'permitFor' | 'lookup'>,
     Pick<SourceServiceDependencies, 'checkSource'>,
     Pick<BackupServiceDependencies, 'openState' | 'connectRepository' | 'directoryProblem' | 'clusterId'>,
     Pick<ProbeStepDependencies, 'probe' | 'unanswered'> {
@@ -197,6 +200,7 @@ export class Master {
   readonly triggers: TriggerService;
   readonly sources: SourceService;
   readonly asyncEvents: AsyncEvents;
+  readonly excluded: ExcludedUses;
 
   constructor(options: MasterOptions, dependencies: MasterDependencies) {
     const { consensus, mesh, watch } = dependencies;
@@ -304,7 +308,12 @@ export class Master {
     this.restores = new VolumeRestores({ ...dependencies, plans, nodes, transfers: this.volumeTransfers });
     const forBackups = { plans, secretService, restores: this.restores, volumes: this.volumes };
     this.backups = new BackupService({ ...dependencies, ...forBackups, propose });
+    this.excluded = new ExcludedUses({
+      ...dependencies,
+      variablesOf: (task, names) => variablesOf(task, names, { secretService }),
+    });
     this.functions = createFunctions(options, {
+      excluded: this.excluded,
       ephemeral: new SandboxSurvey({ ...dependencies, nodes, call }),
       attachVolumes: volumeAttacher(forVolumes),
       ...forBenchmarks,
@@ -445,7 +454,7 @@ export class Master {
       this.functions,
       this.lambda,
       new ArrayController(forArrays),
-      ...unlessRehearsal(this.triggers),
+      ...unlessRehearsal(this.triggers, this.excluded),
     ];
   }
 

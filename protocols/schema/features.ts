@@ -97,6 +97,7 @@ export const FEATURES = {
   cacheMoves: { level: 10, title: 'moves of functions to nodes that suit their cache need' },
   ownedRecords: { level: 10, title: 'the refusal of writes that arrive after the deletion of their tenant' },
   wildcardRules: { level: 10, title: 'wildcards in network rules' },
+  daemonRules: { level: 10, title: "network rules for the daemon's connections" },
   sealedAddresses: { level: 10, title: 'encrypted addresses of chat webhooks' },
 } as const;
 export type Feature = keyof typeof FEATURES;

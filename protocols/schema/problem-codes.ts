@@ -59,6 +59,9 @@ export const PROBLEMS = {
   'route-broken': application(
     'The function, version or alias that a route, an authorizer or a URL calls does not exist',
   ),
+  'outside-rules': application(
+    "A destination, trigger, issuer or registry is outside its tenant's network rules",
+  ),
 
   'workers-short': cluster('Workers are in a crash loop, or cannot start', { command: 'logs FUNCTION' }),
   'trigger-stalled': cluster('A trigger or event source is disconnected or stalled', {

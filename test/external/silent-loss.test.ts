@@ -2,12 +2,14 @@
  * The clients of outside systems behind a proxy that stops forwarding, with their real timeouts. The times that this
  * prints are those of the table in docs/internals/failures.md.
  */
+
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { describe, it, type TestContext } from 'node:test';
 import { getJsonBy, postBy, sendRequest } from '../../node/base/net/http-client.ts';
+import { judgeBy } from '../../node/base/net/permit.ts';
 import { systemClock as clock, systemRandom as random } from '../../node/base/os/adapters.ts';
 import { KEY_FETCH_LIMITS } from '../../node/calls/entries/authorizers/signing-keys.ts';
 import { OtlpLogs } from '../../node/calls/logs/otlp-logs.ts';
@@ -20,6 +22,7 @@ import type { Source, SourceContext } from '../../node/calls/sources/types.ts';
 import { openS3 } from '../../node/cluster/store/blobs/s3-client.ts';
 import type { BrokerCredentials } from '../../protocols/schema/event-source.ts';
 import type { SourceFields } from '../../protocols/schema/event-source-fields.ts';
+import { aPermit } from '../support/builders/permits.ts';
 import { eventually } from '../support/eventually.ts';
 import { KEYS, startQueue } from '../support/fake-sqs.ts';
 import { NO_MAVEN } from '../support/java-server.ts';
@@ -34,7 +37,7 @@ import { returns, settingsOf } from '../unit/node/calls/sources/fixtures.ts';
 
 Object.assign(process.env, KEYS, { AWS_EC2_METADATA_DISABLED: 'true' });
 
-const LOOPBACK = { permitsOutside: (address: string) => address === '127.0.0.1', exempts: () => true };
+const LOOPBACK = aPermit({ allowed: ['127.0.0.1'] });
 const LARGE = 'x'.repeat(4000);
 
 async function proxyFor(address: string) {
@@ -194,8 +197,12 @@ describe('silent loss', { concurrency: true }, () => {
     using proxy = await proxyFor(`http://127.0.0.1:${port}`);
     proxy.drops = (bytes) => bytes.length > 1400;
     assert.equal((await postBy({ timeoutMs: 1000 }, LOOPBACK)(proxy.url.href, {}, LARGE)).ok, false);
-    assert.equal((await getJsonBy(KEY_FETCH_LIMITS, LOOPBACK)(proxy.url.href)).ok, false);
-    const download = sendRequest(proxy.url, { headers: {}, signal: t.signal, idleMs: 1000 }, LOOPBACK);
+    assert.equal((await getJsonBy(KEY_FETCH_LIMITS)(proxy.url.href, LOOPBACK)).ok, false);
+    const download = sendRequest(
+      proxy.url,
+      { headers: {}, signal: t.signal, idleMs: 1000 },
+      judgeBy(LOOPBACK),
+    );
     await assert.rejects(download.then(buffer));
   });
 });

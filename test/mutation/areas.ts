@@ -431,6 +431,13 @@ export const AREAS: Readonly<Record<string, Area>> = {
       mentioning: /Network|hasRules|lacks\.|ofCalls|word\.|line\b|uid ===/,
     },
   },
+  'daemon-rules': {
+    sources: [
+      'node/cluster/state/{network-exceptions,outside-uses}.ts',
+      'node/master/access/excluded-uses.ts',
+    ],
+    moreTests: ['node/cluster/state/network-exceptions'],
+  },
   identities: {
     sources: [
       'node/calls/gateway/instances/*.ts',

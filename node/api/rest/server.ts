@@ -14,6 +14,7 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
 import { unbracket } from '../../base/net/addresses.ts';
 import { bindSocket } from '../../base/net/bound-socket.ts';
+import type { PermitFor } from '../../base/net/outbound-policy.ts';
 import type { Tracing } from '../../base/tracing/tracing.ts';
 import type { Lookups } from '../../calls/entries/lookups.ts';
 import type { CallListeners, GatewayPool } from '../../calls/gateway/gateway-pool.ts';
@@ -42,6 +43,7 @@ export class RestServerError extends CodedError<
 export interface RestDependencies {
   readonly localUser: LocalUser;
   readonly backend: RestBackend;
+  readonly permitFor: PermitFor;
   /** Absent without `--https`. */
   readonly certificates?: Pick<Lookups, 'keyPair' | 'thumbprint'> | undefined;
   readonly logger: Logger;
@@ -106,7 +108,7 @@ export class RestServer implements AsyncDisposable {
   readonly #unwatch: Cancel;
 
   constructor(options: RestOptions, dependencies: RestDependencies) {
-    const { backend, logger, clock, random, localUser, tracing, certificates } = dependencies;
+    const { backend, logger, clock, random, localUser, tracing } = dependencies;
     this.#options = options;
     this.#deps = dependencies;
     this.#server = new ApiServer(options, {
@@ -140,7 +142,7 @@ export class RestServer implements AsyncDisposable {
       logger,
     };
     const observeRequest = metrics.observeRequest.bind(metrics);
-    const control = createGatewayControl(options, { ...common, localUser, observeRequest, certificates });
+    const control = createGatewayControl(options, { ...dependencies, ...common, observeRequest });
     this.gateways = dependencies.createGateways({
       options,
       control,

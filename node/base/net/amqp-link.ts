@@ -1,10 +1,13 @@
-/** One connection to an AMQP 0-9-1 broker, with one channel, opened within the dial rules. */
+/** One connection to an AMQP 0-9-1 broker, with one channel, for as long as its permit allows. */
 import { type Channel, type ChannelModel, type ConfirmChannel, connect, credentials } from 'amqplib';
 import { ConnectionError, type Credentials } from './broker.ts';
-import { type AddressRule, lookupFor } from './permitted-lookup.ts';
+import { endpointOf } from './endpoints.ts';
+import { type CurrentPermit, judgeBy } from './permit.ts';
+import { lookupFor } from './permitted-lookup.ts';
 
 const OPEN_TIMEOUT_MS = 15_000;
 const CLOSE_TIMEOUT_MS = 1_000;
+const REVIEW_MS = 1_000;
 /** The heartbeat interval limits how long the broker holds unacknowledged messages for a master that has vanished. */
 const HEARTBEAT_SECONDS = 15;
 
@@ -16,7 +19,8 @@ export const replyCodeOf = (error: unknown): unknown => (error as { readonly cod
 
 export interface Endpoint {
   readonly url: string;
-  readonly rules: AddressRule;
+  /** Null in the event source thread, whose guard applies a permit to every socket. */
+  readonly permit: CurrentPermit | null;
   readonly credentials: () => Credentials;
   readonly signal: AbortSignal;
 }
@@ -58,6 +62,7 @@ export async function openLink(endpoint: Endpoint, prepare: (link: Link) => Prom
       throw new ConnectionError(cause);
     });
     opened.push(connection.on('error', lose).on('close', lose));
+    watchPermit(endpoint, connection, ending.signal, lose);
     const channel = await connection.createConfirmChannel();
     // Closing the channel first flushes its acknowledgements.
     opened.unshift(channel.on('error', close));
@@ -91,7 +96,7 @@ async function dial(endpoint: Endpoint, signal: AbortSignal): Promise<ChannelMod
   const options = {
     credentials: credentials.plain(username, password),
     clientProperties: { connection_name: 'fsched' },
-    lookup: lookupFor(url, endpoint.rules),
+    ...(endpoint.permit && { lookup: lookupFor(endpointOf(url), judgeBy(await endpoint.permit())) }),
     signal,
     noDelay: true,
     // With `heartbeat=0`, only TCP keep-alive detects a broker that has vanished.
@@ -106,6 +111,24 @@ async function dial(endpoint: Endpoint, signal: AbortSignal): Promise<ChannelMod
       'the broker refused the virtual host; check that it exists and that the user has access to it',
     );
   });
+}
+
+/** Ends a connection that a change of the tenant's network rules forbids. */
+function watchPermit(
+  { url, permit }: Endpoint,
+  model: ChannelModel,
+  closed: AbortSignal,
+  lose: (cause: Error) => void,
+): void {
+  if (permit === null || closed.aborted) return;
+  const endpoint = endpointOf(new URL(url));
+  // amqplib's types omit the socket.
+  const address: string = Object(model.connection).stream.remoteAddress ?? '';
+  const timer = setInterval(async () => {
+    const judge = judgeBy(await permit());
+    if (!judge.permits(endpoint, address)) lose(judge.refusalOf(endpoint, [address]));
+  }, REVIEW_MS);
+  closed.addEventListener('abort', () => clearInterval(timer));
 }
 
 async function disconnect(

@@ -1,16 +1,15 @@
 /** The adapter for RabbitMQ, over AMQP 0-9-1 with amqplib. */
 import { toDelivery } from './amqp-delivery.ts';
-import { type Endpoint, openLink } from './amqp-link.ts';
+import { openLink } from './amqp-link.ts';
 import { Publisher } from './amqp-publisher.ts';
 import { checkQueue } from './amqp-queue-check.ts';
 import { keepRawProperties } from './amqp-raw.ts';
 import type { Broker, ConnectBroker } from './broker.ts';
 
 export function connectAmqp(
-  rules: Endpoint['rules'],
-  ...[{ url, queue, deadLetterQueue, prefetch }, credentials, signal]: Parameters<ConnectBroker>
+  ...[{ url, queue, deadLetterQueue, prefetch }, { credentials, permit }, signal]: Parameters<ConnectBroker>
 ): Broker {
-  const endpoint = { url, rules, credentials, signal };
+  const endpoint = { url, permit, credentials, signal };
   const publisher = new Publisher(endpoint, deadLetterQueue);
   return {
     get blocked() {

@@ -1,5 +1,6 @@
 /** The message broker as the master sees it. `amqp.ts` is the adapter. */
 import type { TriggerSettings } from '../../../protocols/schema/trigger.ts';
+import type { CurrentPermit } from './permit.ts';
 
 export interface Credentials {
   readonly username: string;
@@ -51,12 +52,12 @@ export interface Broker {
 export type QueueAddress = Pick<TriggerSettings, 'url' | 'queue' | 'deadLetterQueue' | 'prefetch'>;
 
 /**
- * Creates a broker client. Its connections are opened on demand, each with the current credentials. All connections
+ * Creates a broker client. Its connections are opened on demand, each with the current credentials and permit. All connections
  * close when `signal` aborts.
  */
 export type ConnectBroker = (
   address: QueueAddress,
-  credentials: () => Credentials,
+  access: { readonly credentials: () => Credentials; readonly permit: CurrentPermit },
   signal: AbortSignal,
 ) => Promise<Broker>;
 

@@ -6,8 +6,9 @@ import type { Socket } from 'node:net';
 import { readJson } from '../../../protocols/input/text.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { unbracket } from './addresses.ts';
-import type { DialRules } from './dial-rules.ts';
-import { type AddressRule, ForbiddenHost, lookupFor } from './permitted-lookup.ts';
+import { endpointOf } from './endpoints.ts';
+import { ForbiddenHost, judgeBy, type Permit } from './permit.ts';
+import { type AddressRule, lookupFor } from './permitted-lookup.ts';
 
 /** A connection for one HTTP request, with the request target and the headers to send on that connection. */
 export interface HttpRoute {
@@ -46,7 +47,7 @@ export async function sendRequest(
         }).setTimeout(idleMs)
       : (url.protocol === 'https:' ? requestHttps : requestHttp)(url, {
           ...options,
-          lookup: lookupFor(url, via),
+          lookup: lookupFor(endpointOf(url), via),
           // Do not reuse connections, because the name may now resolve to another address.
           agent: false,
           timeout: idleMs,
@@ -69,13 +70,13 @@ export interface PostFailure {
   readonly retryAfterMs?: number | null;
 }
 
-/** Returns a function that sends a POST request within the dial rules. That function never rejects. */
+/** Returns a function that sends a POST request within the permit. That function never rejects. */
 export const postBy =
-  ({ timeoutMs }: { readonly timeoutMs: number }, rules: AddressRule) =>
+  ({ timeoutMs }: { readonly timeoutMs: number }, permit: Permit) =>
   async (url: string, headers: HttpRequest['headers'], body: string): Promise<Outcome<void, PostFailure>> => {
     const signal = AbortSignal.timeout(timeoutMs);
     try {
-      const response = await sendRequest(new URL(url), { headers, body, signal }, rules);
+      const response = await sendRequest(new URL(url), { headers, body, signal }, judgeBy(permit));
       response.destroy();
       const status = response.statusCode ?? 0;
       if (status >= 200 && status < 300) return succeed(undefined);
@@ -96,7 +97,7 @@ export function retryAfterMsOf({ 'retry-after': value = '', date = '' }: Incomin
   return delayMs >= 0 ? delayMs : null;
 }
 
-export type GetJson = (url: string) => Promise<Outcome<unknown, string>>;
+export type GetJson = (url: string, permit: Permit) => Promise<Outcome<unknown, string>>;
 
 interface GetLimits {
   /** The limit for a whole request, including its response body. */
@@ -106,24 +107,31 @@ interface GetLimits {
 
 /**
  * Returns a function that fetches a document and never rejects. It follows no redirects. Plain HTTP can be forged in
- * transit, so it is only for the networks that the operator has exempted.
+ * transit, so it is only for the networks that the operator has named.
  */
 export const getJsonBy =
-  ({ timeoutMs, maxBytes }: GetLimits, rules: Pick<DialRules, 'permitsOutside' | 'exempts'>): GetJson =>
-  async (text) => {
+  ({ timeoutMs, maxBytes }: GetLimits): GetJson =>
+  async (text, permit) => {
     const url = URL.parse(text);
     if (url === null || !/^https?:$/.test(url.protocol)) return fail('it is not an HTTP URL');
     const isSecure = url.protocol === 'https:';
-    const permitsOutside = (address: string): boolean =>
-      isSecure ? rules.permitsOutside(address) : rules.exempts(address);
+    const judge = judgeBy(permit);
+    const rule: AddressRule = {
+      mayResolve: judge.mayResolve,
+      permits: (endpoint, address) =>
+        isSecure ? judge.permits(endpoint, address) : judge.trusts(endpoint, address),
+      refusalOf: (endpoint, addresses) => judge.refusalOf(endpoint, addresses),
+    };
     const headers = { accept: 'application/json, application/jwk-set+json', 'user-agent': 'fsched' };
     const signal = AbortSignal.timeout(timeoutMs);
     try {
-      const response = await sendRequest(url, { headers, signal }, { permitsOutside });
+      const response = await sendRequest(url, { headers, signal }, rule);
       return await readDocument(response, maxBytes).finally(() => response.destroy());
     } catch (error) {
       if (!isSecure && error instanceof ForbiddenHost && !error.mustStayClosed)
-        return fail(`use HTTPS, or list ${unbracket(url.hostname)} in --allow-dial`);
+        return fail(
+          `use HTTPS, or list ${unbracket(url.hostname)} in --allow-dial${permit.rules.length > 0 ? " or, if it is private, in the tenant's network rules" : ''}`,
+        );
       return fail(reasonOf(error, signal, timeoutMs));
     }
   };

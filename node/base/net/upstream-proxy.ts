@@ -7,7 +7,7 @@ import { connect as connectTls } from 'node:tls';
 import { matchesWildcard } from '../lib/wildcard.ts';
 import { formatHostPort, type HostPort, parseHostPort, unbracket } from './addresses.ts';
 import { networks } from './dial-rules.ts';
-import { endpointOf } from './registry-policy.ts';
+import { endpointOf } from './endpoints.ts';
 
 /** The values of HTTP_PROXY, HTTPS_PROXY and NO_PROXY. An empty string means unset. */
 export interface UpstreamSettings {

@@ -18,8 +18,6 @@ export interface RestOptions {
   readonly allowedHosts: readonly string[];
   /** Networks (CIDR) or addresses of the reverse proxies whose forwarded headers count. @default [] */
   readonly trustedProxies: readonly string[];
-  /** The normally blocked networks (CIDR) in which an authorizer's OpenID provider may be. @default [] */
-  readonly allowDial: readonly string[];
   /**
    * The read timeout of a reverse proxy in ms, or null for none. `auto` assumes nginx's default timeout for HTTP/1.0
    * requests. @default auto
@@ -81,7 +79,6 @@ export const restDefaults: RestOptions = {
   https: null,
   allowedHosts: [],
   trustedProxies: [],
-  allowDial: [],
   proxyTimeout: 'auto',
   maxUploadBytes: 256 * 1024 * 1024,
   maxFileBytes: 4 * 1024 ** 3,

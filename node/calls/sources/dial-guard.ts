@@ -1,28 +1,62 @@
 /**
- * Applies the dial rules to every TCP connection of this thread. Kafka's brokers name further brokers, and its client
- * has no hook for connecting. Each thread has its own `Socket` class, so the daemon's other threads are not affected.
+ * Applies a permit to every TCP connection of this thread. Kafka's brokers name further brokers, and its client has no
+ * hook for connecting, so the permit follows the asynchronous context. A connection outside any context is refused.
+ * Each thread has its own `Socket` class, so the daemon's other threads are not affected.
  */
-import { isIP, Socket } from 'node:net';
-import { type AddressRule, ForbiddenHost, lookupBy } from '../../base/net/permitted-lookup.ts';
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { type LookupFunction, Socket } from 'node:net';
+import type { HostPort } from '../../base/net/addresses.ts';
+import { judgeBy, type Permit } from '../../base/net/permit.ts';
+import { lookupFor } from '../../base/net/permitted-lookup.ts';
+import type { Confinement } from './types.ts';
 
-/** Returns the only function through which this thread can still connect to a Unix socket. */
-export function guardSockets(rules: AddressRule): (path: string) => Socket {
+interface Scope {
+  permit: Permit;
+  readonly sockets: Map<Socket, HostPort>;
+}
+
+export interface SocketGuard {
+  confine(permit: Permit): Confinement;
+  /** The only function through which this thread can still connect to a Unix socket. */
+  dialLocal(path: string): Socket;
+}
+
+export function guardSockets(): SocketGuard {
   const { connect } = Socket.prototype;
-  const lookup = lookupBy(rules);
+  const scopes = new AsyncLocalStorage<Scope>();
   Socket.prototype.connect = function (this: Socket, ...args: unknown[]): Socket {
     // `net.connect` passes its arguments as one array.
     const options = Object(Array.isArray(args[0]) ? args[0][0] : args[0]);
-    const { host, path, port } = options;
+    const { host = 'localhost', path, port } = options;
     if (port === undefined || path) return this.destroy(new Error('only TCP connections are permitted'));
-    // An IP address would bypass `lookup`, and a forbidden one must fail like any other connection.
-    if (isIP(host) !== 0 && !rules.permitsOutside(host))
-      Object.assign(options, {
-        host: 'forbidden.invalid',
-        lookup: (_host: string, _options: object, done: (error: Error) => void) =>
-          done(new ForbiddenHost(host)),
-      });
-    else options.lookup = lookup;
+    const scope = scopes.getStore();
+    if (scope === undefined) return this.destroy(new Error('a connection was opened for no tenant'));
+    const endpoint = { host, port: Number(port) };
+    scope.sockets.set(this, endpoint);
+    this.once('close', () => scope.sockets.delete(this));
+    try {
+      options.lookup = lookupFor(endpoint, judgeBy(scope.permit));
+    } catch (refusal) {
+      // An IP address would bypass `lookup`, and a forbidden one must fail like any other connection.
+      const lookup: LookupFunction = (_host, _options, done) => done(refusal as Error, '');
+      Object.assign(options, { host: 'forbidden.invalid', lookup });
+    }
     return Reflect.apply(connect, this, args);
   };
-  return (path) => Reflect.apply(connect, new Socket(), [{ path }]);
+  return {
+    confine(permit) {
+      const scope: Scope = { permit, sockets: new Map() };
+      return { run: (work) => scopes.run(scope, work), follow: (next) => follow(scope, next) };
+    },
+    dialLocal: (path) => Reflect.apply(connect, new Socket(), [{ path }]),
+  };
+}
+
+function follow(scope: Scope, permit: Permit): void {
+  scope.permit = permit;
+  for (const [socket, endpoint] of scope.sockets) {
+    const address = socket.remoteAddress;
+    if (address !== undefined && !judgeBy(permit).permits(endpoint, address))
+      socket.destroy(judgeBy(permit).refusalOf(endpoint, [address]));
+  }
 }

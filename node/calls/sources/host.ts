@@ -12,9 +12,10 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import { TenantPool } from '../../base/lib/tenant-shares.ts';
 import { reasonOf } from '../../base/net/broker.ts';
+import type { Permit } from '../../base/net/permit.ts';
 import { callWithBatch } from './batch-call.ts';
 import { Consumer } from './consumer.ts';
-import type { CallOutcome, QueueSending, Sent, Source, SourceContext } from './types.ts';
+import type { CallOutcome, Confinement, QueueSending, Sent, Source, SourceContext } from './types.ts';
 
 /** The heap has about three copies of a batch, so with the reserve this fills three quarters of it. */
 export const MAX_HELD_BATCH_BYTES = 384 * 1024 ** 2;
@@ -45,6 +46,7 @@ export const isSameSource = (
 export interface Assignment {
   readonly id: string;
   readonly access: SourceAccess;
+  readonly permit: Permit;
   readonly concurrency: number;
   readonly obstacle: string | null;
 }
@@ -52,8 +54,18 @@ export interface Assignment {
 export type ToHost =
   /** Every other consumer stops. The reply is `reports`. Batches are bounded only if the cluster `hasTenants`. */
   | { readonly type: 'assign'; readonly assignments: readonly Assignment[]; readonly hasTenants: boolean }
-  | { readonly type: 'check'; readonly request: number; readonly access: SourceAccess }
-  | { readonly type: 'send'; readonly request: number; readonly sending: QueueSending }
+  | {
+      readonly type: 'check';
+      readonly request: number;
+      readonly access: SourceAccess;
+      readonly permit: Permit;
+    }
+  | {
+      readonly type: 'send';
+      readonly request: number;
+      readonly sending: QueueSending;
+      readonly permit: Permit;
+    }
   /** The reply to `call`: the address of the gateway that takes the call, or why there is none. */
   | { readonly type: 'gateway'; readonly request: number; readonly address: Outcome<string, string> };
 
@@ -64,9 +76,10 @@ export type FromHost =
   | { readonly type: 'call'; readonly request: number; readonly id: string };
 
 export interface HostDependencies {
+  readonly confine: (permit: Permit) => Confinement;
   readonly connect: (context: SourceContext) => Promise<Source>;
   /** Never rejects. */
-  readonly sendToQueue: (sending: QueueSending) => Promise<Sent>;
+  readonly sendToQueue: (sending: QueueSending, permit: Permit) => Promise<Sent>;
   readonly send: (message: FromHost) => void;
   readonly callGateway: (address: string, settings: SourceSettings, call: Call) => Promise<CallResult>;
   readonly clock: Clock;
@@ -75,6 +88,7 @@ export interface HostDependencies {
 
 interface Hosted {
   readonly consumer: Consumer;
+  readonly confinement: Confinement;
   access: SourceAccess;
   hasEnded: boolean;
 }
@@ -93,8 +107,9 @@ export class SourceHost {
 
   receive(message: ToHost): void {
     if (message.type === 'assign') this.#assign(message.assignments, message.hasTenants);
-    else if (message.type === 'check') void this.#check(message.request, message.access);
-    else if (message.type === 'send') void this.#send(message.request, message.sending);
+    else if (message.type === 'check')
+      void this.#deps.confine(message.permit).run(() => this.#check(message.request, message.access));
+    else if (message.type === 'send') void this.#deps.confine(message.permit).run(() => this.#send(message));
     else {
       this.#calls.get(message.request)?.(message.address);
       this.#calls.delete(message.request);
@@ -106,23 +121,18 @@ export class SourceHost {
     this.#hasTenants = hasTenants;
     for (const assignment of assignments) if (!this.#hosted.has(assignment.id)) this.#start(assignment);
     const reports = [...this.#hosted].map(([id, hosted]) => {
-      const { consumer, access, hasEnded } = hosted;
+      const { consumer, confinement, hasEnded } = hosted;
       const wanted = assignments.find((each) => each.id === id);
-      if (wanted === undefined || !isSameSource(wanted.access, access)) consumer.stop();
-      else {
-        consumer.window.limit = wanted.concurrency;
-        consumer.obstacle = wanted.obstacle;
-        if (!isDeepStrictEqual(wanted.access, access)) consumer.setCredentials(wanted.access.credentials);
-        hosted.access = wanted.access;
-      }
+      // Stopping a consumer can open a connection too.
+      confinement.run(() => follow(hosted, wanted));
       if (hasEnded) this.#hosted.delete(id);
       return { id, ...consumer.report() };
     });
     this.#deps.send({ type: 'reports', reports });
   }
 
-  #start({ id, access, concurrency }: Assignment): void {
-    const { connect, clock, random } = this.#deps;
+  #start({ id, access, permit, concurrency }: Assignment): void {
+    const { confine, connect, clock, random } = this.#deps;
     const consumer = new Consumer(access.settings, concurrency, {
       clock,
       random,
@@ -134,11 +144,13 @@ export class SourceHost {
       connect: (credentials, onProblem) => connect({ ...access, credentials, onProblem, clock }),
       call: (event) => this.#call(id, access.settings, event),
     });
-    const hosted = { consumer, access, hasEnded: false };
+    const hosted = { consumer, confinement: confine(permit), access, hasEnded: false };
     this.#hosted.set(id, hosted);
-    void consumer.run().then(() => {
-      hosted.hasEnded = true;
-    });
+    void hosted.confinement
+      .run(() => consumer.run())
+      .then(() => {
+        hosted.hasEnded = true;
+      });
   }
 
   async #call(id: string, settings: SourceSettings, event: string): Promise<CallOutcome> {
@@ -154,8 +166,8 @@ export class SourceHost {
     );
   }
 
-  async #send(request: number, sending: QueueSending): Promise<void> {
-    this.#deps.send({ type: 'sent', request, result: await this.#deps.sendToQueue(sending) });
+  async #send({ request, sending, permit }: Extract<ToHost, { type: 'send' }>): Promise<void> {
+    this.#deps.send({ type: 'sent', request, result: await this.#deps.sendToQueue(sending, permit) });
   }
 
   async #check(request: number, access: SourceAccess): Promise<void> {
@@ -172,4 +184,14 @@ export class SourceHost {
     send({ type: 'checked', request, result });
     await source?.close();
   }
+}
+
+function follow(hosted: Hosted, wanted: Assignment | undefined): void {
+  const { consumer, confinement, access } = hosted;
+  if (wanted === undefined || !isSameSource(wanted.access, access)) return void consumer.stop();
+  confinement.follow(wanted.permit);
+  consumer.window.limit = wanted.concurrency;
+  consumer.obstacle = wanted.obstacle;
+  if (!isDeepStrictEqual(wanted.access, access)) consumer.setCredentials(wanted.access.credentials);
+  hosted.access = wanted.access;
 }

@@ -15,8 +15,9 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import { reasonOf } from '../../base/net/broker.ts';
+import type { PermitFor } from '../../base/net/outbound-policy.ts';
+import { useOfSource } from '../../cluster/state/outside-uses.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-
 import type { Invoker } from '../routing/types.ts';
 import {
   type Assignment,
@@ -63,6 +64,7 @@ export interface RunnerDependencies {
   /** Resolves with null if there is no master, or no reply. */
   readonly callMaster: (request: ControlRequest) => Promise<ControlResponse | null>;
   readonly spawn: SpawnHost;
+  readonly permitFor: PermitFor;
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'error'>;
 }
@@ -77,6 +79,7 @@ export class SourceRunner {
   #wanted = new Set<string>();
   #reports: readonly ConsumerReport[] = [];
   #thread: HostThread | null = null;
+  readonly #rounds = { begun: 0, finished: 0 };
   #usedAtMs = 0;
   #restartAtMs = 0;
   #requests = 0;
@@ -116,12 +119,14 @@ export class SourceRunner {
 
   /** Connects to a broker. */
   readonly check = async (access: SourceAccess): Promise<Checked> => {
-    const reply = await this.#ask((request) => ({ type: 'check', request, access }));
+    const permit = await this.#deps.permitFor(useOfSource(access.settings));
+    const reply = await this.#ask((request) => ({ type: 'check', request, access, permit }));
     return reply.type === 'checked' ? reply.result : fail(causeOf(reply));
   };
 
   readonly sendToQueue = async (sending: QueueSending): Promise<Sent> => {
-    const reply = await this.#ask((request) => ({ type: 'send', request, sending }));
+    const permit = await this.#deps.permitFor(sending.use);
+    const reply = await this.#ask((request) => ({ type: 'send', request, sending, permit }));
     return reply.type === 'sent' ? reply.result : fail({ message: causeOf(reply), isFinal: false });
   };
 
@@ -157,7 +162,11 @@ export class SourceRunner {
 
   async #assign(): Promise<void> {
     const { clock } = this.#deps;
+    const round = ++this.#rounds.begun;
     const assignments = (await Promise.all(this.#orders.map((order) => this.#assignmentOf(order)))).flat();
+    // A round that has waited for a permit must not undo a later one.
+    if (round < this.#rounds.finished) return;
+    this.#rounds.finished = round;
     const wanted = this.#isDraining ? [] : assignments;
     if (wanted.length === 0 && this.#assigned.size === 0) {
       this.#reports = [];
@@ -175,7 +184,7 @@ export class SourceRunner {
 
   /** A node learns of a pause or a removal from the log, even if the master does not reply. */
   async #assignmentOf({ id, revision, concurrency, credentials }: ConsumerOrder): Promise<Assignment[]> {
-    const { stateStore, invoker } = this.#deps;
+    const { stateStore, invoker, permitFor } = this.#deps;
     const source = stateStore.eventSources.get(id);
     if (source === undefined || source.paused) return [];
     const { settings } = source;
@@ -187,7 +196,8 @@ export class SourceRunner {
     if (known === undefined) return [];
     const found = await invoker.resolve(settings.functionName, settings.tenant);
     const obstacle = found.ok ? null : reasonOf(found.error.message);
-    return [{ id, concurrency, obstacle, access: { ...accessOf(source), credentials: known } }];
+    const permit = await permitFor(useOfSource(settings));
+    return [{ id, concurrency, obstacle, permit, access: { ...accessOf(source), credentials: known } }];
   }
 
   #use(): HostThread {

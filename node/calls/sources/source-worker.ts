@@ -1,7 +1,6 @@
 /** The entry point of the event source thread. Brokers' clients decompress and parse here, away from Raft. */
 
-import { parentPort, workerData } from 'node:worker_threads';
-import { DialRules } from '../../base/net/dial-rules.ts';
+import { parentPort } from 'node:worker_threads';
 import { systemClock as clock, systemRandom as random } from '../../base/os/adapters.ts';
 import { LocalLinks } from '../gateway/call-links.ts';
 import { guardSockets } from './dial-guard.ts';
@@ -20,14 +19,16 @@ async function connect(context: SourceContext): Promise<Source> {
   throw new Error('this node does not know the broker; upgrade it');
 }
 
-const links = new LocalLinks(clock, guardSockets(new DialRules({ listen: [], allowed: workerData })));
+const { confine, dialLocal } = guardSockets();
+const links = new LocalLinks(clock, dialLocal);
 const host = new SourceHost({
+  confine,
   connect,
   clock,
   random,
   callGateway: (address, { tenant, functionName }, call) =>
     links.callByName(address, { tenant, reference: functionName }, call),
-  sendToQueue: async (sending) => (await import('./sqs/send.ts')).sendToQueue(sending),
+  sendToQueue: async (...words) => (await import('./sqs/send.ts')).sendToQueue(...words),
   send: (message) => parentPort?.postMessage(message),
 });
 parentPort?.on('message', (message: ToHost) => host.receive(message));

@@ -13,24 +13,20 @@ const ENVIRONMENT = {
   AWS_EC2_METADATA_DISABLED: 'true',
 };
 
-/** @param allowed the networks that are exempt from the dial rules */
-export const hostSpawner =
-  (allowed: readonly string[]): SpawnHost =>
-  (onMessage, onEnd) => {
-    const worker = new Worker(new URL(PROGRAM, import.meta.url), {
-      name: 'sources',
-      execArgv: [],
-      env: ENVIRONMENT,
-      workerData: allowed,
-      resourceLimits: { maxOldGenerationSizeMb: MAX_HEAP_MB, maxYoungGenerationSizeMb: 32 },
-    });
-    let cause = 'it exited';
-    worker.on('message', onMessage).once('exit', () => onEnd(cause));
-    worker.on('error', (error) => {
-      cause = reasonOf(error);
-    });
-    return {
-      send: (message) => worker.postMessage(message),
-      end: async () => void (await worker.terminate()),
-    };
+export const spawnHost: SpawnHost = (onMessage, onEnd) => {
+  const worker = new Worker(new URL(PROGRAM, import.meta.url), {
+    name: 'sources',
+    execArgv: [],
+    env: ENVIRONMENT,
+    resourceLimits: { maxOldGenerationSizeMb: MAX_HEAP_MB, maxYoungGenerationSizeMb: 32 },
+  });
+  let cause = 'it exited';
+  worker.on('message', onMessage).once('exit', () => onEnd(cause));
+  worker.on('error', (error) => {
+    cause = reasonOf(error);
+  });
+  return {
+    send: (message) => worker.postMessage(message),
+    end: async () => void (await worker.terminate()),
   };
+};

@@ -10,6 +10,8 @@ import type {
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import { orNull } from '../../base/lib/or-null.ts';
 import type { Clock } from '../../base/lib/ports.ts';
+import type { OutsideUse } from '../../base/net/outbound-policy.ts';
+import type { Permit } from '../../base/net/permit.ts';
 
 export interface Message {
   /** The identifier in `batchItemFailures`. */
@@ -78,6 +80,14 @@ export interface SourceContext
   readonly clock: Clock;
 }
 
+/** Applies one permit to the connections of some work. */
+export interface Confinement {
+  /** The permit also covers all that the work leads to, such as its timers and callbacks. */
+  run<T>(work: () => T): T;
+  /** Replaces the permit, and closes the connections that the new one forbids. */
+  follow(permit: Permit): void;
+}
+
 export type CallOutcome =
   | { readonly type: 'value'; readonly value: Uint8Array; readonly isDelayed: boolean }
   | { readonly type: 'error'; readonly message: string }
@@ -97,6 +107,7 @@ export interface QueueMessage {
 }
 
 export interface QueueSending {
+  readonly use: OutsideUse;
   readonly queue: SqsQueue;
   readonly credentials: BrokerCredentials;
   readonly message: QueueMessage;

@@ -19,6 +19,7 @@ import { EndedReferenceTable } from './ended-references.ts';
 import { LambdaResourceTable } from './lambda-resources.ts';
 import { MemberTable } from './members.ts';
 import { ModelTable } from './models.ts';
+import { NetworkExceptionTable } from './network-exceptions.ts';
 import { ObservationTable } from './observations.ts';
 import { ProfileTable } from './profiles.ts';
 import { RunTimeTable } from './run-times.ts';
@@ -93,6 +94,7 @@ export function createState() {
     certificates: new RecordsByKey('certificate', 'certificate', keyOfCertificate),
     restoration: new SingleRecord('restoration', 'restoration'),
     endedReferences: new EndedReferenceTable(),
+    networkExceptions: new NetworkExceptionTable(),
   } satisfies Record<string, Table>;
 }
 

@@ -133,6 +133,7 @@ const DECLARATIONS: {
   blocks: over(nothing, OF_TASK),
   aliases: over(nothing, OF_TASK),
   endedReferences: over(nothing, OF_TASK),
+  networkExceptions: over(nothing, { ...SYSTEM, ofTenant: 'emptied' }),
   files: over(nothing, { secrets: 'none', ofTenant: 'emptied', references: 'kept', isUserData: true }),
   deliveries: over(nothing, { secrets: 'none', ofTenant: 'emptied', references: 'kept', isUserData: true }),
   archive: over(nothing, { secrets: 'none', ofTenant: 'history', references: 'kept', isUserData: true }),

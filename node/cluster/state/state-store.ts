@@ -15,10 +15,12 @@ import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { AuditEntry } from '../../../protocols/schema/token.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
+import type { OutsideUse } from '../../base/net/outbound-policy.ts';
 import type { NodeId, Restoration, StateMachine } from '../consensus/types.ts';
 import { applyCommand } from './apply/index.ts';
 import { decodeCommand } from './commands.ts';
 import { fingerprintOf } from './fingerprint.ts';
+import { outsideUsesOf, type StoredUse } from './outside-uses.ts';
 import { aliasesUsing, aliasNamed, taskNamed } from './references.ts';
 import { createState, type State } from './registry.ts';
 import { type Callee, RELATIONS, type ReferenceKind, type SealedRecord } from './relations.ts';
@@ -341,6 +343,16 @@ export class StateStore implements StateMachine<ApplyResult> {
       default:
         return false;
     }
+  }
+
+  /** See `outsideUsesOf`. */
+  outsideUses(): readonly StoredUse[] {
+    return outsideUsesOf(this.#state);
+  }
+
+  /** Whether the tenant's network rules do not restrict this use. See `network-exceptions.ts`. */
+  isExempt(use: OutsideUse): boolean {
+    return !this.#state.versions.supports('daemonRules') || this.#state.networkExceptions.has(use);
   }
 
   #removedBy(command: Command): Applied['removed'] {

@@ -9,12 +9,11 @@ import { hash } from 'node:crypto';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
 import type { ImageReference } from '../../../protocols/schema/oci-image.ts';
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
-import type { RegistryCredentials } from '../../../protocols/schema/registry-login.ts';
 import type { BundleFailure, BundleLease } from '../bundle/types.ts';
 import { readArchive } from './archive.ts';
 import { type FoundVariants, readVariants, readVerified } from './documents.ts';
 import { attempt } from './errors.ts';
-import { type LayerSourceDependencies, LayerSources, type Pull } from './layer-sources.ts';
+import { type LayerSourceDependencies, LayerSources, type Pull, type Puller } from './layer-sources.ts';
 import { RootCache, type RootCacheOptions } from './root-cache.ts';
 
 export interface ResolvedImage extends FoundVariants {
@@ -37,12 +36,12 @@ export class ImageStore {
   /** Resolves an image reference. Always contacts the registry, which also verifies the credentials. */
   resolve(
     { tag, sha256, ...source }: ImageReference,
-    credentials: RegistryCredentials | null,
+    puller: Puller,
     architectures: readonly string[],
     signal: AbortSignal,
   ): Promise<Outcome<ResolvedImage, BundleFailure>> {
     return attempt(async () => {
-      const client = this.#sources.connect(source, credentials, signal);
+      const client = this.#sources.connect(source, puller, signal);
       const manifest = await (sha256 === null
         ? client.tagged(tag)
         : readVerified(client, 'manifests', sha256));

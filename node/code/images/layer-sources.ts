@@ -8,16 +8,19 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import type { RegistryCredentials } from '../../../protocols/schema/registry-login.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
+import type { OutsideUse } from '../../base/net/outbound-policy.ts';
 import type { BlobStore } from '../../cluster/store/blobs/blob-store.ts';
 import type { BundleFailure, CacheRecipe, EntryCache } from '../bundle/types.ts';
 import { attempt, ImageError, unwrap } from './errors.ts';
-import { RegistryClient, type RegistryClientDependencies } from './registry-client.ts';
+import { RegistryClient } from './registry-client.ts';
+import type { RegistryNetwork } from './registry-http.ts';
 import { RegistryRetries } from './registry-retries.ts';
 
 export const DOWNLOAD_FILE = 'layer';
 export const DAMAGED: BundleFailure = { code: 'MISSING', message: 'a cached layer was damaged; try again' };
 
-export interface LayerSourceDependencies extends Pick<RegistryClientDependencies, 'network'> {
+export interface LayerSourceDependencies {
+  readonly networkFor: (use: OutsideUse) => RegistryNetwork;
   readonly clock: Clock;
   readonly blobs: Pick<BlobStore, 'has' | 'put'>;
   readonly cache: EntryCache;
@@ -28,7 +31,7 @@ export interface LayerSourceDependencies extends Pick<RegistryClientDependencies
 export interface Pull {
   /** The owner of the image, as returned by `ownerOfImage`. */
   readonly owner: string;
-  /** Tenants take turns at unpacking. Absent for the default tenant. */
+  /** Absent for the default tenant. */
   readonly tenant?: string;
   readonly source: Image['source'];
   readonly variant: ImageVariant;
@@ -39,28 +42,34 @@ export interface Pull {
   readonly stored: readonly BlobRef[];
 }
 
+export type Puller = Pick<Pull, 'tenant' | 'credentials'>;
+
 export class LayerSources {
-  readonly #deps: LayerSourceDependencies & RegistryClientDependencies;
+  readonly #deps: LayerSourceDependencies;
+  readonly #retries: RegistryRetries;
 
   constructor(dependencies: LayerSourceDependencies) {
-    this.#deps = { ...dependencies, retries: new RegistryRetries(dependencies.clock) };
+    this.#deps = dependencies;
+    this.#retries = new RegistryRetries(dependencies.clock);
   }
 
-  connect(
-    source: NonNullable<Image['source']>,
-    credentials: RegistryCredentials | null,
-    signal: AbortSignal,
-  ): RegistryClient {
-    return new RegistryClient({ ...source, credentials, signal }, this.#deps);
+  connect(source: NonNullable<Image['source']>, puller: Puller, signal: AbortSignal): RegistryClient {
+    const network = this.#deps.networkFor({
+      tenant: tenantOf(puller),
+      purpose: 'pull',
+      setting: source.registry,
+    });
+    const options = { ...source, credentials: puller.credentials, signal };
+    return new RegistryClient(options, { network, retries: this.#retries });
   }
 
   /** Puts a layer of an image from a registry into this node's blob store. */
   async keep(pull: Pull, layer: BlobRef, signal: AbortSignal): Promise<Outcome<void, BundleFailure>> {
     const { cache, blobs } = this.#deps;
     if ((await this.storedPath(pull, layer)) !== null) return succeed(undefined);
-    const { source, credentials } = pull;
+    const { source } = pull;
     if (source === undefined) return fail({ code: 'INVALID', message: 'the image has no registry' });
-    const recipe = downloadRecipe(pull.owner, layer, (stopped) => this.connect(source, credentials, stopped));
+    const recipe = downloadRecipe(pull.owner, layer, (stopped) => this.connect(source, pull, stopped));
     // Download the layer even if the blob exists, because that blob may be another tenant's.
     const download = await cache.obtain({ ...recipe, tenant: tenantOf(pull) }, signal);
     if (!download.ok) return download;

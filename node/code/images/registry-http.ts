@@ -1,17 +1,15 @@
 /**
  * Sends the GET requests of an image pull. A tenant chooses the registry, so every connection and redirect is checked
- * against the node's rules for outgoing connections.
+ * against the pull's permit.
  */
 import type { IncomingMessage } from 'node:http';
 import { type HttpRoute, sendRequest } from '../../base/net/http-client.ts';
-import { ForbiddenHost } from '../../base/net/permitted-lookup.ts';
-import { endpointOf, type RegistryPolicy } from '../../base/net/registry-policy.ts';
-import { Refusal } from '../environments/proxy/dialer.ts';
+import { type CurrentPermit, ForbiddenHost, judgeBy } from '../../base/net/permit.ts';
 import { ImageError } from './errors.ts';
 import type { ConnectByProxy } from './registry-proxy.ts';
 
 export interface RegistryNetwork {
-  readonly policy: Pick<RegistryPolicy, 'rulesFor' | 'refusalOf'>;
+  readonly permit: CurrentPermit;
   readonly connectByProxy: ConnectByProxy;
 }
 
@@ -63,10 +61,9 @@ async function send(request: RegistryRequest, network: RegistryNetwork): Promise
     ...request.headers,
     ...(authorization !== null && { authorization }),
   };
-  const via = (await openProxy(request, network)) ?? network.policy.rulesFor(url);
+  const via = (await openProxy(request, network)) ?? judgeBy(await network.permit());
   return sendRequest(url, { headers, signal, idleMs: SILENCE_MS }, via).catch((error: Error) => {
-    if (error instanceof ForbiddenHost)
-      throw new ImageError('REFUSED', network.policy.refusalOf(endpointOf(url), error.addresses));
+    if (error instanceof ForbiddenHost) throw new ImageError('REFUSED', error.message);
     throw unreachable(url, error);
   });
 }
@@ -82,7 +79,7 @@ async function openProxy(
   } catch (error) {
     // This closes the connection to the proxy.
     failed.abort();
-    if (error instanceof Refusal) throw new ImageError('REFUSED', error.message);
+    if (error instanceof ForbiddenHost) throw new ImageError('REFUSED', error.message);
     const { code, message } = unreachable(url, error as Error);
     throw new ImageError(code, `${message} (through the node's proxy)`);
   } finally {

@@ -1,8 +1,8 @@
 /** Connects image pulls through the operator's proxy, by the rules that apply to builds. */
 
 import { isLoopback } from '../../base/net/addresses.ts';
+import { endpointOf } from '../../base/net/endpoints.ts';
 import type { HttpRoute } from '../../base/net/http-client.ts';
-import { endpointOf } from '../../base/net/registry-policy.ts';
 import { secured, type UpstreamSettings, upstreamFor } from '../../base/net/upstream-proxy.ts';
 import type { Dialer } from '../environments/proxy/dialer.ts';
 

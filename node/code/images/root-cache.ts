@@ -73,8 +73,8 @@ export class RootCache {
   }
 
   async #fillRoot(pull: Pull, job: CacheJob): Promise<void> {
-    const { owner, source, variant, credentials } = pull;
-    const client = source && this.#deps.sources.connect(source, credentials, job.signal);
+    const { owner, source, variant } = pull;
+    const client = source && this.#deps.sources.connect(source, pull, job.signal);
     const sizes = new Map<string, number>();
     const count = (part: string, bytes: number): void => {
       const total = [...sizes.set(part, bytes).values()].reduce((sum, size) => sum + size);

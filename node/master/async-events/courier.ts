@@ -15,6 +15,7 @@ import type { Run } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { QueueMessage, QueueSending, Sent } from '../../calls/sources/types.ts';
 import { eventSettingsOf, taskOfOutlet } from '../../cluster/state/event-settings.ts';
+import { useOfQueue } from '../../cluster/state/outside-uses.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import type { SecretService } from '../access/secret-service.ts';
@@ -121,6 +122,12 @@ export class Courier {
   async #send(address: string, task: Task, message: QueueMessage): Promise<Sent> {
     const variables = variablesOf(task, [...CREDENTIALS.sqs, ...ENDPOINT_VARIABLES], this.#deps);
     if (variables === null) return tryLater({ message: "the master cannot unseal the function's variables" });
-    return this.#deps.sendToQueue({ queue: queueAt(address, variables), credentials: variables, message });
+    const use = useOfQueue(task, address);
+    return this.#deps.sendToQueue({
+      use,
+      queue: queueAt(address, variables),
+      credentials: variables,
+      message,
+    });
   }
 }

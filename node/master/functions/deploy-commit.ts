@@ -13,6 +13,7 @@ import { dependencyBlobs } from '../../cluster/state/blobs.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type FunctionKey, keyOfFunction, withEnvironment } from '../../cluster/state/task-versions.ts';
 import { type Authorize, aliasEffect } from '../access/effects.ts';
+import type { ExcludedUses } from '../access/excluded-uses.ts';
 import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
 import { overQuota } from '../access/storage-quota.ts';
 import { destinationWarnings } from '../async-events/check-destinations.ts';
@@ -41,6 +42,7 @@ export interface CommitDependencies {
   /** The cache ways that one call needs for the function's slowdown target. See `GuaranteeFacts`. */
   readonly neededWays: (task: Task) => number | null | undefined;
   readonly tasks: Pick<TaskService, 'limit'>;
+  readonly excluded: Pick<ExcludedUses, 'warningsOf'>;
   readonly secretService: Pick<SecretService, 'seal' | 'open'>;
   readonly propose: Propose;
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -231,6 +233,7 @@ export class VersionCommitter {
       ...missing,
       ...endedWarnings(task, (caller) => stateStore.endedReferences.of(caller)),
       ...sandboxWarnings(task, nodes(), stateStore.tenants),
+      ...(await this.#deps.excluded.warningsOf(task)),
     ];
     // A project's aliases were committed with its versions, so they exist by now.
     const hasAlias = (alias: string) =>

@@ -155,7 +155,8 @@ async function resolveReference(
   const { registry, repository } = reference.value;
   const credentials = openLogin({ tenant, registry }, deps);
   if (!credentials.ok) return fail({ code: 'UNAVAILABLE', message: credentials.error.message } as const);
-  const read = await deps.images.resolve(reference.value, credentials.value, architectures, deps.stopped);
+  const puller = { tenant, credentials: credentials.value };
+  const read = await deps.images.resolve(reference.value, puller, architectures, deps.stopped);
   if (!read.ok) return notPulled(read.error);
   const file = {
     sha256: read.value.sha256,

@@ -6,29 +6,23 @@
  * stopped.
  */
 import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import type { TenantRules } from '../../../protocols/schema/tenant.ts';
 import { succeeds } from '../../base/lib/or-null.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import { shareCalls } from '../../base/lib/shared-calls.ts';
 import { canonicalAddress, outermost } from '../../base/net/address-ranges.ts';
-import { type ClusterMachines, exposuresOf } from '../../base/net/exposure.ts';
+import { exposuresOf } from '../../base/net/exposure.ts';
+import { HostNames, namesAmong, REFRESH_MS } from '../../base/net/host-names.ts';
 import { isWildcard } from '../../base/net/network-rules.ts';
-import { HostNames, namesAmong } from './host-names.ts';
+import type { NetworkPolicy } from '../../base/net/outbound-policy.ts';
+import { type Level, levelOf } from '../../base/net/tenant-rules.ts';
 import type { Machine } from './machine.ts';
 import { NameService } from './name-service.ts';
-import { isQuery, judgeOf, type Level, levelOf, namesIn, type Surroundings } from './policy.ts';
+import { isQuery, judgeOf, namesIn, type Surroundings } from './policy.ts';
 import { describeRefusal, describeRefusedQuery, RefusalLimit } from './refusal-log.ts';
 import type { ResolverFiles } from './resolver-files.ts';
 import { chainsOf, EMPTY, hasChangedRules, type Ruleset, usersOf } from './ruleset.ts';
 import type { Refusal, Table } from './table.ts';
-
-/** The part of the cluster's state that a firewall follows. */
-export interface NetworkPolicy {
-  /** See `TenantTable.networkRulesOf`. */
-  rulesOf(tenant: string): readonly TenantRules[];
-  readonly machines: ClusterMachines;
-}
 
 export interface FirewallDependencies {
   readonly policy: NetworkPolicy;
@@ -59,8 +53,6 @@ interface Admitted extends NetworkUser {
   readonly refusals: RefusalLimit;
 }
 
-/** The interval of clean-ups, and the age from which the node looks a name up again when it is used. */
-export const REFRESH_MS = 30_000;
 /** A refusal may mean that a name has a new address, so it causes a lookup unless there was one this recently. */
 const REFUSAL_REFRESH_MS = 2_000;
 /** How long a start or a change of rules waits for the first lookup of a name. */

@@ -4,11 +4,12 @@
  */
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { shareCalls } from '../../base/lib/shared-calls.ts';
+import type { HostNames } from '../../base/net/host-names.ts';
 import { isWildcard } from '../../base/net/network-rules.ts';
-import type { HostNames } from './host-names.ts';
+import { type Level, mayResolve } from '../../base/net/tenant-rules.ts';
 import type { Machine } from './machine.ts';
 import type { NameServer, Resolution } from './name-server.ts';
-import { DNS_PORT, type Level, mayResolve, namesIn } from './policy.ts';
+import { DNS_PORT, namesIn } from './policy.ts';
 import { AFTER_EVICTION, MAX_ADDRESSES, ResolvedNames } from './resolved-names.ts';
 import type { ResolverFiles } from './resolver-files.ts';
 import { type ConfinedTenant, type Ruleset, setKey } from './ruleset.ts';

@@ -1,9 +1,8 @@
 /** What a function's log says about the connections and queries that its tenant's rules refuse. Pure. */
-import { isIP } from 'node:net';
-import { shellQuoted } from '../../base/lib/shell-quote.ts';
-import { formatHostPort, isHost } from '../../base/net/addresses.ts';
+import { formatHostPort } from '../../base/net/addresses.ts';
 import { type Exposure, keepClosed } from '../../base/net/exposure.ts';
-import { type Endpoint, type Level, mayResolve } from './policy.ts';
+import { commandsToAllow, type Level, mayResolve } from '../../base/net/tenant-rules.ts';
+import type { Endpoint } from './policy.ts';
 
 export const LOG = { lines: 10, windowMs: 60_000 };
 
@@ -39,13 +38,9 @@ export function describeRefusal(
     asked = '',
   }: { readonly exposure?: Exposure | undefined; readonly asked?: string | undefined } = {},
 ): string {
-  const address = formatHostPort(endpoint);
-  const rule =
-    isHost(asked) && isIP(asked) === 0 && asked !== 'public' ? `${asked}:${endpoint.port}` : address;
-  const refused = `fsched: the tenant's network rules refused ${protocol} to ${address}`;
+  const refused = `fsched: the tenant's network rules refused ${protocol} to ${formatHostPort(endpoint)}`;
   if (exposure && refusing.length > 0) return `${refused}, which ${keepClosed(exposure)}\n`;
-  const commands = refusing.map((name) => `fsched tenants set ${name} --network ${shellQuoted(`+${rule}`)}`);
-  return commands.length === 0
+  return refusing.length === 0
     ? `${refused}, and allow it now\n`
-    : `${refused}; an admin can allow it with: ${commands.join(' && ')}\n`;
+    : `${refused}; an admin can allow it with: ${commandsToAllow(refusing, endpoint, asked)}\n`;
 }

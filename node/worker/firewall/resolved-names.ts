@@ -1,19 +1,16 @@
 /** The addresses to which the names in one tenant's rules have led. Pure. */
 import { LRUCache } from 'lru-cache';
 import { canonicalAddress } from '../../base/net/address-ranges.ts';
-import { DialRules } from '../../base/net/dial-rules.ts';
+import { KEEP_MS } from '../../base/net/host-names.ts';
 import { isWildcard } from '../../base/net/network-rules.ts';
+import { covers, mayNameLeadTo } from '../../base/net/tenant-rules.ts';
 import type { Resolution } from './name-server.ts';
 
-/** Programs cache answers for longer than they should, so an address stays for this long after its TTL. */
-export const KEEP_MS = 300_000;
 export const LONGEST_TTL_MS = 86_400_000;
 export const MAX_ADDRESSES = 4096;
 /** A full set is reduced to this size, so that not every further answer needs a list of the connections. */
 export const AFTER_EVICTION = 3072;
 const REMEMBERED_ANSWERS = 256;
-/** A name may lead to loopback or a private address, but never to a metadata service. */
-const RULES = new DialRules({ listen: [], allowed: [] });
 
 interface Entry {
   /** When each address expires. */
@@ -56,11 +53,12 @@ export class ResolvedNames {
 
   /** The names of the rules that cover a query. A resolver may have appended a search domain to a plain name. */
   covering(asked: string, searchDomains: readonly string[]): string[] {
-    return this.names.filter((written) => {
-      const name = written.replace(/\.$/, '');
-      if (isWildcard(name)) return asked.endsWith(name.slice(1));
-      return asked === name || searchDomains.some((domain) => asked === `${name}.${domain}`);
-    });
+    const unqualified = searchDomains.flatMap((domain) =>
+      asked.endsWith(`.${domain}`) ? [asked.slice(0, -domain.length - 1)] : [],
+    );
+    return this.names.filter(
+      (name) => covers(name, asked) || (!isWildcard(name) && unqualified.some((each) => covers(name, each))),
+    );
   }
 
   /** The number of addresses that `add` would add at most. */
@@ -79,7 +77,7 @@ export class ResolvedNames {
     for (const entry of names.flatMap((name) => this.#entries.get(name) ?? []))
       for (const address of addresses) {
         const known = entry.untilMs.get(address);
-        if (known === undefined && !RULES.permits(address)) continue;
+        if (known === undefined && !mayNameLeadTo(address)) continue;
         entry.untilMs.set(address, Math.max(endMs, known ?? 0));
         if (known !== undefined) continue;
         entry.list = null;

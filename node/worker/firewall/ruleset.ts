@@ -16,8 +16,9 @@ import { outermost } from '../../base/net/address-ranges.ts';
 import { NAME_SERVER } from '../../base/net/addresses.ts';
 import { NON_PUBLIC_RANGES, withNat64 } from '../../base/net/dial-rules.ts';
 import { isWildcard, type NetworkRule } from '../../base/net/network-rules.ts';
+import { type Level, mayResolve, reachedAs } from '../../base/net/tenant-rules.ts';
 import type { NameServer } from './name-server.ts';
-import { DNS_PORT, type Level, mayResolve, reachedAs, type Surroundings } from './policy.ts';
+import { DNS_PORT, type Surroundings } from './policy.ts';
 
 /** The changing part of a table. */
 export interface Ruleset {

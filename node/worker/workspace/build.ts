@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import { variableOf } from '../../../protocols/schema/secret.ts';
+import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import { runsOn, systemOf } from '../../base/lib/system-platform.ts';
 import type { CommandRequest } from '../../code/environments/job.ts';
 import { SOCKET_NAME } from '../../code/environments/proxy/relay-address.ts';
@@ -66,7 +67,7 @@ export const buildStep: StepFactory = (run, services) => {
       });
       if (!command.ok) return notStarted(command.error);
       if (isProxied) {
-        proxy = buildProxy.create(command.value.routes);
+        proxy = buildProxy.create(run.policy.tenant?.name ?? DEFAULT_TENANT, command.value.routes);
         await proxy.listen(join(temporaryDirectoryOf(run), SOCKET_NAME), run.owner);
       }
       plan.program = command.value.words;

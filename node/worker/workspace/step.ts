@@ -36,7 +36,7 @@ export interface FunctionServices {
   readonly runtimes: () => readonly Installation[];
   /** Returns the dependency builder for an interpreter. The field is null if the operator has turned builds off. */
   readonly builder: ((interpreter: Installation) => Promise<Pick<Builder, 'command'>>) | null;
-  readonly buildProxy: { use(): ProxyUse; create(routes: BuildRoutes): BuildProxy };
+  readonly buildProxy: { use(): ProxyUse; create(tenant: string, routes: BuildRoutes): BuildProxy };
   readonly blobs: Pick<WritableBlobStore, 'ingest'>;
   /** Returns the path of a blob, fetching it if needed. Resolves with null if no member has the blob. */
   readonly blobPath: (sha256: string) => Promise<string | null>;

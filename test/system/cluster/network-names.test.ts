@@ -5,16 +5,15 @@ import { join } from 'node:path';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
-import { NO_NAMESPACE, testOnLoopback } from '../../support/loopback-only.ts';
+import { testOnLoopback } from '../../support/loopback-only.ts';
 import {
+  NEEDS_LAB,
   NetworkLab,
-  NO_NFTABLES,
   OWN_PORTS,
   OWN_PUBLIC_ADDRESS,
   POOL,
   PUBLIC_HOST,
 } from '../../support/network-lab.ts';
-import { NO_SERVER_SANDBOX } from '../../support/server-sandbox.ts';
 
 const CONNECTIONS = 1000;
 const SHELL = `import errno, subprocess, time
@@ -84,11 +83,7 @@ const CLIENTS = {
 const lacks = (build: string): boolean =>
   spawnSync('sh', ['-c', `command -v ${build.replace(/^\w+=\S+ /, '').split(' ')[0]}`]).status !== 0;
 
-const options = {
-  file: import.meta.filename,
-  prepare: async () => undefined,
-  skip: NO_NAMESPACE || NO_NFTABLES || NO_SERVER_SANDBOX,
-};
+const options = { ...NEEDS_LAB, file: import.meta.filename };
 
 testOnLoopback('names in network rules', options, async (t) => {
   using lab = await NetworkLab.open();

@@ -9,10 +9,9 @@ import { LOG } from '../../../node/worker/firewall/refusal-log.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
-import { NO_NAMESPACE, testOnLoopback } from '../../support/loopback-only.ts';
-import { NetworkLab, NO_NFTABLES, OWN_PORTS, PUBLIC_HOST } from '../../support/network-lab.ts';
+import { testOnLoopback } from '../../support/loopback-only.ts';
+import { NEEDS_LAB, NetworkLab, OWN_PORTS, PUBLIC_HOST } from '../../support/network-lab.ts';
 import { NetworkMatrix, RULES } from '../../support/network-matrix.ts';
-import { NO_SERVER_SANDBOX } from '../../support/server-sandbox.ts';
 
 /** Evaluates an expression. Its sockets stay open in `kept`. */
 const SHELL = `import errno, os, signal, socket, subprocess
@@ -41,11 +40,7 @@ def handler(event, context):
     except OSError as error: return errno.errorcode.get(error.errno, str(error))
 `;
 
-const options = {
-  file: import.meta.filename,
-  prepare: async () => undefined,
-  skip: NO_NAMESPACE || NO_NFTABLES || NO_SERVER_SANDBOX,
-};
+const options = { ...NEEDS_LAB, file: import.meta.filename };
 
 testOnLoopback("tenants' network rules", options, async (t) => {
   using lab = await NetworkLab.open();

@@ -1,11 +1,12 @@
 /** Queue triggers against a real RabbitMQ. The tests share one broker and one cluster, and run in order. */
+
 import assert from 'node:assert/strict';
 import { copyFile, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { ConsumeMessage, Options } from 'amqplib';
 import { connectAmqp } from '../../../node/base/net/amqp.ts';
-import { DialRules } from '../../../node/base/net/dial-rules.ts';
+import { aPermit } from '../../support/builders/permits.ts';
 import { Authority, noCertificates } from '../../support/certificates.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -207,9 +208,11 @@ test('RabbitMQ triggers run functions for queued messages', {
   await t.test("a trigger obeys --allow-dial and verifies the broker's certificate", async () => {
     const dial = (url: string, allowed: string[]) =>
       connectAmqp(
-        new DialRules({ listen: [], allowed }),
         { url, queue: 'jobs', deadLetterQueue: null, prefetch: 1 },
-        () => ({ username: 'fsched', password: PASSWORD }),
+        {
+          credentials: () => ({ username: 'fsched', password: PASSWORD }),
+          permit: async () => aPermit({ allowed }),
+        },
         t.signal,
       ).check();
     for (const url of [broker.url, broker.url.replace('127.0.0.1', 'localhost')]) {
@@ -217,6 +220,20 @@ test('RabbitMQ triggers run functions for queued messages', {
       await dial(url, ['127.0.0.1']);
     }
     await assert.rejects(dial(broker.tlsUrl, ['127.0.0.1']), { code: 'UNABLE_TO_VERIFY_LEAF_SIGNATURE' });
+  });
+
+  await t.test("a trigger's connection ends when its tenant's rules no longer allow it", async () => {
+    let rules = ['127.0.0.1'];
+    await channel.assertQueue('ruled');
+    const permit = async () => aPermit({ allowed: ['127.0.0.1'], rules: [{ tenant: 'acme', rules }] });
+    const closed = await connectAmqp(
+      { url: broker.url, queue: 'ruled', deadLetterQueue: null, prefetch: 1 },
+      { credentials: () => ({ username: 'fsched', password: PASSWORD }), permit },
+      t.signal,
+    ).consume(() => {});
+    rules = ['public'];
+    await eventually('the end of the session', () => closed.aborted);
+    assert.match(closed.reason.message, /tenants set acme --network \+127.0.0.1:/);
   });
 
   await t.test('message ids are scoped to a tenant', async () => {

@@ -2,8 +2,8 @@
 
 import { notFound, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Clock, Logger } from '../../../base/lib/ports.ts';
-import { DialRules } from '../../../base/net/dial-rules.ts';
 import { getJsonBy } from '../../../base/net/http-client.ts';
+import type { PermitFor } from '../../../base/net/outbound-policy.ts';
 import { KEY_FETCH_LIMITS, SigningKeys } from '../../../calls/entries/authorizers/signing-keys.ts';
 import { RetryGuard } from '../../../calls/entries/lambda/retry-guard.ts';
 import type { LookUp, Lookups } from '../../../calls/entries/lookups.ts';
@@ -20,6 +20,7 @@ const NO_HTTPS = notFound('this node does not serve HTTPS');
 
 interface Dependencies extends Pick<GatewayControl, 'authenticator' | 'localUser' | 'observeRequest'> {
   readonly backend: RestBackend;
+  readonly permitFor: PermitFor;
   /** Absent without `--https`. */
   readonly certificates?: Pick<Lookups, 'keyPair' | 'thumbprint'> | undefined;
   readonly clock: Clock;
@@ -28,10 +29,9 @@ interface Dependencies extends Pick<GatewayControl, 'authenticator' | 'localUser
 
 /** The REST API shares `rates.api`, `shares` and `signingKeys` with the gateways. */
 export function createGatewayControl(options: RestOptions, dependencies: Dependencies) {
-  const { backend, authenticator, localUser, observeRequest, certificates, clock, logger } = dependencies;
+  const { backend, authenticator, localUser, observeRequest, certificates, clock } = dependencies;
   const shares = new ConnectionShares(halved(options));
-  const getJson = getJsonBy(KEY_FETCH_LIMITS, new DialRules({ listen: [], allowed: options.allowDial }));
-  const signingKeys = new SigningKeys({ getJson, clock, logger });
+  const signingKeys = new SigningKeys({ ...dependencies, getJson: getJsonBy(KEY_FETCH_LIMITS) });
   const lookups: Lookups = {
     signingKeys: (source, kid) => signingKeys.find(source, kid),
     function: (reference, tenant) => backend.invoker.resolve(reference, tenant),

@@ -3,10 +3,12 @@ import Type from 'typebox';
 import { check } from '../../../../protocols/schema/check.ts';
 import { name, type Value } from '../../../../protocols/schema/fields.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
-import { tenantOf, topTenantOf } from '../../../../protocols/schema/tenant.ts';
+import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import type { Clock, Logger } from '../../../base/lib/ports.ts';
 import { TenantLru } from '../../../base/lib/tenant-shares.ts';
 import type { GetJson } from '../../../base/net/http-client.ts';
+import type { PermitFor } from '../../../base/net/outbound-policy.ts';
+import type { Permit } from '../../../base/net/permit.ts';
 import { keysWithId, type SigningKey, signingKeysIn } from './key-set.ts';
 
 export const KEY_FETCH_LIMITS = { timeoutMs: 5_000, maxBytes: 256 * 1024 } as const;
@@ -25,16 +27,15 @@ const KeySet = Type.Object({ keys: Type.Array(Type.Unknown()) });
 const Discovery = Type.Object({ issuer: name(2048), jwks_uri: name(2048) });
 
 export interface KeySource {
-  /** The tenant whose share of the cache holds the keys. @default 'default' */
+  /** The tenant that trusts the issuer. @default 'default' */
   readonly tenant?: string;
   readonly issuer: string;
   /** Without it, the key set is found by discovery. */
   readonly jwksUri?: string | undefined;
 }
 
-/** One tenant's key set must not stand in for the issuer's own, nor be evicted on another tenant's account. */
-const idOf = (source: KeySource): string =>
-  `${topTenantOf(tenantOf(source))} ${source.issuer} ${source.jwksUri ?? ''}`;
+/** Tenants share no entry: each has its own network rules and its own share of the cache, and may name any key set. */
+const idOf = (source: KeySource): string => `${tenantOf(source)} ${source.issuer} ${source.jwksUri ?? ''}`;
 
 /** The state after the last fetch. */
 interface Provider {
@@ -48,6 +49,7 @@ const UNSEEN: Provider = { keys: [], fetchedAtMs: -Infinity, triedAtMs: -Infinit
 
 interface SigningKeysDependencies {
   readonly getJson: GetJson;
+  readonly permitFor: PermitFor;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly logger: Pick<Logger, 'warn'>;
 }
@@ -113,17 +115,21 @@ export class SigningKeys {
     return fetch;
   }
 
-  async #download({ issuer, jwksUri }: KeySource): Promise<Outcome<readonly SigningKey[], string>> {
-    const url = jwksUri === undefined ? await this.#discover(issuer) : succeed(jwksUri);
-    const set = url.ok ? await this.#read(url.value, KeySet) : url;
+  async #download(source: KeySource): Promise<Outcome<readonly SigningKey[], string>> {
+    const { issuer, jwksUri } = source;
+    const setting = jwksUri ?? issuer;
+    const permit = await this.#deps.permitFor({ tenant: tenantOf(source), purpose: 'keys', setting });
+    const url = jwksUri === undefined ? await this.#discover(issuer, permit) : succeed(jwksUri);
+    const set = url.ok ? await this.#read(url.value, KeySet, permit) : url;
     return set.ok ? succeed(signingKeysIn(set.value.keys)) : set;
   }
 
   /** Returns the URL of the issuer's key set (OpenID Connect Discovery 1.0, section 4). */
-  async #discover(issuer: string): Promise<Outcome<string, string>> {
+  async #discover(issuer: string, permit: Permit): Promise<Outcome<string, string>> {
     const found = await this.#read(
       `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`,
       Discovery,
+      permit,
     );
     if (!found.ok) return found;
     if (found.value.issuer !== issuer)
@@ -133,8 +139,12 @@ export class SigningKeys {
     return succeed(found.value.jwks_uri);
   }
 
-  async #read<S extends Type.TSchema>(url: string, schema: S): Promise<Outcome<Value<S>, string>> {
-    const document = await this.#deps.getJson(url);
+  async #read<S extends Type.TSchema>(
+    url: string,
+    schema: S,
+    permit: Permit,
+  ): Promise<Outcome<Value<S>, string>> {
+    const document = await this.#deps.getJson(url, permit);
     const checked = document.ok ? check(schema, document.value) : document;
     return checked.ok ? checked : fail(`${url}: ${checked.error}`);
   }

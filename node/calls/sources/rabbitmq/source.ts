@@ -32,10 +32,9 @@ const DATE = new Intl.DateTimeFormat('en-US', { dateStyle: 'medium', timeStyle: 
 
 export async function connectRabbit(queue: RabbitQueue, context: SourceContext): Promise<Source> {
   const { AMQP_USERNAME: username = 'guest', AMQP_PASSWORD: password = 'guest' } = context.credentials;
-  // This thread applies the dial rules to every socket.
   const endpoint = {
     url: queue.url,
-    rules: { permitsOutside: () => true },
+    permit: null,
     signal: new AbortController().signal,
   };
   const link = await openLink({ ...endpoint, credentials: () => ({ username, password }) }, async () => {});

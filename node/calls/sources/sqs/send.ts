@@ -1,21 +1,28 @@
 /** Sends single messages to queues, for the destinations of asynchronous events. */
+import { hash } from 'node:crypto';
 import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import { SendMessageCommand } from '@aws-sdk/client-sqs';
+import { LRUCache } from 'lru-cache';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { reasonOf } from '../../../base/net/broker.ts';
+import type { Permit } from '../../../base/net/permit.ts';
 import type { QueueSending, Sent } from '../types.ts';
 import { createClient, explained, identityOf, statusOf } from './client.ts';
 
-/** A client lasts for one message, and the connections outlast it. */
-const AGENTS = {
-  httpAgent: new HttpAgent({ keepAlive: true }),
-  httpsAgent: new HttpsAgent({ keepAlive: true }),
-};
+const KEEP_ALIVE = { keepAlive: true, timeout: 60_000 };
+/** A client lasts for one message, and the connections outlast it. They are reused only under an equal permit. */
+const AGENTS = new LRUCache<string, Parameters<typeof createClient>[2]>({
+  max: 1024,
+  memoMethod: () => ({ httpAgent: new HttpAgent(KEEP_ALIVE), httpsAgent: new HttpsAgent(KEEP_ALIVE) }),
+});
 /** How SQS and its imitations refuse the message itself, usually for its size. */
 const BAD_MESSAGE = /InvalidMessageContents|MessageTooLong|must be shorter than/;
 
-export async function sendToQueue({ queue, credentials, message }: QueueSending): Promise<Sent> {
+export async function sendToQueue(
+  { queue, credentials, message }: QueueSending,
+  permit: Permit,
+): Promise<Sent> {
   const attributes = Object.entries(message.attributes).map(([name, value]) => [
     name,
     { DataType: typeof value === 'number' ? 'Number' : 'String', StringValue: String(value) },
@@ -27,7 +34,8 @@ export async function sendToQueue({ queue, credentials, message }: QueueSending)
   });
   try {
     const identity = identityOf(credentials, 'the function lacks');
-    await explained('SendMessage', createClient(queue, () => identity, AGENTS).send(command));
+    const agents = AGENTS.memo(hash('sha256', JSON.stringify(permit)));
+    await explained('SendMessage', createClient(queue, () => identity, agents).send(command));
     return succeed(undefined);
   } catch (error) {
     const { cause } = Object(error);

@@ -5,6 +5,7 @@ import {
   type Feature,
   supports,
 } from '../../../../protocols/schema/features.ts';
+import { outsideUsesOf } from '../outside-uses.ts';
 import { FULL, NOT_FOUND, OK, STALE } from '../results.ts';
 import { withRevisions } from '../revisions.ts';
 import { changed, type Handlers } from './handler.ts';
@@ -60,6 +61,7 @@ export const MEMBER_HANDLERS = {
     for (const task of revised) tasks.replace(task);
     if (reaches('runHistory')) runs.beginHistory();
     if (reaches('tenantReferences')) endEarlierReferences(state);
+    if (reaches('daemonRules')) state.networkExceptions.grant(outsideUsesOf(state).map(({ use }) => use));
     // A cluster created by the first release is at the base feature level, like a new cluster. It counts as new only
     // if it has never had a task.
     const isNew = versions.featureLevel === BASE_LEVEL && versions.counters.tasks === 0;

@@ -6,6 +6,7 @@
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { runsBefore } from '../../../../protocols/schema/run.ts';
 import { DEFAULT_TENANT, isWithin, lineageOf, tenantOf } from '../../../../protocols/schema/tenant.ts';
+import { outsideUsesOf } from '../outside-uses.ts';
 import type { State } from '../registry.ts';
 import { RELATIONS } from '../relations.ts';
 import { IN_USE, NOT_FOUND } from '../results.ts';
@@ -15,12 +16,16 @@ import { endReferencesTo, mayHaveBeenDeleted } from './tenant-references.ts';
 export const TENANT_HANDLERS = {
   'tenant-put': (state, { tenant }) => {
     const { name } = tenant;
-    if (state.tenants.get(name) === undefined && losesHistory(state, name)) {
+    const before = state.tenants.get(name);
+    if (before === undefined && losesHistory(state, name)) {
       if (isInUse(state, name, true)) return IN_USE;
       empty(state, name, true);
       if (mayHaveBeenDeleted(state.audit.all(), name)) endReferencesTo(state, name);
     }
     state.tenants.put(tenant);
+    state.networkExceptions.review(before, tenant, () =>
+      outsideUsesOf(state).flatMap(({ use, isCurrent }) => (isCurrent ? use : [])),
+    );
     return changed(state, 'members');
   },
   'tenant-delete': (state, { name }) => {

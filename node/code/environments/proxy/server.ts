@@ -9,9 +9,10 @@ import { createServer, type IncomingMessage, request, type ServerResponse } from
 import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { formatHostPort, parseHostPort } from '../../../base/net/addresses.ts';
-import { endpointOf } from '../../../base/net/registry-policy.ts';
+import { endpointOf } from '../../../base/net/endpoints.ts';
+import { ForbiddenHost } from '../../../base/net/permit.ts';
 import { socketAddressOf } from '../../../base/os/presence.ts';
-import { type Dialer, Refusal } from './dialer.ts';
+import type { Dialer } from './dialer.ts';
 import { PROBLEMS_PATH } from './relay-address.ts';
 
 /**
@@ -97,7 +98,7 @@ export class BuildProxy implements Disposable {
       remote.on('data', () => this.#touch(client));
     } catch (error) {
       if (!client.destroyed) this.#record(url, error);
-      refuse(error instanceof Refusal ? '403 Forbidden' : '502 Bad Gateway');
+      refuse(error instanceof ForbiddenHost ? '403 Forbidden' : '502 Bad Gateway');
     }
   }
 
@@ -124,7 +125,7 @@ export class BuildProxy implements Disposable {
       await pipeline(answer, response.writeHead(answer.statusCode ?? 502, endToEnd(answer)));
     } catch (error) {
       if (signal.aborted || response.headersSent) response.destroy();
-      else response.writeHead(error instanceof Refusal ? 403 : 502).end(this.#record(url, error));
+      else response.writeHead(error instanceof ForbiddenHost ? 403 : 502).end(this.#record(url, error));
     }
   }
 
@@ -135,7 +136,7 @@ export class BuildProxy implements Disposable {
   #record(url: URL, error: unknown): string {
     const { message, code } = error as NodeJS.ErrnoException;
     const problem =
-      error instanceof Refusal
+      error instanceof ForbiddenHost
         ? `a connection was refused: ${message}`
         : `the node cannot reach ${formatHostPort(endpointOf(url))}: ${message || code}`;
     if (this.#problems.size < MAX_PROBLEMS) this.#problems.add(problem);

@@ -7,8 +7,8 @@ import { MAX_ADVERTISED_ADDRESSES, MAX_LABELS, NodeLabel } from '../../../../pro
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import { isHost, unbracket } from '../../../base/net/addresses.ts';
 import { parseNetwork } from '../../../base/net/dial-rules.ts';
+import { parseRegistry } from '../../../base/net/endpoints.ts';
 import { checkJoin } from '../../../base/net/join-targets.ts';
-import { parseRegistry } from '../../../base/net/registry-policy.ts';
 import { parseGeometry } from '../../../llc/geometry.ts';
 import { MAX_VOTERS, type NodeConfig } from '../config.ts';
 import { parseCount, parseText, textOf } from '../values.ts';

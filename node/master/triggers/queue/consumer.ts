@@ -21,7 +21,9 @@ import {
   type Delivery,
   reasonOf,
 } from '../../../base/net/broker.ts';
+import type { PermitFor } from '../../../base/net/outbound-policy.ts';
 import { RESTORE_KEY } from '../../../base/secrets/key-ring.ts';
+import { useOfTrigger } from '../../../cluster/state/outside-uses.ts';
 import type { StateStore } from '../../../cluster/state/state-store.ts';
 import type { SecretService } from '../../access/secret-service.ts';
 import { resolveFunction } from '../../names.ts';
@@ -35,6 +37,7 @@ export interface ConsumerDependencies extends JobDependencies {
   readonly stateStore: StateStore;
   readonly secretService: Pick<SecretService, 'open'>;
   readonly connectBroker: ConnectBroker;
+  readonly permitFor: PermitFor;
   readonly logger: Logger;
 }
 
@@ -116,8 +119,13 @@ export class QueueConsumer {
 
   /** Consumes messages for one broker session. Rejects with the reason why the session ended. */
   async #consume(signal: AbortSignal): Promise<never> {
-    const { connectBroker, clock } = this.#deps;
-    this.#broker ??= await connectBroker(this.#trigger.settings, () => this.#credentials(), signal);
+    const { connectBroker, permitFor, clock } = this.#deps;
+    const { settings } = this.#trigger;
+    const access = {
+      credentials: () => this.#credentials(),
+      permit: () => permitFor(useOfTrigger(settings)),
+    };
+    this.#broker ??= await connectBroker(settings, access, signal);
     while (this.#stall() !== null) {
       await pause(clock, RETRY.firstMs, signal);
       signal.throwIfAborted();

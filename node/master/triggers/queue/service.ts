@@ -8,6 +8,7 @@ import type { Trigger, TriggerSettings } from '../../../../protocols/schema/trig
 import type { Cancel } from '../../../base/lib/ports.ts';
 import { type Credentials, reasonOf } from '../../../base/net/broker.ts';
 import type { NodeStatusCache } from '../../../cluster/membership/node-status-cache.ts';
+import { useOfTrigger } from '../../../cluster/state/outside-uses.ts';
 import { limitRefusal } from '../../access/cluster-limits.ts';
 import { type SecretService, STALE_KEY } from '../../access/secret-service.ts';
 import { requireFeature } from '../../cluster/feature-level.ts';
@@ -122,8 +123,10 @@ export class TriggerService {
 
   async #probe(settings: TriggerSettings, credentials: Credentials): Promise<Answer<void>> {
     const { signal } = this.#stopping;
+    const { connectBroker, permitFor } = this.#deps;
+    const access = { credentials: () => credentials, permit: () => permitFor(useOfTrigger(settings)) };
     try {
-      await (await this.#deps.connectBroker(settings, () => credentials, signal)).check();
+      await (await connectBroker(settings, access, signal)).check();
       return succeed(undefined);
     } catch (error) {
       if (signal.aborted) return unavailable({ code: 'NOT_LEADER', leader: null });

@@ -1,4 +1,5 @@
 /** What simulated nodes reach outside their cluster. Each receiver records what it gets, and can be made to fail. */
+
 import { pause } from '../../../../node/base/lib/pause.ts';
 import type { Clock, Random } from '../../../../node/base/lib/ports.ts';
 import { type Authority, AuthorityError } from '../../../../node/base/net/authority.ts';
@@ -9,6 +10,7 @@ import { SourceHost } from '../../../../node/calls/sources/host.ts';
 import type { QueueSending, Source } from '../../../../node/calls/sources/types.ts';
 import type { System } from '../../../../node/daemon/system.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
+import { unconfined } from '../../../support/builders/permits.ts';
 import { Repositories } from './restic.ts';
 
 const ROUND_TRIP_MS = 30;
@@ -24,7 +26,7 @@ export interface Post {
 type Receiver = 'http' | 'broker' | 'authority';
 type OutsidePorts = Pick<
   System,
-  'postBy' | 'brokerBy' | 'hostSpawner' | 'loadAuthority' | 'resticFor' | 'lookUp'
+  'postBy' | 'connectBroker' | 'spawnHost' | 'loadAuthority' | 'resticFor' | 'lookUp'
 >;
 
 export class Outside {
@@ -91,16 +93,15 @@ export class Outside {
         this.posts.push({ atMs: clock.nowMs(), url, headers: { ...headers }, body });
         return succeed(undefined);
       },
-      brokerBy:
-        () =>
-        async ({ url }, _credentials, signal): Promise<Broker> => ({
-          blocked: null,
-          check: () => reaching('broker', url, () => undefined),
-          consume: () => reaching('broker', url, () => sessionAt(url, signal)),
-        }),
-      hostSpawner: () => (onMessage) => {
+      connectBroker: async ({ url }, _access, signal): Promise<Broker> => ({
+        blocked: null,
+        check: () => reaching('broker', url, () => undefined),
+        consume: () => reaching('broker', url, () => sessionAt(url, signal)),
+      }),
+      spawnHost: (onMessage) => {
         const links = new LocalLinks(clock);
         const host = new SourceHost({
+          confine: unconfined,
           clock,
           random,
           connect: async ({ settings }) => sourceAt(settings.name),

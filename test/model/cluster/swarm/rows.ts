@@ -50,6 +50,7 @@ const READERS: Readers = {
   'webhook-events': 'activity',
   'array-chunk': 'activity',
   'ended-references': 'activity',
+  'network-exception': 'activity',
   certificate: 'activity',
   'acme-account': 'activity',
   'blob-storage': 'activity',

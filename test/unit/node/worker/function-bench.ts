@@ -1,4 +1,5 @@
 /** A worker with real processes, a blob store and a bundle cache. */
+
 import assert from 'node:assert/strict';
 import { createReadStream } from 'node:fs';
 import { mkdtemp, readFile } from 'node:fs/promises';
@@ -16,6 +17,7 @@ import type { FunctionServices } from '../../../../node/worker/workspace/step.ts
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import type { BlobRef } from '../../../../protocols/schema/files.ts';
 import { writeFiles } from '../../../support/builders/directories.ts';
+import { permitFor } from '../../../support/builders/permits.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 import { NEEDS_ROOT, rangeOf } from './isolation/machine.ts';
 import { LaunchBench, type LaunchBenchOptions } from './launch-bench.ts';
@@ -54,7 +56,7 @@ export async function functionBench(
       ensureBlob: (sha256) => blobs.has(sha256),
       shortage: () => null,
       predatesProxy: () => false,
-      machines: { hosts: () => [], apis: () => [] },
+      permitFor,
       revisionOf: () => 2,
       onOutput: () => undefined,
       guardLoopback: () => () => {},

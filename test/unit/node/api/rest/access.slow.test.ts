@@ -3,12 +3,14 @@ import { test } from 'node:test';
 import { createRestServer } from '../../../../../node/api/rest/server.ts';
 import { isLoopback, networkOf } from '../../../../../node/base/net/addresses.ts';
 import { systemClock, systemRandom } from '../../../../../node/base/os/adapters.ts';
+import { permitFor } from '../../../../support/builders/permits.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { fakeGateways } from './fake-gateways.ts';
 import { nobodyTrusted, sendRaw, startRest, until } from './harness.ts';
 
 const dependencies = () => ({
+  permitFor,
   backend: new FakeBackend(),
   logger: silentLogger,
   clock: systemClock,

@@ -11,6 +11,7 @@ import type { Clock } from '../../../../../node/base/lib/ports.ts';
 import { systemClock, systemRandom } from '../../../../../node/base/os/adapters.ts';
 import { SocketOwners } from '../../../../../node/base/os/socket-owners.ts';
 import type { RestOptions } from '../../../../../node/calls/http/options.ts';
+import { permitFor } from '../../../../support/builders/permits.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { FakeBackend } from './fake-backend.ts';
@@ -57,7 +58,15 @@ export async function startRest(
   const createGateways = fakeGateways(backend, clock, gateways);
   const server = createRestServer(
     { port: 0, masterRetryMs: 5, electionGraceMs: 0, stopTimeoutMs: 200, lingerMs: 500, ...options },
-    { backend, logger: silentLogger, clock, random: systemRandom, localUser: trusts, createGateways },
+    {
+      permitFor,
+      backend,
+      logger: silentLogger,
+      clock,
+      random: systemRandom,
+      localUser: trusts,
+      createGateways,
+    },
   );
   const { port } = await server.start();
   const send = (method: string, path: string, body: string | undefined, headers: Record<string, string>) =>

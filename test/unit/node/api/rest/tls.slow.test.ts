@@ -8,6 +8,7 @@ import type { Logger } from '../../../../../node/base/lib/ports.ts';
 import { systemClock, systemRandom } from '../../../../../node/base/os/adapters.ts';
 import type { RestOptions } from '../../../../../node/calls/http/options.ts';
 import { certificateWarning, loadTls } from '../../../../../node/calls/http/tls.ts';
+import { permitFor } from '../../../../support/builders/permits.ts';
 import { Authority, noCertificates } from '../../../../support/certificates.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { FakeBackend } from './fake-backend.ts';
@@ -30,6 +31,7 @@ describe('REST over HTTPS', { skip: noCertificates }, () => {
     const server = createRestServer(
       { port: 0, tls, stopTimeoutMs: 200, ...options },
       {
+        permitFor,
         backend: new FakeBackend(),
         logger,
         clock: systemClock,

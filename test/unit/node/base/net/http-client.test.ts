@@ -3,12 +3,11 @@ import { createServer, type RequestListener } from 'node:http';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
-import { DialRules } from '../../../../../node/base/net/dial-rules.ts';
 import { postBy, sendRequest } from '../../../../../node/base/net/http-client.ts';
-import { ForbiddenHost } from '../../../../../node/base/net/permitted-lookup.ts';
+import { judgeBy } from '../../../../../node/base/net/permit.ts';
+import { aPermit } from '../../../../support/builders/permits.ts';
 import { listenOnFreePort } from '../../../../support/local-server.ts';
 
-const LISTEN = '/ip4/127.0.0.1/tcp/8300';
 const LOOPBACK = ['127.0.0.0/8', '::1'];
 
 async function listening(listener: RequestListener) {
@@ -20,7 +19,7 @@ async function listening(listener: RequestListener) {
   });
   const port = await listenOnFreePort(server);
   const post = async (host: string, allowed = LOOPBACK, timeoutMs = 60_000) => {
-    const send = postBy({ timeoutMs }, new DialRules({ listen: [LISTEN], allowed }));
+    const send = postBy({ timeoutMs }, aPermit({ allowed }));
     const outcome = await send(`http://${host}:${port}/hook`, { 'webhook-id': 'run1' }, '{"é":1}');
     return outcome.ok ? 'taken' : outcome.error.message;
   };
@@ -62,13 +61,13 @@ test('a POST to a private address is refused, in any notation or by name, unless
 });
 
 test('a POST returns a failure if the connection is refused', async () => {
-  const send = postBy({ timeoutMs: 60_000 }, new DialRules({ listen: [LISTEN], allowed: LOOPBACK }));
+  const send = postBy({ timeoutMs: 60_000 }, aPermit({ allowed: LOOPBACK }));
   const outcome = await send('http://127.0.0.1:1/', {}, '');
   assert.match(outcome.ok ? '' : outcome.error.message, /ECONNREFUSED/);
 });
 
 test("a POST reads Retry-After as seconds, or as a date relative to the endpoint's own clock", async () => {
-  const send = postBy({ timeoutMs: 60_000 }, new DialRules({ listen: [LISTEN], allowed: LOOPBACK }));
+  const send = postBy({ timeoutMs: 60_000 }, aPermit({ allowed: LOOPBACK }));
   const date = 'Wed, 21 Oct 2015 07:28:00 GMT';
   for (const [value, retryAfterMs] of [
     ['120', 120_000],
@@ -114,7 +113,7 @@ test('an idle request fails, with or without a route', async () => {
   const url = new URL(`http://127.0.0.1:${silent.port}/`);
   const route = { socket: connect(silent.port, '127.0.0.1'), path: '/', headers: {} };
   const request = { headers: {}, signal: AbortSignal.timeout(10_000), idleMs: 20 };
-  for (const via of [route, new DialRules({ listen: [], allowed: LOOPBACK })])
+  for (const via of [route, judgeBy(aPermit({ allowed: LOOPBACK }))])
     await assert.rejects(sendRequest(url, request, via), /\b0\.02 s/);
 });
 
@@ -125,14 +124,4 @@ test('a POST closes its connection without waiting for the response body', { tim
   );
   await endless.post('127.0.0.1');
   await closed.promise;
-});
-
-test('the refusal of a metadata service, also by name, does not advise allowing it', () => {
-  for (const { message } of [
-    new ForbiddenHost('169.254.169.254'),
-    new ForbiddenHost('a.test', ['fd00:ec2::254']),
-  ]) {
-    assert.match(message, /cloud credentials/);
-    assert.doesNotMatch(message, /--allow/);
-  }
 });

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { test } from 'node:test';
-import { DialRules } from '../../../../../node/base/net/dial-rules.ts';
 import { getJsonBy } from '../../../../../node/base/net/http-client.ts';
 import { providerWarnings } from '../../../../../node/calls/entries/authorizers/provider-warnings.ts';
 import {
@@ -11,6 +10,7 @@ import {
   SigningKeys,
 } from '../../../../../node/calls/entries/authorizers/signing-keys.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { aPermit, permitFor } from '../../../../support/builders/permits.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { listenOnFreePort } from '../../../../support/local-server.ts';
 
@@ -27,7 +27,12 @@ function setUp() {
     await provider.gate;
     return provider.isUp ? succeed({ ...provider, jwks_uri: 'keys' }) : fail('it is down');
   };
-  const keys = new SigningKeys({ getJson, clock, logger: { warn: (fields) => warnings.push(fields) } });
+  const keys = new SigningKeys({
+    permitFor,
+    getJson,
+    clock,
+    logger: { warn: (fields) => warnings.push(fields) },
+  });
   const count = async (kid: string) => {
     const found = await keys.find({ issuer: ISSUER }, kid);
     if (found.ok) return found.value.length || 'an empty answer';
@@ -183,13 +188,13 @@ test('documents are fetched only under the dial rules, and within limits', async
   const port = await listenOnFreePort(server);
   t.after(() => server.close().closeAllConnections());
   const get = async (url: string, allowed: string[], timeoutMs = 60_000) => {
-    const found = await getJsonBy({ timeoutMs, maxBytes: 100 }, new DialRules({ listen: [], allowed }))(url);
+    const found = await getJsonBy({ timeoutMs, maxBytes: 100 })(url, aPermit({ purpose: 'keys', allowed }));
     return found.ok ? JSON.stringify(found.value) : found.error;
   };
   for (const origin of ['http://127.0.0.1', 'http://localhost', 'https://127.0.0.1', 'https://localhost'])
     assert.match(await get(`${origin}:${port}/ok`, []), /--allow-dial/);
-  const lenient = { permitsOutside: () => true, exempts: () => false };
-  const plain = await getJsonBy({ timeoutMs: 60_000, maxBytes: 100 }, lenient)(`http://127.0.0.1:${port}/ok`);
+  const listed = aPermit({ purpose: 'keys', registries: [`127.0.0.1:${port}`] });
+  const plain = await getJsonBy({ timeoutMs: 60_000, maxBytes: 100 })(`http://127.0.0.1:${port}/ok`, listed);
   assert.deepEqual([plain.ok, seen], [false, []]);
   assert.match(await get('file:///keys', []), /not an HTTP URL/);
   for (const [path, expected, timeoutMs] of [
@@ -214,4 +219,23 @@ test("a tenant's keys outlast an outage while another tenant uses the same issue
     [await count('a'), (await keys.find({ tenant: 'acme', issuer: ISSUER }, 'a')).ok],
     [1, false],
   );
+});
+
+test("each tenant fetches with its own permit, and a sub-tenant's refusal does not reach its parent", async () => {
+  const keys = new SigningKeys({
+    permitFor: async ({ tenant, purpose, setting }) =>
+      aPermit({ purpose, isExempt: tenant === 'acme' && setting === ISSUER }),
+    getJson: async (_url, { purpose, isExempt }) =>
+      purpose === 'keys' && isExempt
+        ? succeed({ issuer: ISSUER, jwks_uri: 'keys', keys: [aKey('a')] })
+        : fail('refused'),
+    clock: new FakeClock(),
+    logger: { warn() {} },
+  });
+  const finds = async (tenant: string, jwksUri?: string) =>
+    (await keys.find({ tenant, issuer: ISSUER, jwksUri }, 'a')).ok;
+  assert.equal(await finds('acme.web'), false);
+  assert.equal(await finds('acme'), true);
+  assert.equal(await finds('acme.web'), false);
+  assert.equal(await finds('acme', 'https://other.test'), false);
 });

@@ -2,56 +2,94 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { get } from 'node:http';
-import { type AddressInfo, connect, createServer, Socket } from 'node:net';
+import { connect, createServer, Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { connect as connectTls } from 'node:tls';
-import { ForbiddenHost } from '../../../../../node/base/net/permitted-lookup.ts';
+import { ForbiddenHost } from '../../../../../node/base/net/permit.ts';
 import { guardSockets } from '../../../../../node/calls/sources/dial-guard.ts';
 import { scratch } from '../../../../support/builders/directories.ts';
+import { aPermit } from '../../../../support/builders/permits.ts';
+import { listenOnFreePort } from '../../../../support/local-server.ts';
 
 const CLIENTS = {
   net: (host: string, port: number) => connect(port, host),
   tls: (host: string, port: number) => connectTls({ host, port }),
   http: (host: string, port: number) => get({ host, port, agent: false }),
 };
+const withRules = (...rules: string[]) => aPermit({ rules: [{ tenant: 'acme', rules }] });
+
+function guard(t: TestContext) {
+  const original = Socket.prototype.connect;
+  t.after(() => {
+    Socket.prototype.connect = original;
+  });
+  return guardSockets();
+}
 
 for (const [name, open] of Object.entries(CLIENTS))
-  test(`the dial rules apply to the connections of node:${name}`, async (t) => {
-    const original = Socket.prototype.connect;
-    t.after(() => {
-      Socket.prototype.connect = original;
-    });
+  test(`each context's permit applies to its connections of node:${name}`, async (t) => {
     let accepted = 0;
     await using server = createServer((socket) => {
       accepted += 1;
       socket.destroy();
     });
-    await once(server.listen(0, '127.0.0.1'), 'listening');
-    const { port } = server.address() as AddressInfo;
-    const permitted = new Set<string>();
-    guardSockets({ permitsOutside: (address) => permitted.has(address) });
-    const hosts = ['127.0.0.1', 'localhost'];
+    const port = await listenOnFreePort(server);
+    const { confine } = guard(t);
+    const closed = confine(withRules('public'));
+    const admitted = confine(withRules(`127.0.0.1:${port}`));
+    const openLater = (host: string) =>
+      new Promise((resolve) => setImmediate(() => resolve(once(open(host, port), 'close'))));
 
-    for (const host of hosts) await assert.rejects(once(open(host, port), 'close'), ForbiddenHost);
-    assert.equal(accepted, 0);
-
-    permitted.add('127.0.0.1');
-    for (const host of hosts) await Promise.allSettled([once(open(host, port), 'close')]);
-    assert.equal(accepted, hosts.length);
+    for (const [at, host] of ['127.0.0.1', 'localhost'].entries()) {
+      await Promise.all([
+        assert.rejects(
+          closed.run(() => openLater(host)),
+          ForbiddenHost,
+        ),
+        Promise.allSettled([admitted.run(() => openLater(host))]),
+        assert.rejects(openLater(host), /for no tenant/),
+      ]);
+      assert.equal(accepted, at + 1);
+    }
   });
+
+test('a narrower permit closes the connections that it forbids, and no other', async (t) => {
+  await using first = createServer((socket) => socket.pipe(socket));
+  await using second = createServer((socket) => socket.pipe(socket));
+  const keptPort = await listenOnFreePort(first);
+  const lostPort = await listenOnFreePort(second);
+  const confinement = guard(t).confine(withRules('127.0.0.1'));
+  const kept = confinement.run(() => connect(keptPort, '127.0.0.1'));
+  const lost = confinement.run(() => connect(lostPort, '127.0.0.1'));
+  await Promise.all([once(kept, 'connect'), once(lost, 'connect')]);
+
+  confinement.follow(withRules(`127.0.0.1:${keptPort}`));
+
+  await assert.rejects(once(lost, 'close'), new RegExp(`--network \\+127.0.0.1:${lostPort}`));
+  assert.equal(await text(kept.end('open')), 'open');
+  await assert.rejects(
+    once(
+      confinement.run(() => connect(lostPort, '127.0.0.1')),
+      'close',
+    ),
+    ForbiddenHost,
+  );
+});
 
 test('only the returned function connects to a Unix socket', async (t) => {
-  const original = Socket.prototype.connect;
-  t.after(() => {
-    Socket.prototype.connect = original;
-  });
   using directory = scratch();
   const path = directory.at('socket');
   await using server = createServer((socket) => socket.end('hello'));
   await once(server.listen(path), 'listening');
-  const dial = guardSockets({ permitsOutside: () => true });
+  const { confine, dialLocal } = guard(t);
 
-  await assert.rejects(once(connect(path), 'close'), /only TCP connections/);
-  assert.equal(await text(dial(path)), 'hello');
+  await assert.rejects(
+    once(
+      confine(aPermit()).run(() => connect(path)),
+      'close',
+    ),
+    /only TCP connections/,
+  );
+  assert.equal(await text(dialLocal(path)), 'hello');
 });

@@ -1,4 +1,5 @@
 /** When the runner talks to the master and to its thread. The test plays both. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { FromHost, ToHost } from '../../../../../node/calls/sources/host.ts';
@@ -7,8 +8,9 @@ import type { Command } from '../../../../../protocols/schema/command.ts';
 import type { ControlResponse } from '../../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { aPermit, permitFor } from '../../../../support/builders/permits.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
-import { aReport, aSource } from './fixtures.ts';
+import { aReport, aSource, KAFKA, SQS, settingsOf } from './fixtures.ts';
 
 const ACCESS = { ...aSource(), credentials: {} };
 
@@ -20,6 +22,7 @@ function setUp() {
     source: aSource(),
     isEmpty: false,
     areSeveral: false,
+    permitFor,
     last: null as ToHost | null,
     apply: (_: Pick<Command, 'type'>) => {},
     tell: (_: FromHost) => {},
@@ -32,6 +35,7 @@ function setUp() {
     return () => {};
   };
   const runner = new SourceRunner({
+    permitFor: (use) => world.permitFor(use),
     clock,
     logger: { error: () => log.push('error') },
     gatewayAddress: () => world.gateway,
@@ -113,6 +117,7 @@ test("a stopped runner has no timer, starts nothing for a late reply, and ignore
   const { runner, world, after, reply, tick, clock } = setUp();
   await tick();
   const checked = runner.check(ACCESS);
+  await settled();
   world.tell({ type: 'checked', request: 1, result: succeed(null) });
   assert.deepEqual([await checked, await after(runner.stop())], [succeed(null), 'check,end']);
   assert.deepEqual([await after(reply()), await after(world.crash('exit')), clock.pending()], ['', '', []]);
@@ -121,6 +126,7 @@ test("a stopped runner has no timer, starts nothing for a late reply, and ignore
 test('a check fails with the crash of its thread', async () => {
   const { runner, world, log, after } = setUp();
   void runner.check(ACCESS).then((result) => log.push(result.ok ? '' : result.error));
+  await settled();
   assert.match(await after(world.crash('out of memory')), /crashed.*out of memory$/);
 });
 
@@ -145,4 +151,30 @@ test('the thread learns when the cluster gets a second tenant', async () => {
   world.areSeveral = true;
   await tick();
   assert.partialDeepStrictEqual(world.last, { hasTenants: true });
+});
+
+test('each request to the thread has the permit for its own tenant and setting', async () => {
+  const { runner, world, tick, after } = await consuming();
+  const labelled = (tenant: string, setting = '') => aPermit({ rules: [{ tenant, rules: [setting] }] });
+  world.permitFor = async ({ tenant, setting }) => labelled(tenant, setting);
+  await tick();
+  assert.partialDeepStrictEqual(world.last, {
+    assignments: [{ permit: labelled('default', SQS.queue_url) }],
+  });
+  await after(runner.check({ ...ACCESS, settings: settingsOf({ kafka: KAFKA }, { tenant: 'acme' }) }));
+  assert.partialDeepStrictEqual(world.last, { permit: labelled('acme', 'kafka://broker:9092') });
+  const use = { tenant: 'beta', purpose: 'events', setting: 'queue' } as const;
+  const queue = ACCESS.settings.sqs ?? assert.fail();
+  await after(runner.sendToQueue({ use, queue, credentials: {}, message: { body: '', attributes: {} } }));
+  assert.partialDeepStrictEqual(world.last, { permit: labelled('beta', 'queue') });
+});
+
+test('an assignment that has waited for its permit does not undo a pause', async () => {
+  const { world, tick, after } = await consuming();
+  const slow = Promise.withResolvers<ReturnType<typeof aPermit>>();
+  world.permitFor = () => slow.promise;
+  assert.equal(await tick(), '');
+  world.source = aSource({ paused: true });
+  assert.equal(await tick(), 'assign 0,sync 1');
+  assert.equal(await after(slow.resolve(aPermit())), '');
 });

@@ -1,4 +1,5 @@
 /** The runner with a real host in the same thread, and a fake broker, function and master. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { callWithBatch, TOLERATED_WAIT_MS } from '../../../../../node/calls/sources/batch-call.ts';
@@ -16,6 +17,7 @@ import { type CallFailure, type CallResult, notStarted } from '../../../../../pr
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { unexpected } from '../../../../support/builders/calls.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { aPermit, permitFor, unconfined } from '../../../../support/builders/permits.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { aMessage, aSource, settingsOf } from './fixtures.ts';
 
@@ -52,6 +54,7 @@ async function start() {
     close: async () => void world.log.push('closed'),
   });
   const runner = new SourceRunner({
+    permitFor,
     clock,
     logger: { error() {} },
     gatewayAddress: () => '/gateway',
@@ -75,6 +78,7 @@ async function start() {
     },
     spawn(send, onEnd) {
       const host = new SourceHost({
+        confine: unconfined,
         connect,
         sendToQueue: ({ message }) =>
           message.body === 'hangs' ? new Promise(() => {}) : Promise.resolve({ ok: true, value: undefined }),
@@ -161,12 +165,19 @@ test('a message for a queue is sent by the thread, and can be sent again if the 
   const { world, runner, clock } = await start();
   const queue = { queueUrl: 'https://sqs.test/1/q', region: 'us-east-1', unwrap: null };
   const send = (body: string) =>
-    runner.sendToQueue({ queue, credentials: {}, message: { body, attributes: {} } });
+    runner.sendToQueue({
+      use: { tenant: 'default', purpose: 'events' },
+      queue,
+      credentials: {},
+      message: { body, attributes: {} },
+    });
   assert.deepEqual(await send('a'), succeed(undefined));
   const late = send('hangs');
+  await settled();
   clock.advance(CHECK_MS);
   assert.deepEqual(await late, fail({ message: 'no response within 20 s', isFinal: false }));
   const lost = send('hangs');
+  await settled();
   world.crash('out of memory');
   assert.partialDeepStrictEqual(await lost, { error: { isFinal: false } });
 });
@@ -242,6 +253,7 @@ test('batches are bounded only in a cluster with several tenants', async () => {
       close: async () => {},
     };
     const host = new SourceHost({
+      confine: unconfined,
       connect: async () => source,
       sendToQueue: unexpected,
       send() {},
@@ -252,7 +264,7 @@ test('batches are bounded only in a cluster with several tenants', async () => {
     const access = { ...accessOf(aSource()), credentials: {} };
     host.receive({
       type: 'assign',
-      assignments: [{ id: 'jobs', access, concurrency: 3, obstacle: null }],
+      assignments: [{ id: 'jobs', access, permit: aPermit(), concurrency: 3, obstacle: null }],
       hasTenants,
     });
     await settled();

@@ -1,14 +1,16 @@
 /** Tests which connections the build proxy allows. No test here opens a connection. */
+
 import assert from 'node:assert/strict';
 import { isIP } from 'node:net';
 import { describe, test } from 'node:test';
-import { DialRules } from '../../../../../node/base/net/dial-rules.ts';
+import { ForbiddenHost } from '../../../../../node/base/net/permit.ts';
 import { upstreamFor } from '../../../../../node/base/net/upstream-proxy.ts';
 import {
   buildNetworkWarning,
   proxyUseOf,
 } from '../../../../../node/code/environments/proxy/build-network.ts';
-import { Dialer, Refusal } from '../../../../../node/code/environments/proxy/dialer.ts';
+import { Dialer } from '../../../../../node/code/environments/proxy/dialer.ts';
+import { aPermit } from '../../../../support/builders/permits.ts';
 
 const NAMES: Readonly<Record<string, readonly string[]>> = {
   'public.test': ['192.0.2.1'],
@@ -19,16 +21,17 @@ const NAMES: Readonly<Record<string, readonly string[]>> = {
   'self.test': ['192.0.2.9'],
 };
 
+const MACHINES = {
+  own: ['192.0.2.9'],
+  members: ['198.51.100.0/30', '2001:db8::7'],
+  apis: [{ ranges: ['127.0.0.1', '198.51.100.1'], port: 8200 }],
+};
+
 async function routeOf(url: string, { registries = [''], allowed = [''], proxy = '' } = {}): Promise<string> {
   const dialer = new Dialer(
     { registries, upstream: { http: proxy, https: proxy, noProxy: '' } },
     {
-      rules: new DialRules({ listen: [], allowed }),
-      ownAddresses: ['192.0.2.9'],
-      machines: {
-        ranges: async () => ['198.51.100.0/30', '2001:db8::7'],
-        apis: () => [{ ranges: ['127.0.0.1', '198.51.100.1'], port: 8200 }],
-      },
+      permit: async () => aPermit({ purpose: 'build', allowed, machines: MACHINES }),
       lookup: async (host) =>
         (NAMES[host] ?? assert.fail('unknown')).map((address) => ({ address, family: isIP(address) })),
     },
@@ -36,7 +39,7 @@ async function routeOf(url: string, { registries = [''], allowed = [''], proxy =
   return dialer.route(new URL(url)).then(
     (route) => (route instanceof URL ? route.host : route.map(({ address }) => address).join()),
     (error) =>
-      error instanceof Refusal
+      error instanceof ForbiddenHost
         ? String(/--allow-.*?(?= and|$)|metadata service|cluster's API/.exec(error.message))
         : 'failed',
   );

@@ -7,12 +7,11 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
-import { DialRules } from '../../../../../node/base/net/dial-rules.ts';
 import { Dialer } from '../../../../../node/code/environments/proxy/dialer.ts';
 import { PROBLEMS_PATH } from '../../../../../node/code/environments/proxy/relay-address.ts';
 import { BuildProxy, MAX_CONNECTIONS } from '../../../../../node/code/environments/proxy/server.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
-import { NO_MACHINES } from '../../../../support/builders/machines.ts';
+import { aPermit } from '../../../../support/builders/permits.ts';
 import { listenOnFreePort } from '../../../../support/local-server.ts';
 
 /**
@@ -25,9 +24,7 @@ async function behind(t: TestContext, scheme: string, upstream: Server) {
     new Dialer(
       { registries: [], upstream: { http: url, https: url, noProxy: '' } },
       {
-        rules: new DialRules({ listen: [], allowed: [] }),
-        ownAddresses: [],
-        machines: NO_MACHINES,
+        permit: async () => aPermit({ purpose: 'build' }),
         lookup: () => Promise.reject(),
       },
     ),

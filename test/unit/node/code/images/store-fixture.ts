@@ -13,8 +13,6 @@ import {
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import type { Clock } from '../../../../../node/base/lib/ports.ts';
-import { DialRules } from '../../../../../node/base/net/dial-rules.ts';
-import { RegistryPolicy } from '../../../../../node/base/net/registry-policy.ts';
 import { upstreamOf } from '../../../../../node/base/net/upstream-proxy.ts';
 import { systemClock, systemRandom } from '../../../../../node/base/os/adapters.ts';
 import { BlobStore } from '../../../../../node/cluster/store/blobs/blob-store.ts';
@@ -29,7 +27,7 @@ import type { BlobRef } from '../../../../../protocols/schema/files.ts';
 import { parseImageReference } from '../../../../../protocols/schema/oci-image.ts';
 import type { Outcome } from '../../../../../protocols/schema/outcome.ts';
 import type { RegistryCredentials } from '../../../../../protocols/schema/registry-login.ts';
-import { NO_MACHINES } from '../../../../support/builders/machines.ts';
+import { aPermit } from '../../../../support/builders/permits.ts';
 import { digestOf, MockRegistry } from '../../../../support/oci-images.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 
@@ -93,30 +91,29 @@ export async function storeFixture({
   );
   const blobPath = async (sha256: string) =>
     existsSync(join(directory, sha256)) ? join(directory, sha256) : null;
-  const rules = new DialRules({ listen: [], allowed: [] });
   const routes = { registries: [registry.host, ...registries], upstream: upstreamOf(env) };
   // Behind the proxy, only names that start with "inside" resolve.
   const lookup = async (host: string) =>
     host.startsWith('inside') ? [{ address: '127.0.0.1', family: 4 }] : assert.fail('no such name');
-  const network = {
-    policy: new RegistryPolicy(routes.registries, rules, NO_MACHINES),
+  const networkFor = () => ({
+    permit: async () => aPermit({ purpose: 'pull', registries: routes.registries }),
     connectByProxy: connectByProxy(
       routes.upstream,
-      () => new Dialer(routes, { rules, ownAddresses: [], machines: NO_MACHINES, lookup }),
+      () => new Dialer(routes, { permit: async () => aPermit({ purpose: 'build' }), lookup }),
     ),
-  };
+  });
   async function open() {
     const ports = { blobPath, clock, logger: silentLogger, shortage: () => disk.shortage };
     const cache = new BundleCache({ directory: join(directory, 'cache'), maxBytes }, ports);
     await cache.start();
     const options = { cacheBytes: maxBytes, mountPoints: mountPoints ?? { directories: [], files: [] } };
-    return { cache, store: new ImageStore(options, { ...ports, blobs, cache, network }) };
+    return { cache, store: new ImageStore(options, { ...ports, blobs, cache, networkFor }) };
   }
   let node = await open();
 
   async function resolve(reference: string, credentials: RegistryCredentials | null = null) {
     const parsed = value(parseImageReference(reference));
-    return node.store.resolve(parsed, credentials, [OWN_ARCHITECTURE], signal);
+    return node.store.resolve(parsed, { credentials }, [OWN_ARCHITECTURE], signal);
   }
   /** Builds the description of an image pull, as a node would receive it. */
   async function pullOf(reference: string, credentials: RegistryCredentials | null = null) {

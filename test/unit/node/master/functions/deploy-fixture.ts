@@ -118,6 +118,7 @@ export function setUp(t: TestContext) {
       { buildTimeLimitMs: 1000 },
       {
         ...common,
+        excluded: { warningsOf: async () => [] },
         sources: { problemOf: async () => null },
         tasks: new TaskService(
           { maxUploadBytes: 0 },

@@ -6,6 +6,7 @@ import { TriggerService } from '../../../../../node/master/triggers/queue/servic
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../../../protocols/schema/secret.ts';
 import type { TriggerSettings } from '../../../../../protocols/schema/trigger.ts';
+import { permitFor } from '../../../../support/builders/permits.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { assignment, spec, stateAtLevel, TASK } from '../../cluster/state/fixtures.ts';
@@ -61,6 +62,7 @@ export async function setUp(level = 3, settings: Partial<TriggerSettings> = {}) 
   let ids = 0;
   const stored = new Map<string, Secret[]>();
   const service = new TriggerService({
+    permitFor,
     stateStore,
     clock,
     logger: silentLogger,
@@ -89,7 +91,7 @@ export async function setUp(level = 3, settings: Partial<TriggerSettings> = {}) 
         return succeed(stateStore.run(runId) ?? assert.fail());
       },
     },
-    async connectBroker(_address, credentials, signal) {
+    async connectBroker(_address, { credentials }, signal) {
       world.connections.push({ credentials, signal });
       return {
         get blocked() {

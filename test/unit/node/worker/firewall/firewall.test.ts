@@ -1,11 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, mock, test } from 'node:test';
-import {
-  FAILURE_MS,
-  IDLE_MS,
-  LOOKUP_PATIENCE_MS,
-  REFRESH_MS,
-} from '../../../../../node/worker/firewall/firewall.ts';
+import { REFRESH_MS } from '../../../../../node/base/net/host-names.ts';
+import { FAILURE_MS, IDLE_MS, LOOKUP_PATIENCE_MS } from '../../../../../node/worker/firewall/firewall.ts';
 import type { Machine } from '../../../../../node/worker/firewall/machine.ts';
 import { LOG } from '../../../../../node/worker/firewall/refusal-log.ts';
 import { fail } from '../../../../../protocols/schema/outcome.ts';

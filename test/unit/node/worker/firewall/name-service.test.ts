@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
-import { REFRESH_MS } from '../../../../../node/worker/firewall/firewall.ts';
+import { KEEP_MS, REFRESH_MS } from '../../../../../node/base/net/host-names.ts';
 import { EVICTION_MS } from '../../../../../node/worker/firewall/name-service.ts';
 import {
   AFTER_EVICTION,
-  KEEP_MS,
   LONGEST_TTL_MS,
   MAX_ADDRESSES,
 } from '../../../../../node/worker/firewall/resolved-names.ts';

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { judgeOf, levelOf, namesIn } from '../../../../../node/worker/firewall/policy.ts';
+import { levelOf } from '../../../../../node/base/net/tenant-rules.ts';
+import { judgeOf, namesIn } from '../../../../../node/worker/firewall/policy.ts';
 import { describeRefusal } from '../../../../../node/worker/firewall/refusal-log.ts';
 
 const SURROUNDINGS = { resolvers: ['127.0.0.53'], members: ['203.0.113.9', '2001:db8:1::/120'] };

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { NON_PUBLIC_RANGES, networks, parseNetwork } from '../../../../../node/base/net/dial-rules.ts';
-import { type Level, levelOf } from '../../../../../node/worker/firewall/policy.ts';
+import { type Level, levelOf } from '../../../../../node/base/net/tenant-rules.ts';
 import {
   chainsOf,
   changeCommands,

@@ -3,11 +3,15 @@
  * or learn its address from another service.
  */
 import pLimit from 'p-limit';
-import type { Clock } from '../../base/lib/ports.ts';
-import { canonicalAddress } from '../../base/net/address-ranges.ts';
-import { parseNetwork } from '../../base/net/dial-rules.ts';
-import { KEEP_MS } from './resolved-names.ts';
+import { pause } from '../lib/pause.ts';
+import type { Clock } from '../lib/ports.ts';
+import { canonicalAddress } from './address-ranges.ts';
+import { parseNetwork } from './dial-rules.ts';
 
+/** Programs cache answers for longer than they should, so an address stays for this long after its TTL. */
+export const KEEP_MS = 300_000;
+/** The age from which the node looks a name up again when it is used. */
+export const REFRESH_MS = 30_000;
 const MAX_ADDRESSES = 256;
 /** Lookups occupy the thread pool, which the Raft log needs too. */
 const LOOKUPS_AT_A_TIME = 2;
@@ -56,8 +60,17 @@ export class HostNames {
     return lookups.length > 0;
   }
 
+  /** Like `refresh`, but waits only for so long. The lookups continue. */
+  async refreshWithin(names: readonly string[], patienceMs: number, clock: Clock): Promise<void> {
+    if (names.length === 0) return;
+    const done = new AbortController();
+    void this.refresh(names, REFRESH_MS).then(() => done.abort());
+    await pause(clock, patienceMs, done.signal);
+  }
+
   keepOnly(names: readonly string[]): void {
-    for (const name of this.#entries.keys()) if (!names.includes(name)) this.#entries.delete(name);
+    const kept = new Set(names);
+    for (const name of this.#entries.keys()) if (!kept.has(name)) this.#entries.delete(name);
   }
 
   #refresh(name: string, maxAgeMs: number): Promise<void> | null {

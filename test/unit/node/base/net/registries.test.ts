@@ -1,13 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { DialRules } from '../../../../../node/base/net/dial-rules.ts';
-import { parseRegistry, RegistryPolicy } from '../../../../../node/base/net/registry-policy.ts';
-import { NO_MACHINES } from '../../../../support/builders/machines.ts';
+import { endpointOf, parseRegistry } from '../../../../../node/base/net/endpoints.ts';
+import { judgeBy } from '../../../../../node/base/net/permit.ts';
+import { aPermit } from '../../../../support/builders/permits.ts';
 
 const permits = (registries: string[], url: string, address: string, allowed: string[] = []): boolean =>
-  new RegistryPolicy(registries, new DialRules({ listen: ['/ip4/0.0.0.0/tcp/1'], allowed }), NO_MACHINES)
-    .rulesFor(new URL(url))
-    .permitsOutside(address);
+  judgeBy(aPermit({ purpose: 'pull', registries, allowed })).permits(endpointOf(new URL(url)), address);
 
 describe('the registry policy', () => {
   test('the registry policy allows only public addresses for a host that is not listed', () => {

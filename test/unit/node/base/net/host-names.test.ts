@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { HostNames } from '../../../../../node/worker/firewall/host-names.ts';
-import { KEEP_MS } from '../../../../../node/worker/firewall/resolved-names.ts';
+import { HostNames, KEEP_MS } from '../../../../../node/base/net/host-names.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 function setUp() {
