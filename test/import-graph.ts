@@ -7,6 +7,7 @@ export interface Import {
   /** A path relative to the repository, or the name of a package or built-in module. */
   readonly target: string;
   readonly isTypeOnly: boolean;
+  readonly statement: string;
 }
 
 export const PRODUCT_FOLDERS: readonly string[] = ['cli', 'client', 'node', 'predictor', 'protocols'];
@@ -17,10 +18,19 @@ const IMPORT =
   /(?:^(?:import|export) (type )?[^;'={]*?(?:\{[^}]*\} )?\bfrom |^import |\bimport\(\s*)['`]([^'`$]+)['`]/gm;
 
 export const importsOf = (file: string, text: string): Import[] =>
-  Array.from(text.matchAll(IMPORT), ([, type, name = '']) => ({
+  Array.from(text.matchAll(IMPORT), ([statement, type, name = '']) => ({
     target: name.startsWith('.') ? join(dirname(file), name) : name,
     isTypeOnly: type !== undefined,
+    statement,
   }));
+
+/** The values that an import takes. `*` stands for the whole module or its default export. */
+export function namesImportedBy({ statement, isTypeOnly }: Import): string[] {
+  if (isTypeOnly) return [];
+  const [, list] = /^(?:import|export) \{([^}]*)\}/.exec(statement) ?? [];
+  const names = list?.split(',').map((each) => each.trim().split(' ')[0] ?? '') ?? ['*'];
+  return names.filter((name) => name !== '' && name !== 'type');
+}
 
 /** Returns the text of each file that matches. */
 export const readSources = (...patterns: string[]): Map<string, string> =>

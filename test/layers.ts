@@ -1,5 +1,6 @@
 /** States what may import what, types included. `npm run check` runs this file. */
 import picomatch from 'picomatch';
+import { whyUnlisted } from './connections.ts';
 import { importsOf, PRODUCT, readSources } from './import-graph.ts';
 
 /** The folders of each directory, from top to bottom. A folder may import only those after it. */
@@ -120,6 +121,11 @@ export const RESTRICTIONS: readonly Restriction[] = [
     because: 'the scheduler is pure, and reads the cluster through ClusterView',
   },
   {
+    in: ['node/**', '!node/calls/sources/{source-worker.ts,kafka/*,sqs/*,rabbitmq/*}'],
+    forbid: ['node/calls/sources/{kafka,sqs,rabbitmq}/**'],
+    because: "brokers' clients may run only in the event source thread, whose guard applies permits",
+  },
+  {
     in: ['node/calls/http/**'],
     forbid: ['node/{calls/host,worker,cluster/{state,store}}/**'],
     because: 'gateways run this without the state',
@@ -182,10 +188,13 @@ export function whyForbidden(file: string, target: string): string | null {
 }
 
 if (import.meta.main)
-  for (const [file, text] of readSources(PRODUCT))
-    for (const { target } of importsOf(file, text)) {
+  for (const [file, text] of readSources(PRODUCT)) {
+    const forbidden = importsOf(file, text).flatMap(({ target }) => {
       const reason = whyForbidden(file, target);
-      if (reason === null) continue;
-      console.error(`${file} must not import ${target}, because ${reason} (test/layers.ts)`);
+      return reason === null ? [] : `${file} must not import ${target}, because ${reason} (test/layers.ts)`;
+    });
+    for (const message of forbidden.concat(whyUnlisted(file, text) ?? [])) {
+      console.error(message);
       process.exitCode = 1;
     }
+  }

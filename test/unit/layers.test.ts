@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { globSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { importsOf } from '../import-graph.ts';
+import { CONNECTORS, connectingImportsOf, whyUnlisted } from '../connections.ts';
+import { importsOf, readSources } from '../import-graph.ts';
 import { ORDER, RESTRICTIONS, whyForbidden } from '../layers.ts';
 import { ROOT } from '../suites.ts';
 
@@ -86,4 +87,37 @@ test('imports are found in every form', () => {
     importsOf('x/y/z.ts', lines.join('\n')).map(({ target, isTypeOnly }) => `${target} ${isTypeOnly}`),
     ['x/a.ts true', 'x/y/b.ts false', 'c false', 'd false', 'node:e false', 'g false', 'h false'],
   );
+});
+
+test('a file of the daemon that can open a connection must be listed', () => {
+  const isRefused = (text: string, file = 'node/master/new.ts') => whyUnlisted(file, text) !== null;
+  for (const text of [
+    "import { connect, isIP } from 'node:net';",
+    "import {\n  type Server,\n  request as send,\n} from 'node:https';",
+    "import net from 'node:net';",
+    "import * as tls from 'node:tls';",
+    "export { createSocket } from 'node:dgram';",
+    "const { spawn } = await import('node:child_process');",
+    "import { connect } from 'amqplib';",
+    "import Redis from 'a-new-library';",
+    "import { createRemoteJWKSet } from 'jose';",
+    "import { tunnelThrough } from '../base/net/upstream-proxy.ts';",
+  ])
+    assert.equal(isRefused(text), true, text);
+  for (const text of [
+    "import { isIP, type Socket } from 'node:net';",
+    "import type { Channel } from 'amqplib';",
+    "import { readFile } from 'node:fs/promises';",
+    "import { sendRequest } from '../base/net/http-client.ts';",
+  ])
+    assert.equal(isRefused(text), false, text);
+  assert.equal(isRefused("import { request } from 'node:http';", 'node/base/net/http-client.ts'), false);
+});
+
+test('each listed file can open a connection', () => {
+  for (const pattern of Object.values(CONNECTORS).flat()) {
+    const sources = readSources(pattern);
+    assert.ok(sources.size > 0, pattern);
+    for (const [file, text] of sources) assert.notDeepEqual(connectingImportsOf(file, text), [], file);
+  }
 });
