@@ -3,12 +3,31 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { buildSync } from 'esbuild';
+import { LOOP_ROUNDS } from '../../../node/calls/gateway/instances/origins.ts';
 import { MAX_CHAIN } from '../../../protocols/schema/callers.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { EXAMPLES, FunctionUser } from '../../support/function-user.ts';
 import { NO_SERVER_SANDBOX } from '../../support/server-sandbox.ts';
 import { TenantCaller } from '../../support/tenant-caller.ts';
+
+/** Submits a job for each request, and the job calls back. A request with `wait` stays open until a job is refused. */
+const BOARD = `import json, os, threading, urllib.error, urllib.request
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+jobs, refused = [], threading.Event()
+class Handler(BaseHTTPRequestHandler):
+    def do_POST(self):
+        event = json.loads(self.rfile.read(int(self.headers["content-length"])))
+        headers = {"Authorization": "Bearer " + os.environ["FSCHED_API_TOKEN"], "Prefer": "respond-async, wait=0"}
+        job = urllib.request.Request(os.environ["FSCHED_API"] + "/functions/job/invoke", b'{"to": "board"}', headers)
+        try: jobs.append(urllib.request.urlopen(job).read())
+        except urllib.error.HTTPError: refused.set()
+        if "wait" in event: refused.wait()
+        self.send_response(200)
+        self.send_header("content-type", "application/json")
+        self.end_headers()
+        self.wfile.write(json.dumps({"refused_after": len(jobs)}).encode())
+ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_forever()`;
 
 /** Sends `payload` to the function `to`, or else says who has called. */
 const RELAY = `import json, os, urllib.error, urllib.request
@@ -247,6 +266,24 @@ test('a loop of events ends too', options, async () => {
     return runs.length >= MAX_CHAIN;
   });
   assert.equal((await acme.ok('GET', '/runs?function_name=echo')).runs.length, MAX_CHAIN);
+});
+
+test(
+  'a loop between a server and a job ends while a longer call of the server is open',
+  options,
+  async () => {
+    user.write({ 'board/Procfile': 'web: python3 server.py\n', 'board/server.py': BOARD });
+    await deploy('acme', 'job', '--calls', 'board');
+    await user.ok('deploy', 'board', '--tenant', 'acme', '--calls', 'job', '--max-instances', '1');
+    const { refused_after: rounds } = await invoke('board', { wait: true });
+    assert.ok(rounds > MAX_CHAIN && rounds <= LOOP_ROUNDS + MAX_CHAIN, `${rounds} rounds`);
+  },
+);
+
+test("a call to another function does not go to the caller's proxy", options, async () => {
+  const proxy = ['--env', 'http_proxy=http://127.0.0.1:9', '--env', 'no_proxy=other.test'];
+  await deploy('acme', 'proxied', '--calls', 'callee', ...proxy);
+  assert.equal((await invoke('proxied', { to: 'callee' })).caller, 'acme/proxied');
 });
 
 test('the example needs no token and no network', options, async () => {

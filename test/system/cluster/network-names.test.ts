@@ -24,12 +24,6 @@ def handler(event, context):
     except gaierror: return "unresolved"
     except OSError as error: return errno.errorcode.get(error.errno, str(error))
 `;
-const CALLER = `import os
-from urllib.request import Request, urlopen
-def handler(event, context):
-    headers = {"Authorization": "Bearer " + os.environ["FSCHED_API_TOKEN"], "Content-Type": "application/json"}
-    return urlopen(Request(os.environ["FSCHED_API"] + "/functions/shell/invoke", b'"6 * 7"', headers)).read().decode()
-`;
 const C = `#include <netdb.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -215,13 +209,6 @@ testOnLoopback('names in network rules', options, async (t) => {
     for (const tenant of ['acme', 'free'])
       await eventually(`the name in ${tenant}`, async () => (await dial('new', 80, tenant)) === 'reached');
     assert.deepEqual([await identity('acme'), await identity('free')], before);
-  });
-
-  await t.test('a call to another function does not go to the proxy', async () => {
-    user.write({ 'caller.py': CALLER });
-    const proxy = ['--env', 'http_proxy=http://127.0.0.1:9', '--env', 'no_proxy=other.test'];
-    await user.ok('deploy', 'caller.py', '--tenant', 'free', '--calls', 'shell', ...proxy);
-    assert.equal((await node.post('/functions/caller/invoke', {}, { 'fsched-tenant': 'free' })).json, '42');
   });
 
   await t.test('a flood of queries is refused, and the log says why', async () => {

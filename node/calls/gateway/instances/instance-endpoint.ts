@@ -16,7 +16,7 @@ import { type Exchange, sendBody } from '../../http/exchange.ts';
 import { LambdaError, lambdaErrorOf } from '../../http/lambda/errors.ts';
 import { ALGORITHM } from '../../http/lambda/sigv4.ts';
 import type { SocketExchange } from '../clients/socket-exchange.ts';
-import { chooseOrigin } from './origins.ts';
+import { chooseOrigin, LoopWatch } from './origins.ts';
 
 /** AWS's clients fetch credentials again before they expire. These last as long as the process. */
 const CREDENTIALS_MS = 12 * 3_600_000;
@@ -33,6 +33,7 @@ export class InstanceEndpoint {
   readonly #deps: InstanceEndpointDependencies;
   /** The requests in progress, by the id of their origin. */
   readonly #pending = new Map<string, number>();
+  readonly #loops = new LoopWatch();
 
   constructor(identity: InstanceIdentity, dependencies: InstanceEndpointDependencies) {
     this.identity = identity;
@@ -89,8 +90,15 @@ export class InstanceEndpoint {
 
   #identify(exchange: SocketExchange, origins: readonly Origin[]): void {
     const { caller, calls } = this.identity;
-    const { headers } = exchange.head;
-    const origin = chooseOrigin(origins, headers.traceparent, ({ id }) => this.#pending.get(id) ?? 0);
+    const { headers, url } = exchange.head;
+    const returning = origins.filter(({ callers }) => callers?.includes(caller));
+    const looping = this.#loops.note(url.replace(/\?.*/, ''), returning);
+    const origin = chooseOrigin(
+      origins,
+      headers.traceparent,
+      ({ id }) => this.#pending.get(id) ?? 0,
+      looping,
+    );
     const callers = [...(origin?.callers ?? []), caller];
     if (callers.length > MAX_CHAIN)
       throw new LambdaError(

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { chooseOrigin, Origins } from '../../../../../node/calls/gateway/instances/origins.ts';
+import { chooseOrigin, LoopWatch, Origins } from '../../../../../node/calls/gateway/instances/origins.ts';
+import { prng } from '../../../../model/simulation/prng.ts';
 
 const traceparent = (trace: string, span = '1') => `00-${trace.repeat(32)}-${span.repeat(16)}-01`;
 
@@ -35,4 +36,26 @@ test("a request follows its trace's call, else the one that waits for the fewest
     chooseOrigin([], undefined, () => 0),
     undefined,
   );
+});
+
+test('requests whose jobs call back are not taken for a loop, however many calls overlap', () => {
+  const random = prng(7);
+  for (const lasting of [0.1, 1, 3, 30]) {
+    const watch = new LoopWatch();
+    let calls: { id: string; fromAt: number; untilAt: number }[] = [];
+    for (let count = 0, at = 0; count < 5000; count++, at -= Math.log(1 - random.next())) {
+      calls = calls.filter(({ untilAt }) => untilAt > at);
+      const inProgress = calls.filter(({ fromAt }) => fromAt <= at);
+      assert.equal(watch.note('job', inProgress), undefined, `request ${count} with calls of ${lasting}`);
+      const fromAt = at + 5 + random.next();
+      calls.push({ id: `call ${count}`, fromAt, untilAt: fromAt + lasting });
+    }
+  }
+});
+
+test("a request's own trace counts for more than a suspected loop", () => {
+  const traceparent = `00-${'c'.repeat(32)}-${'1'.repeat(16)}-01`;
+  const origins = [{ id: 'traced', traceparent }, { id: 'looping' }];
+  assert.equal(chooseOrigin(origins, traceparent, () => 0, origins[1])?.id, 'traced');
+  assert.equal(chooseOrigin(origins, undefined, () => 0, origins[1])?.id, 'looping');
 });
