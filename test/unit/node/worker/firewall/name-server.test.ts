@@ -160,3 +160,68 @@ test('a connection is forwarded over TCP, and ends after a few queries', async (
   assert.deepEqual(ids, [1, 2, 3, 4]);
   assert.equal(resolutions.length, LIMITS.queriesOfConnection);
 });
+
+test('the addresses of an answer are reported with the longest of their TTLs', async (t) => {
+  const { addUpstream, resolve, resolutions } = await setUp(t);
+  const answers: Packet['answers'] = [
+    { type: 'A', name: 'db.test', ttl: 5, data: '10.0.0.5' },
+    { type: 'A', name: 'db.test', ttl: 600, data: '10.0.0.6' },
+  ];
+  await addUpstream((query) => [replyTo(query, { answers })]);
+  await resolve();
+  assert.equal(resolutions[0]?.ttlMs, 600_000);
+});
+
+test("an answer in another class than the Internet's is not reported", async (t) => {
+  const { addUpstream, send, replies, resolutions } = await setUp(t);
+  await addUpstream();
+  send(dns.encode({ type: 'query', questions: [{ type: 'A', class: 'CH', name: 'db.test' }] }));
+  await eventually('the reply', () => replies[0]);
+  assert.deepEqual(resolutions, []);
+});
+
+test("of a query's additional records, only the EDNS options are forwarded", async (t) => {
+  const { addUpstream, send } = await setUp(t);
+  const queries = await addUpstream();
+  const additionals: Packet['additionals'] = [
+    { type: 'TXT', name: 'db.test', data: 'other' },
+    {
+      type: 'OPT',
+      name: '.',
+      udpPayloadSize: 1232,
+      extendedRcode: 0,
+      ednsVersion: 0,
+      flags: 0,
+      flag_do: false,
+      options: [],
+    },
+  ];
+  send(dns.encode({ type: 'query', questions: [{ type: 'A', name: 'db.test' }], additionals }));
+  const forwarded = dns.decode(await eventually('the query', () => queries[0]));
+  assert.deepEqual(
+    forwarded.additionals?.map(({ type }) => type),
+    ['OPT'],
+  );
+});
+
+test('a server that answers SERVFAIL gives way to the next', async (t) => {
+  const { addUpstream, resolve } = await setUp(t);
+  await addUpstream((query) => [replyTo(query, { flags: 2, answers: [] })]);
+  await addUpstream();
+  assert.deepEqual(await resolve(), ['10.0.0.5']);
+});
+
+test('the answer of a slow server counts after the last server has been asked', async (t) => {
+  const { addUpstream, upstreams, resolve, clock } = await setUp(t);
+  const slow = createSocket('udp4');
+  await once(slow.bind(0, HOST), 'listening');
+  t.after(() => slow.close());
+  upstreams.push({ host: HOST, port: slow.address().port });
+  await addUpstream(() => []);
+  const resolved = resolve();
+  const [query, { port }] = await once(slow, 'message');
+  await clock.advance(NEXT_SERVER_MS);
+  await clock.advance(NEXT_SERVER_MS);
+  slow.send(replyTo(query), port, HOST);
+  assert.deepEqual(await resolved, ['10.0.0.5']);
+});

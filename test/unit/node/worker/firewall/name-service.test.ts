@@ -60,6 +60,7 @@ test('a rule covers its name, that name in a search domain, or what is below its
     ['*.db.test', 'db.test', false],
     ['*.db.test', 'xdb.test', false],
     ['*.db.test', 'x.db.test.evil', false],
+    ['*.db.test', 'x.db.test.corp.test', false],
   ] as const) {
     const { machine, resolve } = await serving(`${rule}:80`);
     await resolve(asked, ['10.0.0.5']);
