@@ -69,3 +69,9 @@ test("a permit follows the members, and waits for a member's name only until it 
   await clock.advance(REFRESH_PATIENCE_MS);
   assert.deepEqual(await despiteOutage, ['203.0.113.3', '203.0.113.1']);
 });
+
+test('a webhook reaches the networks of --allow-dial, but no registry of --allow-registry', () => {
+  const { ofOperator } = policyWith().policy;
+  assert.deepEqual(ofOperator.allowed, ['10.0.4.0/24']);
+  assert.deepEqual(ofOperator.registries, []);
+});

@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { chooseOrigin, LoopWatch, Origins } from '../../../../../node/calls/gateway/instances/origins.ts';
+import {
+  chooseOrigin,
+  LOOP_ROUNDS,
+  LoopWatch,
+  Origins,
+} from '../../../../../node/calls/gateway/instances/origins.ts';
 import { prng } from '../../../../model/simulation/prng.ts';
 
 const traceparent = (trace: string, span = '1') => `00-${trace.repeat(32)}-${span.repeat(16)}-01`;
@@ -58,4 +63,13 @@ test("a request's own trace counts for more than a suspected loop", () => {
   const origins = [{ id: 'traced', traceparent }, { id: 'looping' }];
   assert.equal(chooseOrigin(origins, traceparent, () => 0, origins[1])?.id, 'traced');
   assert.equal(chooseOrigin(origins, undefined, () => 0, origins[1])?.id, 'looping');
+});
+
+test('a loop is found although two of its calls return before either sends its request', () => {
+  const watch = new LoopWatch();
+  const first = { id: 'first' };
+  const second = { id: 'second' };
+  for (let round = 0; round < LOOP_ROUNDS; round++) watch.note('job', [{ id: `call ${round}` }]);
+  assert.equal(watch.note('job', [first, second]), first);
+  assert.equal(watch.note('job', [first, second]), second);
 });

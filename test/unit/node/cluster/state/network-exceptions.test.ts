@@ -1,12 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { useOfQueue, useOfSource } from '../../../../../node/cluster/state/outside-uses.ts';
+import { useOfQueue, useOfSource, useOfTrigger } from '../../../../../node/cluster/state/outside-uses.ts';
 import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { aliasOf } from '../../../../support/builders/entities.ts';
+import { imageVariant } from '../../../../support/builders/images.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
 import { aSource, KAFKA, settingsOf } from '../../calls/sources/fixtures.ts';
+import { SETTINGS } from '../../master/triggers/queue-fixture.ts';
 import { restoredFrom, stateWithTask, TASK } from './fixtures.ts';
 
 const { level } = FEATURES.daemonRules;
@@ -148,4 +150,49 @@ test('event sources and issuers are listed with their other ends, and are exempt
     { tenant: 'acme' },
   );
   assert.equal(stateStore.isExempt(useOfSource(moved)), false);
+});
+
+test("an ARN's exception does not follow an endpoint in a new secret variable", () => {
+  const { raise, deploy, isExempt } = setUp();
+  const stored = deploy(ARN);
+  raise(level);
+  const secrets = [{ name: 'env:AWS_ENDPOINT_URL', size: 1, sealed: null }];
+  assert.equal(isExempt(stored), true);
+  assert.equal(isExempt({ ...stored, secrets }), false);
+});
+
+test('a queue trigger from before the feature is exempt', () => {
+  const { stateStore, apply, raise, deploy } = setUp();
+  const settings = { ...SETTINGS, tenant: 'acme', functionName: deploy(QUEUE).name };
+  const trigger = { id: 'jobs', settings, secrets: [], revision: 1, createdAtMs: 1, createdBy: 'root' };
+  assert.ok(apply({ type: 'trigger-put', trigger }).ok);
+  raise(level);
+  assert.equal(stateStore.isExempt(useOfTrigger(settings)), true);
+  assert.equal(stateStore.isExempt(useOfTrigger({ ...settings, url: 'amqp://other.test' })), false);
+});
+
+test("an image's registry from before the feature is exempt", () => {
+  const { stateStore, raise, deploy } = setUp();
+  const source = { registry: 'registry.test', repository: 'app' };
+  const image = { source, sha256: '0'.repeat(64), variants: [imageVariant()] };
+  deploy(QUEUE, { deployment: { handler: null, dependencies: null, image } });
+  raise(level);
+  assert.equal(stateStore.isExempt({ tenant: 'acme', purpose: 'pull', setting: 'registry.test' }), true);
+});
+
+test("a destination from Lambda's API from before the feature is exempt", () => {
+  const { stateStore, apply, raise, deploy } = setUp();
+  const task = deploy(QUEUE);
+  const resource = {
+    tenant: 'acme',
+    functionName: 'work',
+    alias: null,
+    tags: [],
+    url: null,
+    statements: [],
+    eventConfigs: [{ version: null, config: { onFailure: ARN }, updatedAtMs: 1 }],
+  };
+  assert.ok(apply({ type: 'lambda-resource-put', resource, revision: 'r2' }).ok);
+  raise(level);
+  assert.equal(stateStore.isExempt(useOfQueue(task, ARN)), true);
 });

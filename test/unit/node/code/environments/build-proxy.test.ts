@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { isIP } from 'node:net';
 import { describe, test } from 'node:test';
-import { ForbiddenHost } from '../../../../../node/base/net/permit.ts';
+import { ForbiddenHost, type Permit } from '../../../../../node/base/net/permit.ts';
 import { upstreamFor } from '../../../../../node/base/net/upstream-proxy.ts';
 import {
   buildNetworkWarning,
@@ -27,11 +27,14 @@ const MACHINES = {
   apis: [{ ranges: ['127.0.0.1', '198.51.100.1'], port: 8200 }],
 };
 
-async function routeOf(url: string, { registries = [''], allowed = [''], proxy = '' } = {}): Promise<string> {
+async function routeOf(
+  url: string,
+  { registries = [''], allowed = [''], proxy = '', rules = [] as Permit['rules'] } = {},
+): Promise<string> {
   const dialer = new Dialer(
     { registries, upstream: { http: proxy, https: proxy, noProxy: '' } },
     {
-      permit: async () => aPermit({ purpose: 'build', allowed, machines: MACHINES }),
+      permit: async () => aPermit({ purpose: 'build', allowed, rules, machines: MACHINES }),
       lookup: async (host) =>
         (NAMES[host] ?? assert.fail('unknown')).map((address) => ({ address, family: isIP(address) })),
     },
@@ -75,6 +78,12 @@ describe('the route of a build', () => {
     assert.equal(await routeOf('http://198.51.100.4'), '198.51.100.4');
     assert.equal(await routeOf('http://member.test', { registries: ['member.test'] }), '198.51.100.2');
     assert.equal(await routeOf('http://member.test', { allowed: ['198.51.100.0/24'] }), '198.51.100.2');
+  });
+
+  test("a tenant's rule opens a private registry to its builds", async () => {
+    const rules = [{ tenant: 'acme', rules: ['private.test:443'] }];
+    assert.equal(await routeOf('https://private.test', { rules }), '10.0.0.1');
+    assert.match(await routeOf('http://private.test', { rules }), /^--allow-registry/);
   });
 
   test('a refusal does not advise opening the API', async () => {

@@ -133,3 +133,12 @@ test("an image that exceeds the cache is the node's problem, and one above 10 Gi
     assert.equal(failure(await roots.acquire(pull, new AbortController().signal)).code, expected);
   }
 });
+
+test("a layer is pulled with the permit for the image's tenant and registry", async () => {
+  await using bench = await storeFixture();
+  const { registry, uses } = bench;
+  const pull = await bench.pullOf(registry.tag('v1', await registry.image([{ a: '1' }])));
+  uses.length = 0;
+  value(await bench.acquire({ ...pull, tenant: 'acme' }));
+  assert.deepEqual(uses[0], { tenant: 'acme', purpose: 'pull', setting: registry.host });
+});

@@ -13,6 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import type { Clock } from '../../../../../node/base/lib/ports.ts';
+import type { OutsideUse } from '../../../../../node/base/net/outbound-policy.ts';
 import { upstreamOf } from '../../../../../node/base/net/upstream-proxy.ts';
 import { systemClock, systemRandom } from '../../../../../node/base/os/adapters.ts';
 import { BlobStore } from '../../../../../node/cluster/store/blobs/blob-store.ts';
@@ -95,8 +96,13 @@ export async function storeFixture({
   // Behind the proxy, only names that start with "inside" resolve.
   const lookup = async (host: string) =>
     host.startsWith('inside') ? [{ address: '127.0.0.1', family: 4 }] : assert.fail('no such name');
-  const networkFor = () => ({
-    permit: async () => aPermit({ purpose: 'pull', registries: routes.registries }),
+  /** The uses for which a permit has been requested. */
+  const uses: OutsideUse[] = [];
+  const networkFor = (use: OutsideUse) => ({
+    async permit() {
+      uses.push(use);
+      return aPermit({ purpose: 'pull', registries: routes.registries });
+    },
     connectByProxy: connectByProxy(
       routes.upstream,
       () => new Dialer(routes, { permit: async () => aPermit({ purpose: 'build' }), lookup }),
@@ -144,6 +150,7 @@ export async function storeFixture({
     inspect,
     blobs,
     waits,
+    uses,
     keep: (pull: Pull, layer: BlobRef) => node.store.keep(pull, layer, signal),
     pull: async (reference: string) => acquire(await pullOf(reference)),
     async load(archive: Buffer) {

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { RunWatch } from '../../../../../node/api/service/run-watch.ts';
 import type { Credentials, Delivery, Message } from '../../../../../node/base/net/broker.ts';
+import type { OutsideUse } from '../../../../../node/base/net/outbound-policy.ts';
+import type { CurrentPermit } from '../../../../../node/base/net/permit.ts';
 import type { Propose } from '../../../../../node/master/propose.ts';
 import { TriggerService } from '../../../../../node/master/triggers/queue/service.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
@@ -56,13 +58,18 @@ export async function setUp(level = 3, settings: Partial<TriggerSettings> = {}) 
     hasKey: true,
     /** If set, every proposal returns this outcome. */
     proposal: null as Awaited<ReturnType<Propose>> | null,
-    connections: [] as { credentials: () => Credentials; signal: AbortSignal }[],
+    connections: [] as { credentials: () => Credentials; permit: CurrentPermit; signal: AbortSignal }[],
+    /** The uses for which a permit has been requested. */
+    uses: [] as OutsideUse[],
   };
   const runCount = () => [...stateStore.runs()].length;
   let ids = 0;
   const stored = new Map<string, Secret[]>();
   const service = new TriggerService({
-    permitFor,
+    permitFor(use) {
+      world.uses.push(use);
+      return permitFor(use);
+    },
     stateStore,
     clock,
     logger: silentLogger,
@@ -91,8 +98,8 @@ export async function setUp(level = 3, settings: Partial<TriggerSettings> = {}) 
         return succeed(stateStore.run(runId) ?? assert.fail());
       },
     },
-    async connectBroker(_address, { credentials }, signal) {
-      world.connections.push({ credentials, signal });
+    async connectBroker(_address, { credentials, permit }, signal) {
+      world.connections.push({ credentials, permit, signal });
       return {
         get blocked() {
           return world.blocked;

@@ -2,9 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ConnectionError } from '../../../../../node/base/net/broker.ts';
+import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { settled } from '../../../../support/fake-clock.ts';
-import { finish } from '../../cluster/state/fixtures.ts';
+import { finish, TASK } from '../../cluster/state/fixtures.ts';
 import { REQUEST, SETTINGS, setUp } from './queue-fixture.ts';
 
 const codeOf = (answer: Answer<unknown>) => (answer.ok ? null : answer.error.code);
@@ -138,4 +140,18 @@ test('a twice-redelivered message keeps its run, and a consumer remembers only 2
   assert.deepEqual([events, status()?.succeeded], [['reply', 'acknowledge'], 1]);
   for (const body of [1, 2, 3]) await send(body, true);
   assert.equal(runCount(), 7);
+});
+
+test("a trigger's check and its consumer connect with the permit for the events of its tenant", async () => {
+  const { service, world, apply, pass } = await setUp(SUPPORTED_LEVEL);
+  assert.ok(apply(putTenant('acme')).ok);
+  assert.ok(apply({ type: 'task-create', task: { ...TASK, id: 'of-acme', tenant: 'acme' } }).ok);
+  world.connections.length = 0;
+  assert.equal(codeOf(await service.create(named('b', { tenant: 'acme' }))), null);
+  await pass();
+  for (const { permit } of world.connections) await permit();
+  const [ofCheck, ofConsumer] = world.uses;
+  const use = { tenant: 'acme', purpose: 'events', setting: SETTINGS.url };
+  assert.deepEqual(ofCheck, use);
+  assert.deepEqual(ofConsumer, use);
 });
