@@ -35,6 +35,8 @@ export interface NameServer {
   close(): void;
 }
 
+const nameIn = (query: Buffer): string | undefined => orNull(() => dns.decode(query))?.questions?.[0]?.name;
+
 function resolutionIn(reply: Buffer, name: string): Resolution | null {
   const records = (orNull(() => dns.decode(reply))?.answers ?? []).flatMap((each) =>
     each.type === 'A' || each.type === 'AAAA' ? each : [],
@@ -60,7 +62,8 @@ export async function openNameServer(
     // The upstream server gets the name as it was understood here, although a label may contain a dot.
     const options = additionals.filter(({ type }) => type === 'OPT');
     const forwarded = orNull(() => dns.encode({ type: 'query', id, flags, questions, additionals: options }));
-    if (forwarded === null) return null;
+    // An empty label would end the name early, and the answer for another name would pass for this one's.
+    if (forwarded === null || nameIn(forwarded) !== question.name) return null;
     const failure = (): Buffer =>
       dns.encode({ type: 'response', id, flags: dns.RECURSION_AVAILABLE | SERVFAIL, questions });
     if (queries >= LIMITS.queries) return failure();

@@ -225,3 +225,15 @@ test('the answer of a slow server counts after the last server has been asked', 
   slow.send(replyTo(query), port, HOST);
   assert.deepEqual(await resolved, ['10.0.0.5']);
 });
+
+test('a name that would end early when it is forwarded is dropped', async (t) => {
+  const { addUpstream, resolve, send } = await setUp(t);
+  const queries = await addUpstream();
+  const query = queryOf(1, 'other_test__x.db.test');
+  send(Buffer.from(query.toString('latin1').replaceAll('_', '.'), 'latin1'));
+  await resolve();
+  assert.deepEqual(
+    queries.map((each) => dns.decode(each).questions?.[0]?.name),
+    ['db.test'],
+  );
+});
