@@ -57,6 +57,9 @@ export const CallChain = listOf(
 );
 export type CallChain = Value<typeof CallChain>;
 
+/** Begins a chain whose first function may be in a loop that its chains do not show. No function has this name. */
+export const SUSPECTED_LOOP = '*/loop';
+
 /** Percent-encodes the name, so that a header can hold any. The runtimes' buffers bound its length. */
 export const callerOf = ({ tenant, name }: QualifiedName): string =>
   `${tenant}/${encodeURIComponent(name.toWellFormed())}`.slice(0, MAX_CALLER_LENGTH);

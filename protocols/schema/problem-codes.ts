@@ -52,6 +52,10 @@ export const PROBLEMS = {
     'A build or a command has waited a minute to start, or events five minutes while none ran',
     'runs --function FUNCTION --state queued',
   ),
+  'call-loop': application(
+    'A function and the events that it sends seem to call each other without end',
+    'logs FUNCTION',
+  ),
   'domain-without-site': application(
     'The function or route set of a domain was deleted or has no URL',
     'domains list',

@@ -22,7 +22,7 @@ import { failedEventCounts } from '../../cluster/store/history/failed-events.ts'
 import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
 import { scheduleIdOf } from '../scheduler/demand.ts';
 import { type AskOutcomes, type Finding, findFailingCalls, nameOf, servingIds, UNPROVEN } from './calls.ts';
-import { findOverdue, hasOutcome, ofRuns, ofSchedule, type Present } from './runs.ts';
+import { findLoops, findOverdue, hasOutcome, ofRuns, ofSchedule, type Present } from './runs.ts';
 import { findLostSites } from './sites.ts';
 
 export interface ProblemFinderDependencies {
@@ -138,6 +138,7 @@ export class ProblemFinder {
     }
 
     found.push(...findOverdue(active, (id) => stateStore.task(id), present));
+    found.push(...findLoops([...active, ...finished], () => stateStore.tasks(), present.nowMs));
     found.push(...findLostSites(stateStore));
     this.#found = found;
   }

@@ -1,5 +1,7 @@
-/** Finds the schedules, events and other runs that fail, and the work that is overdue to start. Pure. */
+/** Finds the schedules, events and other runs that fail, the work that is overdue to start, and loops. Pure. */
+
 import { MAX_FAILURE_LENGTH, type Sample } from '../../../protocols/schema/call-outcomes.ts';
+import { callerOf, SUSPECTED_LOOP } from '../../../protocols/schema/callers.ts';
 import { functionNameIn, ofFunction, type Problem } from '../../../protocols/schema/problem.ts';
 import { isPlaced, type Run } from '../../../protocols/schema/run.ts';
 import type { ScheduleState } from '../../../protocols/schema/schedule.ts';
@@ -138,4 +140,25 @@ export function findOverdue(
   return [...oldest].flatMap(([key, { run, task, isTimed }]) =>
     !isTimed && working.has(key) ? [] : ofFunction('work-overdue', task, describeWait(run, present)),
   );
+}
+
+/** A loop is a problem for this long after its last run was submitted. */
+export const LOOP_MS = 60_000;
+
+/** Finds the functions whose gateways have marked their chains. See `LoopWatch`. */
+export function findLoops(runs: readonly Run[], tasks: () => readonly Task[], nowMs: number): Problem[] {
+  const suspects = new Set(
+    runs.flatMap(({ spec: { callers = [], createdAtMs } }) =>
+      callers[0] === SUSPECTED_LOOP && nowMs - createdAtMs < LOOP_MS ? callers.slice(1, 2) : [],
+    ),
+  );
+  const details =
+    'it may be in a loop: each event that it sends follows a call that an earlier one has caused';
+  return suspects.size === 0
+    ? []
+    : tasks().flatMap((task) =>
+        suspects.delete(callerOf({ tenant: tenantOf(task), name: task.name }))
+          ? ofFunction('call-loop', task, details)
+          : [],
+      );
 }

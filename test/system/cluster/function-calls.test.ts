@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { buildSync } from 'esbuild';
-import { LOOP_ROUNDS } from '../../../node/calls/gateway/instances/origins.ts';
 import { MAX_CHAIN } from '../../../protocols/schema/callers.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -11,22 +10,22 @@ import { EXAMPLES, FunctionUser } from '../../support/function-user.ts';
 import { NO_SERVER_SANDBOX } from '../../support/server-sandbox.ts';
 import { TenantCaller } from '../../support/tenant-caller.ts';
 
-/** Submits a job for each request, and the job calls back. A request with `wait` stays open until a job is refused. */
-const BOARD = `import json, os, threading, urllib.error, urllib.request
+/** Submits a job for each request, and the job calls back. A request with `wait` stays open until one has `stop`. */
+const BOARD = `import json, os, threading, urllib.request
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-jobs, refused = [], threading.Event()
+stopped = threading.Event()
 class Handler(BaseHTTPRequestHandler):
     def do_POST(self):
         event = json.loads(self.rfile.read(int(self.headers["content-length"])))
         headers = {"Authorization": "Bearer " + os.environ["FSCHED_API_TOKEN"], "Prefer": "respond-async, wait=0"}
         job = urllib.request.Request(os.environ["FSCHED_API"] + "/functions/job/invoke", b'{"to": "board"}', headers)
-        try: jobs.append(urllib.request.urlopen(job).read())
-        except urllib.error.HTTPError: refused.set()
-        if "wait" in event: refused.wait()
+        if "stop" in event: stopped.set()
+        if not stopped.is_set(): urllib.request.urlopen(job).read()
+        if "wait" in event: stopped.wait()
         self.send_response(200)
         self.send_header("content-type", "application/json")
         self.end_headers()
-        self.wfile.write(json.dumps({"refused_after": len(jobs)}).encode())
+        self.wfile.write(b"{}")
 ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_forever()`;
 
 /** Sends `payload` to the function `to`, or else says who has called. */
@@ -269,14 +268,21 @@ test('a loop of events ends too', options, async () => {
 });
 
 test(
-  'a loop between a server and a job ends while a longer call of the server is open',
+  'a loop between a server and a job is a problem while a longer call of the server is open',
   options,
   async () => {
     user.write({ 'board/Procfile': 'web: python3 server.py\n', 'board/server.py': BOARD });
     await deploy('acme', 'job', '--calls', 'board');
     await user.ok('deploy', 'board', '--tenant', 'acme', '--calls', 'job', '--max-instances', '1');
-    const { refused_after: rounds } = await invoke('board', { wait: true });
-    assert.ok(rounds > MAX_CHAIN && rounds <= LOOP_ROUNDS + MAX_CHAIN, `${rounds} rounds`);
+    const waiting = invoke('board', { wait: true });
+    const { name } = await eventually('the problem', async () => {
+      const { functions } = await acme.ok('GET', '/functions');
+      return functions.find((each: { problem_codes?: string[] }) =>
+        each.problem_codes?.includes('call-loop'),
+      );
+    });
+    await Promise.all([waiting, invoke('board', { stop: true })]);
+    assert.equal(name, 'board');
   },
 );
 

@@ -1,6 +1,6 @@
 /** Admits the requests that one process sends to its own endpoint of the API, as calls of its function. */
 import { hash } from 'node:crypto';
-import { MAX_CHAIN } from '../../../../protocols/schema/callers.ts';
+import { MAX_CHAIN, SUSPECTED_LOOP } from '../../../../protocols/schema/callers.ts';
 import { readTraceParent } from '../../../../protocols/schema/trace.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
 import {
@@ -92,14 +92,9 @@ export class InstanceEndpoint {
     const { caller, calls } = this.identity;
     const { headers, url } = exchange.head;
     const returning = origins.filter(({ callers }) => callers?.includes(caller));
-    const looping = this.#loops.note(url.replace(/\?.*/, ''), returning);
-    const origin = chooseOrigin(
-      origins,
-      headers.traceparent,
-      ({ id }) => this.#pending.get(id) ?? 0,
-      looping,
-    );
-    const callers = [...(origin?.callers ?? []), caller];
+    const mayLoop = this.#loops.note(url.replace(/\?.*/, ''), returning);
+    const origin = chooseOrigin(origins, headers.traceparent, ({ id }) => this.#pending.get(id) ?? 0);
+    const callers = [...(origin?.callers ?? (mayLoop ? [SUSPECTED_LOOP] : [])), caller];
     if (callers.length > MAX_CHAIN)
       throw new LambdaError(
         'BAD_REQUEST',

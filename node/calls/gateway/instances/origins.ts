@@ -26,7 +26,7 @@ export class Origins {
   }
 }
 
-/** Independent traffic passes each round with a chance of at most a half. */
+/** Requests at random times pass each round with a chance of at most a half. */
 export const LOOP_ROUNDS = 32;
 const MAX_WATCHED_TARGETS = 64;
 
@@ -39,20 +39,21 @@ interface Rounds {
 /**
  * Finds a loop beside a long call, such as an event stream, which would be taken for the origin of every request. A
  * call is returning if its chain has passed this function before. In a loop, each request to a target follows a new
- * returning call. Independent requests also come while there is none, or while there are several.
+ * returning call. Independent requests also come while there is none, or while there are several. Requests at a fixed
+ * rate can look like a loop, so this is a reason for a problem, and never for a refusal.
  */
 export class LoopWatch {
   readonly #byTarget = new LRUCache<string, Rounds>({ max: MAX_WATCHED_TARGETS });
 
-  /** Notes a request. Returns its origin if the rounds so far show a loop. */
-  note(target: string, returning: readonly Origin[]): Origin | undefined {
+  /** Notes a request. Returns whether the rounds so far look like a loop. */
+  note(target: string, returning: readonly Origin[]): boolean {
     const before = this.#byTarget.get(target);
     const [next, ...others] = returning.filter(({ id }) => !before?.followed.has(id));
     const followed = new Set(returning.map(({ id }) => id));
     for (const { id } of others) followed.delete(id);
     const count = next === undefined ? 0 : (before?.count ?? 0) + (others.length === 0 ? 1 : 0);
     this.#byTarget.set(target, { count, followed });
-    return count >= LOOP_ROUNDS ? next : undefined;
+    return count >= LOOP_ROUNDS;
   }
 }
 
@@ -60,19 +61,16 @@ export class LoopWatch {
  * Prefers the calls of the request's own trace. In a loop, all calls but the last wait for a request of their own, so
  * the call that waits for the fewest comes next.
  * @param pendingOf the number of an origin's requests in progress
- * @param looping see `LoopWatch`
  */
 export function chooseOrigin(
   origins: readonly Origin[],
   traceparent: unknown,
   pendingOf: (origin: Origin) => number,
-  looping?: Origin,
 ): Origin | undefined {
   const own = readTraceParent(traceparent);
   const traced = origins.filter(
     (each) => own && each.traceparent && traceIdOf(each.traceparent) === traceIdOf(own),
   );
-  if (traced.length === 0 && looping !== undefined) return looping;
   const depthOf = ({ callers = [] }: Origin): number => callers.length;
   return (traced.length > 0 ? traced : origins).reduce<Origin | undefined>(
     (best, each) =>

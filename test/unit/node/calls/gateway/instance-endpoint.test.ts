@@ -9,7 +9,7 @@ import {
 } from '../../../../../node/calls/gateway/instances/instance-endpoint.ts';
 import { LOOP_ROUNDS } from '../../../../../node/calls/gateway/instances/origins.ts';
 import { CREDENTIALS_PATH, type Origin } from '../../../../../node/worker/process/instance-apis.ts';
-import { MAX_CHAIN } from '../../../../../protocols/schema/callers.ts';
+import { MAX_CHAIN, SUSPECTED_LOOP } from '../../../../../protocols/schema/callers.ts';
 import { aClient, memorySocket, unexpected } from '../../../../support/builders/calls.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
@@ -123,22 +123,21 @@ test('a loop within one process ends too, and later calls begin a new chain', as
   assert.deepEqual((await send(endpoint)).client.claim?.callers, ['shop/cart']);
 });
 
-test('a loop of events ends beside an event stream, also if each call sends to a second function', async () => {
+test('a loop of events beside an event stream is marked and never refused, also if each call sends to a second function', async () => {
   let origins: Origin[] = [{ id: 'stream' }];
   const endpoint = endpointWith(() => origins);
-  let rounds = 0;
-  for (; rounds < 100; rounds++) {
+  for (let rounds = 0; rounds < 2 * LOOP_ROUNDS; rounds++) {
     (await send(endpoint, { url: '/functions/log/invoke' })).close();
     const exchange = await send(endpoint, { url: `/functions/mail/invoke?round=${rounds}` });
-    if (exchange.status === 400) break;
+    const mark = rounds < LOOP_ROUNDS ? [] : [SUSPECTED_LOOP];
+    assert.deepEqual(exchange.client.claim?.callers, [...mark, 'shop/cart'], `round ${rounds}`);
     exchange.close();
     const callers = [...(exchange.client.claim?.callers ?? []), 'shop/mail'];
     origins = [{ id: 'stream' }, { id: `call ${rounds}`, callers }];
   }
-  assert.equal(rounds, LOOP_ROUNDS - 1 + MAX_CHAIN / 2);
 });
 
-test("a stream's own requests never continue the chain of another function's calls", async () => {
+test("a stream's own requests are no loop beside another function's calls", async () => {
   let round = 0;
   const endpoint = endpointWith(() => [{ id: 'stream' }, { id: `call ${++round}`, callers: ['web/front'] }]);
   while (round < 2 * LOOP_ROUNDS) {

@@ -51,18 +51,11 @@ test('requests whose jobs call back are not taken for a loop, however many calls
     for (let count = 0, at = 0; count < 5000; count++, at -= Math.log(1 - random.next())) {
       calls = calls.filter(({ untilAt }) => untilAt > at);
       const inProgress = calls.filter(({ fromAt }) => fromAt <= at);
-      assert.equal(watch.note('job', inProgress), undefined, `request ${count} with calls of ${lasting}`);
+      assert.equal(watch.note('job', inProgress), false, `request ${count} with calls of ${lasting}`);
       const fromAt = at + 5 + random.next();
       calls.push({ id: `call ${count}`, fromAt, untilAt: fromAt + lasting });
     }
   }
-});
-
-test("a request's own trace counts for more than a suspected loop", () => {
-  const traceparent = `00-${'c'.repeat(32)}-${'1'.repeat(16)}-01`;
-  const origins = [{ id: 'traced', traceparent }, { id: 'looping' }];
-  assert.equal(chooseOrigin(origins, traceparent, () => 0, origins[1])?.id, 'traced');
-  assert.equal(chooseOrigin(origins, undefined, () => 0, origins[1])?.id, 'looping');
 });
 
 test('a loop is found although two of its calls return before either sends its request', () => {
@@ -70,6 +63,7 @@ test('a loop is found although two of its calls return before either sends its r
   const first = { id: 'first' };
   const second = { id: 'second' };
   for (let round = 0; round < LOOP_ROUNDS; round++) watch.note('job', [{ id: `call ${round}` }]);
-  assert.equal(watch.note('job', [first, second]), first);
-  assert.equal(watch.note('job', [first, second]), second);
+  assert.equal(watch.note('job', [first, second]), true);
+  assert.equal(watch.note('job', [first, second]), true);
+  assert.equal(watch.note('job', [first, second]), false, 'a request without a new call');
 });

@@ -1,12 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
+  findLoops,
   findOverdue,
   HANGING,
   hasOutcome,
+  LOOP_MS,
   OVERDUE_MS,
   ofSchedule,
 } from '../../../../../node/master/problems/runs.ts';
+import { SUSPECTED_LOOP } from '../../../../../protocols/schema/callers.ts';
 import type { Run } from '../../../../../protocols/schema/run.ts';
 import { occurrenceKey, type ScheduleState } from '../../../../../protocols/schema/schedule.ts';
 import { scheduleOf } from '../../../../support/builders/entities.ts';
@@ -100,4 +103,16 @@ test('a schedule has a problem if a run waits, or takes far longer than usual wh
   }
   assert.equal(find(HANGING.unknownMs, 'running', [], 0), '', 'no later time');
   assert.equal(find(HANGING.unknownMs, 'running', [run('succeeded', 1, 2)]), '', 'a later success');
+});
+
+test('a marked chain is a problem of its first function, until a minute after its last run', () => {
+  const tasks = () => ['board', 'board', 'job'].map((name) => handlerTask(name));
+  const namesAt = (nowMs: number, ...callers: string[]) =>
+    findLoops([runOf({ spec: { ...runOf().spec, createdAtMs: 0, callers } })], tasks, nowMs).map(
+      ({ code, subject }) => `${code} ${subject.name}`,
+    );
+  assert.deepEqual(namesAt(LOOP_MS - 1, SUSPECTED_LOOP, 'default/board', 'default/job'), ['call-loop board']);
+  assert.deepEqual(namesAt(LOOP_MS, SUSPECTED_LOOP, 'default/board'), []);
+  assert.deepEqual(namesAt(0, 'default/job', 'default/board'), []);
+  assert.deepEqual(namesAt(0, SUSPECTED_LOOP, 'other/board'), []);
 });
