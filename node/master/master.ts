@@ -310,6 +310,12 @@ export class Master {
     this.backups = new BackupService({ ...dependencies, ...forBackups, propose });
     this.excluded = new ExcludedUses({
       ...dependencies,
+      excepted: () =>
+        this.sources
+          .list()
+          .flatMap(({ source: { settings }, status }) =>
+            status?.excepted ? { settings, refusal: status.excepted } : [],
+          ),
       variablesOf: (task, names) => variablesOf(task, names, { secretService }),
     });
     this.functions = createFunctions(options, {

@@ -194,6 +194,8 @@ export const ConsumerReport = Type.Object({
   counts: MessageCounts,
   lastFailure: nullable(Type.Object({ message: Reason, atMs: moment() })),
   blocked: listOf(BlockedPartition, MAX_BLOCKED_PARTITIONS),
+  /** What the tenant's network rules say against an open connection that only an exception admits. */
+  excepted: Type.Optional(Reason),
 });
 export type ConsumerReport = Value<typeof ConsumerReport>;
 

@@ -452,7 +452,7 @@ export interface AccessBackend extends Principals {
   tenants(): readonly TenantView[];
   putTenant(name: string, wanted: TenantSettings): Promise<Answer<TenantView>>;
   /** Says what these network rules give away. */
-  ruleWarnings(rules: readonly string[]): Promise<string[]>;
+  ruleWarnings(tenant: string, rules: readonly string[]): Promise<string[]>;
   deleteTenant(name: string): Promise<Answer<void>>;
 }
 

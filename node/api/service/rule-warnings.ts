@@ -1,10 +1,14 @@
 /** Tells the admin who sets a tenant's network rules what they give away. */
+
 import pLimit from 'p-limit';
+import { isWithin } from '../../../protocols/schema/tenant.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { type ApiListener, exposuresOf, METADATA } from '../../base/net/exposure.ts';
 import { isWildcard, type NetworkRule, parseNetworkRule } from '../../base/net/network-rules.ts';
 import type { Machines } from '../../cluster/membership/machines.ts';
+import type { StoredUse } from '../../cluster/state/outside-uses.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 
 export const LOOKUP_PATIENCE_MS = 2_000;
 /** Lookups occupy the thread pool, which the Raft log needs too. */
@@ -39,6 +43,19 @@ export async function ruleWarnings(
     ...warnings,
     `the rule public excludes only the mesh addresses of ${unreported.slice(0, MAX_NAMED_MEMBERS).join(', ')}${more}, until all nodes are upgraded and running`,
   ];
+}
+
+/** `none` promises that nothing leaves, which is untrue while a setting has an exception. */
+export function exceptionWarnings(
+  tenant: string,
+  rules: readonly string[],
+  stateStore: Pick<StateStore, 'outsideUses' | 'isExempt'>,
+): string[] {
+  const isExcepted = ({ use }: StoredUse): boolean =>
+    use.purpose === 'events' && isWithin(use.tenant, tenant) && stateStore.isExempt(use);
+  return rules.length === 0 && stateStore.outsideUses().some(isExcepted)
+    ? ['destinations or triggers from before the upgrade still have an exception; "fsched status" lists them']
+    : [];
 }
 
 function warningsOf(

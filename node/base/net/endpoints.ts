@@ -6,7 +6,8 @@ const DEFAULT_PORTS: Readonly<Record<string, number>> = { 'https:': 443, 'amqp:'
 /** Returns a URL's host, without brackets, and port. The URL parser has already normalized the host's spelling. */
 export const endpointOf = ({ protocol, hostname, port }: URL): HostPort => ({
   host: unbracket(hostname),
-  port: Number(port || (DEFAULT_PORTS[protocol] ?? 80)),
+  // Clients take port 0 for the default too.
+  port: Number(port) || (DEFAULT_PORTS[protocol] ?? 80),
 });
 
 /** Parses `HOST:PORT`, an HTTP or HTTPS URL, or `HOST` (ports 80 and 443). Returns an empty list for anything else. */

@@ -1,14 +1,15 @@
 /** The HTTP client for URLs that API callers supply: webhooks, signing keys and image registries. */
+
 import { once } from 'node:events';
 import { type IncomingHttpHeaders, type IncomingMessage, request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import type { Socket } from 'node:net';
 import { readJson } from '../../../protocols/input/text.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { unbracket } from './addresses.ts';
 import { endpointOf } from './endpoints.ts';
 import { ForbiddenHost, judgeBy, type Permit } from './permit.ts';
 import { type AddressRule, lookupFor } from './permitted-lookup.ts';
+import { isNonPublic } from './tenant-rules.ts';
 
 /** A connection for one HTTP request, with the request target and the headers to send on that connection. */
 export interface HttpRoute {
@@ -120,7 +121,13 @@ export const getJsonBy =
       mayResolve: judge.mayResolve,
       permits: (endpoint, address) =>
         isSecure ? judge.permits(endpoint, address) : judge.trusts(endpoint, address),
-      refusalOf: (endpoint, addresses) => judge.refusalOf(endpoint, addresses),
+      refusalOf(endpoint, addresses) {
+        const refusal = judge.refusalOf(endpoint, addresses);
+        const hasRemedy = permit.rules.length > 0 && addresses.every(isNonPublic);
+        return isSecure || hasRemedy || refusal.mustStayClosed
+          ? refusal
+          : new ForbiddenHost(`use HTTPS, or list ${endpoint.host} in --allow-dial`);
+      },
     };
     const headers = { accept: 'application/json, application/jwk-set+json', 'user-agent': 'fsched' };
     const signal = AbortSignal.timeout(timeoutMs);
@@ -128,10 +135,6 @@ export const getJsonBy =
       const response = await sendRequest(url, { headers, signal }, rule);
       return await readDocument(response, maxBytes).finally(() => response.destroy());
     } catch (error) {
-      if (!isSecure && error instanceof ForbiddenHost && !error.mustStayClosed)
-        return fail(
-          `use HTTPS, or list ${unbracket(url.hostname)} in --allow-dial${permit.rules.length > 0 ? " or, if it is private, in the tenant's network rules" : ''}`,
-        );
       return fail(reasonOf(error, signal, timeoutMs));
     }
   };

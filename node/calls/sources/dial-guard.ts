@@ -3,9 +3,11 @@
  * hook for connecting, so the permit follows the asynchronous context. A connection outside any context is refused.
  * Each thread has its own `Socket` class, so the daemon's other threads are not affected.
  */
+
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { type LookupFunction, Socket } from 'node:net';
 import type { HostPort } from '../../base/net/addresses.ts';
+import { reasonOf } from '../../base/net/broker.ts';
 import { judgeBy, type Permit } from '../../base/net/permit.ts';
 import { lookupFor } from '../../base/net/permitted-lookup.ts';
 import type { Confinement } from './types.ts';
@@ -46,17 +48,31 @@ export function guardSockets(): SocketGuard {
   return {
     confine(permit) {
       const scope: Scope = { permit, sockets: new Map() };
-      return { run: (work) => scopes.run(scope, work), follow: (next) => follow(scope, next) };
+      return {
+        run: (work) => scopes.run(scope, work),
+        follow: (next) => follow(scope, next),
+        excepted: () => exceptedIn(scope),
+      };
     },
     dialLocal: (path) => Reflect.apply(connect, new Socket(), [{ path }]),
   };
 }
 
-function follow(scope: Scope, permit: Permit): void {
-  scope.permit = permit;
-  for (const [socket, endpoint] of scope.sockets) {
+function* refusalsOf({ sockets }: Scope, permit: Permit): Generator<readonly [Socket, Error]> {
+  for (const [socket, endpoint] of sockets) {
     const address = socket.remoteAddress;
     if (address !== undefined && !judgeBy(permit).permits(endpoint, address))
-      socket.destroy(judgeBy(permit).refusalOf(endpoint, [address]));
+      yield [socket, judgeBy(permit).refusalOf(endpoint, [address])];
   }
+}
+
+function follow(scope: Scope, permit: Permit): void {
+  scope.permit = permit;
+  for (const [socket, refusal] of refusalsOf(scope, permit)) socket.destroy(refusal);
+}
+
+function exceptedIn(scope: Scope): string | null {
+  if (!scope.permit.isExempt) return null;
+  const [first] = refusalsOf(scope, { ...scope.permit, isExempt: false });
+  return first ? reasonOf(first[1]) : null;
 }

@@ -126,7 +126,8 @@ export class SourceHost {
       // Stopping a consumer can open a connection too.
       confinement.run(() => follow(hosted, wanted));
       if (hasEnded) this.#hosted.delete(id);
-      return { id, ...consumer.report() };
+      const excepted = confinement.excepted();
+      return { id, ...consumer.report(), ...(excepted !== null && { excepted }) };
     });
     this.#deps.send({ type: 'reports', reports });
   }

@@ -86,6 +86,8 @@ export interface Confinement {
   run<T>(work: () => T): T;
   /** Replaces the permit, and closes the connections that the new one forbids. */
   follow(permit: Permit): void;
+  /** Why the rules alone would refuse one of the open connections, or null. */
+  excepted(): string | null;
 }
 
 export type CallOutcome =

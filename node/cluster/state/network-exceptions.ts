@@ -32,16 +32,16 @@ export class NetworkExceptionTable extends RecordsByKey<'network-exception', Exc
 
   /**
    * Ends exceptions when a tenant has been changed: all of them if it has lost a rule or got its first, because the
-   * admin then means to close something, and otherwise those that no current setting needs.
+   * admin then means to close something, and otherwise those that no stored setting needs.
    */
   review(
     before: Tenant | undefined,
     { name, network }: Tenant,
-    currentUses: () => readonly OutsideUse[],
+    storedUses: () => readonly OutsideUse[],
   ): void {
     if (this.isEmpty) return;
     const isNarrowed = network !== undefined && !before?.network?.every((rule) => network.includes(rule));
-    const needed = isNarrowed ? [] : currentUses();
+    const needed = isNarrowed ? [] : storedUses();
     const kept = new Set(needed.map((use) => keyOf(exceptionFor(use))));
     this.deleteWhere((exception) => isWithin(exception.tenant, name) && !kept.has(keyOf(exception)));
   }

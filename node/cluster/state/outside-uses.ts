@@ -2,7 +2,7 @@
  * Lists the stored settings for which the daemon connects to the outside, for tenants with network rules. Exceptions
  * are derived from this list, so it is part of the log's meaning: a change needs a feature. Pure.
  */
-import { DESTINATION_KINDS, parseDestination } from '../../../protocols/schema/async-event.ts';
+import { DESTINATION_KINDS } from '../../../protocols/schema/async-event.ts';
 import type { SourceSettings } from '../../../protocols/schema/event-source.ts';
 import { queueAt } from '../../../protocols/schema/event-source-fields.ts';
 import { ENDPOINT_VARIABLES } from '../../../protocols/schema/event-source-mapping.ts';
@@ -30,14 +30,14 @@ type Tables = Pick<
   'tenants' | 'tasks' | 'aliases' | 'lambdaResources' | 'eventSources' | 'triggers' | 'routeSets'
 >;
 
-/** The variables of a function decide where an ARN leads, so they belong to its setting. */
+/** The variables of a function decide where an ARN leads, so they belong to its setting. A secret may differ if it is given again. */
 export function useOfQueue(task: Task, address: string): OutsideUse {
   const endpointIn = (name: string): string =>
     task.secrets.some((secret) => variableOf(secret.name) === name)
-      ? 'secret'
+      ? `secret of ${task.secretsFrom ?? task.id}`
       : (task.environment?.find((variable) => variable.name === name)?.value ?? '');
   const endpoints = address.startsWith('arn:') ? ENDPOINT_VARIABLES.map(endpointIn) : [];
-  return { tenant: tenantOf(task), purpose: 'events', setting: [address, ...endpoints].join(' ') };
+  return { tenant: tenantOf(task), purpose: 'events', setting: [task.name, address, ...endpoints].join(' ') };
 }
 
 const brokersOf = ({ sqs, kafka, rabbitmq }: SourceSettings): string[] =>
@@ -46,14 +46,17 @@ const brokersOf = ({ sqs, kafka, rabbitmq }: SourceSettings): string[] =>
 export const useOfSource = (settings: SourceSettings): OutsideUse => ({
   tenant: settings.tenant,
   purpose: 'events',
-  setting: brokersOf(settings).join(' '),
+  setting: [settings.name, ...brokersOf(settings)].join(' '),
 });
 
-export const useOfTrigger = ({ tenant, url }: Pick<TriggerSettings, 'tenant' | 'url'>): OutsideUse => ({
+export const useOfTrigger = ({ tenant, name, url }: TriggerSettings): OutsideUse => ({
   tenant,
   purpose: 'events',
-  setting: url,
+  setting: `${name} ${url}`,
 });
+
+/** Stored destinations are valid. `parseDestination` would make the log's meaning depend on Node's URL parser. */
+const QUEUE = /^(?:https?:|arn:[^:]*:sqs:)/;
 
 /** The queues that a version's events go to. */
 export function queuesOf(
@@ -63,9 +66,8 @@ export function queuesOf(
 ): StoredUse[] {
   const name = referenceOfOutlet({ functionName: task.name, qualifier });
   return DESTINATION_KINDS.flatMap((kind): StoredUse[] => {
-    const target = parseDestination(settings[kind] ?? '', kind);
-    if (!target.ok || target.value.type !== 'queue') return [];
-    const { address } = target.value;
+    const address = settings[kind];
+    if (address === undefined || !QUEUE.test(address)) return [];
     const urls: StoredUse['urls'] = (variablesOf) => {
       const variables = variablesOf(task);
       return variables === null ? [] : [queueAt(address, variables).queueUrl];

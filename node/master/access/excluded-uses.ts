@@ -1,7 +1,8 @@
 /** Finds the stored settings that their tenant's network rules exclude, before an event or a visitor needs them. */
 import { isIP } from 'node:net';
+import type { SourceSettings } from '../../../protocols/schema/event-source.ts';
 import { ENDPOINT_VARIABLES } from '../../../protocols/schema/event-source-mapping.ts';
-import type { Problem } from '../../../protocols/schema/problem.ts';
+import { functionNameIn, keyOfProblem, type Problem } from '../../../protocols/schema/problem.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { PeriodicService } from '../../base/lib/periodic.ts';
 import type { Clock } from '../../base/lib/ports.ts';
@@ -16,10 +17,13 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 
 export const REVIEW_MS = 5_000;
 export const LOOKUP_PATIENCE_MS = 2_000;
+const EXCEPTED = 'only an exception from before the upgrade admits it';
 
 export interface ExcludedUsesDependencies extends Pick<HostNameDependencies, 'lookup'> {
   readonly stateStore: Pick<StateStore, 'outsideUses'>;
   readonly permitFor: PermitFor;
+  /** The event sources with a connection that only an exception admits. Kafka's brokers are in no setting. */
+  readonly excepted: () => readonly { readonly settings: SourceSettings; readonly refusal: string }[];
   /** Returns null if the variables cannot be unsealed. */
   readonly variablesOf: (task: Task, names: readonly string[]) => Readonly<Record<string, string>> | null;
   readonly clock: Clock;
@@ -46,7 +50,16 @@ export class ExcludedUses extends PeriodicService {
   }
 
   problems(): readonly Problem[] {
-    return this.#problems;
+    const known = new Set(this.#problems.map(keyOfProblem));
+    const observed = this.#deps.excepted().map(
+      ({ settings: { tenant, name, functionName }, refusal }): Problem => ({
+        code: 'outside-rules',
+        subject: { kind: 'trigger', tenant, name },
+        functionName: functionNameIn(functionName),
+        details: `${EXCEPTED}, because ${refusal}`,
+      }),
+    );
+    return [...this.#problems, ...observed.filter((problem) => !known.has(keyOfProblem(problem)))];
   }
 
   /** What a deploy says about the destinations of its version. */
@@ -56,9 +69,7 @@ export class ExcludedUses extends PeriodicService {
   }
 
   protected async tick(): Promise<void> {
-    const cases = await this.#casesOf(
-      this.#deps.stateStore.outsideUses().filter(({ isCurrent }) => isCurrent),
-    );
+    const cases = await this.#casesOf(withoutRepeats(this.#deps.stateStore.outsideUses()));
     this.#names.keepOnly(namesIn(cases));
     this.#problems = await this.#judge(cases);
   }
@@ -67,7 +78,8 @@ export class ExcludedUses extends PeriodicService {
     const { permitFor, variablesOf } = this.#deps;
     const casesOf = async (stored: StoredUse): Promise<Case[]> => {
       const permit = await permitFor(stored.use);
-      if (permit.rules.length === 0) return [];
+      // An earlier version matters only while an exception lets its events out.
+      if (permit.rules.length === 0 || !(stored.isCurrent || permit.isExempt)) return [];
       const inForce = judgeBy(permit);
       const rule = permit.isExempt ? judgeBy({ ...permit, isExempt: false }) : inForce;
       const urls = stored.urls((task) => variablesOf(task, ENDPOINT_VARIABLES));
@@ -88,9 +100,7 @@ export class ExcludedUses extends PeriodicService {
       const isRefusedBy = (each: AddressRule): boolean =>
         addresses.length === 0 ? !each.mayResolve : !addresses.some((one) => each.permits(endpoint, one));
       if (!isRefusedBy(rule)) continue;
-      const state = isRefusedBy(inForce)
-        ? 'it cannot be reached'
-        : 'only an exception from before the upgrade admits it';
+      const state = isRefusedBy(inForce) ? 'it cannot be reached' : EXCEPTED;
       const details = `${state}, because ${rule.refusalOf(endpoint, addresses).message}`;
       const problem: Problem = {
         code: 'outside-rules',
@@ -102,6 +112,15 @@ export class ExcludedUses extends PeriodicService {
     }
     return [...problems.values()];
   }
+}
+
+/** Keeps the current uses, and the last earlier version of each setting that none of them has. */
+function withoutRepeats(uses: readonly StoredUse[]): StoredUse[] {
+  const keyOf = ({ use }: StoredUse): string => JSON.stringify(use);
+  const current = uses.filter(({ isCurrent }) => isCurrent);
+  const earlier = new Map(uses.map((each) => [keyOf(each), each]));
+  for (const each of current) earlier.delete(keyOf(each));
+  return [...current, ...earlier.values()];
 }
 
 const namesIn = (cases: readonly Case[]): string[] => [

@@ -108,7 +108,7 @@ export class DeliveryLoop {
       const { tenant, functionName, kind } = backlog.outlet;
       const { failures, error } = this.#progressOf(backlog);
       const subject = { kind: 'destination', tenant, name: referenceOfOutlet(backlog.outlet) } as const;
-      const details = `deliveries to its ${kind} destination fail: ${error}`;
+      const details = `deliveries to its ${DESTINATION_KEYS[kind]} destination fail: ${error}`;
       return failures > 1 ? { code: 'deliveries-failing', subject, functionName, details } : [];
     });
   }

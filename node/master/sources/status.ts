@@ -5,7 +5,7 @@ import type {
   MessageCounts,
 } from '../../../protocols/schema/event-source.ts';
 
-export interface SourceStatus extends MessageCounts {
+export interface SourceStatus extends MessageCounts, Pick<ConsumerReport, 'excepted'> {
   readonly state: 'connecting' | 'consuming' | 'stalled' | 'disconnected' | 'paused';
   readonly error: string | null;
   readonly backlog: number | null;
@@ -68,7 +68,9 @@ export function statusOf(
   const healthy = active.some(({ state }) => state === 'consuming') ? 'consuming' : 'connecting';
   const state = worst?.state === 'disconnected' ? 'disconnected' : error === null ? healthy : 'stalled';
   const backlogs = active.flatMap(({ backlog }) => backlog?.messages ?? []);
+  const [excepted] = active.flatMap((report) => report.excepted ?? []);
   return {
+    ...(excepted !== undefined && { excepted }),
     ...(paused ? { state: 'paused', error: null } : { state, error }),
     // A busy consumer asks more often, and has the lower and newer figure.
     backlog: backlogs.length === 0 ? null : Math.min(...backlogs),

@@ -14,7 +14,6 @@ test('what the rules exclude keeps working after the upgrade, and is a problem u
   using user = new FunctionUser(node);
   using letters = await startQueue();
   using jobs = await startQueue();
-  using other = await startQueue();
   const own = ['--tenant', 'acme'];
   const keys = Object.entries(KEYS).flatMap((pair) => ['--env', pair.join('=')]);
   user.write({ 'app.mjs': 'export const handler = async (event) => event.Records.length;' });
@@ -51,8 +50,9 @@ test('what the rules exclude keeps working after the upgrade, and is a problem u
   await eventually('the feature level', async () => (await node.get('/cluster')).json.feature_level >= 10);
   await user.ok('update', 'app', ...own, '--env', 'ROUND=2');
   await bothWork();
-  assert.match(await user.fails(1, ...add('new', other.sqs.queue_url)), /outside the tenant's network rules/);
+  assert.match(await user.fails(1, ...add('new', jobs.sqs.queue_url)), /outside the tenant's network rules/);
 
+  assert.match((await user.run('tenants', 'set', 'acme', '--network', 'none')).stderr, /an exception/);
   await eventually('the problems', async () => (await problems()).length === 2);
   for (const message of await problems()) {
     const [, command = ''] = /only an exception .* with: fsched (.*)/.exec(message) ?? assert.fail(message);

@@ -15,4 +15,4 @@ export const aPermit = (fields: Partial<Permit> = {}): Permit => ({
 /** The policy of a node without options, in a cluster without rules. */
 export const permitFor: PermitFor = async ({ purpose }) => aPermit({ purpose });
 
-export const unconfined = (): Confinement => ({ run: (work) => work(), follow() {} });
+export const unconfined = (): Confinement => ({ run: (work) => work(), follow() {}, excepted: () => null });

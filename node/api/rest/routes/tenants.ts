@@ -58,7 +58,7 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
           }),
         ),
       );
-      const warnings = network ? await backend.ruleWarnings(network) : [];
+      const warnings = network ? await backend.ruleWarnings(tenant.name, network) : [];
       return { ...tenant, ...(warnings.length > 0 && { warnings }) };
     },
   });

@@ -2,6 +2,7 @@
 
 import type { AuditEntry } from '../../../../protocols/schema/token.ts';
 import type { AccessBackend } from '../../rest/backend.ts';
+import { exceptionWarnings } from '../rule-warnings.ts';
 import type { BackendDependencies } from './dependencies.ts';
 import type { MasterAccess } from './master-access.ts';
 
@@ -23,7 +24,10 @@ export function accessBackend(deps: BackendDependencies, access: MasterAccess): 
 
     tenants: () => deps.master()?.tenants.list() ?? [],
     putTenant: (name, wanted) => access.run((master) => master.tenants.put(name, wanted)),
-    ruleWarnings: (rules) => deps.ruleWarnings(rules),
+    ruleWarnings: async (tenant, rules) => [
+      ...(await deps.ruleWarnings(rules)),
+      ...exceptionWarnings(tenant, rules, deps.stateStore),
+    ],
     deleteTenant: (name) => access.runAndPropagate((master) => master.tenants.delete(name)),
   };
 }

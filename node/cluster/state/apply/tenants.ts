@@ -23,9 +23,7 @@ export const TENANT_HANDLERS = {
       if (mayHaveBeenDeleted(state.audit.all(), name)) endReferencesTo(state, name);
     }
     state.tenants.put(tenant);
-    state.networkExceptions.review(before, tenant, () =>
-      outsideUsesOf(state).flatMap(({ use, isCurrent }) => (isCurrent ? use : [])),
-    );
+    state.networkExceptions.review(before, tenant, () => outsideUsesOf(state).map(({ use }) => use));
     return changed(state, 'members');
   },
   'tenant-delete': (state, { name }) => {

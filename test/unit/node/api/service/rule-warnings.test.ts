@@ -1,7 +1,14 @@
 /** No test here opens a connection or asks a name server. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { LOOKUP_PATIENCE_MS, ruleWarnings } from '../../../../../node/api/service/rule-warnings.ts';
+import {
+  exceptionWarnings,
+  LOOKUP_PATIENCE_MS,
+  ruleWarnings,
+} from '../../../../../node/api/service/rule-warnings.ts';
+import { queuesOf } from '../../../../../node/cluster/state/outside-uses.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 const NAMES: Readonly<Record<string, string>> = { localhost: '127.0.0.1', 'meta.test': '169.254.169.254' };
@@ -81,4 +88,17 @@ test('lookups that have not begun when the warnings are returned never begin', a
   late.resolve([]);
   await settled();
   assert.deepEqual(asked, ['a.test', 'b.test']);
+});
+
+test('none is warned of an exception for the events of the tenant or a sub-tenant', () => {
+  const uses = queuesOf(
+    { ...handlerTask('f'), tenant: 'acme.web' },
+    { deadLetterQueue: 'https://sqs.test/1/q' },
+  );
+  const warns = (tenant: string, rules: string[], isExempt = true) =>
+    exceptionWarnings(tenant, rules, { outsideUses: () => uses, isExempt: () => isExempt }).length > 0;
+  assert.equal(warns('acme', []), true);
+  assert.equal(warns('acme', [], false), false);
+  assert.equal(warns('acme', ['public']), false);
+  assert.equal(warns('beta', []), false);
 });

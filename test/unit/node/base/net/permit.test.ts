@@ -141,3 +141,12 @@ test('an exception admits what the options do, and what the rules do', () => {
   for (const purpose of ['events', 'keys', 'pull'] as const)
     assert.deepEqual(reached({ ...exempt, purpose }), [PUBLIC, OWN, MEMBER, '127.0.0.1']);
 });
+
+test('port 0 is judged as the default port, which clients dial instead', () => {
+  assert.equal(endpointOf(new URL('http://127.0.0.1:0')).port, 80);
+  assert.equal(endpointOf(new URL('https://127.0.0.1:0')).port, 443);
+});
+
+test('with none, the refusal of an address still recognizes a metadata service', () => {
+  assert.throws(() => lookupFor({ host: METADATA, port: 80 }, judge(of())), /cloud credentials/);
+});

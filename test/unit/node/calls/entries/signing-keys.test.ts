@@ -193,6 +193,9 @@ test('documents are fetched only under the dial rules, and within limits', async
   };
   for (const origin of ['http://127.0.0.1', 'http://localhost', 'https://127.0.0.1', 'https://localhost'])
     assert.match(await get(`${origin}:${port}/ok`, []), /--allow-dial/);
+  const ruled = aPermit({ purpose: 'keys', rules: [{ tenant: 'acme', rules: [] }] });
+  const refused = await getJsonBy({ timeoutMs: 60_000, maxBytes: 100 })(`http://127.0.0.1:${port}/ok`, ruled);
+  assert.match(refused.ok ? '' : refused.error, /tenants set acme --network \+127.0.0.1:\d+$/);
   const listed = aPermit({ purpose: 'keys', registries: [`127.0.0.1:${port}`] });
   const plain = await getJsonBy({ timeoutMs: 60_000, maxBytes: 100 })(`http://127.0.0.1:${port}/ok`, listed);
   assert.deepEqual([plain.ok, seen], [false, []]);

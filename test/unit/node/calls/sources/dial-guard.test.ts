@@ -77,6 +77,21 @@ test('a narrower permit closes the connections that it forbids, and no other', a
   );
 });
 
+test('a connection that only an exception admits is named, until a rule admits it', async (t) => {
+  await using server = createServer((socket) => socket.pipe(socket));
+  const port = await listenOnFreePort(server);
+  const exempt = (...rules: string[]) => ({ ...withRules(...rules), allowed: ['127.0.0.1'], isExempt: true });
+  const confinement = guard(t).confine(exempt());
+  const socket = confinement.run(() => connect(port, '127.0.0.1'));
+  await once(socket, 'connect');
+
+  confinement.follow(exempt('public'));
+  assert.match(confinement.excepted() ?? '', new RegExp(`--network \\+127.0.0.1:${port}$`));
+  confinement.follow(exempt('127.0.0.1'));
+  assert.equal(confinement.excepted(), null);
+  assert.equal(await text(socket.end('open')), 'open');
+});
+
 test('only the returned function connects to a Unix socket', async (t) => {
   using directory = scratch();
   const path = directory.at('socket');

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { test } from 'node:test';
 import type { Permit } from '../../../../../node/base/net/permit.ts';
-import { type Assignment, SourceHost } from '../../../../../node/calls/sources/host.ts';
+import { type Assignment, type FromHost, SourceHost } from '../../../../../node/calls/sources/host.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { unexpected } from '../../../../support/builders/calls.ts';
 import { aPermit } from '../../../../support/builders/permits.ts';
@@ -28,12 +28,14 @@ function setUp() {
   /** The scope in which each step took place. */
   const seen = new Map<string, { permit: Permit } | undefined>();
   const note = (step: string) => void seen.set(step, scopes.getStore());
+  const sent: FromHost[] = [];
   const host = new SourceHost({
     confine(permit) {
       const scope = { permit };
       return {
         run: (work) => scopes.run(scope, work),
         follow: (next) => void Object.assign(scope, { permit: next }),
+        excepted: () => (scope.permit.isExempt ? 'refusal' : null),
       };
     },
     async connect({ settings: { tenant } }) {
@@ -50,7 +52,7 @@ function setUp() {
       note(`${use.tenant} sends`);
       return succeed(undefined);
     },
-    send() {},
+    send: (message) => sent.push(message),
     callGateway: unexpected,
     clock: new FakeClock(),
     random: { next: () => 0, id: () => 'id' },
@@ -59,7 +61,7 @@ function setUp() {
     host.receive({ type: 'assign', assignments, hasTenants: true });
     return settled();
   };
-  return { host, assign, permitAt: (step: string) => seen.get(step)?.permit };
+  return { host, assign, sent, permitAt: (step: string) => seen.get(step)?.permit };
 }
 
 test('each consumer has its own permit, which follows its assignment', async () => {
@@ -91,4 +93,10 @@ test('a check and a message each have the permit of their request', async () => 
   await settled();
   assert.deepEqual(permitAt('acme connects'), permitOf('acme'));
   assert.deepEqual(permitAt('beta sends'), permitOf('beta'));
+});
+
+test('a report names a connection that only an exception admits', async () => {
+  const { assign, sent } = setUp();
+  await assign({ ...assignmentOf('acme'), permit: aPermit({ isExempt: true }) });
+  assert.partialDeepStrictEqual(sent.at(-1), { reports: [{ id: 'acme', excepted: 'refusal' }] });
 });

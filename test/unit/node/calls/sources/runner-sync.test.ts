@@ -159,10 +159,10 @@ test('each request to the thread has the permit for its own tenant and setting',
   world.permitFor = async ({ tenant, setting }) => labelled(tenant, setting);
   await tick();
   assert.partialDeepStrictEqual(world.last, {
-    assignments: [{ permit: labelled('default', SQS.queue_url) }],
+    assignments: [{ permit: labelled('default', `jobs ${SQS.queue_url}`) }],
   });
   await after(runner.check({ ...ACCESS, settings: settingsOf({ kafka: KAFKA }, { tenant: 'acme' }) }));
-  assert.partialDeepStrictEqual(world.last, { permit: labelled('acme', 'kafka://broker:9092') });
+  assert.partialDeepStrictEqual(world.last, { permit: labelled('acme', 'jobs kafka://broker:9092') });
   const use = { tenant: 'beta', purpose: 'events', setting: 'queue' } as const;
   const queue = ACCESS.settings.sqs ?? assert.fail();
   await after(runner.sendToQueue({ use, queue, credentials: {}, message: { body: '', attributes: {} } }));

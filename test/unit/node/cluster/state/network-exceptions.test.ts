@@ -54,7 +54,8 @@ test('a destination from before the feature is exempt, also in later versions an
   assert.equal(isExempt(stored, restoredFrom(stateStore.snapshot())), true);
   assert.equal(isExempt(deploy(`${QUEUE}2`)), false);
   assert.equal(isExempt(withoutRules), false);
-  assert.equal(stateStore.isExempt({ tenant: 'acme', purpose: 'keys', setting: QUEUE }), false);
+  assert.equal(isExempt(deploy(QUEUE, { name: 'other' })), false);
+  assert.equal(stateStore.isExempt({ tenant: 'acme', purpose: 'keys', setting: `work ${QUEUE}` }), false);
 });
 
 test("an ARN's exception does not follow a new endpoint in the function's variables", () => {
@@ -96,19 +97,50 @@ test("a sub-tenant's first rules end its exceptions", () => {
   assert.equal(isExempt(ofParent), true);
 });
 
-test('a change of the tenant ends the exceptions that neither the newest version nor an alias needs', () => {
+test('a change of the tenant ends the exceptions that no stored version needs', () => {
   const { apply, raise, setRules, deploy, isExempt } = setUp();
-  const old = deploy(`${QUEUE}1`);
-  const aliased = deploy(`${QUEUE}2`);
-  const newest = deploy(`${QUEUE}3`);
-  const alias = aliasOf('work', aliased.id, { tenant: 'acme' });
-  assert.ok(apply({ type: 'alias-put', alias, replaces: null }).ok);
+  const deleted = deploy(`${QUEUE}1`);
+  const earlier = deploy(`${QUEUE}2`);
+  deploy(`${QUEUE}3`);
   raise(level);
-  assert.equal(isExempt(old), true);
+  assert.ok(apply({ type: 'task-delete', taskId: deleted.id }).ok);
   setRules('acme', ['10.0.0.1']);
-  assert.equal(isExempt(old), false);
-  assert.equal(isExempt(aliased), true);
-  assert.equal(isExempt(newest), true);
+  assert.equal(isExempt(deleted), false);
+  assert.equal(isExempt(earlier), true);
+});
+
+test('the newest version and those of aliases are current, and a tenant without rules has no uses', () => {
+  const { stateStore, apply, setRules, deploy } = setUp();
+  setRules('beta');
+  const source = { registry: 'registry.test', repository: 'app' };
+  const image = { source, sha256: '0'.repeat(64), variants: [imageVariant()] };
+  for (const tenant of ['acme', 'beta']) {
+    deploy(`${QUEUE}1`, { tenant });
+    const aliased = deploy(`${QUEUE}2`, { tenant });
+    deploy(`${QUEUE}3`, { tenant, deployment: { handler: null, dependencies: null, image } });
+    assert.ok(
+      apply({ type: 'alias-put', alias: aliasOf('work', aliased.id, { tenant }), replaces: null }).ok,
+    );
+  }
+  const settings = settingsOf({ kafka: KAFKA }, { tenant: 'beta' });
+  assert.ok(apply({ type: 'event-source-put', source: aSource({ settings }), replaces: null }).ok);
+  assert.deepEqual(
+    stateStore
+      .outsideUses()
+      .flatMap(({ isCurrent, subject, urls }) =>
+        isCurrent ? `${subject.tenant} ${subject.name} ${urls(() => ({}))}` : [],
+      ),
+    [`acme work ${QUEUE}3`, 'acme work https://registry.test', `acme work@live ${QUEUE}2`],
+  );
+});
+
+test("an ARN's secret endpoint is the same setting only while versions inherit the secret", () => {
+  const stored = { ...TASK, secrets: [{ name: 'env:AWS_ENDPOINT_URL', size: 1, sealed: null }] };
+  assert.deepEqual(
+    useOfQueue({ ...stored, id: 'next', secretsFrom: stored.id }, ARN),
+    useOfQueue(stored, ARN),
+  );
+  assert.notDeepEqual(useOfQueue({ ...stored, id: 'next' }, ARN), useOfQueue(stored, ARN));
 });
 
 test("the next tenant of a name has none of the last one's exceptions", () => {
@@ -150,6 +182,7 @@ test('event sources and issuers are listed with their other ends, and are exempt
     { tenant: 'acme' },
   );
   assert.equal(stateStore.isExempt(useOfSource(moved)), false);
+  assert.equal(stateStore.isExempt(useOfSource({ ...settings, name: 'other' })), false);
 });
 
 test("an ARN's exception does not follow an endpoint in a new secret variable", () => {
@@ -169,6 +202,7 @@ test('a queue trigger from before the feature is exempt', () => {
   raise(level);
   assert.equal(stateStore.isExempt(useOfTrigger(settings)), true);
   assert.equal(stateStore.isExempt(useOfTrigger({ ...settings, url: 'amqp://other.test' })), false);
+  assert.equal(stateStore.isExempt(useOfTrigger({ ...settings, name: 'other' })), false);
 });
 
 test("an image's registry from before the feature is exempt", () => {

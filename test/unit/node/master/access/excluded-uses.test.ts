@@ -6,9 +6,11 @@ import {
   LOOKUP_PATIENCE_MS,
   REVIEW_MS,
 } from '../../../../../node/master/access/excluded-uses.ts';
+import type { SourceSettings } from '../../../../../protocols/schema/event-source.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { aPermit } from '../../../../support/builders/permits.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
+import { settingsOf } from '../../calls/sources/fixtures.ts';
 
 const NAMES: Record<string, string[]> = {
   'public.test': ['192.0.2.1'],
@@ -23,9 +25,16 @@ function setUp(rules: string[] | null, ...queues: string[]) {
     tenant: 'acme',
     settings: { deadLetterQueue },
   });
-  const world = { rules, isExempt: false, isCurrent: true, asked: [] as string[] };
+  const world = {
+    rules,
+    isExempt: false,
+    isCurrent: true,
+    asked: [] as string[],
+    excepted: [] as { settings: SourceSettings; refusal: string }[],
+  };
   const excluded = new ExcludedUses({
     clock,
+    excepted: () => world.excepted,
     stateStore: {
       outsideUses: () =>
         queues
@@ -69,13 +78,15 @@ test('an excluded destination is one problem that names the rule, until the rule
   assert.deepEqual(await review(), []);
 });
 
-test('a destination that works by an exception says so, and an old version has no problem', async () => {
+test('a destination that works by an exception says so, also that of an earlier version', async () => {
   const { world, review } = setUp(['public'], 'arn:aws:sqs:eu-west-1:1:queue', 'http://10.0.9.9/1/queue');
   world.isExempt = true;
   const [admitted = '', refused = ''] = await review();
   assert.match(admitted, /^only an exception .*\+private.test:4566$/);
   assert.match(refused, /^it cannot be reached.*\+10.0.9.9:80$/);
   world.isCurrent = false;
+  assert.deepEqual(await review(), [admitted, refused]);
+  world.isExempt = false;
   assert.deepEqual(await review(), []);
 });
 
@@ -87,9 +98,32 @@ test('nothing is looked up for a tenant without rules, or with none', async () =
   assert.deepEqual(world.asked, []);
 });
 
+test('an address is not looked up, and a metadata service gets no advice', async () => {
+  const { world, review } = setUp(['public'], 'http://169.254.169.254/1/queue');
+  assert.match(String(await review()), /keep it closed/);
+  world.rules = [];
+  assert.match(String(await review()), /keep it closed/);
+  assert.deepEqual(world.asked, []);
+});
+
 test('a deploy is warned of its own excluded destinations', async () => {
   const { excluded, taskOf } = setUp(['public']);
   assert.deepEqual(await excluded.warningsOf(taskOf('https://public.test/1/queue')), []);
   const [warning = ''] = await excluded.warningsOf(taskOf('https://private.test/1/queue'));
   assert.match(warning, /^a destination of work: it cannot be reached.*\+private.test:443$/);
+});
+
+test("a consumer's connection that only an exception admits is a problem of its trigger", () => {
+  const { world, excluded } = setUp(['public']);
+  world.excepted = [
+    { settings: settingsOf(undefined, { functionName: 'work@live' }), refusal: 'it is refused' },
+  ];
+  assert.deepEqual(excluded.problems(), [
+    {
+      code: 'outside-rules',
+      subject: { kind: 'trigger', tenant: 'default', name: 'jobs' },
+      functionName: 'work',
+      details: 'only an exception from before the upgrade admits it, because it is refused',
+    },
+  ]);
 });

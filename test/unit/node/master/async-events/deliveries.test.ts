@@ -49,7 +49,11 @@ test("a queue gets Lambda's record of a success, with the numbers as they were w
   await all.clock.pass(50);
   assert.deepEqual(all.world.sent, [
     {
-      use: { tenant: 'default', purpose: 'events', setting: 'arn:aws:sqs:eu-west-1:1:done  http://sqs.test' },
+      use: {
+        tenant: 'default',
+        purpose: 'events',
+        setting: 'mail arn:aws:sqs:eu-west-1:1:done  http://sqs.test',
+      },
       queue: { queueUrl: 'http://sqs.test/1/done', region: 'eu-west-1', unwrap: null },
       credentials: { AWS_ACCESS_KEY_ID: 'id', AWS_ENDPOINT_URL: 'http://sqs.test' },
       message: {

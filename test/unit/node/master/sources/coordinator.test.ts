@@ -154,3 +154,11 @@ test('a source moves with its whole concurrency from a stalled node that still r
   clock.advance(1000);
   assert.deepEqual([sync('a', { concurrency: 6 }), sync('b')], ['', 'jobs:6']);
 });
+
+test('the status has what a consumer says about its exception', async () => {
+  const { put, elect } = setUp();
+  await put();
+  const { sync, status } = elect();
+  sync('a', { excepted: 'refusal' });
+  assert.equal(status().excepted, 'refusal');
+});

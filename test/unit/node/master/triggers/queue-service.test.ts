@@ -151,7 +151,7 @@ test("a trigger's check and its consumer connect with the permit for the events 
   await pass();
   for (const { permit } of world.connections) await permit();
   const [ofCheck, ofConsumer] = world.uses;
-  const use = { tenant: 'acme', purpose: 'events', setting: SETTINGS.url };
+  const use = { tenant: 'acme', purpose: 'events', setting: 'b amqp://broker.invalid' };
   assert.deepEqual(ofCheck, use);
   assert.deepEqual(ofConsumer, use);
 });
