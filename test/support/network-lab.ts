@@ -13,15 +13,8 @@ import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import dns from 'dns-packet';
 import { framed, messagesIn } from '../../node/worker/firewall/dns-exchange.ts';
-import { NO_NAMESPACE } from './loopback-only.ts';
-import { NO_SERVER_SANDBOX } from './server-sandbox.ts';
 
 export const NO_NFTABLES = spawnSync('nft', ['--version']).status !== 0 && 'nftables is not installed';
-/** The options of `testOnLoopback` for a daemon in the lab, except for `file`. */
-export const NEEDS_LAB = {
-  prepare: async () => undefined,
-  skip: NO_NAMESPACE || NO_NFTABLES || NO_SERVER_SANDBOX,
-};
 export const PUBLIC_HOST = '203.0.113.10';
 /** The public address of the machine itself. */
 export const OWN_PUBLIC_ADDRESS = '203.0.113.1';

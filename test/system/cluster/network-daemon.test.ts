@@ -1,4 +1,5 @@
 /** Tries each kind of the daemon's connections against each kind of destination. The kernel reports what was dialled. */
+
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import pMap from 'p-map';
@@ -6,8 +7,9 @@ import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { KEYS } from '../../support/fake-sqs.ts';
 import { FunctionUser } from '../../support/function-user.ts';
+import { NEEDS_LAB } from '../../support/lab-options.ts';
 import { testOnLoopback } from '../../support/loopback-only.ts';
-import { NEEDS_LAB, NetworkLab, OWN_PUBLIC_ADDRESS, PUBLIC_HOST } from '../../support/network-lab.ts';
+import { NetworkLab, OWN_PUBLIC_ADDRESS, PUBLIC_HOST } from '../../support/network-lab.ts';
 
 const BY_RULE = '10.0.3.5';
 const BY_OPTION = '10.0.4.5';

@@ -1,19 +1,14 @@
 /** Tests the names in network rules against the kernel, with the resolvers of several languages. */
+
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
+import { NEEDS_LAB } from '../../support/lab-options.ts';
 import { testOnLoopback } from '../../support/loopback-only.ts';
-import {
-  NEEDS_LAB,
-  NetworkLab,
-  OWN_PORTS,
-  OWN_PUBLIC_ADDRESS,
-  POOL,
-  PUBLIC_HOST,
-} from '../../support/network-lab.ts';
+import { NetworkLab, OWN_PORTS, OWN_PUBLIC_ADDRESS, POOL, PUBLIC_HOST } from '../../support/network-lab.ts';
 
 const CONNECTIONS = 1000;
 const SHELL = `import errno, subprocess, time

@@ -1,4 +1,5 @@
 /** Tests network rules against the kernel. release/compat/network-upgrade.test.ts repeats the matrix on three nodes. */
+
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
@@ -9,8 +10,9 @@ import { LOG } from '../../../node/worker/firewall/refusal-log.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
+import { NEEDS_LAB } from '../../support/lab-options.ts';
 import { testOnLoopback } from '../../support/loopback-only.ts';
-import { NEEDS_LAB, NetworkLab, OWN_PORTS, PUBLIC_HOST } from '../../support/network-lab.ts';
+import { NetworkLab, OWN_PORTS, PUBLIC_HOST } from '../../support/network-lab.ts';
 import { NetworkMatrix, RULES } from '../../support/network-matrix.ts';
 
 /** Evaluates an expression. Its sockets stay open in `kept`. */
