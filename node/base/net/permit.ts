@@ -64,6 +64,7 @@ export class ForbiddenHost extends Error {
 /** Linux treats the unspecified addresses as loopback. */
 const THIS_MACHINE = [...LOOPBACK_RANGES, '0.0.0.0/8', '::'];
 
+const ownTestOf = memoized((own: readonly string[]) => overlapsWith([...THIS_MACHINE, ...own]));
 const optionsOf = memoized((allowed: readonly string[]) => new DialRules({ listen: [], allowed }));
 
 /** In each method, `endpoint` has the host as the caller wrote it, and `address` is one that it resolves to. */
@@ -82,7 +83,7 @@ class Judge {
     this.#options = optionsOf(allowed);
     this.#listed = new Set(registries.flatMap(parseRegistry).map(formatHostPort));
     this.#refusers = refusersOf(rules.map(levelOf), machines.members);
-    this.#isOwn = overlapsWith([...THIS_MACHINE, ...machines.own]);
+    this.#isOwn = ownTestOf(machines.own);
     this.#isBound = rules.length > 0 && !isExempt;
   }
 

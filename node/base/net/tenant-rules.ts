@@ -46,6 +46,19 @@ export const memberTestOf = memoized((members: readonly string[]) =>
   overlapsWith([...LOOPBACK_RANGES, ...withNat64(members)]),
 );
 
+type RangeTest = readonly [port: number | null, has: (address: string) => boolean];
+
+/** Parsing ranges is slow, and each connection has a judge of its own. */
+const rangeTestsOf = memoized((rules: readonly NetworkRule[]): RangeTest[] =>
+  Array.from(
+    Map.groupBy(
+      rules.filter((rule) => rule.kind === 'range'),
+      ({ port }) => port,
+    ),
+    ([port, own]) => [port, overlapsWith(own.flatMap(({ range }) => reachedAs(range)))],
+  ),
+);
+
 /** Whether the name or wildcard of a rule has led to the address. */
 type LeadsTo = (name: string, address: string) => boolean;
 
@@ -58,19 +71,17 @@ export function refusersOf(
   members: readonly string[],
 ): (peer: HostPort, leadsTo: LeadsTo) => string[] {
   const isMember = memberTestOf(members);
-  const testOf = (rule: NetworkRule): ((address: string, leadsTo: LeadsTo) => boolean) => {
-    if (rule.kind === 'range') return overlapsWith(reachedAs(rule.range));
-    if (rule.kind === 'public') return (address) => !isNonPublic(address) && !isMember(address);
-    return (address, leadsTo) => leadsTo(rule.name, address) && !(isWildcard(rule.name) && isMember(address));
-  };
-  const compiled = levels.map(({ tenant, rules }) => ({
-    tenant,
-    rules: rules.map((rule) => ({ port: rule.port, has: testOf(rule) })),
-  }));
-  return ({ host, port }, leadsTo) =>
-    compiled
-      .filter(({ rules }) => !rules.some((rule) => (rule.port ?? port) === port && rule.has(host, leadsTo)))
+  return ({ host, port }, leadsTo) => {
+    const admits = (rule: NetworkRule): boolean => {
+      if (rule.kind === 'range' || (rule.port ?? port) !== port) return false;
+      if (rule.kind === 'public') return !isNonPublic(host) && !isMember(host);
+      return leadsTo(rule.name, host) && !(isWildcard(rule.name) && isMember(host));
+    };
+    const isInRange = ([own, has]: RangeTest): boolean => (own ?? port) === port && has(host);
+    return levels
+      .filter(({ rules }) => !rules.some(admits) && !rangeTestsOf(rules).some(isInRange))
       .map(({ tenant }) => tenant);
+  };
 }
 
 /**
