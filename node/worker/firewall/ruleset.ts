@@ -158,9 +158,9 @@ function setCommands(
   from: readonly string[] | undefined,
   to: readonly string[],
 ): string[] {
-  const known = new Set(from);
-  const added = to.filter((address) => !known.has(address));
-  const hasShrunk = known.size + added.length > to.length;
+  // New addresses are appended, and a DNS answer waits for this.
+  const hasShrunk = from?.some((address, at) => to[at] !== address);
+  const added = to.slice(from?.length);
   return Object.entries(SET_TYPES).flatMap(([version, type]) => {
     const set = `${table} ${nameOf(version, key)}`;
     const own = (hasShrunk ? to : added).filter((address) => versionOf(address) === version);

@@ -40,8 +40,8 @@ export interface TablePrograms {
 }
 
 const REPLY_TIMEOUT_MS = 10_000;
-/** `nft -i` keeps every line in its history, with this overhead. */
-const HISTORY = { lineBytes: 250, maxBytes: 32 * 2 ** 20 };
+/** `nft -i` keeps every line in its history, and walks that for each command. A new table starts with none. */
+export const HISTORY = { maxChanges: 2_000, maxBytes: 32 * 2 ** 20 };
 /** nft prints nothing for a command that succeeds, so each is followed by one with a known answer. */
 const PING = { command: 'describe meta mark', answer: /^meta expression, datatype mark/ };
 const PROTOCOLS: Readonly<Record<string, Refusal['protocol']>> = { 6: 'TCP', 17: 'UDP' };
@@ -152,15 +152,17 @@ export async function openTable(programs: TablePrograms, events: TableEvents, cl
     await transact(nft, createCommands(name, group));
     void Promise.race([nft.exited, keeper.exited]).then(() => isClosed || events.onBroken());
     let applied = EMPTY;
-    let historyBytes = 0;
+    const history = { changes: 0, bytes: 0 };
     return {
       get isSound() {
-        return nft.isAlive && keeper.isAlive && historyBytes < HISTORY.maxBytes;
+        const isFull = history.changes >= HISTORY.maxChanges || history.bytes >= HISTORY.maxBytes;
+        return nft.isAlive && keeper.isAlive && !isFull;
       },
       async apply(ruleset) {
         const commands = changeCommands(name, applied, ruleset);
         if (commands.length === 0) return;
-        historyBytes += commands.reduce((sum, { length }) => sum + length, HISTORY.lineBytes);
+        history.changes += 1;
+        history.bytes += commands.reduce((sum, { length }) => sum + length, 0);
         await transact(nft, commands);
         applied = ruleset;
       },

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
+import { HISTORY } from '../../../node/worker/firewall/table.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
@@ -146,6 +147,22 @@ testOnLoopback('names in network rules', options, async (t) => {
         assert.ok(answers >= CONNECTIONS, `${answers} answers`);
       },
     );
+
+  await t.test(
+    "a table is replaced before nft's history slows it, and keeps its addresses and connections",
+    async () => {
+      let answers = 0;
+      lab.names.set('many.cloud.test', () => `10.8.${++answers >> 8}.${answers & 255}`);
+      const before = lab.tables();
+      await evaluate('globals().update(link=create_connection(("a.b.cloud.test", 80)))');
+      const lookups = `sum(bool(gethostbyname("many.cloud.test")) for _ in range(${HISTORY.maxChanges}))`;
+      assert.equal(await evaluate(lookups), HISTORY.maxChanges);
+      assert.equal(lab.tables().length, 1);
+      assert.notDeepEqual(lab.tables(), before);
+      assert.equal(await evaluate('link.send(b"x") and link.recv(1).decode()'), 'x');
+      assert.equal(await dial(`${POOL}.201`, 80), 'reached');
+    },
+  );
 
   await t.test('an answer that needs TCP counts too, also behind a stateful firewall', async () => {
     const chains = ['input', 'output'].map(
