@@ -52,8 +52,8 @@ export interface Broker {
 export type QueueAddress = Pick<TriggerSettings, 'url' | 'queue' | 'deadLetterQueue' | 'prefetch'>;
 
 /**
- * Creates a broker client. Its connections are opened on demand, each with the current credentials and permit. All connections
- * close when `signal` aborts.
+ * Creates a broker client. Its connections are opened on demand, each with the current credentials and permit.
+ * All connections close when `signal` aborts.
  */
 export type ConnectBroker = (
   address: QueueAddress,

@@ -9,7 +9,7 @@ import type { KnownMachines, Permit, Purpose } from './permit.ts';
 export interface OutsideUse {
   readonly tenant: string;
   readonly purpose: Purpose;
-  /** The stored setting that names the other end, and its owner, by which an exception is recognized. Builds have none. */
+  /** The text of the stored setting that names the other end. It identifies an exception. Builds have none. */
   readonly setting?: string;
 }
 

@@ -30,7 +30,10 @@ type Tables = Pick<
   'tenants' | 'tasks' | 'aliases' | 'lambdaResources' | 'eventSources' | 'triggers' | 'routeSets'
 >;
 
-/** The variables of a function decide where an ARN leads, so they belong to its setting. A secret may differ if it is given again. */
+/**
+ * The variables of a function decide where an ARN leads, so they belong to its setting. The state machine cannot read
+ * a secret, so one that is given again counts as changed.
+ */
 export function useOfQueue(task: Task, address: string): OutsideUse {
   const endpointIn = (name: string): string =>
     task.secrets.some((secret) => variableOf(secret.name) === name)

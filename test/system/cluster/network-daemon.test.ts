@@ -1,4 +1,4 @@
-/** Tries each kind of the daemon's connections against each kind of destination. The kernel reports what was dialled. */
+/** Tries each kind of the daemon's connections against each kind of destination. The kernel reports each attempt. */
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
