@@ -80,7 +80,7 @@ const QUIET_LIBRARIES = picomatch([
   '{cborg,croner,csv-parse/sync,dns-packet,fastify,fresh,ignore,it-pipe,level,lru-cache,mime-types,modern-tar}',
   '{negotiator,p-limit,p-map,send,shell-quote,smol-toml,strip-json-comments,sucrase,typescript6,yaml,yauzl}',
   '{semver,typebox}{,/**}',
-  '{jose,prom-client}',
+  '{cookie,jose,parse5,path-to-regexp,prom-client,srvx/node}',
 ]);
 
 /** What quiet libraries export that can connect after all. */

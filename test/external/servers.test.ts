@@ -153,13 +153,9 @@ test('an Express server runs as a function', async (t) => {
       assert.equal((await requestUrl(`${url}/headers`, token, '', 'PUT')).json().authorization, undefined);
     }
   });
-  await t.test('a server that ignores PORT needs --port', async () => {
+  await t.test('a server that ignores PORT gets its own port', async () => {
     user.write({ 'site/src/server.js': EXPRESS.replace('process.env.PORT', '3000') });
-    assert.match(
-      await user.fails(1, 'deploy', 'site', '--serve', 'node src/server.js'),
-      /Server\.WrongPort.*--port 3000/,
-    );
-    await user.ok('deploy', 'site', '--serve', 'node src/server.js', '--port', '3000');
+    await user.ok('deploy', 'site', '--serve', 'node src/server.js');
     assert.deepEqual(await invoke('site', { n: 1 }), { n: 2 });
   });
 });

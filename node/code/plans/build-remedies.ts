@@ -2,11 +2,8 @@
 import { shellQuoted } from '../../base/lib/shell-quote.ts';
 import { tableAt } from '../manifests/inputs.ts';
 import { normalizeName } from '../manifests/python/specifiers.ts';
-import { instructionsOf } from './dockerfile.ts';
-import { dockerfilesOf } from './image-plan.ts';
 import { managerOf, nodeToolsOf } from './node-install.ts';
 import { hasFailedNpm, otherSiteIn } from './node-output.ts';
-import type { Project } from './project.ts';
 import { readPackages } from './python-packages.ts';
 import { chain, type Remedy, type Rule } from './remedy.ts';
 
@@ -65,28 +62,11 @@ const developmentPackage: Rule = async ({ project, build, isDevelopment, symptom
 };
 
 const TOOL_VERSIONS: Readonly<Record<string, number>> = { bun: 1, yarn: 1, pnpm: 10 };
-const PACKAGES = new Map(
-  Object.entries({ tsc: 'typescript', ng: '@angular/cli', nest: '@nestjs/cli', 'pm2-runtime': 'pm2' }),
-);
-
-/** Returns the package by which a Dockerfile provides a program. A guessed name could be a stranger's package. */
-async function globalPackageOf(project: Project, program: string): Promise<string | undefined> {
-  const [file = ''] = dockerfilesOf(project);
-  const names = [program, `${program}-cli`, PACKAGES.get(program)];
-  return instructionsOf(await project.text(file))
-    .flatMap(([name, text]) => (/^run$/i.test(name) ? text.split(/[&;]/) : []))
-    .filter((command) => /\b(?:p?npm|yarn)\s/.test(command) && /\s(?:-g|(?:--)?global)\b/.test(command))
-    .flatMap((command) => command.split(/\s+/))
-    .find((word) => /^[\w@/.-]+$/.test(word) && names.includes(word.replace(/(?<=.)@.*/, '')));
-}
 
 /** The tool gets a directory of its own, which the removal of development packages spares. */
-const nodeTool: Rule = async ({ project, build, serve, output }) => {
-  const [, manager] = /\b(bun|yarn|pnpm)x?['’]?: (?:(?:command )?not found|No such file)/.exec(output) ?? [];
-  const tool = manager ?? /: (\w[\w-]{0,63}): (?:command )?not found/.exec(output)?.[1];
-  const wanted = manager
-    ? `${manager}@${TOOL_VERSIONS[manager]}`
-    : tool && (await globalPackageOf(project, tool));
+const packageManager: Rule = ({ build, serve, output }) => {
+  const [, tool] = /\b(bun|yarn|pnpm)x?['’]?: (?:(?:command )?not found|No such file)/.exec(output) ?? [];
+  const wanted = tool && `${tool}@${TOOL_VERSIONS[tool]}`;
   if (!wanted || build.includes(`.tools ${wanted}`)) return undefined;
   const path = 'export PATH="$PWD/.tools/node_modules/.bin:$PATH"';
   return {
@@ -94,18 +74,6 @@ const nodeTool: Rule = async ({ project, build, serve, output }) => {
     build: chain(`npm install --prefix .tools ${wanted}`, path, build),
     ...(serve !== '' && { serve: chain(path, serve) }),
   };
-};
-
-/** Builds ask Git for a version, but a deploy leaves out the repository. */
-const gitRepository: Rule = ({ build, symptoms, output }) => {
-  if (
-    !symptoms.build?.isCommand ||
-    !output.includes('fatal: not a git repository') ||
-    build.includes('git init')
-  )
-    return undefined;
-  const commit = 'git -c user.name=build -c user.email=build commit -q --allow-empty -m build';
-  return { source: 'the Git commit that the build asks for', build: chain('git init -q', commit, build) };
 };
 
 const BUILD_VARIABLES: readonly (readonly [symptom: RegExp, assignment: string, source: string])[] = [
@@ -127,7 +95,6 @@ const BUILD_VARIABLES: readonly (readonly [symptom: RegExp, assignment: string, 
     'TMPDIR=/tmp',
     "the limit on a socket's path",
   ],
-  [/no such module: fts5/i, 'GOFLAGS=-tags=sqlite_fts5', "SQLite's missing full-text search"],
 ];
 
 const buildVariable: Rule = ({ build, output }) => {
@@ -158,16 +125,6 @@ const strictInstall: Rule = async ({ project, build, output }) => {
     : { source: 'the packages that npm rejects, but their versions may change', build: changed };
 };
 
-/** Projects used the field `devEngines` for their own checks, before npm gave it another format. */
-const oldDevEngines: Rule = ({ build, output }) => {
-  if (!output.includes('Invalid property "devEngines.') || build.includes('devEngines')) return undefined;
-  const remove = `node -e "p=require('./package.json');delete p.devEngines;fs.writeFileSync('package.json',JSON.stringify(p))"`;
-  return {
-    source: 'the devEngines of package.json, which npm rejects',
-    build: chain(remove, 'npm install --include=dev', build),
-  };
-};
-
 const otherOutput: Rule = ({ output }) => {
   const directory = otherSiteIn(output);
   return directory === undefined
@@ -182,9 +139,7 @@ export const BUILD_RULES: readonly Rule[] = [
   otherOutput,
   buildVariable,
   strictInstall,
-  oldDevEngines,
   pythonPackage,
-  nodeTool,
+  packageManager,
   developmentPackage,
-  gitRepository,
 ];

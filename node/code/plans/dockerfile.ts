@@ -4,8 +4,8 @@ export const DOCKERFILES = ['Dockerfile', 'Containerfile'];
 
 type Derived = readonly { readonly setting: string; readonly value: string; readonly source: string }[];
 
-/** Returns each instruction's name in lower case, with its text. Only a here-document that is a script is kept. */
-export function instructionsOf(dockerfile: string): [name: string, text: string][] {
+/** Returns each instruction's name in lower case, with its text. Here-documents are skipped. */
+function instructionsOf(dockerfile: string): [name: string, text: string][] {
   const continuation = /^# ?escape ?= ?`/im.test(dockerfile.slice(0, 256)) ? '`\n' : '\\\n';
   const lines = dockerfile
     .split('\n')
@@ -19,10 +19,8 @@ export function instructionsOf(dockerfile: string): [name: string, text: string]
     const line = lines[at] ?? '';
     const text = line.replace(/^\S*\s*/, '');
     const [, end] = /(?:^|\s)<<-?["']?([a-z_]\w{0,64})/i.exec(text) ?? [];
-    const body: string[] = [];
-    while (end !== undefined && ++at < lines.length && lines[at] !== end) body.push(lines[at] ?? '');
-    const name = line.split(/\s/, 1).join().toLowerCase();
-    instructions.push([name, name === 'run' && /^(?:--\S+ )*<<\S+$/.test(text) ? body.join('; ') : text]);
+    if (end !== undefined) at = lines.includes(end, at) ? lines.indexOf(end, at) : lines.length;
+    instructions.push([line.split(/\s/, 1).join().toLowerCase(), text]);
   }
   return instructions;
 }

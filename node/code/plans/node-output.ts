@@ -7,6 +7,10 @@
 export const otherPortIn = (output: string): string | undefined =>
   /use \$PORT, or deploy with --port (\d{1,5})\b/.exec(output)?.[1];
 
+/** The same, if the server has never been seen to listen on a second port. */
+export const onlyPortIn = (output: string): string | undefined =>
+  output.includes('the server listens on several ports') ? undefined : otherPortIn(output);
+
 /** The directory in which a build has made a site. The words are those of ../environments/command/build.ts. */
 export const otherSiteIn = (output: string): string | undefined =>
   /but it made (\w[\w./-]{0,200})\/index\.html/.exec(output)?.[1];

@@ -10,11 +10,13 @@ const FILE = 'package.json';
 const FUNCTIONS = '@google-cloud/functions-framework';
 /** These replace the script `build`, even if they are empty. */
 const PLATFORM_BUILDS = ['heroku-postbuild', 'gcp-build'];
+/** SvelteKit otherwise assumes HTTPS, and refuses every form that is sent over HTTP. */
+const KNOWS_SCHEME = `PROTOCOL_HEADER=\${PROTOCOL_HEADER:-x-forwarded-proto} `;
 /** How a framework's result is started, if there is no start script. */
 export const FRAMEWORKS = {
   next: 'next start',
   nuxt: 'node .output/server/index.mjs',
-  '@sveltejs/adapter-node': 'node build',
+  '@sveltejs/adapter-node': `${KNOWS_SCHEME}node build`,
   '@astrojs/node': 'node dist/server/entry.mjs',
 };
 /** These start scripts are never run. Other development servers run with a warning, because deployments rely on them. */
@@ -70,13 +72,30 @@ export async function startOf(
   const isDevelopment = DEVELOPMENT_SERVER.test(stringOf(start));
   const command =
     (isPublished(project, json) && startAfterBuild(json)) || `${managerOf(project, json)} start`;
+  // Nest's command line is a development package, which is gone when the server starts.
+  const lacksNest = !Object.hasOwn(tableAt(json, 'dependencies'), '@nestjs/cli');
+  if (/^nest start\b/.test(stringOf(start)) && lacksNest && scriptOf(json, 'start:prod') !== '')
+    return {
+      serve: {
+        command: `${managerOf(project, json)} run start:prod`,
+        source: `scripts.start:prod in ${FILE}`,
+        isStartScript: true,
+      },
+    };
+  const prefix = packagesOf(json).includes('@sveltejs/adapter-node') ? KNOWS_SCHEME : '';
   const isDesktop = /^(?:npx )?electron(?: \.|-forge start)$/.test(stringOf(start));
   if (isDesktop) return { problem: `${START_SCRIPT} starts a desktop application` };
-  if (start && !isDevelopment) return { serve: { command, source: START_SCRIPT, isStartScript: true } };
+  if (start && !isDevelopment)
+    return { serve: { command: prefix + command, source: START_SCRIPT, isStartScript: true } };
   const framework = frameworkOf(json);
   if (framework && (buildScriptOf(json) ?? emptyBuildScriptOf(json)) === undefined)
     return { problem: `${FILE} has ${framework[0]}, but neither a build nor a start script` };
   if (framework) return { serve: { command: framework[1], source: `${framework[0]} in ${FILE}` } };
+  const adapter = packagesOf(json).find((name) => /^@sveltejs\/adapter-(?!static$)\w+$/.test(name));
+  if (adapter !== undefined)
+    return {
+      problem: `${adapter} builds no server for fsched: install @sveltejs/adapter-node, and import that in its place`,
+    };
   if (isDevelopment) return { problem: `${START_SCRIPT} is a development server`, isOnlyDevelopment: true };
   for (const file of [json.main, 'server.js', 'index.js', 'app.js'].map((each) => normalize(stringOf(each))))
     if (project.paths.includes(file) && (await project.text(file)).includes('.listen('))

@@ -55,9 +55,8 @@ export interface Finding {
 
 /** A start that is never chosen. Its builds are complete, so no other rule adds to them. */
 export interface Offer {
-  readonly settings: Pick<FunctionConfig, 'serve' | 'port' | 'static' | 'static_fallback'>;
+  readonly settings: Pick<FunctionConfig, 'serve' | 'static' | 'static_fallback'>;
   readonly builds: readonly string[];
-  readonly flags?: readonly string[];
   readonly source: string;
   readonly doubt: string;
 }
@@ -67,16 +66,9 @@ export class Project {
   readonly variables: Readonly<Record<string, string>>;
   readonly files: BundleFiles;
   readonly #all: ReadonlySet<string>;
-  readonly #mounts: readonly string[];
   #directories: Set<string> | undefined;
 
-  /** @param mounts the paths of the function's volumes */
-  constructor(
-    files: BundleFiles,
-    variables: Readonly<Record<string, string>> = {},
-    mounts: readonly string[] = [],
-  ) {
-    this.#mounts = mounts;
+  constructor(files: BundleFiles, variables: Readonly<Record<string, string>> = {}) {
     this.paths = files.paths.filter((path) => PLAIN.test(path));
     this.variables = variables;
     this.files = files;
@@ -96,14 +88,6 @@ export class Project {
       this.#directories.delete('.');
     }
     return this.#directories.has(path);
-  }
-
-  get hasVolumes(): boolean {
-    return this.#mounts.length > 0;
-  }
-
-  isMounted(path: string): boolean {
-    return this.#mounts.some((each) => `${path}/`.startsWith(`${each}/`));
   }
 
   /** A missing file is empty, like one that cannot be parsed: its installer reports that. */

@@ -50,7 +50,7 @@ const VARIABLE =
 const OWN_PREFIX = /^(?:HTTP|WEB|APP|SERVER|LISTEN|BIND|FLASK)_PORT$/;
 const OPTION =
   /(?:\b(\w{1,64})\.add_(?:argument|option)|\boption)\(\s{0,32}(?:["']-\w["'],\s{0,32})?["']--port["']|\bdefine\(\s{0,32}["']port["']/g;
-export const DEBUG = /\b(?:debug|use_debugger)\b["'\]]{0,2}\s{0,4}[=:]\s{0,4}(?:True|1)\b/i;
+const DEBUG = /\b(?:debug|use_debugger)\b["'\]]{0,2}\s{0,4}[=:]\s{0,4}(?:True|1)\b/i;
 const SERVING_COMMAND = /^(?:run|start|serve|server|runserver|web|http|ui)$/;
 
 const libraryOf = (modules: readonly Module[]): string | undefined => {
@@ -81,7 +81,7 @@ function subcommandOf(code: string, { 1: parser, index }: RegExpExecArray): stri
 }
 
 /** The option of another subcommand may be the port of something else, such as a database. */
-export function optionIn({ code }: Module): string | undefined {
+function optionIn({ code }: Module): string | undefined {
   const commands = Array.from(code.matchAll(OPTION).take(MAX_MATCHES), (match) => subcommandOf(code, match));
   const command = commands.find((each) => SERVING_COMMAND.test(each)) ?? commands.find((each) => each === '');
   // Tornado takes a value only after an equals sign.

@@ -1,10 +1,9 @@
 /** Finds the Python programs that may start a web server themselves: console scripts and other scripts. */
 import { basename, dirname, relative } from 'node:path';
 import { readOwnProject, scriptsOf } from '../manifests/python/own-project.ts';
-import { wordsOf } from '../runtimes/http/start-file.ts';
-import type { Finding, Offer, Project } from './project.ts';
-import { DEBUG, type Listening, listeningOf, MAIN_GUARD, optionIn } from './python-listening.ts';
-import { ANY_MODULE, depthOf, type Module, Modules, moduleOf, modulesOf } from './python-modules.ts';
+import type { Finding } from './project.ts';
+import { type Listening, listeningOf, MAIN_GUARD } from './python-listening.ts';
+import { ANY_MODULE, depthOf, type Module, type Modules, moduleOf, modulesOf } from './python-modules.ts';
 import { readPackages } from './python-packages.ts';
 import { hasRelativeImport, otherPlaceOf, prefixOf, usualPlace } from './python-place.ts';
 
@@ -23,7 +22,6 @@ interface Declared {
 
 const MAX_PROJECTS = 4;
 const MAX_PROGRAMS = 8;
-const MAX_OFFERED = 3;
 const MANIFEST = /^(?:[\w-]+\/){0,2}(?:pyproject\.toml|setup\.py|setup\.cfg)$/;
 const SETUP_SCRIPT = /\b([\w.-]{1,64}) ?= ?([\w.]{1,128}):(\w{1,64})(?![\w.])/g;
 const USUAL_SCRIPT = /^(?:__main__|main|app|run|start|serve|server|web|runserver|webui)\.py$/;
@@ -138,48 +136,11 @@ export async function serverScripts(modules: Modules): Promise<Program[]> {
   for (const module of scripts.sort((a, b) => rankOf(a) - rankOf(b)).slice(0, MAX_PROGRAMS)) {
     const { file } = module;
     const listening = await listeningFrom(modules, file);
-    if (listening?.isDebug) continue;
-    if (listening === null) {
-      // Its server may be of a library that is not known here.
-      const after = optionIn(module);
-      const namesPort = isUsual(file) && /port\b|\bbind\b/i.test(module.code.replaceAll('import', ''));
-      if (depthOf(file) <= (namesPort ? 2 : 1) && (namesPort || after !== undefined))
-        programs.push({
-          ...programOf(file, await scriptCommand(modules, module), file, { after: after ?? '' }),
-          doubt: MAY_BE_TOOL,
-        });
-      continue;
-    }
+    if (listening === null || listening.isDebug) continue;
     const isDirect = listening.file === file;
     const source = `${file}, which ${isDirect ? 'starts a server' : `imports the server in ${listening.file}`}`;
     const program = programOf(file, await scriptCommand(modules, module), source, listening);
     programs.push(isDirect || isUsual(file) ? program : { ...program, doubt: MAY_BE_TOOL });
   }
   return programs;
-}
-
-/**
- * Offers the top-level scripts that check `__name__`, whose server may be of an unknown library or be imported at run
- * time. Those whose code names a port come first.
- * @param known the commands of the other candidates
- */
-export async function guardedScripts(project: Project, known: readonly string[]): Promise<Offer[]> {
-  const modules = new Modules(project);
-  const scripts: { offer: Offer; namesPort: boolean }[] = [];
-  for (const file of modulesOf(project, /^[\w-]+\.py$/)) {
-    if (scripts.length === MAX_PROGRAMS) break;
-    const module = await modules.read(file);
-    if (!MAIN_GUARD.test(module.code) || NO_SCRIPT.test(file) || file === 'manage.py') continue;
-    if (known.some((command) => wordsOf(command).includes(file))) continue;
-    if (DEBUG.test(module.code) || (await listeningFrom(modules, file))?.isDebug) continue;
-    const settings = { serve: `python ${file}${optionIn(module) ?? ''}` };
-    scripts.push({
-      offer: { settings, builds: [], source: file, doubt: MAY_BE_TOOL },
-      namesPort: (await modules.reachedFrom(file)).some(({ code }) => /(?:\b|_)port\b/i.test(code)),
-    });
-  }
-  return scripts
-    .sort((a, b) => Number(b.namesPort) - Number(a.namesPort))
-    .slice(0, MAX_OFFERED)
-    .map(({ offer }) => offer);
 }

@@ -27,9 +27,3 @@ export interface Remedy {
 export type Rule = (attempt: Attempt) => Promise<Remedy | undefined> | Remedy | undefined;
 
 export const chain = (...commands: readonly string[]): string => commands.filter(Boolean).join(' && ');
-
-const NAMES_PAGES = /index\.html|manifest\.json|\b(?:dist|build|public|static)['"/]/;
-
-/** Whether a server that was built seems to lack its pages. */
-export const lacksPages = ({ symptoms, output }: Attempt): boolean =>
-  !symptoms.build?.isCommand && (symptoms.page !== undefined || NAMES_PAGES.test(output));

@@ -2,8 +2,10 @@
  * Weighs a function that a scan took for a handler. Browser scripts and the modules of web servers have such functions
  * too. The text is untrusted, so every regular expression must follow the rules in `source-outline.ts`.
  */
+
 import { basename, dirname, join } from 'node:path';
 import type { Handler } from '../../../protocols/schema/function.ts';
+import { readHtml } from '../../base/lib/html.ts';
 import { decodeText } from '../bundle/text.ts';
 import type { BundleFiles } from '../bundle/types.ts';
 import { ENTRY_FILE, USUAL_NAMES } from './detect.ts';
@@ -28,7 +30,7 @@ const USER_INTERFACE =
   /\bfrom ?["'](?:react|preact|vue|svelte|solid-js|@angular\/core|@hotwired\/stimulus)["']/;
 const JSX = /(?:\breturn|=>) ?\(?\s{0,8}<[A-Za-z>]/;
 const ASSET = /(?:^|\/)(?:static|public|assets|www|wwwroot|htdocs|templates)\/|\.min\.js$/;
-const SCRIPT_TAG = /<script\b[^<>]{0,512}?\bsrc\s{0,4}=\s{0,4}["']?([^"'\s>?#]{1,512})/gi;
+const PAGE = /\.html?$/i;
 const RELATIVE_IMPORT = /\b(?:from|import|require)\s{0,4}\(?\s{0,4}["'](\.{0,2}\/[^"'\n]{1,255})["']/g;
 
 type Doubt = Pick<Weight, 'doubt' | 'isForBrowser'>;
@@ -51,6 +53,11 @@ const textOf = async (files: BundleFiles, path: string): Promise<string> =>
 const targetsIn = (text: string, pattern: RegExp): string[] =>
   Array.from(text.matchAll(pattern).take(MAX_REFERENCES), ([, target = '']) => target);
 
+const scriptsOf = (page: string): string[] =>
+  readHtml(page)
+    .tags.flatMap(({ name, attributes }) => (name === 'script' && attributes.src?.split(/[?#]/, 1)) || [])
+    .slice(0, MAX_REFERENCES);
+
 /** Each handler of a bundle, and each script of its site, asks the same question. */
 const LOADED = new WeakMap<BundleFiles, Promise<ReadonlySet<string>>>();
 
@@ -68,13 +75,14 @@ async function loadedByPages(files: BundleFiles): Promise<ReadonlySet<string>> {
       .flatMap((path) => ['', '.js', '.ts'].map((end) => path + end))
       .filter((path) => all.has(path))
       .slice(0, 1);
-  const pages = files.paths.filter((path) => /\.html?$/i.test(path) && !path.includes('node_modules/'));
+  const pages = files.paths.filter((path) => PAGE.test(path) && !path.includes('node_modules/'));
   const loaded = new Set(pages.slice(0, MAX_PAGES));
   let budget = MAX_PAGES + MAX_SCRIPTS;
   for (const path of loaded) {
     if (budget-- === 0) break;
     const text = await textOf(files, path);
-    for (const target of [...targetsIn(text, SCRIPT_TAG), ...targetsIn(text, RELATIVE_IMPORT)])
+    const scripts = PAGE.test(path) ? scriptsOf(text) : [];
+    for (const target of [...scripts, ...targetsIn(text, RELATIVE_IMPORT)])
       for (const found of resolve(path, target)) loaded.add(found);
   }
   return loaded;

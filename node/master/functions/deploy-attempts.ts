@@ -1,7 +1,8 @@
 /**
- * Prepares a version, and decides what follows a failure. Only a failed build that the server cannot need leads to a
- * second attempt. That keeps the runtime revision, and comes before any release command.
+ * Prepares a version, and decides what follows a failure. A second attempt follows only a failed build that the server
+ * cannot need, or a server on another port than $PORT. It keeps the runtime revision, and no release command runs twice.
  */
+
 import { realpath } from 'node:fs/promises';
 import { PROCFILE } from '../../../protocols/schema/function-config.ts';
 import { type Answer, succeed, withHeadline } from '../../../protocols/schema/outcome.ts';
@@ -15,6 +16,7 @@ import { draftVersion } from './deploy-draft.ts';
 import { withRemedies } from './deploy-remedies.ts';
 import type { Prepared, VersionRequest } from './deploy-types.ts';
 import type { Draft, DraftDependencies } from './draft-types.ts';
+import { portToTry } from './found-port.ts';
 
 /** Builds, releases and loads a draft. */
 type Attempt = (draft: Draft) => Promise<Answer<Prepared>>;
@@ -40,7 +42,7 @@ export async function prepareVersion(
   if (!drafted.ok) return drafted;
   const draft = drafted.value;
   const result = await withRemedies(
-    await attemptWithOptionalBuild(request, draft, attempt, deps),
+    await attemptWithOptionalBuild(request, draft, (each) => attemptWithPort(each, attempt, deps), deps),
     draft,
     deps,
   );
@@ -65,6 +67,20 @@ export async function prepareVersion(
     advice.unshift(`it seems to need ${variable}: set that with --env or --secret-env`);
   const unused = reason === 'START_FAILED' ? await dockerfileAdvice(draft, deps) : null;
   return unused === null ? withHeadline(result.error, advice) : withHeadline(unexplained, [unused]);
+}
+
+async function attemptWithPort(
+  draft: Draft,
+  attempt: Attempt,
+  { random }: DraftDependencies,
+): Promise<Answer<Prepared>> {
+  const first = await attempt(draft);
+  if (first.ok || first.error.reason !== 'START_FAILED') return first;
+  const foundPort = portToTry(draft.task, first.error.message);
+  if (foundPort === undefined) return first;
+  const warning = `the server ignores $PORT, so its only port, ${foundPort}, gets the requests`;
+  const task = { ...draft.task, id: random.id() };
+  return attempt({ ...draft, task, foundPort, warnings: [...draft.warnings, warning] });
 }
 
 async function attemptWithOptionalBuild(

@@ -71,7 +71,7 @@ async function offersFor(
 ): Promise<OfferedCandidate[]> {
   const { deployment, settings = {} } = task;
   const expected = pendingBuild?.expected.find(({ setting }) => setting === 'serve')?.value;
-  const { build = '', serve = expected ?? '', release = '', volumes = [] } = settings;
+  const { build = '', serve = expected ?? '', release = '' } = settings;
   const kept = {
     '--port': settings.port,
     '--static': settings.static,
@@ -91,7 +91,6 @@ async function offersFor(
     ...(await remediesFor({ ...used, project, symptoms, output, hasNetwork, isDevelopment })),
     ...(await wantedRuntime(project, output, interpreter, installed)),
   ];
-  const mounts = volumes.map(({ path }) => path);
   const found = deployment?.image
     ? succeed(
         (await find(new Project({ paths: [], read: async () => null }))).filter(
@@ -99,9 +98,7 @@ async function offersFor(
         ),
       )
     : await readCode({ ...task, ...deployment?.built?.source }, deps, async (directory) =>
-        succeed(
-          await find(new Project(await openBundleFiles(directory), configOf(task).environment, mounts)),
-        ),
+        succeed(await find(new Project(await openBundleFiles(directory), configOf(task).environment))),
       );
   const isDeclared = derived.some(({ source }) => source === PROCFILE);
   return found.ok ? found.value.map((remedy) => offerOf(remedy, used, isDeclared)) : [];

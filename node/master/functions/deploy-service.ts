@@ -52,6 +52,7 @@ import { type Verdict, verifyVersion } from './deploy-verification.ts';
 import { awaitedRunsOf } from './deploy-volumes.ts';
 import type { Draft } from './draft-types.ts';
 import { type EphemeralWarning, textOf } from './ephemeral-advice.ts';
+import { withFoundPort } from './found-port.ts';
 import { hookWarnings, profileWarnings, readHerokuFiles } from './heroku-files.ts';
 import { hiddenFiles } from './hidden-files.ts';
 import { aliasesOfRollback } from './pinned-aliases.ts';
@@ -182,7 +183,8 @@ export class DeployService {
     const isDeleted = watchDeletion(this.#deps.stateStore, request.tenant);
     const attempt = async (draft: Draft): Promise<Answer<Prepared>> => {
       if (isDeleted()) return unknownTenant(request.tenant);
-      return this.#prepare(request, draft, { sequence, commandRuns }, (progress) => {
+      const own = draft.foundPort === undefined ? request : { ...request, skipsRelease: true };
+      return this.#prepare(own, draft, { sequence, commandRuns }, (progress) => {
         const { stage, runId } = progress;
         if (runId !== null && (stage === 'build' || stage === 'release')) commandRuns.push({ stage, runId });
         onProgress?.(progress);
@@ -208,7 +210,8 @@ export class DeployService {
     if (!admitted.ok) return admitted;
     const result = await this.#build({ ...draft, task: admitted.value }, request, report);
     if (!result.ok) return result;
-    const { task: built, build, warnings } = result.value;
+    const { build, warnings } = result.value;
+    const built = withFoundPort(result.value.task, previous, draft.foundPort);
     const same = isUnchanged(previous, built, { request, secrets }, this.#deps) ? previous : undefined;
     const task = { ...built, id: same?.id ?? built.id };
     const profiles = await findProfileSource(stateStore, task, (newest) =>

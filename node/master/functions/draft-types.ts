@@ -56,4 +56,6 @@ export interface Draft extends Sketch {
   /** See `DeployPlan`. */
   readonly lostVolumes: readonly string[];
   readonly lostDomains: readonly string[];
+  /** The port on which the server listened in a first attempt, which has run the release command. */
+  readonly foundPort?: number;
 }

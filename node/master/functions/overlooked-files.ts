@@ -12,9 +12,8 @@ import {
 } from '../../code/bundle/misnamed.ts';
 import type { BundleFiles } from '../../code/bundle/types.ts';
 import { ancestorsOf } from '../../code/manifests/inputs.ts';
-import { imagePackageNotes } from '../../code/plans/image-packages.ts';
 import { type Note, Project } from '../../code/plans/project.ts';
-import { proxyNotes, serverNotes } from '../../code/plans/server-notes.ts';
+import { serverNotes } from '../../code/plans/server-notes.ts';
 import { brokenLinks } from '../../code/runtimes/static/broken-links.ts';
 import { prefixOf } from '../../code/runtimes/static/public-paths.ts';
 import type { Inspection } from './inspect-bundle.ts';
@@ -38,8 +37,6 @@ const RELEASE = /(?:^|\s)release[ \t]{0,8}:/;
 interface Use {
   readonly entry: string;
   readonly site: string | undefined;
-  /** Also if it still has to be built. */
-  readonly isSite: boolean;
   readonly serve: string | undefined;
   readonly commands: readonly string[];
   readonly hasRelease: boolean;
@@ -55,7 +52,6 @@ function useOf({ fields, handler, pendingBuild }: Inspected): Use {
   return {
     entry: fields.entry ?? '',
     site: handler?.site?.directory,
-    isSite: (handler?.site ?? pendingBuild?.config.static) !== undefined,
     serve,
     commands: [serve, build, release, ...Object.values(processes)].flatMap((command) => command ?? []),
     hasRelease: release !== undefined,
@@ -146,7 +142,6 @@ export async function withOverlooked<T extends Inspected>(
         ...(await misnamedFiles(project, use)),
         ...(inspected.ok || isUndetected ? await enclosedFiles(project, use) : []),
         ...(use === null ? [] : await unreadableScripts(project, use.commands)),
-        ...(use === null ? [] : await (use.isSite ? proxyNotes : imagePackageNotes)(project)),
       ];
   if (!inspected.ok) {
     const { error } = inspected;
@@ -161,7 +156,7 @@ export async function withOverlooked<T extends Inspected>(
   // Another warning may already name the migrations.
   const release = config.release ?? notes.find(({ topic }) => topic === 'release')?.text;
   const data =
-    use?.serve === undefined || use.isSite
+    use?.serve === undefined
       ? []
       : await serverNotes(project, { ...config, serve: use.serve, ...(release && { release }) });
   const obstacles = use?.serve === undefined ? [] : await startObstacles(directory, project, use.serve);

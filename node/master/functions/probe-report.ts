@@ -1,6 +1,8 @@
 /** Turns the untrusted text that a probe has got from a server into a few printable lines. Pure. */
+
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import { printableLines } from '../../../protocols/schema/text.ts';
+import { readHtml } from '../../base/lib/html.ts';
 import type { Probe } from '../../calls/entries/urls/probe.ts';
 
 export const REPORT_LIMITS = { lines: 40, lineCharacters: 300, frames: 4, addresses: 4 };
@@ -11,24 +13,12 @@ const MIN_SECRET_LENGTH = 6;
 const MAX_HIDDEN = 4096;
 /** Node and Java print the error before these lines, so a long stack would push it out of the report. */
 const FRAME = /^\s+at /;
-/** An element or tag that the limit of the body has cut off ends with the text. */
-const MARKUP = /<(script|style)\b.*?(?:<\/\1>|$)|<!--.*?(?:-->|$)|<[!/a-z][^>]*>?/gis;
 /** Node's own function for this takes quadratic time on sequences without an end. */
 const COLOURS = new RegExp(String.raw`${'\u001b'}\[[0-9;]{0,32}[A-Za-z]`, 'g');
 const PASSWORD = /(?<=:)[^:@/\s]{1,256}(?=@)/g;
 const RUN = /[a-z\d]{8,}/gi;
 /** Words such as "localhost" are part of secrets too, and a traceback needs them. */
 const isRandom = (run: string): boolean => /\d|[a-z][A-Z]/.test(run);
-const ENTITIES: Readonly<Record<string, string>> = {
-  '&lt;': '<',
-  '&gt;': '>',
-  '&amp;': '&',
-  '&quot;': '"',
-  '&#34;': '"',
-  '&#39;': "'",
-  '&#x27;': "'",
-  '&nbsp;': ' ',
-};
 
 const shortened = (line: string): string =>
   line.length > REPORT_LIMITS.lineCharacters
@@ -37,8 +27,7 @@ const shortened = (line: string): string =>
 
 function textOfBody(body: string): string {
   if (body.includes('\0')) return '';
-  const text = body.trimStart().startsWith('<') ? body.replace(MARKUP, ' ') : body;
-  return text.replace(/&#?\w+;/g, (entity) => ENTITIES[entity] ?? entity);
+  return body.trimStart().startsWith('<') ? readHtml(body).text : body;
 }
 
 function lastLines(output: string): string[] {

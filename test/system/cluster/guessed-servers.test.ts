@@ -87,3 +87,29 @@ test('a site with scripts that look like handlers is a site, and stays one', asy
   assert.equal((await user.json('deploy', 'www', '--keep-settings')).version, 2);
   assert.equal((await getPath(url, '/')).status, 200);
 });
+
+test('a server that ignores $PORT', { concurrency: true }, async (t) => {
+  const cluster = await oneNode();
+  using user = new FunctionUser(cluster.first);
+  const listening = (...ports: number[]) =>
+    `for (const port of [${ports}]) require('node:http').createServer((_, r) => r.end('on ' + port)).listen(port)`;
+
+  const alone = t.test('gets its only port, which later deploys keep', async () => {
+    user.write({ 'fixed/server.js': listening(3000), 'fixed/package.json': '{}' });
+    const deploy = ['deploy', 'fixed', '--url', 'public', '--release', 'true'];
+    const first = await user.json(...deploy);
+    assert.match(first.warnings.join(), /its only port, 3000, gets the requests/);
+    assert.equal(first.command_runs.length, 1, 'the release command ran once');
+    assert.equal((await getPath(first.function_url, '/')).text, 'on 3000');
+    const second = await user.json(...deploy);
+    assert.deepEqual(
+      { created: second.created, warnings: second.warnings },
+      { created: false, warnings: [] },
+    );
+  });
+  const several = t.test('is refused if it has several', async () => {
+    user.write({ 'two/server.js': listening(3001, 3002), 'two/package.json': '{}' });
+    assert.match(await user.fails(1, 'deploy', 'two'), /several ports.*--port 300[12]/s);
+  });
+  await Promise.all([alone, several]);
+});

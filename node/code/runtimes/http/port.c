@@ -110,9 +110,17 @@ int connect_to_server(void) {
   return -1;
 }
 
-static void note_other_port(const struct listener *each, void *port) {
+struct others {
+  int port;
+  bool are_several;
+};
+
+static void note_other_port(const struct listener *each, void *context) {
+  struct others *others = context;
   char link[LINK_BYTES];
-  if (each->port != given_port && each->port != declared_port && find_socket(each->inode, link)) *(int *)port = each->port;
+  if (each->port == given_port || each->port == declared_port || !find_socket(each->inode, link)) return;
+  others->are_several |= others->port != 0 && others->port != each->port;
+  others->port = each->port;
 }
 
 /*
@@ -121,13 +129,15 @@ static void note_other_port(const struct listener *each, void *port) {
  */
 static void check_other_ports(void) {
   static int checks;
-  int port = 0;
-  each_listener(note_other_port, &port);
-  if (port == 0) return;
+  static struct others others;
+  struct others now = {0}, before = others;
+  each_listener(note_other_port, &now);
+  if (now.port == 0) return;
+  others = (struct others){now.port, now.are_several || before.are_several || (before.port != 0 && before.port != now.port)};
   char message[160];
-  snprintf(message, sizeof message, "the server listens on port %d, but $PORT is %d; use $PORT, or deploy with --port %d", port,
-           given_port, port);
-  if (++checks == 1) dprintf(STDERR_FILENO, "fsched: %s\n", message);
+  snprintf(message, sizeof message, "the server listens on %s %d, but $PORT is %d; use $PORT, or deploy with --port %d",
+           others.are_several ? "several ports, such as" : "port", others.port, given_port, others.port);
+  if (++checks == 1 || others.are_several != before.are_several) dprintf(STDERR_FILENO, "fsched: %s\n", message);
   if (checks == MAX_OTHER_PORT_CHECKS && declared_port == 0) fail_to_start("Server.WrongPort", message);
 }
 

@@ -1,4 +1,5 @@
 /** Finds the files of its own site that a page or a style sheet refers to. The time is linear. Pure. */
+import { readHtml } from '../../../base/lib/html.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
 
 export interface Link {
@@ -10,16 +11,10 @@ export interface Link {
 
 const ORIGIN = 'http://site.invalid';
 const MAX_ADDRESS_LENGTH = 1024;
-const UNUSED = /<!--[\s\S]*?(?:-->|$)|(<(script|textarea)\b[^<>]*>)[\s\S]*?(?:<\/\2|$)/gi;
-const TAG = /<(a|base|link|script|img|source|video|audio|iframe)(\s[^<>]*)/gi;
-const ADDRESS = /\s(?:src|href) ?= ?(?:"([^"]*)|'([^']*)|(\S+))/i;
+const LINKING = ['a', 'base', 'link', 'script', 'img', 'source', 'video', 'audio', 'iframe'];
 const CSS_COMMENT = /\/\*[\s\S]*?(?:\*\/|$)/g;
 const CSS_ADDRESS = /url\( ?["']?([^"'()]{1,1024})/g;
 const TEMPLATE = /[{}$]|%[A-Z_]{3}/;
-/** Template engines escape `/`, `=` and `&` in this way. */
-const ENTITY = /&(?:amp|#(x[\da-f]{2}|\d{2,3}));/gi;
-
-const characterOf = (_entity: string, code = '38'): string => String.fromCharCode(Number(`0${code}`));
 
 export const hasLinks = (path: string): boolean => /\.(?:html?|css)$/i.test(path);
 
@@ -36,12 +31,11 @@ function resolved(address: string, base: string, isEssential: boolean): Address[
 export function addressesIn(page: string, text: string): Address[] {
   const bounded = (url: string): string => (url.length > MAX_ADDRESS_LENGTH ? 'http://other.invalid' : url);
   let base = bounded(page);
-  return [...text.replace(UNUSED, '$1').matchAll(TAG)].flatMap(([, name = '', attributes = '']) => {
-    const address = ADDRESS.exec(attributes)?.slice(1).join('').replace(ENTITY, characterOf);
-    if (!address) return [];
-    const tag = name.toLowerCase();
-    const isEssential = tag === 'script' || (tag === 'link' && /\bstylesheet\b/i.test(attributes));
-    if (tag !== 'base') return resolved(address, base, isEssential);
+  return readHtml(text).tags.flatMap(({ name, attributes: { src, href, rel = '' } }) => {
+    const address = src ?? href;
+    if (!address || !LINKING.includes(name)) return [];
+    const isEssential = name === 'script' || (name === 'link' && /\bstylesheet\b/i.test(rel));
+    if (name !== 'base') return resolved(address, base, isEssential);
     // Every later link is resolved against it.
     base = bounded(URL.parse(address, base)?.href ?? base);
     return [];

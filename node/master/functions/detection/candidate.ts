@@ -28,8 +28,7 @@ export const EVIDENCE = {
   dockerfile: 'declared',
   /** A console script or another program that may not be a server at all. */
   fallback: 'fallback',
-  /** The translation of a Dockerfile. This kind and the next are only offered, and never affect the choice. */
-  imageSteps: 'declared',
+  /** This kind is only offered, and never affects the choice. */
   otherStart: 'fallback',
 } as const;
 export type Evidence = keyof typeof EVIDENCE;
@@ -87,8 +86,7 @@ export function ranked(candidates: readonly Candidate[]): Candidate[] {
   return candidates.toSorted((a, b) => rankOf(a) - rankOf(b));
 }
 
-export const isOffer = ({ evidence }: Candidate): boolean =>
-  evidence === 'imageSteps' || evidence === 'otherStart';
+export const isOffer = ({ evidence }: Candidate): boolean => evidence === 'otherStart';
 
 /** Returns the winner of ranked candidates. There is none if all are doubtful, and several if servers tie. */
 export function leadersOf(candidates: readonly Candidate[]): Candidate[] {

@@ -3,7 +3,6 @@
 import { CONFIG_FILE, type FunctionConfig, PROCFILE } from '../../../../protocols/schema/function-config.ts';
 import { type ApiFailure, fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import { revisionHas } from '../../../../protocols/schema/runtime-revision.ts';
-import { parseMount } from '../../../../protocols/schema/volume.ts';
 import type { BundleFiles } from '../../../code/bundle/types.ts';
 import { Project, textsOf } from '../../../code/plans/project.ts';
 import type { Derived } from '../deploy-types.ts';
@@ -60,8 +59,7 @@ function subjectOf(
 ): Subject {
   const { handler: _h, entry: _e, command: _c, args: _a, serve: _s, static: _d, ...config } = settings;
   const procfile = bytes && revisionHas(revision, 'procfile') ? withProcfile(config, bytes, revision) : null;
-  const mounts = (config.volumes ?? []).map((each) => parseMount(each).path);
-  return { project: new Project(files, config.environment, mounts), config, revision, procfile };
+  return { project: new Project(files, config.environment), config, revision, procfile };
 }
 
 function formerCodeIn({ paths }: BundleFiles, previous: Previous | undefined): string | undefined {

@@ -4,7 +4,6 @@ import { readJson } from '../../../../protocols/input/text.ts';
 import { describeCandidates, type OfferedCandidate } from '../../../../protocols/schema/candidates.ts';
 import type { ApiFailure } from '../../../../protocols/schema/outcome.ts';
 import type { Project } from '../../../code/plans/project.ts';
-import { isEntryScript, withoutSubcommand } from '../../../code/plans/usage-remedies.ts';
 import type { Guess, ListedCandidate } from '../deploy-types.ts';
 import { unusedBuilds, withAdvice } from '../unused-builds.ts';
 import { buildCommandOf, type Candidate, EVIDENCE, flagsOf, isOffer } from './candidate.ts';
@@ -28,12 +27,10 @@ const offered = (candidate: Candidate): OfferedCandidate => ({
   source: [candidate.source, candidate.doubt ?? []].flat().join(', but '),
 });
 
-/** Once the rules have failed, what the project's author wrote for its image is the likeliest to work. */
+/** Once the rules have failed, the project's own Dockerfile is the likeliest to work. */
 function offersAmong(candidates: readonly Candidate[]): OfferedCandidate[] {
-  const rankOf = ({ kind, evidence }: Candidate): number =>
-    kind === 'image' ? 0 : evidence === 'imageSteps' ? 1 : 2;
   return candidates
-    .toSorted((a, b) => rankOf(a) - rankOf(b))
+    .toSorted((a, b) => Number(b.kind === 'image') - Number(a.kind === 'image'))
     .slice(0, MAX_LISTED)
     .map(offered);
 }
@@ -41,10 +38,7 @@ function offersAmong(candidates: readonly Candidate[]): OfferedCandidate[] {
 /** Whether a given command is a candidate's, perhaps with a correction that an earlier deploy has printed. */
 export function isOriginOf(candidate: Candidate, given: Candidate): boolean {
   if (candidate === given || candidate.kind !== 'server') return false;
-  const { serve = '' } = given.settings;
-  if (candidate.evidence === 'imageSteps' && isEntryScript(serve)) return true;
-  const own = ` ${candidate.settings.serve?.replace(/^.*; exec /, '')} `;
-  return [serve, withoutSubcommand(serve)].some((each) => ` ${each} `.includes(own));
+  return ` ${given.settings.serve} `.includes(` ${candidate.settings.serve?.replace(/^.*; exec /, '')} `);
 }
 
 const describeCandidate = (candidate: Candidate): string =>

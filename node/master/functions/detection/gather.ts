@@ -1,20 +1,18 @@
 /** Collects every candidate of a project, and weighs them against each other. No code is executed. */
 
-import { MAX_COMMAND_BYTES } from '../../../../protocols/schema/fields.ts';
 import { type FunctionConfig, PROCFILE } from '../../../../protocols/schema/function-config.ts';
 import type { Outcome } from '../../../../protocols/schema/outcome.ts';
 import { revisionHas } from '../../../../protocols/schema/runtime-revision.ts';
 import { DOCKERFILES } from '../../../code/plans/dockerfile.ts';
-import { imageOffers } from '../../../code/plans/image-plan.ts';
+import { foreignProblem } from '../../../code/plans/foreign-functions.ts';
 import { otherStarts } from '../../../code/plans/other-starts.ts';
 import { findServers, planBuild, type ServerPlan, type Servers } from '../../../code/plans/plan.ts';
-import type { Offer, Project } from '../../../code/plans/project.ts';
-import { guardedScripts } from '../../../code/plans/python-programs.ts';
+import type { Project } from '../../../code/plans/project.ts';
 import { servesHttp } from '../../../code/plans/serves-http.ts';
 import { findSite } from '../../../code/plans/site.ts';
 import { siteConflictOf } from '../../../code/runtimes/static/detect.ts';
 import type { Configured } from '../procfile.ts';
-import { buildCommandOf, type Candidate, type Evidence, flagsOf, isOffer, ranked } from './candidate.ts';
+import { type Candidate, flagsOf, isOffer, ranked } from './candidate.ts';
 import { type Found, handlerCandidates } from './handler-candidates.ts';
 
 export interface Subject {
@@ -132,39 +130,27 @@ async function weighed(subject: Subject, own: Candidate, others: readonly Candid
   return { ...own, evidence: 'lambda' };
 }
 
-/** Returns the offers that differ from the candidates, and whose commands are short enough to be given. */
+/** Returns the offers that differ from the candidates. */
 async function offersBeside(
   { project, config }: Subject,
   { servers }: Servers,
   known: readonly Candidate[],
 ): Promise<Candidate[]> {
   const usual = servers.find(({ doubt, serve }) => doubt === undefined && !serve.isStartScript);
-  const hasOtherServer = usual !== undefined && !/\.js(?:on)?$/.test(usual.serve.source);
-  const candidateOf =
-    (evidence: Evidence) =>
-    ({ builds, ...offer }: Offer): Candidate => ({
-      ...offer,
-      kind: offer.settings.static === undefined ? 'server' : 'site',
-      evidence,
-      builds: builds.map((command) => ({ command, source: offer.source })),
-    });
+  // The package.json beside a server in another language only builds its assets.
+  if (usual !== undefined && !/\.js(?:on)?$/.test(usual.serve.source)) return [];
   const seen = new Set(known.filter((each) => each.kind !== 'site' || isLive(each)).map(flagsOf));
-  const ofImage = (await imageOffers(project, usual)).map(candidateOf('imageSteps'));
-  const hasEvident = known.some(
-    (each) =>
-      each.kind === 'server' &&
-      isLive(each) &&
-      ['procfile', 'startScript', 'convention'].includes(each.evidence),
-  );
-  const commands = servers.map(({ serve }) => serve.command);
-  const scripts = hasEvident ? [] : await guardedScripts(project, commands);
-  const others = [...(await otherStarts(project, hasOtherServer)), ...scripts].map(candidateOf('otherStart'));
-  // A Dockerfile shows whether the pages need a server.
-  return [...ofImage, ...others.filter(({ kind }) => kind !== 'site' || ofImage.length === 0)]
-    .filter(({ kind }) => kind !== 'site' || (config.scale === undefined && !project.hasVolumes))
-    .filter((each) =>
-      [buildCommandOf(each), each.settings.serve ?? ''].every(({ length }) => length <= MAX_COMMAND_BYTES),
+  const mayBeSite = config.scale === undefined && !config.volumes?.length;
+  return (await otherStarts(project))
+    .map(
+      ({ builds, ...offer }): Candidate => ({
+        ...offer,
+        kind: offer.settings.static === undefined ? 'server' : 'site',
+        evidence: 'otherStart',
+        builds: builds.map((command) => ({ command, source: offer.source })),
+      }),
     )
+    .filter(({ kind }) => kind !== 'site' || mayBeSite)
     .filter((each) => seen.size < seen.add(flagsOf(each)).size);
 }
 
@@ -213,6 +199,7 @@ export async function gather(subject: Subject, onlyHandlers: boolean): Promise<F
           ? each
           : { ...each, builds: [] },
     ),
-    problem: problem === undefined ? own.problem : `the code has no handler, and ${problem}`,
+    problem:
+      (await foreignProblem(project)) ?? (problem ? `the code has no handler, and ${problem}` : own.problem),
   };
 }

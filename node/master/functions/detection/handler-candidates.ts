@@ -1,6 +1,7 @@
 /** The candidates that run once per call: a Lambda bootstrap, a handler, or a bundle's only file. */
 
 import type { Handler } from '../../../../protocols/schema/function.ts';
+import { isOfAzure } from '../../../code/plans/foreign-functions.ts';
 import type { Project } from '../../../code/plans/project.ts';
 import { scanHandlers } from '../../../code/runtimes/detect.ts';
 import { isLambdaBootstrap, weighHandler } from '../../../code/runtimes/handler-evidence.ts';
@@ -28,7 +29,7 @@ export async function handlerCandidate(project: Project, handler: Handler): Prom
     source: handler.file,
     settings: { handler: `${handler.file}:${handler.name}` },
     start: { handler, entry: handler.file, command: RUNTIMES[handler.runtime].command },
-    doubt,
+    doubt: isOfAzure(project, handler.file) ? 'it is an Azure Function' : doubt,
   };
 }
 

@@ -14,7 +14,7 @@ const flagsOf = (notes: readonly string[]): string[] => notes.map((note) => note
 
 async function planOf(scripts: object, dependencies = {}) {
   const plan = await planProject(projectOf(scripts, dependencies));
-  assert.ok(plan.ok && plan.value?.serve?.command === 'npm start');
+  assert.ok(plan.ok && plan.value?.serve?.command.endsWith('npm start'));
   return { builds: plan.value.builds.map(({ command }) => command), flags: flagsOf(plan.value.notes) };
 }
 
@@ -37,7 +37,7 @@ test('a development server still runs, and the warning has the flags for product
   }))
     assert.deepEqual((await planOf({ start, dev: 'next dev', next: 'next' })).flags, expected, start);
   const svelte = await planOf({ start: 'vite --host' }, { '@sveltejs/adapter-node': '1' });
-  assert.deepEqual(svelte.flags, [`${build} --serve 'node build'`]);
+  assert.match(svelte.flags.join(), /^--build 'npm run build' --serve 'PROTOCOL_HEADER=\S+ node build'$/);
   const Procfile = 'web: yarn dev';
   const declared = await detectIn(
     memoryFiles({ Procfile, 'package.json': '{"scripts": {"dev": "next", "build": "b"}}' }),

@@ -62,7 +62,10 @@ table('a Node project starts with its script, its framework or its main file', [
   [pkg(SCRIPTS, { 'yarn.lock': '#\n__metadata:\n' }), /Yarn 2/],
   [pkg({ ...BUILD, dependencies: { next: '1' } }), 'npm run build ; next start'],
   [pkg({ ...BUILD, dependencies: { nuxt: '1' } }), 'npm run build ; node .output/server/index.mjs'],
-  [pkg({ ...BUILD, devDependencies: { '@sveltejs/adapter-node': '1' } }), 'npm run build ; node build'],
+  [
+    pkg({ ...BUILD, devDependencies: { '@sveltejs/adapter-node': '1' } }),
+    `npm run build ; PROTOCOL_HEADER=\${PROTOCOL_HEADER:-x-forwarded-proto} node build`,
+  ],
   [
     pkg({ scripts: { build: 'x', start: 'astro dev' }, dependencies: { '@astrojs/node': '1' } }),
     /entry\.mjs$/,

@@ -15,8 +15,12 @@ const DRAFT = {
   task: { ...TASK, settings: { build: 'B', serve: 'S', release: 'R', port: 81 } },
   guess: { isDeclared: false, others },
 };
-const HELP = { message: 'Usage:\n  serve', symptoms: { hasExited: true } };
-const NO_FILE = 'a.ini not found';
+const NO_BUN = { message: 'sh: bun: not found', symptoms: { hasExited: true } };
+const PATH = 'export PATH="$PWD/.tools/node_modules/.bin:$PATH"';
+const withBun = (serve: string) =>
+  `--build 'npm install --prefix .tools bun@1 && ${PATH} && B' --serve '${PATH} && ${serve}'`;
+const OLD_HASH = 'ERR_OSSL_EVP_UNSUPPORTED';
+const LEGACY_BUILD = "--build 'export NODE_OPTIONS=--openssl-legacy-provider && B'";
 
 const failedBuild = (isCommand: boolean, details = ''): Omit<ApiFailure, 'code'> => ({
   message: details,
@@ -26,7 +30,7 @@ const failedBuild = (isCommand: boolean, details = ''): Omit<ApiFailure, 'code'>
 
 function dependencies(t: TestContext) {
   const lease = {
-    directory: realpathSync(directoryWith(t, { 'a.ini.sample': '' })),
+    directory: realpathSync(directoryWith(t, { a: '' })),
     entries: [],
     release: () => {},
   };
@@ -55,29 +59,29 @@ test('a correction comes before the other candidates, with the commands that it 
     '--port 3000',
     '--dockerfile D',
   ]);
-  assert.deepEqual(await offered(t, { ...HELP, candidates: [] }), ["--build B --serve 'S serve' --port 81"]);
-  assert.deepEqual(await offered(t, { message: NO_FILE, candidates: [] }), [
-    "--build 'if [ ! -e a.ini ]; then cp a.ini.sample a.ini; fi && B' --serve S --port 81",
+  assert.deepEqual(await offered(t, { ...NO_BUN, candidates: [] }), [`${withBun('S')} --port 81`]);
+  assert.deepEqual(await offered(t, { message: OLD_HASH, candidates: [] }), [
+    `${LEGACY_BUILD} --serve S --port 81`,
   ]);
-  assert.equal(await offered(t, { message: NO_FILE }), undefined, "the cluster's own problem");
+  assert.equal(await offered(t, { message: OLD_HASH }), undefined, "the cluster's own problem");
 });
 
 test('a candidate that equals a correction is listed once', async (t) => {
-  const flags = "--build B --serve 'S serve' --port 81";
-  assert.deepEqual(await offered(t, { ...HELP, candidates: [{ flags, source: 'a' }] }), [flags]);
+  const flags = `${withBun('S')} --port 81`;
+  assert.deepEqual(await offered(t, { ...NO_BUN, candidates: [{ flags, source: 'a' }] }), [flags]);
 });
 
 test('a correction extends the command that was detected after a given build', async (t) => {
   const task = { ...TASK, settings: { build: 'B' } };
   const pendingBuild = { expected: [{ setting: 'serve', value: 'E' }] };
-  const error = { ...HELP, candidates: [] };
-  assert.deepEqual(await offered(t, error, { task, pendingBuild }), ["--build B --serve 'E serve'"]);
-  assert.deepEqual(await offered(t, error, { task }), []);
+  const error = { ...NO_BUN, candidates: [] };
+  assert.deepEqual(await offered(t, error, { task, pendingBuild }), [withBun('E')]);
+  assert.doesNotMatch(String(await offered(t, error, { task })), /--serve/);
 });
 
 test('a failure stays as it is if its code cannot be read', async (t) => {
   const bundles = { acquire: () => Promise.reject(new Error('EIO')) };
-  const failure = fail<ApiFailure>({ code: 'UNPROCESSABLE', ...HELP, candidates: [] });
+  const failure = fail<ApiFailure>({ code: 'UNPROCESSABLE', ...NO_BUN, candidates: [] });
   assert.deepEqual(await withRemedies(failure, DRAFT, { ...dependencies(t), bundles }), failure);
 });
 
@@ -86,11 +90,11 @@ test("a correction does not lose a Procfile's release command", async (t) => {
   assert.deepEqual(await offered(t, { message: '', candidates: others.slice(1, 2) }, draft), [
     '--build B --serve T --release R',
   ]);
-  assert.deepEqual(await offered(t, { ...HELP, candidates: [] }, draft), [
-    "--build B --serve 'S serve' --port 81 --release R",
+  assert.deepEqual(await offered(t, { ...NO_BUN, candidates: [] }, draft), [
+    `${withBun('S')} --port 81 --release R`,
   ]);
-  assert.deepEqual(await offered(t, { message: NO_FILE, candidates: [] }, draft), [
-    "--build 'if [ ! -e a.ini ]; then cp a.ini.sample a.ini; fi && B' --port 81",
+  assert.deepEqual(await offered(t, { message: OLD_HASH, candidates: [] }, draft), [
+    `${LEGACY_BUILD} --port 81`,
   ]);
 });
 
@@ -102,11 +106,15 @@ test('a failed build offers only the candidates that would not repeat it', async
 });
 
 test('the warning of a version that went live gets the correction too', async (t) => {
-  const probe = { status: 500, isUsable: false, answered: false, warning: NO_FILE, candidates: [] };
-  const result = await withRemedies(succeed({ probe, warnings: ['other', NO_FILE] }), DRAFT, dependencies(t));
+  const probe = { status: 500, isUsable: false, answered: false, warning: OLD_HASH, candidates: [] };
+  const result = await withRemedies(
+    succeed({ probe, warnings: ['other', OLD_HASH] }),
+    DRAFT,
+    dependencies(t),
+  );
   assert.ok(result.ok);
   assert.equal(result.value.probe.candidates.length, 1);
-  assert.match(result.value.probe.warning, /cp a\.ini\.sample/);
+  assert.match(result.value.probe.warning, /openssl-legacy/);
   assert.deepEqual(result.value.warnings, ['other', result.value.probe.warning]);
 });
 

@@ -27,14 +27,7 @@ test('a dependency that needs a newer Python gets the flag for it', async () => 
 });
 
 test('an error that another version may explain gets the installed one nearest to that of the project', async () => {
-  const image = { Dockerfile: 'FROM python:3.14-slim' };
-  assert.equal(await runtimeFor('SyntaxError', image), 'python3.13');
-  assert.equal(await runtimeFor('SyntaxError', image, '3.13.0'), undefined);
-  assert.equal(await runtimeFor('SyntaxError'), undefined);
-  assert.equal(await runtimeFor("TypeError: 'type' object is not subscriptable", image), 'python3.13');
-  assert.equal(await runtimeFor('connection refused', image), undefined);
-  assert.equal(await runtimeFor("No module named 'cgi'", image), 'python3.13');
-  assert.equal(await runtimeFor("No module named 'shop'", image), undefined);
+  assert.equal(await runtimeFor('SyntaxError', { '.nvmrc': '20' }), undefined, 'it runs on Python');
   assert.equal(await runtimeFor('gyp ERR!', { '.nvmrc': 'v18\n' }, '24.1.0'), 'nodejs20.x');
   assert.equal(
     await runtimeFor('gyp ERR!', { 'package.json': '{"engines": {"node": "^20"}}' }, '24.1.0'),

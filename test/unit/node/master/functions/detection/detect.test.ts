@@ -373,24 +373,10 @@ test('a script for browsers is no last resort beside a page with another name th
   assert.match(await choiceOf({ 'mail.html': '', 'a.js': 'exports.handler = () => 1;' }), /^--handler/);
 });
 
-test("a front end's development server is not taken for an image's start, and its copy is named", async () => {
-  const files = {
-    ...GO,
-    'package.json': '{"scripts": {"start": "vite ui"}}',
-    Dockerfile: 'FROM a\nENV A=b\nCMD ["/bin/shop"]',
-  };
-  const { candidates, warnings } = await detected(files, { serve: 'npm start' });
-  assert.equal(candidates.find(({ evidence }) => evidence === 'imageSteps')?.settings.serve, 'bin/server');
+test("a copy of a front end's development server is named", async () => {
+  const files = { ...GO, 'package.json': '{"scripts": {"start": "vite ui"}}' };
+  const { warnings } = await detected(files, { serve: 'npm start' });
   assert.match(warnings.join(), /"vite" is a development server/);
-});
-
-test('an offered Python script changes no choice', async () => {
-  const script = { 'tool.py': 'if __name__ == "__main__":\n  go(port=1)' };
-  for (const files of [NODE, FLASK, GO, DECLARED, { 'app.py': 'def handler(event, context): pass' }])
-    assert.equal(
-      await choiceOf({ LICENSE: '', ...files, ...script }),
-      await choiceOf({ LICENSE: '', ...files, 'tool.py': '' }),
-    );
 });
 
 test('a Procfile that is too large is refused, and not read in part', async () => {
@@ -415,10 +401,10 @@ test('a doubtful handler is not tried beside a server that could be meant', asyn
   assert.equal(await choiceOf({ ...script, ...FLASK }), await choiceOf(FLASK));
 });
 
-test("a refusal offers the Dockerfile first, then its steps, and then the source's candidates", async () => {
+test("a refusal offers the Dockerfile first, and then the source's candidates", async () => {
   const Dockerfile = 'FROM python:3\nCOPY . .\nCMD ["python", "run.py"]';
   const refusal = await choiceOf({ ...NODE, ...FLASK, ...GO, 'run.py': '', Dockerfile });
-  assert.match(refusal, /^refused: .*--dockerfile Dockerfile.*python run\.py.*npm start/s);
+  assert.match(refusal, /^refused: .*--dockerfile Dockerfile.*npm start/s);
 });
 
 test('a kept start names the usual one only if that is beyond doubt', () => {

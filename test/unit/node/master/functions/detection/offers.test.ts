@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Candidate } from '../../../../../../node/master/functions/detection/candidate.ts';
 import { flagsOf, isOffer } from '../../../../../../node/master/functions/detection/candidate.ts';
 import { candidatesOf } from '../../../../../../node/master/functions/detection/detect.ts';
-import { guessOf, isOriginOf } from '../../../../../../node/master/functions/detection/explain.ts';
+import { guessOf } from '../../../../../../node/master/functions/detection/explain.ts';
 import { detectIn } from '../../../../../support/detection.ts';
 import { memoryFiles } from '../../../../../support/memory-files.ts';
 
@@ -14,15 +13,10 @@ const offersIn = async (files: Record<string, string>) =>
   (await candidatesOf(memoryFiles(files), {}, 4)).filter(isOffer).map(flagsOf);
 const GO = { 'go.mod': 'module shop', 'go.sum': '', 'main.go': 'package main\nfunc main() {}' };
 
-test("a package's other scripts and its program are offered, but no development server", async () => {
+test("a package's other scripts are offered, but no development server", async () => {
   const scripts = { start: 'node a', 'start:prod': 'node b', serve: 'vite', lint: 'c' };
   assert.deepEqual(await offersIn({ 'package.json': json({ scripts }) }), ["--serve 'npm run start:prod'"]);
-  assert.deepEqual(await offersIn({ 'package.json': json({ bin: { a: './cli.js' } }) }), [
-    "--serve 'node cli.js'",
-  ]);
-  assert.deepEqual(await offersIn({ 'package.json': json({ bin: 'a; b' }) }), []);
-  assert.deepEqual(await offersIn({ 'package.json': json({ bin: 'a.sh' }) }), []);
-  assert.deepEqual(await offersIn({ ...GO, 'package.json': json({ bin: 'cli.js' }) }), []);
+  assert.deepEqual(await offersIn({ ...GO, 'package.json': json({ scripts }) }), []);
 });
 
 test('a project of Yarn 2 or newer is offered with its own installation', async () => {
@@ -50,33 +44,11 @@ test("a bundler's output is offered as a site, unless the project has a server",
   assert.equal(await siteIn(bundled('next')), undefined);
   assert.equal(await siteIn(bundled('vite')), undefined);
   assert.equal(await siteIn(bundled('webpack', { dependencies: { express: '5' } })), undefined);
-  assert.equal(await siteIn(bundled('webpack'), { Dockerfile: 'FROM a\nCMD node a.js' }), undefined);
 });
 
-test('a server in a subdirectory is offered with the front end beside it', async () => {
-  const web = { 'ui/package.json': bundled('webpack') };
-  const pages = '(cd ui && npm install --include=dev && npm run build && rm -rf node_modules)';
-  assert.deepEqual(
-    await offersIn({ ...web, 'api/go.mod': '', 'api/go.sum': '', 'api/main.go': GO['main.go'] }),
-    [`--build '${pages} && (cd api && go build -o bin/server .)' --serve 'cd api && bin/server'`],
-  );
-  const api = { 'api/package.json': json({ scripts: { start: 'node a' } }) };
-  assert.deepEqual(await offersIn(api), [
-    "--build '(cd api && npm install --include=dev)' --serve 'cd api && npm start'",
-  ]);
-  assert.deepEqual(
-    await offersIn({ ...api, 'package.json': json({ workspaces: ['api'], scripts: { build: 'b' } }) }),
-    ["--build 'npm run build' --serve 'cd api && npm start'"],
-  );
-  assert.match((await offersIn(web)).join(), /--static ui\/dist /);
-  assert.deepEqual(await offersIn({ 'docs/package.json': api['api/package.json'] }), []);
-});
-
-test('an offer is never chosen, and one that adds nothing or is too long is left out', async () => {
-  const refused = await detectIn(memoryFiles({ 'a.txt': '', 'docker/Dockerfile': 'FROM a\nCMD node a.js' }));
-  assert.match(refused.ok ? '' : refused.error, /or deploy with --serve 'node a.js'/);
-  assert.deepEqual(await offersIn({ ...GO, Dockerfile: 'FROM a\nCMD /shop' }), []);
-  assert.deepEqual(await offersIn({ ...GO, Dockerfile: `FROM a\nCMD ["/shop", "${'a'.repeat(5000)}"]` }), []);
+test('an offer is never chosen', async () => {
+  const refused = await detectIn(memoryFiles({ 'package.json': json({ scripts: { serve: 'node a' } }) }));
+  assert.match(refused.ok ? '' : refused.error, /or deploy with --serve 'npm run serve'/);
 });
 
 test('a corrected command is still checked, and keeps the warning about migrations', async () => {
@@ -96,27 +68,13 @@ test('a corrected command is still checked, and keeps the warning about migratio
   assert.deepEqual(await resultOf({ serve: `${usual}2` }), { isChecked: false, warns: false });
 });
 
-test("GoReleaser's program is offered, and other programs stay offered beside a given build", async () => {
-  const released = {
-    ...GO,
-    'examples/base/main.go': '',
-    '.goreleaser.yml': 'builds:\n  - main: ./examples/base/main.go',
-  };
-  assert.deepEqual(await offersIn(released), [
-    "--build 'go build -o bin/server ./examples/base' --serve bin/server",
-  ]);
+test('other programs stay offered beside a given build', async () => {
   const found = await detectIn(memoryFiles(GO), { build: 'make', serve: 'bin/server' });
   assert.ok(found.ok);
   assert.match(
     String(guessOf(found.value.candidates, found.value.chosen, [], 'make')?.others[0]?.flags),
     /go build/,
   );
-});
-
-test('a script with a port is offered although its server is not known', async () => {
-  const script = 'parser.add_argument("--port")\nif __name__ == "__main__":\n  pass';
-  const refused = await detectIn(memoryFiles({ 'Shop.py': script, 'b.py': '' }));
-  assert.match(refused.ok ? '' : refused.error, /--serve 'python Shop.py --port=\$PORT'/);
 });
 
 test('a migration script is named unless something runs it', async () => {
@@ -134,11 +92,6 @@ test('a migration script is named unless something runs it', async () => {
   assert.equal(await warns({ prestart: 'npm run migrate' }), false);
 });
 
-test('pages in a usual subdirectory are offered, unless a file there may be private', async () => {
-  assert.deepEqual(await offersIn({ 'www/index.html': '', 'README.md': '' }), ['--static www']);
-  assert.deepEqual(await offersIn({ 'www/index.html': '', 'www/login.php': '' }), []);
-});
-
 test("a Go module's build script is not its program", async () => {
   const files = { ...GO, 'main.go': `//go:build tools\n${GO['main.go']}`, 'cmd/a/main.go': GO['main.go'] };
   const firstOf = async (more: object) =>
@@ -147,48 +100,10 @@ test("a Go module's build script is not its program", async () => {
   assert.equal(await firstOf({ Dockerfile: '' }), '--dockerfile Dockerfile');
 });
 
-test('a corrected command counts as a guess, so its first request is checked', () => {
-  const server = (serve: string, evidence: Candidate['evidence'] = 'given'): Candidate => ({
-    kind: 'server',
-    evidence,
-    source: '',
-    settings: { serve },
-  });
-  const origin = server('a --port=$PORT', 'imageSteps');
-  const given = ['a serve --port=$PORT', 'bash ./go.sh', 'a mail --port=$PORT', 'bash go.sh'];
-  assert.deepEqual(
-    given.map((each) => isOriginOf(origin, server(each))),
-    [true, true, false, false],
-  );
-  assert.equal(isOriginOf(server('a', 'startScript'), server('bash ./go.sh')), false);
-});
-
 test('a function with a volume is offered no site, which could not have it', async () => {
-  const files = memoryFiles({ 'www/index.html': '' });
+  const files = memoryFiles({ 'package.json': bundled('react-scripts') });
   assert.ok((await candidatesOf(files, {}, 4)).some(isOffer));
   assert.ok(!(await candidatesOf(files, { volumes: ['a:/data'] }, 4)).some(isOffer));
-});
-
-const GUARDED = 'import core\nif __name__ == "__main__":\n  core.go()\n';
-
-test('a top-level Python script is offered if no server is evident, those that name a port first', async () => {
-  assert.deepEqual(await offersIn({ 'a.py': GUARDED, 'b.py': `${GUARDED}  go(port=1)`, 'c.py': '' }), [
-    "--serve 'python b.py'",
-    "--serve 'python a.py'",
-  ]);
-  const guessed = `def main():\n  site = Flask(1)\n  site.run(port=1)\n${GUARDED}`;
-  assert.deepEqual(await offersIn({ 'shop.py': guessed }), ["--serve 'python shop.py'"]);
-});
-
-test('no such script is offered beside an evident server, with a debugger, or a second time', async () => {
-  const cases: Record<string, string>[] = [
-    { ...GO, 'a.py': GUARDED },
-    { 'setup.py': GUARDED, 'test_a.py': GUARDED, 'tools/a.py': GUARDED },
-    { 'a.py': `${GUARDED}  site.run(debug=True)` },
-    { 'a.py': GUARDED, 'core.py': 'import flask\ndef go():\n  app.run(debug=True)' },
-    { 'a.py': `import flask\n${GUARDED}  app.run(port=81)` },
-  ];
-  for (const files of cases) assert.deepEqual(await offersIn(files), [], json(files));
 });
 
 test("a release command does not hide a warning that quotes Cargo's --release", async () => {
