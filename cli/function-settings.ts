@@ -24,7 +24,7 @@ export const FUNCTION_OPTION_GROUPS: OptionGroups = {
   'Common options': `--name --url --env --secret-env --secret --memory --time-limit --dry-run --watch --yes
     --keep-settings --unset --unset-env --unset-secret`,
   'What to run': '--handler --runtime --runtime-revision --image --image-mode --dockerfile --no-dockerfile',
-  'Web servers and background workers': `--serve --port --health-path --event-path --always-on --no-always-on
+  'Web servers and background workers': `--serve --fetch --port --health-path --event-path --always-on --no-always-on
     --process --scale --require-workers`,
   'Static sites': '--static --static-fallback',
   'Plain programs': '--entry --command --args --accept-input --output',

@@ -651,14 +651,14 @@ export type DeployPlan = {
   lost_domains?: Array<string> | undefined;
   /** The commands that the project's own files give, in place of settings. */
   derived?: Array<{
-    setting: "build" | "serve" | "release" | "static" | "static_fallback";
+    setting: "build" | "serve" | "release" | "static" | "static_fallback" | "fetch";
     value: string;
     /** The file that it follows from. */
     source: string;
   }> | undefined;
   /** The ways in which the project could be started, best first. */
   candidates?: Array<{
-    kind: "handler" | "program" | "server" | "workers" | "site" | "image";
+    kind: "handler" | "program" | "server" | "workers" | "site" | "image" | "fetch";
     /** The flags of `fsched deploy` that select it, quoted for a shell. */
     flags: string;
     evidence: "given" | "previous" | "convention" | "declared" | "scan" | "fallback";
@@ -728,6 +728,8 @@ export type DeployRequest = {
   static?: string | undefined;
   /** The page that a static site serves for unknown paths, relative to the site's directory. */
   static_fallback?: string | undefined;
+  /** The Fetch handlers to serve: a module, api, netlify/functions, or a project's wrangler.*, vercel.json or netlify.toml. */
+  fetch?: string | undefined;
   /** Whether idle instances keep running. It makes min_instances default to 1. */
   always_on?: boolean | undefined;
   /** The shell command of each process type other than web. Default: those of the Procfile. */
@@ -1835,6 +1837,7 @@ export type FunctionUpdate = {
   health_path?: string | null | undefined;
   static?: string | null | undefined;
   static_fallback?: string | null | undefined;
+  fetch?: string | null | undefined;
   always_on?: boolean | null | undefined;
   processes?: { [key: string]: string } | null | undefined;
   scale?: { [key: string]: number } | null | undefined;
@@ -2430,6 +2433,8 @@ export type ProjectDeployment = {
       static?: string | undefined;
       /** The page that a static site serves for unknown paths, relative to the site's directory. */
       static_fallback?: string | undefined;
+      /** The Fetch handlers to serve: a module, api, netlify/functions, or a project's wrangler.*, vercel.json or netlify.toml. */
+      fetch?: string | undefined;
       /** Whether idle instances keep running. It makes min_instances default to 1. */
       always_on?: boolean | undefined;
       /** The shell command of each process type other than web. Default: those of the Procfile. */
@@ -2606,6 +2611,8 @@ export type ProjectRequest = {
     static?: string | undefined;
     /** The page that a static site serves for unknown paths, relative to the site's directory. */
     static_fallback?: string | undefined;
+    /** The Fetch handlers to serve: a module, api, netlify/functions, or a project's wrangler.*, vercel.json or netlify.toml. */
+    fetch?: string | undefined;
     /** Whether idle instances keep running. It makes min_instances default to 1. */
     always_on?: boolean | undefined;
     /** The shell command of each process type other than web. Default: those of the Procfile. */
@@ -3709,6 +3716,8 @@ export type Task = {
     static?: string | undefined;
     /** The page that a static site serves for unknown paths, relative to the site's directory. */
     static_fallback?: string | undefined;
+    /** The Fetch handlers to serve: a module, api, netlify/functions, or a project's wrangler.*, vercel.json or netlify.toml. */
+    fetch?: string | undefined;
     /** Whether idle instances keep running. It makes min_instances default to 1. */
     always_on?: boolean | undefined;
     /** The shell command of each process type other than web. Default: those of the Procfile. */

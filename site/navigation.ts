@@ -19,7 +19,10 @@ function pagesIn(folder: string, first: string): readonly string[] {
 export const SECTIONS: readonly Section[] = Object.entries({
   Start: ['README.md', ...pagesIn('start', 'tutorial first-server installation lambda heroku')],
   Deploy: pagesIn('deploy', 'deploying detection dependencies secrets stages versions ci projects'),
-  Write: pagesIn('write', 'handlers servers static-sites volumes workers django images programs runtimes'),
+  Write: pagesIn(
+    'write',
+    'handlers fetch servers static-sites volumes workers django images programs runtimes',
+  ),
   Call: pagesIn(
     'call',
     'invocations function-urls streaming authorizers domains runs arrays schedules async-events function-calls event-sources triggers webhooks',

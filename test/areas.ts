@@ -56,7 +56,11 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: ['unit/predictor/**/*.slow', 'system/long/training.slow', ...daemons('model')],
   },
   'languages and their installers': {
-    sources: ['node/code/{runtimes,environments,manifests,plans}/**', 'examples/**'],
+    sources: [
+      'node/code/{runtimes,environments,manifests,plans,platforms}/**',
+      'node/code/bundle/pack.ts',
+      'examples/**',
+    ],
     tests: [
       'unit/node/code/{runtimes,environments}/*.slow',
       'system/long/npm-builds',

@@ -46,7 +46,7 @@ export const ORDER: Readonly<Record<string, readonly string[]>> = {
     'quota',
     'launcher',
   ],
-  'node/code/': ['images', 'plans', 'environments', 'runtimes', 'manifests', 'bundle'],
+  'node/code/': ['images', 'platforms', 'plans', 'environments', 'runtimes', 'manifests', 'bundle'],
   'node/cluster/': ['recovery', 'membership', 'store', 'mesh', 'state', 'consensus'],
   'node/llc/': ['partitions', 'classes', 'groups', 'emulator', 'resctrl', 'allocation'],
   'node/base/': ['secrets', 'tracing', 'net', 'os', 'lib'],

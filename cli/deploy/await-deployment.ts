@@ -95,7 +95,7 @@ export function summarize({
   const facts = [
     ...(deployment?.image
       ? [`image ${deployment.image.digest.slice(0, 19)}`, IMAGE_MODES[settings?.image_mode ?? 'lambda']]
-      : [handler ? describeHandler(handler, settings?.serve) : `plain program ${entry ?? fileName}`]),
+      : [handler ? describeHandler(handler, settings ?? {}) : `plain program ${entry ?? fileName}`]),
     ...(settings?.build === undefined
       ? []
       : [runs.some(({ stage }) => stage === 'build') ? 'built' : 'build reused']),
@@ -137,8 +137,9 @@ function describeCarryOver({ version, count, changed }: NonNullable<Deployment['
 
 function describeHandler(
   { runtime, name, file }: Record<'runtime' | 'name' | 'file', string>,
-  serve?: string,
+  { serve, fetch }: Partial<Record<'serve' | 'fetch', string | null | undefined>>,
 ): string {
+  if (fetch) return `Fetch handlers of ${fetch}`;
   if (runtime === 'http' && name === 'site') return 'static site';
   if (runtime === 'http') return serve === undefined ? 'workers only' : 'web server';
   if (runtime === 'provided') return `Lambda bootstrap with _HANDLER=${name}`;

@@ -46,7 +46,8 @@ async function* referencesOf(project: Project, settings: FunctionConfig) {
   const json = await project.table('package.json');
   const { serve, build, release, entry, command, processes = {} } = settings;
   const given = [serve, build, release, entry, command, ...Object.values(processes)];
-  const isDetected = (serve ?? entry ?? command ?? settings.handler ?? settings.static) === undefined;
+  const isDetected =
+    (serve ?? entry ?? command ?? settings.handler ?? settings.static ?? settings.fetch) === undefined;
   const lines = (await project.text(PROCFILE)).match(/(?<=^[ \t]*[\w-]+[ \t]*:).*/gm);
   const commands = new Map([['a command', given.flatMap((each) => each ?? [])]]);
   if (isDetected && lines !== null) commands.set(PROCFILE, lines);

@@ -10,7 +10,15 @@ import { hasBuilder } from './image-builder.ts';
 
 const CREDENTIAL = /secret|pass|token|key|credential|:\/\/[^/@]*:[^/@]*@/i;
 /** The flags that select what to start. Each takes a value. */
-const STARTS = ['--serve', '--handler', '--entry', '--static', '--static-fallback', '--dockerfile'];
+const STARTS = [
+  '--serve',
+  '--handler',
+  '--entry',
+  '--static',
+  '--static-fallback',
+  '--fetch',
+  '--dockerfile',
+];
 
 /**
  * The values of secrets are in files, and never in a command. But the shell may have expanded a credential into

@@ -12,6 +12,7 @@ const SOURCE_SETTINGS = [
   'image',
   'static',
   'static_fallback',
+  'fetch',
 ] as const;
 
 export interface Previous {

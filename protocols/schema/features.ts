@@ -98,6 +98,7 @@ export const FEATURES = {
   ownedRecords: { level: 10, title: 'the refusal of writes that arrive after the deletion of their tenant' },
   wildcardRules: { level: 10, title: 'wildcards in network rules' },
   daemonRules: { level: 10, title: "network rules for the daemon's connections" },
+  fetchHandlers: { level: 10, title: 'Fetch handlers' },
   sealedAddresses: { level: 10, title: 'encrypted addresses of chat webhooks' },
 } as const;
 export type Feature = keyof typeof FEATURES;

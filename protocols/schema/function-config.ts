@@ -223,12 +223,15 @@ function defaultScalingOf({
   serve,
   port,
   static: site,
+  fetch,
   imageMode,
   alwaysOn,
   volumes,
 }: FunctionSettings): Scaling {
   const usual =
-    (serve ?? port ?? site) === undefined && imageMode !== 'server' ? DEFAULT_SCALING : SERVER_SCALING;
+    (serve ?? port ?? site ?? fetch) === undefined && imageMode !== 'server'
+      ? DEFAULT_SCALING
+      : SERVER_SCALING;
   const limited = volumes?.length ? { ...usual, maxInstances: 1 } : usual;
   return alwaysOn ? { ...limited, minInstances: 1 } : limited;
 }

@@ -134,6 +134,25 @@ export const VERSION_SETTINGS = {
     label: 'fallback page',
     feature: 'staticSites',
   }),
+  fetch: setting(
+    'fetch',
+    {
+      ...SiteDirectory,
+      description:
+        "The Fetch handlers to serve: a module, api, netlify/functions, or a project's wrangler.*, vercel.json or netlify.toml.",
+      examples: ['src/index.ts'],
+      'x-expected': 'a path in the project, such as src/index.ts or wrangler.toml',
+    },
+    {
+      flag: {
+        usage: '--fetch <path>',
+        kind: 'text',
+        help: 'serve Fetch handlers: a module, api, netlify/functions, or a file such as wrangler.toml',
+      },
+      label: 'Fetch handlers',
+      feature: 'fetchHandlers',
+    },
+  ),
   always_on: setting(
     'alwaysOn',
     Type.Boolean({

@@ -1,6 +1,7 @@
 /** Deployed functions: handlers, dependencies and scaling. */
 
 import Type from 'typebox';
+import { FetchPlan } from './fetch.ts';
 import {
   Command,
   FileName,
@@ -75,6 +76,8 @@ export const Handler = Type.Object({
   eventPath: Type.Optional(EventPath),
   /** A static site has this in place of a command. It needs the feature `staticSites`. */
   site: Type.Optional(Type.Object({ directory: SiteDirectory, fallback: Type.Optional(SiteFallback) })),
+  /** Fetch handlers have this in place of a command. It needs the feature `fetchHandlers`. */
+  fetch: Type.Optional(FetchPlan),
 });
 export type Handler = Value<typeof Handler>;
 
@@ -150,7 +153,10 @@ export const isServer = ({ deployment }: { readonly deployment?: Deployment | un
 /** Whether a server has only workers, and no command that takes requests. */
 export const lacksWebProcess = ({ deployment }: { readonly deployment?: Deployment | undefined }): boolean =>
   isServer({ deployment }) &&
-  (deployment?.image ?? deployment?.handler?.command ?? deployment?.handler?.site) === undefined;
+  (deployment?.image ??
+    deployment?.handler?.command ??
+    deployment?.handler?.site ??
+    deployment?.handler?.fetch) === undefined;
 
 /** Whether a task or a dispatch may change its own files. A Lambda handler may not, also in an image. */
 export const wantsLayer = (of: { readonly deployment?: Deployment | undefined }): boolean =>

@@ -335,7 +335,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'cli/deploy/probe-report.ts',
       'node/calls/entries/urls/{front-page,probe}.ts',
-      'node/master/functions/{deploy-probe,deploy-remedies,probe-report,wanted-runtime}.ts',
+      'node/master/functions/{deploy-probe,deploy-remedies,found-port,probe-report,wanted-runtime}.ts',
       'protocols/schema/candidates.ts',
     ],
   },
@@ -353,6 +353,14 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/master/functions/start-status',
       'node/master/functions/static-sites',
     ],
+  },
+  fetch: {
+    sources: [
+      'node/code/platforms/*.ts',
+      'node/code/runtimes/fetch/!(fetch-program|globals).ts',
+      'node/code/runtimes/javascript/web-handler.ts',
+    ],
+    moreTests: ['node/code/{platforms,runtimes/fetch}/*', 'node/master/functions/detection/fetch'],
   },
   plans: {
     sources: ['node/code/plans/*.ts', 'node/code/manifests/{go-mod,go-source,pom}.ts'],

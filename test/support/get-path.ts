@@ -4,8 +4,14 @@ import { brotliDecompressSync, gunzipSync } from 'node:zlib';
 import { openUrl, responseOf } from './streaming/client.ts';
 
 /** Requests a path as it is written, and decodes the body. */
-export async function getPath(url: string, path: string, headers: OutgoingHttpHeaders = {}, method = 'GET') {
-  const response = await responseOf(openUrl(url, { path, headers, method }).end());
+export async function getPath(
+  url: string,
+  path: string,
+  headers: OutgoingHttpHeaders = {},
+  method = 'GET',
+  sent?: string,
+) {
+  const response = await responseOf(openUrl(url, { path, headers, method }).end(sent));
   const bytes = await buffer(response);
   const encoding = response.headers['content-encoding'];
   const body =

@@ -17,7 +17,7 @@ export const describeWorkers = (group: Omit<WorkerGroup, 'type'>): string => wor
 export const hasOnlyWorkers = ({ deployment, settings }: Version): boolean =>
   deployment?.handler?.runtime === 'http' &&
   deployment.image === undefined &&
-  (settings?.serve ?? settings?.static) === undefined;
+  (settings?.serve ?? settings?.static ?? settings?.fetch) === undefined;
 
 /** Counts the processes of each type. The master's counts take precedence, because only it knows of crash loops. */
 export function workerGroups(

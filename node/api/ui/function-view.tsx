@@ -95,7 +95,9 @@ function Heading({ task, tab }: { readonly task: TaskDetail; readonly tab: Tab }
   const project = listed?.projects.find(
     ({ tenant, functions }) => tenant === task.tenant && functions.some(({ name }) => name === task.name),
   );
-  const handlerText = hasOnlyWorkers(task) ? 'only workers' : handler && `${handler.name} in ${handler.file}`;
+  const handlerText = hasOnlyWorkers(task)
+    ? 'only workers'
+    : handler && `${handler.name} in ${task.settings?.fetch ?? handler.file}`;
   const facts = [
     project && `project ${project.name}`,
     ...(task.deployment?.image

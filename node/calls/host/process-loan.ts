@@ -234,6 +234,10 @@ export class ProcessLoan implements Loan, ProcessBorrower {
       process.resident?.observed?.noteWork(this.#deps.domains.workload, inputSize, true);
   }
 
+  noteBusy(): void {
+    this.#options.process.noteBusy();
+  }
+
   kill(fault: Fault): void {
     this.#options.process.kill(fault);
   }

@@ -206,7 +206,7 @@ export class SiteProcesses implements Owner {
       .filter(({ state }) => state === 'serving')
       .sort((a, b) => b.usedAtMs - a.usedAtMs);
     for (const process of serving.slice(count))
-      if (process.isUnused && process.usedAtMs < sinceMs) this.#stop(process);
+      if (process.isUnused && !process.isBusy && process.usedAtMs < sinceMs) this.#stop(process);
   }
 
   onReady(process: HandlerProcess): void {
@@ -223,6 +223,7 @@ export class SiteProcesses implements Owner {
       process.startupMs === null ||
       process.takesWork ||
       process.isStopping ||
+      process.isBusy ||
       process.uses.call + process.runs > 0;
     if (held === undefined || !isLogged) return;
     if (held.initOutput !== null)

@@ -94,6 +94,8 @@ export interface Loan {
   park(unusedMs: number): void;
   wake(): void;
   readonly isParked: boolean;
+  /** See `HandlerProcess.noteBusy`. */
+  noteBusy(): void;
   kill(fault: Fault): void;
   /**
    * Ends the loan. Call this once. An `unusable` process is retired.

@@ -1,6 +1,8 @@
 /** The build and start commands of a Node project. */
+
 import { normalize } from 'node:path';
 import { stringOf, type Table, tableAt } from '../manifests/inputs.ts';
+import { DOCKERFILES } from './dockerfile.ts';
 import { managerOf } from './node-install.ts';
 import { type Choice, type Finding, NO_TARGET, type Note, type Project } from './project.ts';
 import { isPublished, startAfterBuild } from './published.ts';
@@ -20,7 +22,8 @@ export const FRAMEWORKS = {
   '@astrojs/node': 'node dist/server/entry.mjs',
 };
 /** These start scripts are never run. Other development servers run with a warning, because deployments rely on them. */
-const DEVELOPMENT_SERVER = /^(?:ng serve|react-scripts start|vite(?: dev)?$|gatsby develop|astro dev)/;
+const DEVELOPMENT_SERVER =
+  /^(?:ng serve|react-scripts start|vite(?: dev)?$|gatsby develop|astro dev|(?:npx )?(?:wrangler|vercel|netlify) dev)/;
 const START_SCRIPT = `scripts.start in ${FILE}`;
 const RESULTS = ['dist', 'build', '.next', '.output', 'node_modules'];
 const OWN_INSTALL = 'give a --build that installs the packages, or add a package-lock.json';
@@ -72,9 +75,11 @@ export async function startOf(
   const isDevelopment = DEVELOPMENT_SERVER.test(stringOf(start));
   const command =
     (isPublished(project, json) && startAfterBuild(json)) || `${managerOf(project, json)} start`;
-  // Nest's command line is a development package, which is gone when the server starts.
+  // Nest's command line is a development package, which is gone when the server starts. Deploy commands rely on the
+  // Dockerfile being built after that failure.
   const lacksNest = !Object.hasOwn(tableAt(json, 'dependencies'), '@nestjs/cli');
-  if (/^nest start\b/.test(stringOf(start)) && lacksNest && scriptOf(json, 'start:prod') !== '')
+  const hasOwnWay = scriptOf(json, 'start:prod') !== '' && !DOCKERFILES.some((name) => project.has(name));
+  if (/^nest start\b/.test(stringOf(start)) && lacksNest && hasOwnWay)
     return {
       serve: {
         command: `${managerOf(project, json)} run start:prod`,

@@ -11,6 +11,7 @@ import type { BundleFiles } from '../bundle/types.ts';
 import { ENTRY_FILE, USUAL_NAMES } from './detect.ts';
 import { outlineNode } from './javascript/outline.ts';
 import { exportsWebApplication } from './javascript/web-application.ts';
+import { isWebExport } from './javascript/web-handler.ts';
 import { outlinePython } from './python/outline.ts';
 
 const MAX_BYTES = 512 * 1024;
@@ -141,6 +142,8 @@ async function doubtAboutScript(
   if (name === 'default' && exportsWebApplication(text)) return { doubt: 'it is a web application' };
   if (parameters.slice(1).some((each) => /^(?:res|response|reply)$/.test(each)))
     return { doubt: 'it is a route of a web server' };
+  if ((name === 'default' || name === 'handler') && isWebExport(text, name))
+    return { doubt: 'it takes an HTTP request' };
   // No runtime loads JSX from a JavaScript file.
   if (!file.endsWith('ts') && JSX.test(code)) return BROWSER_SCRIPT;
   if (await isLoadedByPage(files, file)) return { doubt: 'a page loads it', isForBrowser: true };

@@ -72,6 +72,9 @@ export interface HandlerOptions extends Code {
   /** How long a single-use web server may take to exit after its call. @default DEFAULT_GRACE_MS */
   readonly graceMs?: number | undefined;
   readonly healthPath?: string | undefined;
+  readonly timeLimitMs?: number;
+  /** The names of the function's own variables, including the secret ones. */
+  readonly variables?: readonly string[];
   /** Present for a worker. */
   readonly processType?: string | undefined;
   readonly function: {

@@ -77,7 +77,9 @@ async function attemptWithPort(
   const first = await attempt(draft);
   if (first.ok || first.error.reason !== 'START_FAILED') return first;
   const foundPort = portToTry(draft.task, first.error.message);
-  if (foundPort === undefined) return first;
+  // Deploy commands rely on the CLI building a new function's Dockerfile after its derived commands have failed.
+  const hasDockerfile = draft.guess?.others.some(({ flags }) => flags.startsWith('--dockerfile '));
+  if (foundPort === undefined || (hasDockerfile && draft.previous === undefined)) return first;
   const warning = `the server ignores $PORT, so its only port, ${foundPort}, gets the requests`;
   const task = { ...draft.task, id: random.id() };
   return attempt({ ...draft, task, foundPort, warnings: [...draft.warnings, warning] });

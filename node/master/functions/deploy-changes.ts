@@ -48,10 +48,11 @@ export const changesStart = (
     runtime_revision: revision,
     static: site,
     static_fallback: fallback,
+    fetch,
     url,
   }: SettingsPatch,
 ): boolean =>
-  [handler, entry, command, runtime, serve, port, eventPath, mode, site, fallback].some(
+  [handler, entry, command, runtime, serve, port, eventPath, mode, site, fallback, fetch].some(
     (value) => value !== undefined,
   ) ||
   // The files of a site may ask for a password.
@@ -79,6 +80,7 @@ export const isNamed = ({ name }: Named[number], wanted: string): boolean =>
 
 const NO_SERVER = {
   serve: null,
+  fetch: null,
   port: null,
   event_path: null,
   health_path: null,
@@ -104,11 +106,12 @@ function startOf(base: Task, changes: SettingsPatch): SettingsPatch {
   const { deployment, entry, command } = base;
   if (changes.image || deployment?.image) return imageStartOf(base, changes);
   const handler = deployment?.handler;
-  if (changes.serve) return { ...NO_SITE, args: null };
+  if (changes.serve) return { ...NO_SITE, fetch: null, args: null };
+  if (changes.fetch) return { ...NO_SITE, serve: null, port: null, args: null };
   if (changes.static && !handler?.site) return base.settings?.build ? { ...NO_SERVER, args: null } : NO_START;
   if (handler?.runtime === 'http') {
     const isReplaced =
-      (handler.site ? changes.static : changes.serve) === null ||
+      (handler.site ? changes.static : handler.fetch ? changes.fetch : changes.serve) === null ||
       (changes.handler ?? changes.entry ?? changes.command);
     return isReplaced ? { ...NO_SERVER, ...NO_SITE } : {};
   }

@@ -223,7 +223,14 @@ async function inspectDetected(
   const hasLayers = files.paths.some((path) => path.startsWith(`${LAYERS_DIRECTORY}/`));
   return succeed({
     ...inspected.value,
-    hints: [...warnings, ...advice, ...hints, ...shadowed, ...foreignWorkers(files, config, inspected.value)],
+    hints: [
+      ...warnings,
+      ...(inspected.value.warnings ?? []),
+      ...advice,
+      ...hints,
+      ...shadowed,
+      ...foreignWorkers(files, config, inspected.value),
+    ],
     advice,
     notes,
     ...choice,

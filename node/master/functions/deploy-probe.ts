@@ -3,6 +3,7 @@
  * A health path does not replace that request, because it has been asked during the load, and usually passes without
  * the application's templates and database.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import {
   describeCandidates,
@@ -14,6 +15,7 @@ import { isBuiltArchive } from '../../../protocols/schema/oci-image.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { Probe } from '../../calls/entries/urls/probe.ts';
+import { isPlatformProject } from '../../code/platforms/find.ts';
 import { DEPLOY_INTERRUPTED } from './deploy-interrupted.ts';
 import type { Guess, Pending, ProbeFindings } from './deploy-types.ts';
 import type { VerificationDependencies } from './deploy-verification.ts';
@@ -62,8 +64,8 @@ export function guessedServer(
   return guess ?? (repeats ? { isDeclared: true, others: [] } : undefined);
 }
 
-function startOf({ deployment }: Task): unknown {
-  const { command, site } = deployment?.handler ?? {};
+function startOf({ deployment, settings }: Task): unknown {
+  const { command = settings?.fetch, site } = deployment?.handler ?? {};
   const variant = deployment?.image && mainVariant(deployment.image);
   return command ?? site ?? [variant?.entrypoint, variant?.command];
 }
@@ -75,7 +77,9 @@ export async function askPrevious(task: Task, deps: Prober): Promise<Previous> {
   const loaded = await load(task.id, { signal });
   if (loaded.type === 'failed') return SILENT;
   if (loaded.type !== 'loaded') return UNASKED;
-  if (!isServer(task)) return { ...UNASKED, isUsable: true };
+  const { fetch } = task.settings ?? {};
+  if (!isServer(task) || (fetch !== undefined && !isPlatformProject(fetch)))
+    return { ...UNASKED, isUsable: true };
   const { status, problem, wasSent, flaw } = await probe(task, signal);
   return wasSent ? { answers: problem === null, status, isUsable: problem === null && !flaw } : UNASKED;
 }

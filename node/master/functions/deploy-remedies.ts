@@ -74,6 +74,7 @@ async function offersFor(
   const { build = '', serve = expected ?? '', release = '' } = settings;
   const kept = {
     '--port': settings.port,
+    '--fetch': settings.fetch,
     '--static': settings.static,
     '--static-fallback': settings.staticFallback,
   };

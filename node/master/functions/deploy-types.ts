@@ -163,7 +163,7 @@ export interface Deployed extends Findings {
 
 /** A setting that no flag and no fsched.json gave, and the file that it follows from. */
 export interface Derived {
-  readonly setting: 'build' | 'serve' | 'release' | 'static' | 'static_fallback';
+  readonly setting: 'build' | 'serve' | 'release' | 'static' | 'static_fallback' | 'fetch';
   readonly value: string;
   readonly source: string;
 }

@@ -1,11 +1,13 @@
 /** Resolves the settings that name a server, a handler or a plain program to the files of a bundle. */
 
 import { normalize } from 'node:path';
-import type { Runtime } from '../../../protocols/schema/function.ts';
+import type { Handler, Runtime } from '../../../protocols/schema/function.ts';
 import { CONFIG_FILE, type FunctionConfig, PROCFILE } from '../../../protocols/schema/function-config.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { LANGUAGE_IDS } from '../../../protocols/schema/runtime-version.ts';
 import type { BundleFiles } from '../../code/bundle/types.ts';
+import { Project } from '../../code/plans/project.ts';
+import { readFetch } from '../../code/platforms/read.ts';
 import { definesOnlyHandler, detectHandler } from '../../code/runtimes/detect.ts';
 import { detectServer } from '../../code/runtimes/http/detect.ts';
 import { detectBootstrap } from '../../code/runtimes/provided/detect.ts';
@@ -17,6 +19,16 @@ import type { Start } from './detection/candidate.ts';
 
 /** How much of a source file is examined for handlers. */
 export const SOURCE_BYTES = 256 * 1024;
+const NOT_WITH_FETCH = [
+  'handler',
+  'entry',
+  'command',
+  'args',
+  'serve',
+  'port',
+  'static',
+  'static_fallback',
+] as const;
 const MANIFESTS = [CONFIG_FILE, PROCFILE, 'requirements.txt', 'pyproject.toml', 'package.json'];
 
 /** @param found what detection found, if the settings name nothing to start */
@@ -26,6 +38,7 @@ export async function findStart(
   revision: number,
   found?: Start,
 ): Promise<Outcome<Start, string>> {
+  if (config.fetch !== undefined) return findFetch(files, config, config.fetch, false);
   const server = await detectServer(files, config, revision);
   if (!server.ok) return server;
   if (server.value !== null)
@@ -59,6 +72,35 @@ export async function findStart(
     if (own?.value) return succeed({ handler: own.value, entry: own.value.file, command: language.command });
   }
   return fail(detected.error.message);
+}
+
+/** @param awaitsBuild whether a build has yet to run, so that files may be missing */
+export async function findFetch(
+  files: BundleFiles,
+  config: FunctionConfig,
+  target: string,
+  awaitsBuild: boolean,
+): Promise<Outcome<Start, string>> {
+  const other = NOT_WITH_FETCH.find((key) => config[key] !== undefined);
+  if (other !== undefined)
+    return fail(`Fetch handlers cannot be combined with "${other}": remove one of them`);
+  const read = await readFetch(new Project(files, config.environment), target, awaitsBuild);
+  if (!read.ok) return read;
+  const { plan, notes: warnings } = read.value;
+  const file =
+    plan.functions[0]?.file ??
+    [normalize(target), ...files.paths].find((path) => files.paths.includes(path)) ??
+    target;
+  const { event_path: eventPath } = config;
+  const handler: Handler = {
+    runtime: 'http',
+    file,
+    name: 'fetch',
+    language: 'node',
+    fetch: plan,
+    ...(eventPath && { eventPath }),
+  };
+  return succeed({ handler, entry: file, command: RUNTIMES.http.command, runtimes: ['node'], warnings });
 }
 
 /**

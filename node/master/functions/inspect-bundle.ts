@@ -28,6 +28,8 @@ export interface Inspection {
   >;
   readonly handler: Handler | null;
   readonly runtimeChoice: RuntimeChoice | null;
+  /** The warnings about another platform's configuration. */
+  readonly warnings?: readonly string[];
   /** The declared dependencies; null if there is nothing to install. */
   readonly declared:
     | (Pick<Dependencies, 'runtime' | 'manifest'> & {
@@ -51,7 +53,8 @@ export async function inspectBundle(
   options: InspectOptions = {},
 ): Promise<Outcome<Inspection, string>> {
   const { ignoresConfigFile = false } = options;
-  if (config.static !== undefined) return inspectSite(files, fileName, config, config.static);
+  if (config.static !== undefined && config.fetch === undefined)
+    return inspectSite(files, fileName, config, config.static);
   const revision = config.runtime_revision ?? options.revision ?? LATEST_REVISION;
   const start = await findStart(files, config, revision, options.start);
   if (!start.ok) return start;
@@ -106,6 +109,7 @@ export async function inspectBundle(
   return succeed({
     handler: handler && implied ? { ...handler, language: implied } : handler,
     runtimeChoice,
+    ...(start.value.warnings && { warnings: start.value.warnings }),
     declared: declared.value,
     fields: {
       name: config.name ?? functionNameOf(fileName),

@@ -1,4 +1,5 @@
 /** Works out what a build command needs. The file to start may not exist yet, so nothing here depends on it. */
+
 import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { LANGUAGE_IDS, parseRuntimeName, type Runtime } from '../../../protocols/schema/runtime-version.ts';
@@ -6,6 +7,7 @@ import type { BundleFiles } from '../../code/bundle/types.ts';
 import { detectDependencies } from '../../code/environments/detect.ts';
 import { detectServer } from '../../code/runtimes/http/detect.ts';
 import { functionNameOf } from '../inputs/submission.ts';
+import { findFetch } from './find-start.ts';
 import { type Inspection, type InspectOptions, inspectBundle } from './inspect-bundle.ts';
 import { checkSettings } from './read-config.ts';
 import { chooseRuntime } from './runtime-choice.ts';
@@ -21,15 +23,18 @@ export async function inspectSource(
   options: InspectOptions & { readonly revision: number },
 ): Promise<Outcome<Inspection & { readonly runtime: Runtime }, string>> {
   // Refuse contradictory settings now, and not after minutes of building.
-  const server = await detectServer(files, config, config.runtime_revision ?? options.revision);
+  const server = await (config.fetch === undefined
+    ? detectServer(files, config, config.runtime_revision ?? options.revision)
+    : findFetch(files, config, config.fetch, true));
   if (!server.ok) return server;
   const parts = checkSettings(config, null);
   if (!parts.ok) return parts;
-  const named = LANGUAGE_IDS.find((id) => config.runtime && id === parseRuntimeName(config.runtime).runtime);
+  const given = LANGUAGE_IDS.find((id) => config.runtime && id === parseRuntimeName(config.runtime).runtime);
+  const named = given ?? (config.fetch === undefined ? undefined : 'node');
   const early = await inspectBundle(files, fileName, config, { ...options, ignoresConfigFile: true });
   // A static site has no dependencies, but its generator may.
   const found = early.ok && config.static === undefined ? early.value : null;
-  const entry = found?.fields.entry ?? server.value?.handler.file ?? fileName;
+  const entry = found?.fields.entry ?? server.value?.handler?.file ?? fileName;
   const python = await findPythonDependencies(files, entry, found, named);
   if (!python.ok) return python;
   const declared = python.value?.isOnlySdk ? null : python.value;

@@ -70,7 +70,9 @@ export function withKeptSettings(
   detected: Detected | null,
 ): FunctionConfig {
   // These turn detection off, so the server or the site would lose its derived build, release command and fallback.
-  const namesStart = (['serve', 'static'] as const).some((key) => given[key] && base.settings?.[key]);
+  const namesStart = (['serve', 'static', 'fetch'] as const).some(
+    (key) => given[key] && base.settings?.[key],
+  );
   const derived = namesStart ? [] : derivedKeys(base, detected);
   const { processes = {}, ...merged } = patchConfig(base, { image: null, ...given });
   const declared = detected === null ? {} : configOf(detected.fields).processes;

@@ -19,7 +19,7 @@ export interface Configured {
 }
 
 export const MAX_PROCFILE_BYTES = 64 * 1024;
-const START_KEYS = ['handler', 'entry', 'command', 'args', 'serve'] as const;
+const START_KEYS = ['handler', 'entry', 'command', 'args', 'serve', 'fetch'] as const;
 const PROCESS = /^[ \t]*([\w-]{1,64})[ \t]*:[ \t]*(\S.*)$/;
 const COMMENT_OR_BLANK = /^\s*(?:#|$)/;
 const MAX_NAMED = 5;
@@ -58,7 +58,10 @@ export function besideProcfile(config: FunctionConfig, bytes: Uint8Array): Confi
   const given = START_KEYS.find((key) => config[key] !== undefined);
   const text = `"release" in ${PROCFILE} is not run, because "${given}" replaces that file: add --release`;
   return {
-    config: given === 'serve' && config.scale !== undefined ? withWorkers(config, processes) : config,
+    config:
+      (config.serve ?? config.fetch) !== undefined && config.scale !== undefined
+        ? withWorkers(config, processes)
+        : config,
     notes: config.release === undefined && processes.has('release') ? [{ topic: 'release', text }] : [],
     derived: [],
   };

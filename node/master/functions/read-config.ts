@@ -20,6 +20,7 @@ const START_KEYS = [
   ['entry', 'command', 'args'],
   ['serve', 'port', 'event_path', 'health_path', 'processes', 'scale'],
   ['static', 'static_fallback', 'health_path'],
+  ['fetch', 'event_path', 'health_path', 'processes', 'scale'],
 ] as const;
 
 export async function readConfigFile(

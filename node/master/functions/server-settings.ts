@@ -21,7 +21,7 @@ export function serverSettingsProblem(task: Task): string | null {
   // Before a build, the handler is not known.
   const isUnbuilt = build !== undefined && task.deployment?.built === undefined;
   const hasWeb = isUnbuilt
-    ? (serve ?? task.settings?.static) !== undefined
+    ? (serve ?? task.settings?.static ?? task.settings?.fetch) !== undefined
     : isServer(task) && !lacksWebProcess(task);
   if (hasWeb) return null;
   if (healthPath !== undefined) return 'health_path needs a web server: add --serve, or remove it';

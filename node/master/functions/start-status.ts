@@ -33,8 +33,8 @@ export function lastingVersion(newest: Task, stateStore: Pick<StateStore, 'versi
 }
 
 function startOf(task: Task): unknown {
-  const { serve, static: site, handler, entry, command } = patchConfig(task, {});
-  return [serve, site, handler, entry, command, task.deployment?.image && task.fileName];
+  const { serve, static: site, fetch, handler, entry, command } = patchConfig(task, {});
+  return [serve, site, fetch, handler, entry, command, task.deployment?.image && task.fileName];
 }
 
 const isBuiltImage = ({ deployment, fileName, settings }: Task): boolean =>

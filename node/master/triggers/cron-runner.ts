@@ -32,7 +32,7 @@ export const MAX_BACKLOG = 100;
 const LONG_OUTAGE_MS = 86_400_000;
 
 export interface CronRunnerDependencies {
-  readonly stateStore: Pick<StateStore, 'schedules' | 'run'>;
+  readonly stateStore: Pick<StateStore, 'schedules' | 'run' | 'taskNamed'>;
   readonly runs: Pick<RunService, 'submit'>;
   readonly scheduler: Pick<SchedulingLoop, 'backlogOf' | 'queueRoom'>;
   /** Submits the run of a schedule that has a command. */
@@ -186,7 +186,9 @@ export class CronRunner {
   #submit(schedule: Schedule, dueAtMs: number, idempotencyKey: string): Promise<Answer<Run>> {
     const { tenant, argv } = schedule;
     if (argv !== undefined) return this.#deps.exec(schedule, argv, idempotencyKey);
-    const parameters = schedule.eventBridge ? scheduledEvent(schedule, dueAtMs) : schedule.parameters;
+    const parameters = schedule.eventBridge
+      ? scheduledEvent(schedule, dueAtMs)
+      : (schedule.parameters ?? this.#tickOf(schedule, dueAtMs));
     return this.#deps.runs.submit({
       ...schedule.options,
       functionName: schedule.functionName,
@@ -198,6 +200,12 @@ export class CronRunner {
       idempotencyKey,
       asyncEvent: {},
     });
+  }
+
+  /** The event by which Fetch handlers know a schedule from other callers (node/code/runtimes/fetch/jobs.ts). */
+  #tickOf(schedule: Schedule, scheduledTime: number): string | null {
+    const task = this.#deps.stateStore.taskNamed(schedule.functionName, tenantOf(schedule));
+    return task?.deployment?.handler?.fetch ? JSON.stringify({ cron: schedule.cron, scheduledTime }) : null;
   }
 
   async #skip(schedule: Schedule, dueAtMs: number, reason: string): Promise<void> {

@@ -144,6 +144,7 @@ export class HandlerProcess {
         this.#settle();
       },
       onRetire: () => this.retire(),
+      onBusy: () => this.noteBusy(),
       onExecuting: (change) => this.#countExecuting(change),
       hasOtherWork: () => isServer(workload.process) && this.#uses.call > 1,
       onFault: (fault) => this.kill(fault),
@@ -208,7 +209,12 @@ export class HandlerProcess {
 
   /** Whether the process does nothing, so that stopping it costs only a cold start. */
   get isIdle(): boolean {
-    return this.isUnused && !this.workload.policy.alwaysOn;
+    return this.isUnused && !this.workload.policy.alwaysOn && !this.isBusy;
+  }
+
+  /** Whether the process has background work that a planned stop waits for. */
+  get isBusy(): boolean {
+    return this.#rest.busyMs > 0;
   }
 
   /** How much longer an unused web server may work after its last response. It is not positive for other processes. */
@@ -313,6 +319,11 @@ export class HandlerProcess {
     };
   }
 
+  /** The process has said that it has background work. Meanwhile it is not frozen. */
+  noteBusy(): void {
+    this.#rest.noteBusy();
+  }
+
   /** While this is set, the process is not frozen. */
   holdAwake(isHeld: boolean, reason: 'function' | 'volume' = 'function'): void {
     if (isHeld === this.#rest.awakeFor.has(reason)) return;
@@ -381,7 +392,7 @@ export class HandlerProcess {
   stop(fault: Fault | null = null): void {
     if (this.isStopped()) return;
     this.#isEvicted ||= fault === EVICTED;
-    if (fault === EVICTED && this.#parkedSlots > 0) return void this.retire();
+    if (fault === EVICTED && (this.#parkedSlots > 0 || this.isBusy)) return void this.retire();
     const { workload } = this;
     const resident = this.#resident;
     const { graceMs = DEFAULT_GRACE_MS } = workload.process;
@@ -430,7 +441,7 @@ export class HandlerProcess {
 
   #settle(): void {
     if (!this.isUnused) return;
-    if (this.state === 'retired' && this.#parkedSlots === 0) this.stop(this.#isEvicted ? EVICTED : null);
+    if (this.state === 'retired' && this.#parkedSlots === 0) this.#stopWhenDone();
     if (this.state !== 'serving' || this.#resident === null || this.#cancelFreeze !== null) return;
     // A new call does not reset the freeze timer, which avoids one timer per call. When the timer fires, the remaining
     // time is computed again.
@@ -442,6 +453,13 @@ export class HandlerProcess {
         this.#cancelFreeze = null;
         this.#settle();
       });
+  }
+
+  #stopWhenDone(): void {
+    const { busyMs } = this.#rest;
+    this.#cancelFreeze?.();
+    if (busyMs <= 0) this.stop(this.#isEvicted ? EVICTED : null);
+    else this.#cancelFreeze = this.#clock.after(busyMs, () => this.#settle());
   }
 
   #wake(): void {

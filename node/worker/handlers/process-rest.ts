@@ -5,11 +5,15 @@ import type { Frozen, ResidentProcess } from '../process/process-port.ts';
 import type { Workload } from '../workload.ts';
 import { AFTER_RESPONSE_MS, watchAfterResponse } from './after-response.ts';
 
+/** How long a report of background work counts. The process repeats it three times as often. */
+const BUSY_MS = 1500;
+
 /** See `HandlerProcess`. */
 interface Process {
   readonly workload: Workload;
   readonly session: { readonly served: number };
   readonly usedAtMs: number;
+  readonly isUnused: boolean;
 }
 
 export interface RestDependencies {
@@ -26,6 +30,7 @@ export class ProcessRest {
   readonly #deps: RestDependencies;
   #endBackground: Cancel | undefined;
   #endFinishing: Cancel | undefined;
+  #busyAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(process: Process, dependencies: RestDependencies) {
     this.#process = process;
@@ -36,7 +41,22 @@ export class ProcessRest {
     const { process } = this.#process.workload;
     if (!isServer(process) || process.deployment?.handler?.site || this.#process.session.served === 0)
       return 0;
-    return this.#process.usedAtMs + AFTER_RESPONSE_MS - this.#deps.clock.monotonicMs();
+    return (
+      Math.max(this.#process.usedAtMs, this.#busyAtMs) + AFTER_RESPONSE_MS - this.#deps.clock.monotonicMs()
+    );
+  }
+
+  /** How much longer the process is known to have background work. It is not positive if it has none. */
+  get busyMs(): number {
+    return this.#busyAtMs + BUSY_MS - this.#deps.clock.monotonicMs();
+  }
+
+  /** The report is untrusted, so it counts only for the function's time limit after the last response. */
+  noteBusy(): void {
+    const { workload, usedAtMs, isUnused } = this.#process;
+    const nowMs = this.#deps.clock.monotonicMs();
+    const isInTime = !isUnused || nowMs < usedAtMs + workload.policy.timeLimitMs;
+    if (isInTime && workload.process.deployment?.handler?.fetch !== undefined) this.#busyAtMs = nowMs;
   }
 
   /** A process that is not frozen has background work, which gives way to calls and counts for its tenant's share. */
@@ -55,7 +75,10 @@ export class ProcessRest {
     return watchAfterResponse(this.finishingMs, {
       priority: resident.priority,
       charge: (cpuMs) => this.#deps.charge?.(cpuMs),
-      onOver: () => this.#freeze(resident),
+      onOver: () => {
+        this.end();
+        this.begin(resident);
+      },
       clock: this.#deps.clock,
     });
   }

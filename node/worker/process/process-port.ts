@@ -92,7 +92,7 @@ export interface ServerConnection {
   ): void;
   /** Sends the request's body, or the client's data after an upgrade. */
   pipe(input: Readable): void;
-  /** Tells the server that the rest of the body will not come. The response is still read. */
+  /** Tells the server that nothing more will come, by closing one direction. The response is still read. */
   breakOffRequest(): void;
   pause(): void;
   resume(): void;

@@ -8,6 +8,7 @@ import { Readable } from 'node:stream';
 import { INLINE_OUTPUT_BYTES } from '../../../protocols/schema/fields.ts';
 import { isServer, MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
+import { variableOf } from '../../../protocols/schema/secret.ts';
 import { formatBytes } from '../../base/lib/format.ts';
 import { systemMs } from '../../base/lib/ports.ts';
 import { PRIVATE_PORT_ON_NODE } from '../../code/runtimes/http/runtime.ts';
@@ -62,6 +63,11 @@ export const handlerStep: StepFactory = (run, services) => {
         privatePort: plan.access.privatePort,
         graceMs: hasBehaviour(process, 'gracefulStop') ? process.graceMs : undefined,
         healthPath: process.healthPath,
+        timeLimitMs: run.policy.timeLimitMs,
+        variables: [
+          ...(process.environment ?? []).map(({ name }) => name),
+          ...process.secrets.flatMap(({ name }) => variableOf(name) ?? []),
+        ],
         processType: processTypeOf(run),
         codeDirectory: plan.codeDirectory,
         environmentDirectory: plan.environmentDirectory,

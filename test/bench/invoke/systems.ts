@@ -23,6 +23,8 @@ export const HANDLERS = {
   // At a URL, the event describes an HTTP request.
   'web.py': 'import json\ndef handler(event):\n    return {"n": 2 * json.loads(event["body"])["n"]}\n',
   'web.mjs': 'export const handler = async ({ body }) => ({ n: 2 * JSON.parse(body).n });\n',
+  'fetch.mjs':
+    'export default { fetch: async (request) => Response.json({ n: 2 * (await request.json()).n }) };\n',
 };
 
 export const SERVER = `import { createServer } from 'node:http';
@@ -106,25 +108,4 @@ export async function startProxiedServer(stack: AsyncDisposableStack): Promise<E
   const directives = 'proxy_http_version 1.1; proxy_set_header Connection "";';
   const http = `upstream backend { server ${host}; keepalive 32; }`;
   return { url: `${stack.use(await startNginx('http://backend', directives, { http })).url}/` };
-}
-
-const WORKERD_VERSION = '1.20261211.1';
-const workerdConfig = (port: number): string => `using Workerd = import "/workerd/workerd.capnp";
-const config :Workerd.Config = (
-  services = [(name = "main", worker = (modules = [(name = "w", esModule = embed "w.js")], compatibilityDate = "2026-01-01"))],
-  sockets = [(name = "http", address = "127.0.0.1:${port}", http = (), service = "main")],
-);
-`;
-
-/** Starts workerd: one V8 isolate in one process, without authentication, limits or a process sandbox. */
-export function startWorkerd(stack: AsyncDisposableStack): Promise<Endpoint> {
-  const folder = join(CACHE, 'workerd');
-  const program = join(folder, 'node_modules/.bin/workerd');
-  if (!isProgram(program)) runStep(['npm', 'install', '--prefix', folder, `workerd@${WORKERD_VERSION}`]);
-  const handler = 'async fetch(request) { return Response.json({ n: 2 * (await request.json()).n }); }';
-  writeFileSync(join(folder, 'w.js'), `export default { ${handler} };\n`);
-  return serve(stack, program, (port) => {
-    writeFileSync(join(folder, 'config.capnp'), workerdConfig(port));
-    return ['serve', join(folder, 'config.capnp')];
-  });
 }

@@ -1,9 +1,11 @@
 /** Measures calls to functions that are already loaded, through every entry. Calls have a token unless a row says so. */
+
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
+import { startWorkerd } from '../../support/workerd.ts';
 import { compare, type Durations, type System } from './compare.ts';
 import { type Setup, Setups } from './setups.ts';
-import { callOnce, startGranian, startProxiedServer, startWorkerd } from './systems.ts';
+import { callOnce, HANDLERS, startGranian, startProxiedServer } from './systems.ts';
 import { EVENT } from './wrk.ts';
 
 interface Row extends Pick<System, 'peer' | 'goal'> {
@@ -62,9 +64,18 @@ const ROWS: Readonly<Record<string, Row>> = {
   node: { peer: 'workerd', goal: 0.6, start: (setup) => setup.invoke('node', 'double.mjs') },
   'node-url': { peer: 'node', goal: 0.8, start: (setup) => setup.url('node-web', 'web.mjs') },
   'server-url': { peer: 'nginx', goal: 0.6, start: server },
+  'fetch-url': {
+    peer: 'server-url',
+    goal: 0.83,
+    start: (setup) => setup.url('fetch', 'fetch.mjs', '--max-instances', '1'),
+  },
 };
 
-const PEERS = { granian: startGranian, workerd: startWorkerd, nginx: startProxiedServer };
+const PEERS = {
+  granian: startGranian,
+  workerd: (stack: AsyncDisposableStack) => startWorkerd(stack, HANDLERS['fetch.mjs']),
+  nginx: startProxiedServer,
+};
 const NAMES = [...Object.keys(ROWS), ...Object.keys(PEERS)];
 
 /**
@@ -81,7 +92,9 @@ export async function warm(
   for (const name of names) assert.ok(NAMES.includes(name), `${name} is not one of ${NAMES.join(', ')}`);
   const rows = names.filter((name) => name in ROWS);
   for (const [setup, own] of Map.groupBy(rows, (name) => ROWS[name]?.setup ?? 'usual')) {
-    const peers = names.filter((name) => own.some((row) => ROWS[row]?.peer === name));
+    const peers = names.filter((name) =>
+      name in PEERS ? setup === 'usual' : own.some((row) => ROWS[row]?.peer === name),
+    );
     console.log(`\nsetup: ${setup}`);
     await measure([...own, ...peers], baseline, durations);
   }

@@ -138,6 +138,7 @@ export const aLoan = (changes: Partial<Loan> = {}): Loan => ({
   park: unexpected,
   wake() {},
   report: unexpected,
+  noteBusy: unexpected,
   kill: unexpected,
   close: unexpected,
   ...changes,

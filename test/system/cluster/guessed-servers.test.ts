@@ -111,5 +111,9 @@ test('a server that ignores $PORT', { concurrency: true }, async (t) => {
     user.write({ 'two/server.js': listening(3001, 3002), 'two/package.json': '{}' });
     assert.match(await user.fails(1, 'deploy', 'two'), /several ports.*--port 300[12]/s);
   });
-  await Promise.all([alone, several]);
+  const image = t.test('leaves a new function to its Dockerfile', async () => {
+    user.write({ 'boxed/server.js': listening(3003), 'boxed/package.json': '{}', 'boxed/Dockerfile': '' });
+    assert.match(await user.fails(1, 'deploy', 'boxed', '--no-dockerfile'), /--port 3003/);
+  });
+  await Promise.all([alone, several, image]);
 });

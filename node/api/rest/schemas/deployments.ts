@@ -159,7 +159,7 @@ export const PlanAnswer = documented('DeployPlan', {
     derived: Type.Optional(
       Type.Array(
         Type.Object({
-          setting: Type.Enum(['build', 'serve', 'release', 'static', 'static_fallback']),
+          setting: Type.Enum(['build', 'serve', 'release', 'static', 'static_fallback', 'fetch']),
           value: Type.String(),
           source: text('The file that it follows from.'),
         }),

@@ -38,7 +38,12 @@ export class BorrowedServer extends Borrowed implements ServerProcess {
 
   protected start({ stream, traceparent }: Call, context: CallContext): Promise<CallResult> {
     if (!stream?.request) return Promise.resolve(notStarted('the call is not an HTTP request'));
-    return new ServerCall({ stream, head: stream.request, traceparent }, this, context).start();
+    const noticesAborts = this.deps.task.deployment?.handler?.fetch !== undefined;
+    return new ServerCall(
+      { stream, head: stream.request, traceparent, noticesAborts },
+      this,
+      context,
+    ).start();
   }
 
   protected override onError(requestId: string, result: FailedCall, queuedAtMs: number): void {

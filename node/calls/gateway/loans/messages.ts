@@ -41,6 +41,8 @@ export type ToLender = { readonly loan: number } & (
   /** The daemon recalls a loan that may not be parked. `woken` says that a call has begun on it. */
   | { readonly type: 'parked'; readonly unusedMs: number }
   | { readonly type: 'woken' }
+  /** The process has said that it has work outside any call. */
+  | { readonly type: 'busy' }
   | { readonly type: 'report'; readonly use: LoanUse }
   | { readonly type: 'fault'; readonly fault: Fault }
   /** Asks whether the process has been stopped. The reply is `checked`. */

@@ -47,6 +47,8 @@ interface ServerRequest {
   readonly stream: CallStream;
   readonly head: RequestHead;
   readonly traceparent: string | undefined;
+  /** Whether the server takes a half-close to mean that the client has left. Others would drop their response. */
+  readonly noticesAborts?: boolean;
 }
 
 /** The parts of a server's process that a request needs. */
@@ -117,7 +119,7 @@ export class ServerCall implements StreamProducer, ResponseListener {
     this.#discardedBytes = 0;
     if (this.#connection === undefined) return void this.#finish(null);
     this.#isBrokenOff = !this.#connection.isRequestSent;
-    if (this.#isBrokenOff) this.#connection.breakOffRequest();
+    if (this.#isBrokenOff || this.#request.noticesAborts) this.#connection.breakOffRequest();
     if (this.#response !== undefined) this.#discard(this.#response);
   }
 

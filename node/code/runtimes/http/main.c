@@ -2,6 +2,7 @@
  * Starts and stops the web server.
  * Usage: server-bridge CALLS RESPONSES MAX_VALUE_BYTES private|supervised|shared DECLARED_PORT PRIVATE_PORT GRACE_MS
  *        EVENT_PATH HEALTH_PATH|listening|worker PROGRAM...
+ * The server of Fetch handlers sends the bridge SIGUSR1 while it has work outside its requests.
  * A worker has no port, and is ready as soon as it runs. Any call frame asks it to stop.
  */
 #include "server.h"
@@ -9,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdatomic.h>
@@ -22,7 +24,7 @@
 
 static const char *event_path;
 static char *health_path;
-static bool is_resident, is_worker, has_dialer;
+static bool is_resident, is_worker, is_fetch, has_dialer;
 static pid_t child;
 static double grace_seconds;
 static atomic_int exchanges;
@@ -74,10 +76,24 @@ static void announce(void) {
   pthread_mutex_unlock(&lock);
 }
 
+static sem_t busy_signals;
+
+static void note_busy(int number) {
+  (void)number;
+  sem_post(&busy_signals);
+}
+
+static void *report_busy(void *unused) {
+  for (;;)
+    if (sem_wait(&busy_signals) == 0) send_frame("-", "busy", (struct text){0});
+  return unused;
+}
+
 static void *serve(void *unused) {
   await_server();
   if (health_path != NULL) await_health(health_path);
   announce();
+  if (is_resident && is_fetch) start_thread(report_busy, NULL);
   if (has_dialer) serve_dialer();
   if (is_resident && health_path != NULL) start_thread(watch_health, health_path);
   serve_events(event_path);
@@ -151,6 +167,9 @@ int main(int count, char **words) {
   has_dialer = is_resident && !is_worker && fcntl(DIALER_FD, F_SETFD, FD_CLOEXEC) == 0;
   signal(SIGPIPE, survive);
   signal(SIGTERM, survive);
+  is_fetch = getenv("FSCHED_FETCH") != NULL;
+  sem_init(&busy_signals, 0, 0);
+  if (is_fetch) signal(SIGUSR1, note_busy);
   // Adopt orphaned processes, because the check of the port's owner accepts only descendants of the bridge.
   prctl(PR_SET_CHILD_SUBREAPER, 1);
   int error = posix_spawnp(&child, words[10], NULL, NULL, words + 10, environ);

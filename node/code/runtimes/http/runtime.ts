@@ -2,6 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import type { FetchPlan } from '../../../../protocols/schema/fetch.ts';
 import { DEFAULT_GRACE_MS, type Handler } from '../../../../protocols/schema/function.ts';
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import { LATEST_REVISION, revisionHas } from '../../../../protocols/schema/runtime-revision.ts';
@@ -124,9 +125,31 @@ function siteCommand(
   return bridge.ok ? succeed({ ...bridge.value, readOnly: [PROGRAM_DIRECTORY, process.execPath] }) : bridge;
 }
 
+/** What ../fetch/fetch-program.ts gets. */
+export interface FetchSetup extends Required<Pick<HandlerOptions, 'timeLimitMs' | 'variables'>> {
+  readonly plan: FetchPlan;
+}
+
+/** Starts no shell, because the program signals its parent, the bridge. */
+function fetchCommand(options: HandlerOptions, plan: FetchPlan): Outcome<SandboxCommand, string> {
+  const { interpreter, timeLimitMs = 0, variables = [] } = options;
+  if (interpreter === null) return fail('Fetch handlers need Node');
+  const { prefix: _, ...shell } = serverShell(interpreter, options, options.function.memoryBytes);
+  const bridge = serverCommand(options, [interpreter.installed.executable, programPath('fetch-program.cjs')]);
+  if (!bridge.ok) return bridge;
+  const FSCHED_FETCH = JSON.stringify({ plan, timeLimitMs, variables } satisfies FetchSetup);
+  return succeed({
+    ...bridge.value,
+    ...shell,
+    variables: { ...bridge.value.variables, ...shell.variables, FSCHED_FETCH },
+  });
+}
+
 function shellCommand(options: HandlerOptions): Outcome<SandboxCommand, string> {
   const { handler, interpreter } = options;
   if (handler.site !== undefined) return siteCommand(options, handler.site);
+  if (handler.fetch !== undefined && options.processType === undefined)
+    return fetchCommand(options, handler.fetch);
   if (handler.command === undefined) return fail('the web server has no command; deploy it with --serve');
   const { prefix, ...shell } = serverShell(interpreter, options, options.function.memoryBytes);
   const bridge = serverCommand(options, [...prefix, '/bin/sh', '-c', handler.command]);

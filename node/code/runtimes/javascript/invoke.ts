@@ -2,7 +2,7 @@
 import type { ReceivedCall } from './channel.ts';
 import { IS_LEGACY } from './legacy.ts';
 import { createResponseStream, type Outlet } from './response-stream.ts';
-import { runtimeError } from './results.ts';
+import { isResponse, resultOf, runtimeError } from './results.ts';
 
 type Callback = (error?: unknown, value?: unknown) => void;
 export type HandlerFunction = (event: unknown, context: object, callback: Callback) => unknown;
@@ -83,9 +83,15 @@ export const neverSettled = (subject: string): Error =>
     `${subject} never settled and no work is pending: resolve or reject it on every path`,
   );
 
+/** As JSON, a `Response` would be `{}`, and a URL would send that with the status 200. */
+function deliver(value: unknown, completion: Completion): void {
+  if (!isResponse(value)) completion.resolve(value);
+  else resultOf(value).then(completion.resolve, completion.reject);
+}
+
 export function invoke({ handler, owner }: LoadedHandler, call: ReceivedCall, completion: Completion): void {
   const done: Callback = (error, value) =>
-    error == null ? completion.resolve(value) : completion.reject(error);
+    error == null ? deliver(value, completion) : completion.reject(error);
   const context = createContext(call, done);
   let deferred: (() => void) | undefined;
   const callback: Callback = (error, value) => {
@@ -98,10 +104,10 @@ export function invoke({ handler, owner }: LoadedHandler, call: ReceivedCall, co
   completion.onIdle = () => {
     if (deferred) deferred();
     else if (isPromise) completion.reject(neverSettled("the handler's promise"));
-    else completion.resolve(isHandle(returned) && !IS_LEGACY ? null : returned);
+    else deliver(isHandle(returned) && !IS_LEGACY ? null : returned, completion);
   };
   if (isPromise || !mayRespondLater(handler, returned))
-    Promise.resolve(returned).then((value) => deferred ?? completion.resolve(value), completion.reject);
+    Promise.resolve(returned).then((value) => deferred ?? deliver(value, completion), completion.reject);
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { statSync } from 'node:fs';
 import Module from 'node:module';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { type HandlerFunction, type LoadedHandler, neverSettled } from './invoke.ts';
 import { retyped, runtimeError } from './results.ts';
@@ -18,16 +18,16 @@ const codeOf = (error: unknown): unknown => Object(error).code;
 
 export const neverLoaded = (): Error => neverSettled(`a top-level await in ${file}`);
 
-async function importModule(path: string): Promise<{ default?: unknown } | null> {
+export async function importModule(path: string): Promise<{ default?: unknown } | null> {
   try {
     return require(path);
   } catch (error) {
     if (codeOf(error) !== 'ERR_REQUIRE_ASYNC_MODULE') throw locateSyntaxError(error);
     return import(pathToFileURL(path).href).catch((cause) => {
-      if (cause?.code !== 'ERR_REQUIRE_ASYNC_MODULE' || !file.endsWith('.ts')) throw cause;
+      if (cause?.code !== 'ERR_REQUIRE_ASYNC_MODULE' || !path.endsWith('.ts')) throw cause;
       throw runtimeError(
         'Runtime.ImportModuleError',
-        `${file} imports a module with top-level await: set "type": "module" in package.json`,
+        `${relative(root, path)} imports a module with top-level await: set "type": "module" in package.json`,
       );
     });
   }

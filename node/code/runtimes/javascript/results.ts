@@ -31,6 +31,25 @@ export class JsonText {
   }
 }
 
+/** It reads the tag, because the first use of the global class loads Node's whole HTTP client. */
+export const isResponse = (value: unknown): value is Response =>
+  Object(value)[Symbol.toStringTag] === 'Response';
+
+/** Returns a `Response` in the format of Lambda's function URLs. */
+export async function resultOf(response: Response): Promise<object> {
+  const body = Buffer.from(response.bodyUsed ? new ArrayBuffer(0) : await response.arrayBuffer());
+  const isText = process.getBuiltinModule('node:buffer').isUtf8(body);
+  // `fetch` has decompressed the body of a response that has a URL.
+  const omitted = ['set-cookie', 'content-length', ...(response.url ? ['content-encoding'] : [])];
+  return {
+    statusCode: response.status,
+    headers: Object.fromEntries([...response.headers].filter(([name]) => !omitted.includes(name))),
+    cookies: response.headers.getSetCookie?.() ?? [],
+    body: body.toString(isText ? 'utf8' : 'base64'),
+    isBase64Encoded: !isText,
+  };
+}
+
 const exactly = (value: unknown): unknown => (typeof value === 'bigint' ? rawJSON(String(value)) : value);
 
 function toLegacyJson(value: unknown): string | undefined {

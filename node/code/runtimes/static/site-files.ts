@@ -79,6 +79,7 @@ const linkedHostFiles = (root: string): (string | null)[] =>
 
 export class SiteFiles {
   readonly #root: string;
+  readonly #isHidden: (path: string) => boolean;
   #linked: readonly (string | null)[] | undefined;
   readonly #files = cached<SiteFile | false>(4 * MIB);
   /** These are apart from `#files`, so that requests for missing paths never cause a large file to be hashed again. */
@@ -88,7 +89,9 @@ export class SiteFiles {
   /** Bounds the memory of the large files that are being compressed. */
   readonly #inTurn = pLimit(1);
 
-  constructor(directory: string) {
+  /** @param isHidden tests a file's own path, relative to the directory */
+  constructor(directory: string, isHidden: (path: string) => boolean = () => false) {
+    this.#isHidden = isHidden;
     this.#root = realpathSync(directory);
   }
 
@@ -119,6 +122,7 @@ export class SiteFiles {
     });
     // A path outside the site begins with "..", which is not public.
     if (path === null || !isPublic(relative(this.#root, path))) return false;
+    if (this.#isHidden(relative(this.#root, path))) return false;
     this.#linked ??= linkedHostFiles(this.#root);
     if (this.#linked.includes(path) || (await this.#isHostFile(join(this.#root, wanted)))) return false;
     if (await this.#isHostFile(path)) return false;

@@ -33,6 +33,11 @@ function sendStatus(response: ServerResponse, status: number, headers: object = 
   response.writeHead(status, { ...own, ...headers }).end(body);
 }
 
+function pathOf(url: string): string | null {
+  const path = orNull(() => decodeURIComponent(url.split('?', 1).join()));
+  return path?.startsWith('/') && !path.includes('\0') ? path : null;
+}
+
 /** A missing script or image must not get the fallback page, but a route such as /users/j.doe must. */
 const wantsPage = ({ headers }: IncomingMessage, path: string): boolean =>
   extname(path) === '' || headers.accept?.includes('text/html') === true;
@@ -57,7 +62,10 @@ function adaptForSend({ headers }: IncomingMessage, { etag, size }: SiteFile): v
   headers['if-match'] &&= headers['if-match'].replaceAll('W/"', '"weak:');
 }
 
-class Site {
+/** A file, or the relative address at which it is served. */
+export type Found = { readonly file: SiteFile } | { readonly location: string };
+
+export class Site {
   readonly #files: SiteFiles;
   readonly #fallback: string | undefined;
   readonly #encodings = new LRUCache<string, Encoding>({
@@ -69,37 +77,57 @@ class Site {
     },
   });
 
-  constructor(directory: string, fallback: string | undefined) {
-    this.#files = new SiteFiles(directory);
+  constructor(directory: string, fallback: string | undefined, isHidden?: (path: string) => boolean) {
+    this.#files = new SiteFiles(directory, isHidden);
     this.#fallback = fallback;
   }
 
   async respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { method, url = '' } = request;
     if (method !== 'GET' && method !== 'HEAD') return sendStatus(response, 405, { allow: 'GET, HEAD' });
+    const path = pathOf(url);
+    if (path === null) return sendStatus(response, 400);
+    const found = await this.locate(url, true);
+    if (found !== null) return this.send(request, response, found, 200);
+    const page =
+      this.#fallback !== undefined && wantsPage(request, path) && (await this.#files.find(this.#fallback));
+    const file = page || (await this.#files.find('404.html'));
+    return file ? this.send(request, response, { file }, page ? 200 : 404) : sendStatus(response, 404);
+  }
+
+  /** @param mayRedirect whether a page is only at the path under which its relative links work */
+  async locate(url: string, mayRedirect: boolean): Promise<Found | null> {
+    const path = pathOf(url);
+    if (path === null) return null;
     const [encoded = ''] = url.split('?', 1);
-    const path = orNull(() => decodeURIComponent(encoded));
-    if (!path?.startsWith('/') || path.includes('\0')) return sendStatus(response, 400);
+    const query = url.slice(encoded.length);
     const isDirectory = path.endsWith('/');
     const exact = await this.#files.find(isDirectory ? `${path}index.html` : path);
-    if (exact) return this.#sendFile(request, response, exact, 200);
+    if (exact) return { file: exact };
     // A relative location is also right behind a proxy that removes a prefix, and cannot name another host.
-    if (!isDirectory && (await this.#files.find(`${path}/index.html`)))
-      return sendStatus(response, 301, { location: `./${basename(encoded)}/${url.slice(encoded.length)}` });
+    const index = !isDirectory && (await this.#files.find(`${path}/index.html`));
+    if (index) return mayRedirect ? { location: `./${basename(encoded)}/${query}` } : { file: index };
     // The relative links of about.html would break under /about/, so Netlify redirects too.
     const slashes = encoded.length - encoded.search(/(?<!\/)\/*$/);
-    if (slashes > 0 && (await this.#files.find(`${path.slice(0, -slashes)}.html`))) {
-      const location = '../'.repeat(slashes) + basename(encoded) + url.slice(encoded.length);
-      return sendStatus(response, 301, { location });
-    }
-    const page =
-      (await this.#files.find(`${path}.html`)) ||
-      (this.#fallback !== undefined && wantsPage(request, path) && (await this.#files.find(this.#fallback)));
-    if (page) return this.#sendFile(request, response, page, 200);
-    const missing = await this.#files.find('404.html');
-    if (!missing) return sendStatus(response, 404);
-    for (const name of ['range', 'if-match', 'if-none-match']) delete request.headers[name];
-    return this.#sendFile(request, response, missing, 404);
+    const file = await this.#files.find(`${path.slice(0, path.length - slashes)}.html`);
+    if (!file) return null;
+    return slashes > 0 && mayRedirect
+      ? { location: '../'.repeat(slashes) + basename(encoded) + query }
+      : { file };
+  }
+
+  /** @param added headers that replace the usual ones */
+  async send(
+    request: IncomingMessage,
+    response: ServerResponse,
+    found: Found,
+    status: number,
+    added: Readonly<Record<string, string>> = {},
+  ): Promise<void> {
+    if ('location' in found) return sendStatus(response, 301, found);
+    if (status !== 200)
+      for (const name of ['range', 'if-match', 'if-none-match']) delete request.headers[name];
+    return this.#sendFile(request, response, found.file, status, added);
   }
 
   async #sendFile(
@@ -107,6 +135,7 @@ class Site {
     response: ServerResponse,
     file: SiteFile,
     status: number,
+    added: Readonly<Record<string, string>>,
   ): Promise<void> {
     const {
       range,
@@ -118,13 +147,13 @@ class Site {
     const encoding = isPlain && file.isCompressible && accepted ? this.#encodings.memo(accepted) : 'identity';
     // The compressed bytes may differ between versions of Node, so their ETag is weak.
     const etag = encoding === 'identity' ? file.etag : `W/${file.etag}`;
-    const headers: Record<string, string | number> = { etag, 'cache-control': 'no-cache' };
-    if (file.isCompressible) headers.vary = 'Accept-Encoding';
+    const headers: Record<string, string | number> = { 'cache-control': 'no-cache', ...added, etag };
+    if (file.isCompressible) headers.vary = [added.vary ?? [], 'Accept-Encoding'].flat().join(', ');
     if (known !== undefined && required === undefined && fresh({ 'if-none-match': known }, { etag })) {
       response.writeHead(304, headers).end();
       return;
     }
-    headers['content-type'] = file.type;
+    headers['content-type'] ??= file.type;
     if (encoding === 'identity') headers['accept-ranges'] = 'bytes';
     else headers['content-encoding'] = encoding;
     if (isPlain && (encoding !== 'identity' || file.size <= MAX_BUFFERED_BYTES)) {

@@ -9,6 +9,7 @@ import { memoized } from '../../../base/lib/memoized.ts';
 /** A setting that is not listed here restarts the workers, so a new one cannot be missed. */
 const WITHOUT_EFFECT: ReadonlySet<string> = new Set<keyof FunctionSettings>([
   'serve',
+  'fetch',
   'eventPath',
   'healthPath',
   'alwaysOn',

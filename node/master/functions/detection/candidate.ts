@@ -28,13 +28,15 @@ export const EVIDENCE = {
   dockerfile: 'declared',
   /** A console script or another program that may not be a server at all. */
   fallback: 'fallback',
+  /** Fetch handlers. Deploy commands rely on every kind above being preferred. */
+  fetch: 'convention',
   /** This kind is only offered, and never affects the choice. */
   otherStart: 'fallback',
 } as const;
 export type Evidence = keyof typeof EVIDENCE;
 const ORDER = Object.keys(EVIDENCE);
 
-export const KINDS = ['handler', 'program', 'server', 'workers', 'site', 'image'] as const;
+export const KINDS = ['handler', 'program', 'server', 'workers', 'site', 'image', 'fetch'] as const;
 export type Kind = (typeof KINDS)[number];
 
 /** The settings that select what to start, each with its flag. */
@@ -48,6 +50,7 @@ const START_FLAGS = {
   event_path: '--event-path',
   static: '--static',
   static_fallback: '--static-fallback',
+  fetch: '--fetch',
 } as const;
 export const START_KEYS = Object.keys(START_FLAGS) as (keyof typeof START_FLAGS)[];
 export type StartSettings = Pick<FunctionConfig, keyof typeof START_FLAGS>;
@@ -59,6 +62,7 @@ export interface Start {
   readonly command: string;
   /** The runtimes whose dependencies may be declared. Default: the one that `command` starts. */
   readonly runtimes?: readonly Runtime[];
+  readonly warnings?: readonly string[];
 }
 
 export interface Candidate {
@@ -113,6 +117,7 @@ export const startSettingsOf = (config: FunctionConfig): StartSettings =>
 
 /** The kind of function that settings select, if any. */
 export function kindOf(settings: StartSettings): Kind | undefined {
+  if (settings.fetch !== undefined) return 'fetch';
   if (settings.static !== undefined) return 'site';
   if (settings.serve !== undefined) return 'server';
   if (settings.handler !== undefined) return 'handler';

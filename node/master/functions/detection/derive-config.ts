@@ -8,7 +8,7 @@ import type { Derived } from '../deploy-types.ts';
 import type { Configured } from '../procfile.ts';
 import { buildCommandOf, type Candidate } from './candidate.ts';
 
-const SHOWN = ['serve', 'static', 'static_fallback'] as const;
+const SHOWN = ['serve', 'static', 'static_fallback', 'fetch'] as const;
 
 export async function withCandidate(
   project: Project,

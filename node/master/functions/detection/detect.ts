@@ -5,6 +5,7 @@ import { type ApiFailure, fail, type Outcome, succeed } from '../../../../protoc
 import { revisionHas } from '../../../../protocols/schema/runtime-revision.ts';
 import type { BundleFiles } from '../../../code/bundle/types.ts';
 import { Project, textsOf } from '../../../code/plans/project.ts';
+import { fetchBuildOf } from '../../../code/platforms/find.ts';
 import type { Derived } from '../deploy-types.ts';
 import {
   besideProcfile,
@@ -57,7 +58,16 @@ function subjectOf(
   revision: number,
   bytes: Uint8Array | null,
 ): Subject {
-  const { handler: _h, entry: _e, command: _c, args: _a, serve: _s, static: _d, ...config } = settings;
+  const {
+    handler: _h,
+    entry: _e,
+    command: _c,
+    args: _a,
+    serve: _s,
+    static: _d,
+    fetch: _f,
+    ...config
+  } = settings;
   const procfile = bytes && revisionHas(revision, 'procfile') ? withProcfile(config, bytes, revision) : null;
   return { project: new Project(files, config.environment), config, revision, procfile };
 }
@@ -101,7 +111,12 @@ export async function detect(
     const { build: _build, ...unbuilt } = subject.config;
     const others =
       stage === 'source' ? (await gather({ ...subject, config: unbuilt }, false)).candidates : [];
-    const read = bytes === null ? plain : besideProcfile(config, bytes);
+    const beside = bytes === null ? plain : besideProcfile(config, bytes);
+    // A platform's file names its build as well.
+    const builds =
+      config.fetch && stage === 'source' ? await fetchBuildOf(subject.project, config.fetch) : [];
+    const read =
+      builds.length === 0 ? beside : await withCandidate(subject.project, beside, { ...given, builds });
     const isCopied = others.some((each) => isOriginOf(each, given));
     const notes = isCopied ? await notesForCopy(subject.project, config, others) : [];
     return succeed({

@@ -4,6 +4,7 @@ import { readJson } from '../../../../protocols/input/text.ts';
 import { describeCandidates, type OfferedCandidate } from '../../../../protocols/schema/candidates.ts';
 import type { ApiFailure } from '../../../../protocols/schema/outcome.ts';
 import type { Project } from '../../../code/plans/project.ts';
+import { isPlatformProject } from '../../../code/platforms/find.ts';
 import type { Guess, ListedCandidate } from '../deploy-types.ts';
 import { unusedBuilds, withAdvice } from '../unused-builds.ts';
 import { buildCommandOf, type Candidate, EVIDENCE, flagsOf, isOffer } from './candidate.ts';
@@ -110,6 +111,12 @@ export function choiceNotes(
       ? []
       : [`the function keeps ${flagsOf(chosen)}; to change that, add ${describeCandidate(usual)}`];
   const [handler] = candidates.filter(({ kind }) => kind === 'handler');
+  const fetch = candidates.find((each) => each.kind === 'fetch' && each !== chosen);
+  // A server may well load a module that exports its application.
+  if (fetch !== undefined && (chosen.kind === 'handler' || isPlatformProject(fetch.source)))
+    return [
+      `${fetch.source} is not used, because ${chosen.source} takes precedence: to serve it instead, add ${flagsOf(fetch)}`,
+    ];
   if (chosen.kind !== 'handler')
     return handler === undefined || (handler.doubt !== undefined && chosen.evidence !== 'procfile')
       ? []
@@ -158,6 +165,12 @@ export function guessOf(
   build = '',
 ): Guess | undefined {
   if (chosen === undefined) return undefined;
+  const { fetch } = chosen.settings;
+  // A request could make a single function do its work. The platforms request a project's front page themselves.
+  if (fetch !== undefined)
+    return isPlatformProject(fetch)
+      ? { isDeclared: false, hasPages: hasPages(paths), others: [] }
+      : undefined;
   const isGiven = chosen.evidence === 'given';
   if (isGiven && !candidates.some((each) => isOriginOf(each, chosen))) return undefined;
   const isTried = (each: Candidate): boolean =>

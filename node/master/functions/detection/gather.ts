@@ -13,6 +13,7 @@ import { findSite } from '../../../code/plans/site.ts';
 import { siteConflictOf } from '../../../code/runtimes/static/detect.ts';
 import type { Configured } from '../procfile.ts';
 import { type Candidate, flagsOf, isOffer, ranked } from './candidate.ts';
+import { withFetchCandidates } from './fetch-candidates.ts';
 import { type Found, handlerCandidates } from './handler-candidates.ts';
 
 export interface Subject {
@@ -172,7 +173,12 @@ export async function gather(subject: Subject, onlyHandlers: boolean): Promise<F
   const web = [...servers, ...(await siteCandidates(subject, hasBackEnd))];
   // The start script of a project with only workers usually starts one of them.
   const isDeclared = idle !== undefined || (config.scale !== undefined && project.has(PROCFILE));
-  const hasWorkers = config.scale !== undefined && procfile === null && (isDeclared || problem === undefined);
+  const ofCalls = revisionHas(subject.revision, 'platformConventions')
+    ? await withFetchCandidates(project, own.candidates)
+    : own.candidates;
+  const needsFetch = !mayHaveOnlyWorkers(config) && ofCalls.some(({ kind }) => kind === 'fetch');
+  const hasWorkers =
+    config.scale !== undefined && procfile === null && !needsFetch && (isDeclared || problem === undefined);
   const others: Candidate[] = [
     ...(await procfileCandidates(subject)),
     ...(isDeclared ? web.map((each) => ({ ...each, doubt: `${PROCFILE} names the processes` })) : web),
@@ -190,7 +196,12 @@ export async function gather(subject: Subject, onlyHandlers: boolean): Promise<F
     ),
   ];
   const handlers: Candidate[] = [];
-  for (const each of own.candidates) handlers.push(await weighed(subject, each, others));
+  for (const each of ofCalls)
+    handlers.push(
+      each.kind === 'fetch'
+        ? { ...each, doubt: found.isOnlyDevelopment ? undefined : problem?.split('\n', 1)[0] }
+        : await weighed(subject, each, others),
+    );
   return {
     // A given build command replaces the candidates' own, except of a server that is only offered.
     candidates: ranked([...handlers, ...others, ...(await offersBeside(subject, found, others))]).map(

@@ -43,6 +43,7 @@ const siteOf = ({ static: directory }: FunctionConfig): string | undefined =>
 function isSameStart({ kind, settings, start }: Candidate, task: Task, stored: FunctionConfig): boolean {
   if (kind !== kindOf(stored)) return false;
   if (kind === 'server') return settings.serve === stored.serve;
+  if (kind === 'fetch') return settings.fetch === stored.fetch;
   if (kind === 'site') return siteOf(settings) === siteOf(stored);
   if (start === undefined) return settings.handler === stored.handler && settings.entry === stored.entry;
   const { handler } = task.deployment ?? {};
@@ -70,6 +71,7 @@ export function returnNotes(chosen: Candidate, previous: Previous | undefined): 
 /** Whether the settings of this deploy ask for another kind of function, or another language. */
 function isRuledOut(kind: Kind, { config, procfile }: Subject, stored: FunctionConfig, task: Task): boolean {
   if (kind === 'server') return false;
+  if (kind === 'fetch') return (config.port ?? config.scale) !== undefined;
   if (kind === 'site')
     return siteConflictOf(config) !== undefined || (config.runtime ?? stored.runtime) !== stored.runtime;
   if (needsServer(config) || (procfile !== null && prefersProcfile(config))) return true;

@@ -141,6 +141,7 @@ export class HttpConnection implements ServerConnection, ByteConsumer {
 
   breakOffRequest(): void {
     this.#detachInput?.();
+    this.#isLast = true;
     this.#socket.end();
   }
 

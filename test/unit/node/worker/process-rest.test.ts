@@ -25,7 +25,10 @@ function setUp(workload: Workload, served = 1) {
       },
     },
   } as unknown as ResidentProcess;
-  const rest = new ProcessRest({ workload, session: { served }, usedAtMs: clock.monotonicMs() }, { clock });
+  const rest = new ProcessRest(
+    { workload, session: { served }, usedAtMs: clock.monotonicMs(), isUnused: true },
+    { clock },
+  );
   /** Returns the events since the previous call. */
   const begin = () => {
     rest.begin(resident);

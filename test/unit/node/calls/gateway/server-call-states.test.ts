@@ -51,7 +51,7 @@ async function play(steps: string, changes: Partial<ServerProcess> = {}, leavesA
     onLog: unexpected,
   };
   const call: ServerCall = new ServerCall(
-    { stream, head: GET_ROOT, traceparent: undefined },
+    { stream, head: GET_ROOT, traceparent: undefined, noticesAborts: steps.startsWith('fetch') },
     process,
     context,
   );
@@ -66,6 +66,7 @@ async function play(steps: string, changes: Partial<ServerProcess> = {}, leavesA
       }),
     fail: () => call.onHead({ status: 500, headers: [] }),
     upload: () => Object.assign(connection, { isRequestSent: false, breakOffRequest() {} }),
+    fetch: () => Object.assign(connection, { breakOffRequest: note('half-close') }),
     upgrade: () => call.onHead({ status: 101, headers: [] }),
     data: () => call.onData(Buffer.alloc(MAX_DISCARDED_BYTES)),
     end: () => call.onEnd(false),
@@ -94,6 +95,7 @@ const TIMED_OUT = 'Sandbox.Timedout';
 
 for (const [title, steps, expected, changes, leavesAt] of [
   ['follows the pace of its client', 'head data drain end drain', 'pause resume end value'],
+  ['tells Fetch handlers that its client has left, and keeps its slot', 'fetch leave', 'half-close'],
   ['does not start on a process that has ended', '', 'not-started', { server: null }],
   ['ends at once if its client has already left', '', 'value', {}, 'attach'],
   ['does not wait for a client that leaves during a write', 'head data', 'resume', {}, 'write'],

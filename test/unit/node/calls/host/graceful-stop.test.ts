@@ -1,19 +1,29 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { EMPTY_PLAN } from '../../../../../node/code/platforms/reading.ts';
+import { AFTER_RESPONSE_MS } from '../../../../../node/worker/handlers/after-response.ts';
 import { HandlerProcess } from '../../../../../node/worker/handlers/handler-process.ts';
+import { EVICTED } from '../../../../../node/worker/process/faults.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { anInstance } from '../../../../support/builders/workloads.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { FakeResident } from '../../../../support/fake-resident.ts';
+
+const PLAN = { ...EMPTY_PLAN, platform: 'cloudflare' } as const;
 
 async function frozen({
   runtime = 'http' as 'http' | 'node',
   revision = 3,
   graceMs = 5000,
   isLoaded = true,
+  isFetch = false,
 }) {
   const clock = new FakeClock();
-  const deployment = { handler: { runtime, file: 'a', name: 'a' }, dependencies: null, revision };
+  const deployment = {
+    handler: { runtime, file: 'a', name: 'a', ...(isFetch && { fetch: PLAN }) },
+    dependencies: null,
+    revision,
+  };
   const user = { user: { name: 'a', uid: 1, gid: 1 }, own: true, release: async () => {} };
   const process = new HandlerProcess(
     { id: 'p', workload: anInstance({ deployment, graceMs }), placement: { cpus: [0], enter: null } },
@@ -75,3 +85,45 @@ for (const [title, changes] of [
     process.stop();
     assert.deepEqual([resident.terminations, resident.state], [[], 'ended']);
   });
+
+/** Returns a server that has just responded, and a function that reports background work for a time. */
+async function responded(isFetch = true) {
+  const { clock, process, resident } = await frozen({ isFetch });
+  process.acquire('call');
+  process.beginRequest()();
+  resident.write('-', 'busy');
+  process.release('call');
+  const work = async (ms: number) => {
+    for (let leftMs = ms; leftMs > 0; leftMs -= 500) {
+      await clock.pass(500);
+      resident.write('-', 'busy');
+    }
+  };
+  return { clock, process, resident, work, limitMs: process.workload.policy.timeLimitMs };
+}
+
+test('Fetch handlers with background work are neither idle nor frozen', async () => {
+  const { clock, process, resident, work } = await responded();
+  await work(AFTER_RESPONSE_MS + 5000);
+  assert.deepEqual({ state: resident.state, isIdle: process.isIdle }, { state: 'running', isIdle: false });
+  await clock.pass(AFTER_RESPONSE_MS);
+  assert.deepEqual({ state: resident.state, isIdle: process.isIdle }, { state: 'frozen', isIdle: true });
+});
+
+test('an eviction waits for background work, but only for the time limit', async () => {
+  const { process, resident, work, limitMs } = await responded();
+  process.stop(EVICTED);
+  await work(limitMs);
+  assert.deepEqual(
+    { signals: resident.terminations, takesWork: process.takesWork },
+    { signals: [], takesWork: false },
+  );
+  await work(1500);
+  assert.deepEqual(resident.terminations, ['running']);
+});
+
+test("another server's report of background work counts for nothing", async () => {
+  const { process, resident } = await responded(false);
+  process.stop(EVICTED);
+  assert.deepEqual(resident.terminations, ['running']);
+});

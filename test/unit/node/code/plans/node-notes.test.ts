@@ -14,7 +14,8 @@ const flagsOf = (notes: readonly string[]): string[] => notes.map((note) => note
 
 async function planOf(scripts: object, dependencies = {}) {
   const plan = await planProject(projectOf(scripts, dependencies));
-  assert.ok(plan.ok && plan.value?.serve?.command.endsWith('npm start'));
+  assert.ok(plan.ok && plan.value);
+  assert.match(plan.value.serve.command, /npm start$/);
   return { builds: plan.value.builds.map(({ command }) => command), flags: flagsOf(plan.value.notes) };
 }
 

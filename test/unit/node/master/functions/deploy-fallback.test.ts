@@ -127,17 +127,6 @@ test('a derived build names the other one that it replaces', async (t) => {
   assert.doesNotMatch(said(), /another build/);
 });
 
-test("a Dockerfile's programs are named for all code but a site", async (t) => {
-  const { deploy, said } = setUp(t);
-  const Dockerfile = 'FROM a\nRUN apk add ffmpeg';
-  for (const [name, files] of Object.entries({ server: SERVER, built: BUILT, handler: HANDLER })) {
-    await deploy({ ...files, Dockerfile }, { name });
-    assert.match(said(), /installs ffmpeg/, name);
-  }
-  await deploy({ 'www/index.html': '', Dockerfile }, { static: 'www' });
-  assert.doesNotMatch(said(), /ffmpeg/);
-});
-
 test('a derived build that fails ends the deploy if the server may need it', async (t) => {
   const { deploy, said } = setUp(t, 'build');
   const serves = { ...BUILT, 'a.js': 'app.use(express.static("public"))' };

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { EMPTY_PLAN } from '../../../../../node/code/platforms/reading.ts';
 import type { Propose } from '../../../../../node/master/propose.ts';
 import type { SubmitRequest } from '../../../../../node/master/requests.ts';
 import { CronRunner, MAX_BACKLOG } from '../../../../../node/master/triggers/cron-runner.ts';
@@ -8,7 +9,7 @@ import { occurrenceKey, type Schedule } from '../../../../../protocols/schema/sc
 import { scheduleOf } from '../../../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
-import { assignment, finish, spec, stateWithTask } from '../../cluster/state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
@@ -366,4 +367,25 @@ test('a schedule with a command runs that instead of the function', async () => 
   await pass(31_000);
   assert.equal(now()?.lastRun?.runId, 'tidy-up1');
   assert.deepEqual(requests, []);
+});
+
+test('only Fetch handlers get the expression and the due time, unless the schedule has an event', async () => {
+  const eventOf = async (handler: object, parameters: string | null = null) => {
+    const { newMaster, pass, requests, apply, schedule } = setUp({ parameters }, '2025-01-31T12:04:59Z');
+    const deployment = {
+      handler: { runtime: 'http', file: 'a', name: 'a', ...handler } as const,
+      dependencies: null,
+    };
+    apply({ type: 'task-create', task: { ...TASK, id: 'newer', deployment } });
+    newMaster();
+    await pass(1000);
+    return requests[0]?.parameters?.replace(schedule.cron, 'CRON');
+  };
+  const fetch = { ...EMPTY_PLAN, platform: 'cloudflare' };
+  assert.equal(
+    await eventOf({ fetch }),
+    `{"cron":"CRON","scheduledTime":${Date.parse('2025-01-31T12:05:00Z')}}`,
+  );
+  assert.equal(await eventOf({ fetch }, '[1]'), '[1]');
+  assert.equal(await eventOf({}), undefined);
 });

@@ -152,7 +152,7 @@ test('a server in the tests does not show that the project serves HTTP', async (
 });
 
 test('a doubtful handler is chosen only if it is alone, with a warning', async () => {
-  const application = { 'index.js': 'module.exports = express();' };
+  const application = { 'index.js': 'module.exports = async (fastify) => {};' };
   const alone = await detected(application);
   assert.equal(alone.start?.handler?.name, 'default');
   assert.match(alone.warnings.join(), /may not be a handler.*--serve/);

@@ -133,7 +133,7 @@ test('a flag or a declaration changes the start', async (t) => {
 test('a server whose entry point is gone gives way to a real handler, but not to a doubtful one', async (t) => {
   assert.equal((await after(t, [[NODE], [HANDLER]])).start, 'index.js:handler');
   assert.equal(
-    (await after(t, [[NODE], [{ 'index.js': 'module.exports = express();' }]])).start,
+    (await after(t, [[NODE], [{ 'index.js': 'module.exports = async (fastify) => {};' }]])).start,
     'BAD_REQUEST',
   );
 });

@@ -15,6 +15,7 @@ async function outcomeOf(files: Record<string, string | object>): Promise<string
 test("NestJS's production script runs, unless its command line is installed for production", async () => {
   const scripts = { build: 'nest build', start: 'nest start', 'start:prod': 'node dist/main' };
   assert.equal(await outcomeOf({ 'package.json': { scripts } }), 'npm run start:prod');
+  assert.equal(await outcomeOf({ 'package.json': { scripts }, Dockerfile: '' }), 'npm start');
   const dependencies = { '@nestjs/cli': '11' };
   assert.equal(await outcomeOf({ 'package.json': { scripts, dependencies } }), 'npm start');
 });

@@ -1,0 +1,157 @@
+/** Reads a project with Netlify's functions. See https://docs.netlify.com/build/configure-builds/file-based-configuration/. */
+import { extname } from 'node:path';
+import type { FetchFunction, FetchJob, FetchRule, HeaderRule } from '../../../protocols/schema/fetch.ts';
+import { stringOf, tableAt } from '../manifests/inputs.ts';
+import type { Project } from '../plans/project.ts';
+import { mayExportHandler } from '../runtimes/javascript/web-handler.ts';
+import {
+  assetsIn,
+  buildWith,
+  EMPTY_PLAN,
+  pathAt,
+  type Reading,
+  SCRIPT,
+  scheduleNotes,
+  usualPages,
+} from './reading.ts';
+import { checkedHeaders, checkedRule, readHeaders, readRedirects, splatPattern } from './rules.ts';
+import { listed, PlatformError, Section } from './section.ts';
+
+export const NETLIFY_FILE = 'netlify.toml';
+export const NETLIFY_DIRECTORY = 'netlify/functions';
+/** Of several files for one function, the first counts. */
+const EXTENSIONS = ['.js', '.mjs', '.cjs', '.ts', '.tsx', '.mts', '.cts'];
+const OF_BUNDLER = 'node_bundler external_node_modules ignored_node_modules included_files deno_import_map';
+/** Only Netlify itself may call functions with these names. */
+const EVENT_NAME =
+  /^(?:deploy-(?:building|succeeded|failed|deleted|locked|unlocked)|identity-\w+|submission-created|split-test-\w+)(?:-background)?$/;
+/** Matches the property of `config`, and the wrapper of a function with Lambda's signature. */
+const SCHEDULE = /(?<![\w.])schedule\s{0,4}[:(]\s{0,16}["'`](@\w{1,16}|[\d*][^"'`\n]{8,128})["'`]/;
+const MAX_FUNCTIONS = 2000;
+
+/** Returns each function's file by its name. */
+function filesIn({ files }: Project, directory: string): Map<string, string> {
+  const rankOf = (path: string): number => EXTENSIONS.indexOf(extname(path)) - 10 * path.split('/').length;
+  const scripts = files.paths.filter((path) => path.startsWith(`${directory}/`) && SCRIPT.test(path));
+  const byName = new Map<string, string>();
+  for (const file of scripts.sort((a, b) => rankOf(a) - rankOf(b))) {
+    const [name = '', inner = name, deeper] = file
+      .slice(directory.length + 1)
+      .replace(SCRIPT, '')
+      .split('/');
+    const isMain = deeper === undefined && (inner === name || inner === 'index');
+    if (isMain && /^[\w-]+$/.test(name) && name !== 'node_modules' && !byName.has(name))
+      byName.set(name, file);
+  }
+  return byName;
+}
+
+/** The functions' files, also of a project whose configuration is refused. */
+export async function netlifyScriptsOf(project: Project): Promise<string[]> {
+  const table = await project.table(NETLIFY_FILE);
+  const named = stringOf(tableAt(table, 'functions').directory ?? tableAt(table, 'build').functions);
+  return [...filesIn(project, named.replace(/^\.?\/|\/$/g, '') || NETLIFY_DIRECTORY).values()];
+}
+
+async function functionsOf(project: Project, directory: string, settings: Section) {
+  const files = filesIn(project, directory);
+  if (files.size > MAX_FUNCTIONS)
+    throw new PlatformError(`${directory} has more than ${MAX_FUNCTIONS} functions`);
+  const functions: FetchFunction[] = [];
+  const jobs: FetchJob[] = [];
+  const unrouted: string[] = [];
+  for (const [name, file] of files) {
+    const text = await project.text(file);
+    const own = settings.section(name);
+    const cron = own.text('schedule') ?? SCHEDULE.exec(text)?.[1];
+    own.close(OF_BUNDLER);
+    if (EVENT_NAME.test(name) || !mayExportHandler(text, 'handler')) unrouted.push(file);
+    else if (cron !== undefined) jobs.push({ cron: cron.trim(), target: file });
+    else functions.push({ file, path: `/.netlify/functions/${name}` });
+  }
+  return { functions, jobs, unrouted };
+}
+
+function ruleOf(section: Section, at: number): FetchRule {
+  const rule = {
+    source: splatPattern(section.required('from')),
+    destination: section.required('to'),
+    status: section.status('status') ?? 301,
+    isForced: section.flag('force') ?? false,
+  };
+  section.close();
+  return checkedRule(rule, `${NETLIFY_FILE}, redirects[${at}]`);
+}
+
+function headerRuleOf(section: Section, at: number): HeaderRule {
+  const values = section.section('values');
+  const headers = values.keys.map((name) => ({
+    name,
+    value: String(values.value(name)).replace(/\s+/g, ' ').trim(),
+  }));
+  const source = splatPattern(section.required('for'));
+  section.close();
+  return checkedHeaders({ source, headers }, `${NETLIFY_FILE}, headers[${at}]`);
+}
+
+function refuseForeignCode({ paths }: Project, directory: string): void {
+  const edge = paths.find((path) => path.startsWith('netlify/edge-functions/') && SCRIPT.test(path));
+  if (edge !== undefined)
+    throw new PlatformError(`${edge} is not supported: make edge functions ordinary functions`);
+  const other = paths.find(
+    (path) =>
+      path.startsWith(`${directory}/`) && /\.(?:go|rs|zip)$/.test(path) && !path.includes('node_modules/'),
+  );
+  if (other !== undefined)
+    throw new PlatformError(`${other} is not supported: functions must be JavaScript or TypeScript`);
+}
+
+export async function readNetlify(project: Project): Promise<Reading> {
+  const top = await Section.of(project, NETLIFY_FILE);
+  const building = top.section('build');
+  const contexts = top.section('context');
+  const production = contexts.section('production');
+  const settings = top.section('functions');
+  const ofBuild = pathAt(building, 'functions');
+  const directory = pathAt(settings, 'directory') ?? ofBuild ?? NETLIFY_DIRECTORY;
+  if ((pathAt(building, 'base') ?? '.') !== '.')
+    building.refuse('base', 'is not supported: deploy that directory, with this file in it');
+  refuseForeignCode(project, directory);
+  const { functions, jobs, unrouted } = await functionsOf(project, directory, settings);
+  const [command] = [production, building].flatMap((each) => each.text('command') ?? []);
+  const [named] = [production, building].flatMap((each) => pathAt(each, 'publish') ?? []);
+  const given = command === undefined ? undefined : { command, source: `build.command in ${NETLIFY_FILE}` };
+  const build = await buildWith(project, given, [
+    building.section('environment'),
+    production.section('environment'),
+  ]);
+  const rules = top.sections('redirects').map(ruleOf);
+  const headers = top.sections('headers').map(headerRuleOf);
+  for (const key of contexts.keys) if (key !== 'production') contexts.skip(key);
+  // A table that names no function is a pattern for the bundler, or concerns a file that the build has yet to make.
+  settings.close(`${OF_BUNDLER} ${settings.keys.join(' ')}`);
+  for (const section of [building, production]) section.close('ignore processing');
+  top.close('dev template plugins images');
+  const pages = named ?? (await usualPages(project, directory, `"build.publish" in ${NETLIFY_FILE}`));
+  return {
+    plan: {
+      ...EMPTY_PLAN,
+      platform: 'netlify',
+      functions,
+      ...(pages !== undefined && { assets: { ...assetsIn(pages, [directory]), fallback: '404.html' } }),
+      rules: [...(await readRedirects(project, pages ?? '.', { status: 301 })), ...rules],
+      headers: [...(await readHeaders(project, pages ?? '.')), ...headers],
+      jobs,
+    },
+    build,
+    notes: [
+      ...top.notes,
+      ...(unrouted.length === 0
+        ? []
+        : [
+            `without a path, because they export no handler or take Netlify's own events: ${listed(unrouted)}`,
+          ]),
+      ...scheduleNotes(jobs),
+    ],
+  };
+}

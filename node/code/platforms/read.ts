@@ -1,0 +1,85 @@
+/** Turns the setting `fetch` into the plan of a server, and the project's build. No code is executed. */
+import { normalize } from 'node:path';
+import { MAX_FETCH_PLAN_BYTES } from '../../../protocols/schema/fetch.ts';
+import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Project } from '../plans/project.ts';
+import { readCloudflare, WRANGLER_FILES } from './cloudflare.ts';
+import { NETLIFY_DIRECTORY, NETLIFY_FILE, readNetlify } from './netlify.ts';
+import { EMPTY_PLAN, type Reading, SCRIPT } from './reading.ts';
+import { listed, PlatformError, quoted } from './section.ts';
+import { API_DIRECTORY, readVercel, VERCEL_FILE } from './vercel.ts';
+
+const MAX_SCANNED = 200;
+/** The names that only other runtimes define. Code that tests for one does not need it. */
+const FOREIGN_NAME =
+  /(?<![\w$.]|typeof )(?:HTMLRewriter|WebSocketPair|caches(?=\.(?:default|open))|Deno(?=\.\w)|Bun(?=\.\w))\b|\breq(?:uest)?\.cf\b/;
+const NOT_DEPLOYED = /(?:^|\/)(?:node_modules|tests?|scripts|public|dist)\/|\.(?:test|spec|config)\.\w+$/;
+
+export const spellingOf = (target: string): string => normalize(target).replace(/\/$/, '');
+
+function readerOf(project: Project, target: string): Promise<Reading> | Reading {
+  if (/^wrangler[\w.-]*\.(?:toml|jsonc?)$/.test(target) && project.has(target))
+    return readCloudflare(project, target);
+  if (target === API_DIRECTORY || target === VERCEL_FILE) return readVercel(project);
+  if (target === NETLIFY_DIRECTORY || target === NETLIFY_FILE) return readNetlify(project);
+  if (!SCRIPT.test(target))
+    throw new PlatformError(
+      `--fetch ${quoted(target)} must be a module, ${API_DIRECTORY}, ${NETLIFY_DIRECTORY}, or the project's wrangler.*, ${VERCEL_FILE} or ${NETLIFY_FILE}`,
+    );
+  const unread = [...WRANGLER_FILES, VERCEL_FILE, NETLIFY_FILE].filter((file) => project.has(file));
+  return {
+    plan: { ...EMPTY_PLAN, platform: 'cloudflare', functions: [{ file: target }] },
+    notes: unread.map((file) => `${file} is not read: to apply it, add --fetch ${file}`),
+  };
+}
+
+function missingPart(project: Project, { plan }: Reading, target: string): string | undefined {
+  const { functions, assets, jobs } = plan;
+  const file = functions.find((each) => !project.has(each.file))?.file;
+  const directory =
+    assets?.directory === '.' || project.hasDirectory(assets?.directory ?? '')
+      ? undefined
+      : assets?.directory;
+  if ((file ?? directory) !== undefined)
+    return `the bundle has no ${quoted(file ?? `${directory}/`)}: correct the path, or add a --build that makes it`;
+  return functions.length + jobs.length === 0 && assets === undefined
+    ? `${target} has neither functions nor pages`
+    : undefined;
+}
+
+/** A missing global fails only the requests that reach it. */
+async function foreignNotes(project: Project): Promise<string[]> {
+  const uses: string[] = [];
+  for (const file of project.files.paths
+    .filter((path) => SCRIPT.test(path) && !NOT_DEPLOYED.test(path))
+    .slice(0, MAX_SCANNED)) {
+    const [name] =
+      FOREIGN_NAME.exec((await project.text(file)).replace(/^[ \t]*(?:\/\/|\/?\*).*/gm, '')) ?? [];
+    if (name !== undefined) uses.push(`${name} in ${file}`);
+  }
+  return uses.length === 0 ? [] : [`the handlers run on Node, so requests fail if they need ${listed(uses)}`];
+}
+
+/** @param awaitsBuild whether a build has yet to run, so that files may be missing */
+export async function readFetch(
+  project: Project,
+  given: string,
+  awaitsBuild: boolean,
+): Promise<Outcome<Reading, string>> {
+  const target = spellingOf(given);
+  try {
+    const reading = await readerOf(project, target);
+    if (Buffer.byteLength(JSON.stringify(reading.plan)) > MAX_FETCH_PLAN_BYTES)
+      return fail(
+        `the functions, rules and variables of ${target} exceed ${MAX_FETCH_PLAN_BYTES / 1024} KiB in total`,
+      );
+    if (awaitsBuild) return succeed(reading);
+    const missing = missingPart(project, reading, target);
+    return missing === undefined
+      ? succeed({ ...reading, notes: [...reading.notes, ...(await foreignNotes(project))] })
+      : fail(missing);
+  } catch (error) {
+    if (error instanceof PlatformError) return fail(error.message);
+    throw error;
+  }
+}

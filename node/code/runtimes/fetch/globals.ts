@@ -1,0 +1,81 @@
+/** Gives handlers the globals and modules through which their platforms pass variables and background work. */
+import { readFileSync } from 'node:fs';
+import Module from 'node:module';
+import { fileURLToPath } from 'node:url';
+import { NodeResponse, patchGlobalRequest } from 'srvx/node';
+import type { Host } from './listener.ts';
+
+const WORKERS_MODULE = 'cloudflare:workers';
+const SHARED = 'fsched.workers';
+const WORKERS_SOURCE = `const shared = globalThis[Symbol.for('${SHARED}')];
+exports.env = shared.env;
+exports.waitUntil = shared.waitUntil;
+exports.WorkerEntrypoint = class { constructor(ctx, env) { this.ctx = ctx; this.env = env; } };`;
+/** Wrangler's default rules. A module's default export is the expression, of the file's `bytes`. */
+const FILE_MODULES = new Map([
+  ['html', 'bytes.toString()'],
+  ['txt', 'bytes.toString()'],
+  ['sql', 'bytes.toString()'],
+  ['bin', 'new Uint8Array(bytes).buffer'],
+  ['wasm', 'new WebAssembly.Module(bytes)'],
+]);
+
+/** Only Node demands `duplex` beside a body that is a stream. */
+const withDuplex = (init: RequestInit | undefined): RequestInit | undefined =>
+  init?.body && init.duplex === undefined ? Object.create(init, { duplex: { value: 'half' } }) : init;
+
+/**
+ * The adapter's requests and responses put off the work of Node's own classes, and a response knows its length. Node's
+ * `Request` and `fetch` take only its own class, so they get that.
+ */
+function adaptFetch(): void {
+  const Adapted = patchGlobalRequest();
+  const { fetch: nativeFetch } = globalThis;
+  globalThis.Request = new Proxy(Adapted, {
+    construct: (target, [input, init], subclass) =>
+      Reflect.construct(target, [input, withDuplex(init)], subclass),
+  });
+  globalThis.Response = NodeResponse as unknown as typeof Response;
+  globalThis.fetch = (input, init) => nativeFetch(Object(input)._request ?? input, withDuplex(init));
+}
+
+function addWorkerModules({ env, waitUntil }: Host): void {
+  Reflect.set(globalThis, Symbol.for(SHARED), { env, waitUntil });
+  Module.registerHooks?.({
+    resolve(specifier, context, next) {
+      if (specifier === WORKERS_MODULE) return { url: specifier, format: 'commonjs', shortCircuit: true };
+      if (!specifier.startsWith('cloudflare:')) return next(specifier, context);
+      throw new Error(`${specifier} exists only on Cloudflare: use Node's modules instead`);
+    },
+    load(url, context, next) {
+      if (url === WORKERS_MODULE) return { format: 'commonjs', source: WORKERS_SOURCE, shortCircuit: true };
+      const value = url.startsWith('file:') && FILE_MODULES.get(url.slice(url.lastIndexOf('.') + 1));
+      if (!value) return next(url, context);
+      const bytes = `Buffer.from('${readFileSync(fileURLToPath(url), 'base64')}', 'base64')`;
+      return {
+        format: 'commonjs',
+        source: `const bytes = ${bytes}; module.exports = ${value};`,
+        shortCircuit: true,
+      };
+    },
+  });
+}
+
+export function defineGlobals(host: Host): void {
+  const { env } = process;
+  adaptFetch();
+  if (host.platform === 'cloudflare') addWorkerModules(host);
+  // `waitUntil` of @vercel/functions reads this.
+  Reflect.set(globalThis, Symbol.for('@vercel/request-context'), {
+    get: () => ({ waitUntil: host.waitUntil }),
+  });
+  Reflect.set(globalThis, 'Netlify', {
+    env: {
+      get: (name: string) => env[name],
+      has: (name: string) => name in env,
+      set: (name: string, value: string) => void Reflect.set(env, name, value),
+      delete: (name: string) => void Reflect.deleteProperty(env, name),
+      toObject: () => ({ ...env }),
+    },
+  });
+}

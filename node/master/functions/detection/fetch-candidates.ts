@@ -1,0 +1,43 @@
+/** The candidates that serve Fetch handlers, and the doubts that they cast on others. */
+
+import type { Project } from '../../../code/plans/project.ts';
+import { fetchBuildOf, findFetchStarts } from '../../../code/platforms/find.ts';
+import { USUAL_NAMES } from '../../../code/runtimes/detect.ts';
+import { outlineNode } from '../../../code/runtimes/javascript/outline.ts';
+import type { Candidate } from './candidate.ts';
+
+/**
+ * Returns them, and the handlers with a doubt for each that a platform would call with a request.
+ * @param handlers the candidates that take events
+ */
+export async function withFetchCandidates(
+  project: Project,
+  handlers: readonly Candidate[],
+): Promise<Candidate[]> {
+  const starts = await findFetchStarts(
+    project,
+    handlers.flatMap(({ start }) => (start?.handler?.runtime === 'node' ? start.entry : [])),
+  );
+  const candidates: Candidate[] = [];
+  for (const each of handlers) {
+    const { file = '', name = '' } = each.start?.handler ?? {};
+    const isConventional = starts.some(({ files }) => files.includes(file));
+    const isOfWorker = ['fetch', 'scheduled'].includes(name) && starts.some(({ target }) => target === file);
+    const takesEvents =
+      USUAL_NAMES.includes(name) ||
+      (isConventional &&
+        name === 'default' &&
+        /\( ?_?event\b/.test(outlineNode(await project.text(file)).code));
+    const isWeb = isOfWorker || (isConventional && !takesEvents);
+    candidates.push(isWeb ? { ...each, doubt: each.doubt ?? 'it is part of a Fetch handler' } : each);
+  }
+  for (const { target } of starts)
+    candidates.push({
+      kind: 'fetch',
+      evidence: 'fetch',
+      source: target,
+      settings: { fetch: target },
+      builds: await fetchBuildOf(project, target),
+    });
+  return candidates;
+}

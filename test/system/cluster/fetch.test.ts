@@ -1,0 +1,156 @@
+/** Fetch handlers on a real daemon. */
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { eventually } from '../../support/eventually.ts';
+import { FakeNode } from '../../support/fake-node.ts';
+import { checkFetchCases, WORKER } from '../../support/fetch-cases.ts';
+import { FunctionUser } from '../../support/function-user.ts';
+import { getPath } from '../../support/get-path.ts';
+import { requestUrl } from '../../support/lambda/url-request.ts';
+import { sharedCluster } from '../../support/shared-cluster.ts';
+
+const oneNode = sharedCluster(1, ['--function-urls', '127.0.0.1:0', '--allow-network']);
+
+async function newUser(files: Record<string, string>) {
+  const user = new FunctionUser((await oneNode()).first);
+  user.write(files);
+  return user;
+}
+
+const publish = (user: FunctionUser, path: string, ...flags: string[]) =>
+  user.json('deploy', path, '--url', 'public', ...flags);
+
+describe('Fetch handlers', { concurrency: 3 }, () => {
+  test('a Worker responds as on workerd', { concurrency: 1 }, async (t) => {
+    using user = await newUser({ 'same.js': WORKER });
+    await checkFetchCases(t, (await publish(user, 'same.js', '--network')).function_url, 'fsched');
+    assert.match(await user.ok('logs', '--function', 'same'), /a secret\n.*same\.js/);
+  });
+
+  test("a Worker's configuration gives it variables, assets and a job", async () => {
+    using user = await newUser({
+      'worker/wrangler.jsonc': `{ // a comment
+        "main": "src/index.ts", "vars": { "HOST": "shop", "LIST": [1], "MODE": "file" },
+        "assets": { "directory": "./public/", "binding": "ASSETS" }, "triggers": { "crons": ["* * * * *"] }, }`,
+      'worker/package.json': '{"scripts": {"start": "wrangler dev"}}',
+      'worker/public/index.html': 'home',
+      'worker/src/page.html': '<p>imported',
+      'worker/src/index.ts': `import { env as shared } from 'cloudflare:workers';
+        import page from './page.html';
+        export default {
+          async fetch(request: Request, { ASSETS, ...env }: any) {
+            const asset = await (await ASSETS.fetch(new URL('/', request.url))).text();
+            return Response.json({ env, asset, page, shared: shared.MODE, method: request.method });
+          },
+          scheduled: (controller: any) => console.log('tick', controller.cron, controller.scheduledTime % 60000),
+        };`,
+      key: 'k',
+    });
+    const flags = ['--env', 'MODE=flag', '--secret-env', 'KEY=key', '--secret', 'FILE=key'];
+    const { function_url: url, warnings } = await publish(user, 'worker', ...flags);
+    assert.match(warnings.join(), /fsched schedule add NAME FUNCTION --cron '\* \* \* \* \*'/);
+    await user.ok('schedule', 'add', 'tick', 'worker', '--cron', '* * * * *');
+    assert.equal((await getPath(url, '/')).text, 'home');
+    assert.deepEqual(JSON.parse((await getPath(url, '/api')).text), {
+      env: { HOST: 'shop', LIST: [1], MODE: 'flag', KEY: 'k', FILE: 'k' },
+      asset: 'home',
+      page: '<p>imported',
+      shared: 'flag',
+      method: 'GET',
+    });
+    const posing = { connection: 'x-forwarded-port', 'x-fsched-deadline-ms': '1' };
+    const posed = await requestUrl(`${url}/api`, posing, '{"cron": "posed", "scheduledTime": 1}');
+    assert.equal(posed.json().method, 'POST', "a visitor's request is no schedule");
+    const logs = () => user.ok('logs', '--function', 'worker');
+    await eventually('the job', async () => (await logs()).includes('tick * * * * * 0'));
+  });
+
+  test('waitUntil outlasts a deploy, but not the time limit', async () => {
+    await using sink = await FakeNode.start({});
+    using user = await newUser({
+      'mail.js': `export default { fetch(request, env, context) {
+        const ms = Number(new URL(request.url).pathname.slice(1));
+        context.waitUntil(new Promise((go) => setTimeout(go, ms)).then(() => fetch(env.SINK + '/' + ms)));
+        return new Response('queued');
+      } }`,
+    });
+    const flags = ['--network', '--env', `SINK=${sink.url}`, '--time-limit', '45s', '--idle-timeout', '1s'];
+    const { function_url: url } = await publish(user, 'mail.js', ...flags);
+    for (const path of ['/36000', '/600000']) await getPath(url, path);
+    await user.ok('update', 'mail', '--env', 'OTHER=1');
+    await eventually('the mail', () => sink.seen.some(({ request }) => request === 'GET /36000'));
+    const logs = () => user.ok('logs', '--function', 'mail');
+    await eventually('the limit', async () =>
+      /waitUntil has reached the time limit of 45 s/.test(await logs()),
+    );
+  });
+
+  test("Netlify's and Vercel's sites are one deployment each", async () => {
+    using user = await newUser({
+      'netlify/public/index.html': 'home',
+      'netlify/netlify/functions/hello.mts': 'export default async (_req: Request) => new Response("hello")',
+      'vercel/public/index.html': 'home',
+      'vercel/api/hello.ts': 'export default function handler(req: any, res: any) { res.json(req.query) }',
+    });
+    const ofNetlify = await publish(user, 'netlify');
+    assert.deepEqual(ofNetlify.warnings, []);
+    assert.equal((await getPath(ofNetlify.function_url, '/')).text, 'home');
+    assert.equal((await getPath(ofNetlify.function_url, '/.netlify/functions/hello')).text, 'hello');
+    const { function_url: url } = await publish(user, 'vercel');
+    assert.equal((await getPath(url, '/api/hello?a=1')).text, '{"a":"1"}');
+
+    user.write({ 'vercel/api/broken.js': 'import "missing"; export function GET() {}' });
+    assert.match(await user.fails(1, 'deploy', 'vercel', '--keep-settings'), /Cannot find .* 'missing'/);
+    user.write({
+      'vercel/api/broken.js': 'export const GET = () => new Response("mended")',
+      'vercel/vercel.json':
+        '{"buildCommand": "mkdir out && echo built > out/index.html", "outputDirectory": "out"}',
+    });
+    await user.ok('deploy', 'vercel', '--keep-settings');
+    await user.ok('update', 'vercel', '--memory', '256MiB');
+    assert.equal((await getPath(url, '/')).text, 'built\n');
+    assert.equal((await getPath(url, '/api/broken')).text, 'mended');
+    await user.ok('rollback', 'vercel', '1');
+    assert.equal((await getPath(url, '/')).text, 'home');
+  });
+
+  test("a Response keeps its status, also as a Lambda handler's result", async () => {
+    using user = await newUser({
+      'guard.mjs':
+        "export default async () => new Response('no', { status: 401, headers: { 'set-cookie': 'a=1' } })",
+    });
+    for (const flags of [[], ['--handler', 'guard.default']]) {
+      const { function_url: url, deployment } = await publish(user, 'guard.mjs', ...flags);
+      assert.equal(deployment.handler.runtime, flags.length === 0 ? 'http' : 'node');
+      const { status, text, headers } = await getPath(url, '/');
+      assert.deepEqual(
+        { status, text, cookies: headers['set-cookie'] },
+        { status: 401, text: 'no', cookies: ['a=1'] },
+      );
+    }
+  });
+
+  test('events, workers and the largest plan work as for any server', async () => {
+    const large = 'x'.repeat(95 * 1024);
+    using user = await newUser({
+      'full/wrangler.toml': `main = "index.js"\n[vars]\nLARGE = "${large}"`,
+      'full/index.js':
+        'export default { fetch: async (request, env) => Response.json([request.method === "POST" && await request.json(), env.LARGE.length]) }',
+    });
+    await user.ok(
+      'deploy',
+      'full',
+      '--url',
+      'token',
+      '--process',
+      'job=echo working; sleep 600',
+      '--scale',
+      'job=1',
+    );
+    for (const flags of [[], ['--durable']])
+      assert.equal(await user.ok('invoke', 'full', '{"a": 1}', ...flags), `[{"a":1},${large.length}]`);
+    await eventually('the worker', async () =>
+      (await user.ok('logs', '--function', 'full')).includes('working'),
+    );
+  });
+});

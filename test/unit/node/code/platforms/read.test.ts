@@ -1,0 +1,167 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { readProject } from '../../../../support/fetch-project.ts';
+
+const WORKER = { 'a.js': {} };
+const API = { 'api/a.js': {} };
+const NETLIFY = { 'netlify/functions/a.js': {}, 'public/index.html': '' };
+const wrangler = (more: object) =>
+  ['wrangler.json', { ...WORKER, 'wrangler.json': { main: 'a.js', ...more } }] as const;
+const vercel = (json: object, more = {}) => ['api', { ...API, 'vercel.json': json, ...more }] as const;
+const netlify = (toml: string, more = {}) =>
+  ['netlify.toml', { ...NETLIFY, 'netlify.toml': toml, ...more }] as const;
+
+async function readingOf(...given: Parameters<typeof readProject>) {
+  const read = await readProject(...given);
+  return read.ok ? read.value : assert.fail(read.error);
+}
+
+test('what cannot be honoured is refused by name', async () => {
+  const rule = { source: '/a', destination: '/b' };
+  for (const [project, expected] of [
+    [wrangler({ kv_namespaces: [{ binding: 'A' }] }), /^wrangler\.json: "kv_namespaces" is not supported/],
+    [wrangler({ durable_objects: { bindings: [{ name: 'A' }] } }), /"durable_objects" is not supported/],
+    [wrangler({ ai: { binding: 'AI' } }), /"ai" is not supported/],
+    [wrangler({ main: 'a.py' }), /"main" must be a JavaScript/],
+    [wrangler({ main: '../a.js' }), /"main" is outside/],
+    [wrangler({ main: 'b.js' }), /^the bundle has no "b\.js"/],
+    [wrangler({ main: undefined }), /"main" is missing/],
+    [wrangler({ vars: [] }), /"vars" must be an object/],
+    [wrangler({ assets: { directory: 'dist' } }), /^the bundle has no "dist\/"/],
+    [
+      wrangler({ assets: { directory: '.', html_handling: 'none' } }),
+      /"assets\.html_handling" is supported only/,
+    ],
+    [
+      wrangler({ assets: { directory: '.', not_found_handling: 'a' } }),
+      /"assets\.not_found_handling" must be one of/,
+    ],
+    [wrangler({ build: { cwd: 'a' } }), /"build\.cwd" is not supported/],
+    [wrangler({ vars: { A: 'x'.repeat(100_000) } }), /exceed 96 KiB/],
+    [['wrangler.toml', { 'wrangler.toml': '\nmain = ' }], /^wrangler\.toml cannot be parsed: .*\(line 2\)$/],
+    [['wrangler.json', { 'wrangler.json': '[]' }], /must contain an object/],
+    [['wrangler.json', { 'wrangler.json': ' '.repeat(300_000) }], /exceeds 256 KiB/],
+    [['README.md', {}], /^--fetch "README\.md" must be a module/],
+    [['api', {}], /^api has neither functions nor pages/],
+    [vercel({ routes: [{}, { src: '/' }] }), /"routes" is not supported/],
+    [vercel({ rewrites: [{ ...rule, has: [{ type: 'host' }] }] }), /"rewrites\[0\]\.has" is not supported/],
+    [
+      vercel({ rewrites: [{ ...rule, destination: 'https://a.example' }] }),
+      /forwarding to "https:\/\/a\.example"/,
+    ],
+    [vercel({ redirects: [{ ...rule, source: '/(' }] }), /redirects\[0\]: the path is not supported/],
+    [vercel({ redirects: [{ source: '/a' }] }), /"redirects\[0\]\.destination" is missing/],
+    [vercel({ redirects: [{ ...rule, statusCode: 30 }] }), /must be an HTTP status/],
+    [
+      vercel({ headers: [{ source: '/', headers: [{ key: 'a', value: 'b\nc' }] }] }),
+      /the header "a" is not valid/,
+    ],
+    [vercel({ env: { A: '@a' } }), /"env\.A" names one of Vercel's secrets/],
+    [vercel({}, { 'middleware.ts': '' }), /^middleware\.ts is not supported/],
+    [vercel({}, { 'api/b.py': '' }), /deploy api\/b\.py as a web server/],
+    [vercel({}, { 'api/a/index.ts': {} }), /have the same path/],
+    [
+      vercel({}, { 'index.html': '', 'lib/db.js': 'process.env.KEY' }),
+      /"lib\/db\.js" may be private.*public\//,
+    ],
+    [netlify('[[edge_functions]]\npath = "/"'), /"edge_functions" is not supported/],
+    [netlify('', { 'netlify/edge-functions/a.ts': '' }), /edge-functions\/a\.ts is not supported/],
+    [netlify('', { 'netlify/functions/b/main.go': '' }), /main\.go is not supported/],
+    [netlify('[build]\nbase = "site"'), /"build\.base" is not supported/],
+    [netlify('[build]\ncommand = "a\\nb"'), /have several lines/],
+    [
+      netlify('[[redirects]]\nfrom = "/"\nto = "/a"\nconditions = {Role = ["a"]}'),
+      /\.conditions" is not supported/,
+    ],
+    [
+      netlify('', { 'public/_redirects': '\n/a/* /a/:splat 200! Role=admin' }),
+      /^public\/_redirects, line 2: only/,
+    ],
+    [netlify('', { 'public/_redirects': '/a id=:id /b' }), /line 1: only/],
+    [netlify('', { 'public/_redirects': 'https://a.example/* /b' }), /must begin with \//],
+    [netlify('', { 'public/_headers': '/*\n  Basic-Auth: a:b' }), /line 2: Basic-Auth is not supported/],
+    [netlify('', { 'public/_headers': '/*\n  ! X-A' }), /line 2: only a path/],
+  ] as const) {
+    const read = await readProject(project[0], project[1]);
+    assert.match(read.ok ? 'accepted' : read.error, expected);
+  }
+});
+
+test('keys without an effect, routes and cron jobs are named, and empty bindings are not', async () => {
+  const more = {
+    $schema: 'a',
+    observability: { enabled: true },
+    kv_namespaces: [],
+    queues: { producers: [] },
+  };
+  const { notes } = await readingOf(
+    ...wrangler({ ...more, routes: ['a.example/*'], triggers: { crons: ['0 0 * * 1,*/2'] } }),
+  );
+  assert.deepEqual(notes, [
+    'wrangler.json: no effect on fsched: observability',
+    'wrangler.json: "routes" is not applied: add the host names with "fsched domains add"',
+    `the cron job "0 0 * * SUN,*/2" runs only with a schedule: fsched schedule add NAME FUNCTION --cron '0 0 * * SUN,*/2'`,
+  ]);
+  assert.deepEqual(
+    (await readingOf(...netlify('[functions]\nnode_bundler = "a"\n[context.dev]\ncommand = "a"'))).notes,
+    ['netlify.toml: no effect on fsched: context.dev, functions.node_bundler'],
+  );
+  assert.match(
+    (await readingOf(...vercel({}, { 'api/b.js': 'exports.handler = a' }))).notes.join(),
+    /no handler: api\/b\.js/,
+  );
+  assert.match((await readingOf('./a.js', wrangler({})[1])).notes.join(), /^wrangler\.json is not read/);
+});
+
+test("other runtimes' globals are named, unless the code only tests for them", async () => {
+  const notesOf = async (code: string) => (await readingOf('a.js', { 'a.js': code })).notes.join();
+  assert.match(await notesOf('new HTMLRewriter()'), /if they need HTMLRewriter in a\.js/);
+  assert.match(await notesOf('request.cf.city'), /request\.cf in a\.js/);
+  assert.equal(await notesOf('typeof HTMLRewriter; my.caches.open()\n// Deno.env'), '');
+});
+
+test('files as Windows saves them are read', async () => {
+  const { plan } = await readingOf('wrangler.toml', {
+    ...WORKER,
+    'wrangler.toml': '\ufeffmain = "./a.js"\r\n[vars]\r\nA = 1\r\n',
+  });
+  assert.deepEqual([plan.functions, plan.variables], [[{ file: 'a.js' }], [{ name: 'A', value: '1' }]]);
+});
+
+test('a function that schedules itself in its source gets no path', async () => {
+  for (const code of [
+    "export default a; export const config = { schedule: '@daily' }",
+    'exports.handler = schedule("@daily", a)',
+  ]) {
+    const { plan } = await readingOf(...netlify('', { 'netlify/functions/a.js': code }));
+    assert.deepEqual(
+      [plan.functions, plan.jobs],
+      [[], [{ cron: '@daily', target: 'netlify/functions/a.js' }]],
+    );
+  }
+});
+
+test("the build is the platform's own, with its variables, or else the project's script", async () => {
+  const script = { 'package.json': { scripts: { build: 'b' } } };
+  const buildOf = async ([target, files]: readonly [string, object], variables = {}) =>
+    (await readingOf(target, { ...files, ...script }, true, variables)).build?.command;
+  const toml =
+    '[build]\ncommand = "a"\nenvironment = { A = "x y", B = 1 }\n[context.production]\ncommand = "p"';
+  assert.equal(await buildOf(netlify(toml), { B: '2' }), "export A='x y' && p");
+  assert.equal(await buildOf(netlify('')), 'npm run build');
+  assert.equal(await buildOf(vercel({ buildCommand: '' })), undefined);
+  assert.equal(await buildOf(wrangler({})), undefined);
+  assert.equal(await buildOf(wrangler({ assets: { directory: 'dist' } })), 'npm run build');
+  assert.equal(await buildOf(wrangler({ build: { command: 'w' } })), 'w');
+});
+
+test("the pages are the named ones, a bundler's output, or public/", async () => {
+  const assetsOf = async (json: object, more: object) =>
+    (await readingOf(...vercel(json, more), true)).plan.assets;
+  const vite = { 'index.html': '', 'public/a.png': '', 'package.json': { scripts: { build: 'vite build' } } };
+  assert.equal((await assetsOf({ outputDirectory: './www/' }, vite))?.directory, 'www');
+  assert.equal((await assetsOf({}, vite))?.directory, 'dist');
+  const react = { 'package.json': { scripts: { build: 'b' }, dependencies: { 'react-scripts': '5' } } };
+  assert.deepEqual(await assetsOf({}, react), { directory: 'build', hidden: [], fallback: 'index.html' });
+  assert.equal(await assetsOf({}, {}), undefined);
+});

@@ -1,0 +1,326 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { serveProject } from '../../../../../support/fetch-project.ts';
+
+// biome-ignore lint/suspicious/noExplicitAny: the handlers get what the runtime adds to their arguments.
+type Any = any;
+const PAGES = { 'public/index.html': 'home', 'public/about.html': 'about', 'public/docs/index.html': 'docs' };
+const NOT_FOUND = '404 Not Found';
+const tick = (cron: string) => ({ cron, scheduledTime: 1 });
+const ofNode = (name: string) => ({ default: (req: Any, res: Any) => res.send(`${name} ${req.url}`) });
+const ofNetlify = (name: string, config?: object) => ({
+  default: (_: Request, { params }: Any) => new Response(`${name} ${JSON.stringify(params)}`),
+  config,
+});
+
+async function expectAll(get: (path: string) => Promise<string>, expected: Record<string, string>) {
+  for (const [path, outcome] of Object.entries(expected)) assert.equal(await get(path), outcome, path);
+}
+
+test("Vercel's functions are at their files' paths, and a name precedes a parameter", async (t) => {
+  const { get } = await serveProject(t, 'api', {
+    ...PAGES,
+    'api/index.js': ofNode('index'),
+    'api/users/[id].ts': ofNode('user'),
+    'api/users/me.ts': ofNode('me'),
+    'api/[kind]/new.js': ofNode('new'),
+    'api/_private.js': ofNode('private'),
+    'api/seed.js': 'drop()',
+    'api/edge.js': {
+      default: (a: Request, b: Any) => new Response(`${a.method} ${b.env.A}`),
+      config: { runtime: 'edge' },
+    },
+    'api/short.js': { default: (_a: Any, b: Any) => b.end('minified') },
+  });
+  await expectAll(get, {
+    '/': '200 home',
+    '/docs': '200 docs',
+    '/api': '200 index /api',
+    '/api/index.js': '200 index /api/index.js',
+    '/api/users/me/': '200 me /api/users/me/',
+    '/api/users/a%20b.js?id=forged&c=d': '200 user /api/users/a%20b.js?c=d&id=a+b.js',
+    '/api/users/new': '200 user /api/users/new?id=new',
+    '/api/posts/new': '200 new /api/posts/new?kind=posts',
+    '/api/users/1/2': NOT_FOUND,
+    '/api/_private': NOT_FOUND,
+    '/api/seed': NOT_FOUND,
+    '/api/edge': '200 GET a',
+    '/api/short': '200 minified',
+  });
+  assert.equal(await get('/about.html', {}, 'POST'), '405 Method Not Allowed');
+});
+
+test("vercel.json's redirects precede files, and its rewrites follow them", async (t) => {
+  const { get, send } = await serveProject(t, 'vercel.json', {
+    ...PAGES,
+    'api/a.js': ofNode('a'),
+    'vercel.json': {
+      cleanUrls: true,
+      trailingSlash: false,
+      redirects: [
+        { source: '/about', destination: '/docs', permanent: false },
+        { source: '/old/:rest*', destination: '/:rest*' },
+        { source: '/é', destination: 'https://example.com:8443/ü#top', statusCode: 301 },
+      ],
+      rewrites: [
+        { source: '/find/:word', destination: '/api/a?q=:word' },
+        { source: '/by/:user', destination: '/api/a' },
+        { source: '/((?!api/).*)', destination: '/index.html' },
+      ],
+      headers: [
+        {
+          source: '/(.*)',
+          headers: [
+            { key: 'X-A', value: '1' },
+            { key: 'Cache-Control', value: 'max-age=1' },
+          ],
+        },
+        { source: '/api/(.*)', headers: [{ key: 'x-a', value: '2' }] },
+      ],
+    },
+  });
+  await expectAll(get, {
+    '/about?a=1': '307 /docs?a=1',
+    '/%61bout': '307 /docs',
+    '/about.html': '308 /about',
+    '/docs/index.html': '308 /docs',
+    '/index.html': '308 /',
+    '/docs/': '308 /docs',
+    '/docs': '200 docs',
+    '/old/a/b': '308 /a/b',
+    '/old//evil.example': '308 /evil.example',
+    '/%c3%a9?a': '301 https://example.com:8443/%C3%BC?a#top',
+    '/find/a&b=c': '200 a /find/a&b=c?q=a%26b%3Dc',
+    '/by/ada': '200 a /by/ada?user=ada',
+    '/any/page': '200 home',
+    '/api/b': NOT_FOUND,
+  });
+  assert.equal((await send('/api/a')).headers['x-a'], '2');
+  assert.equal((await send('/docs')).headers['cache-control'], 'max-age=1');
+});
+
+test('trailingSlash adds one to pages, but not to files', async (t) => {
+  const { get } = await serveProject(t, 'api', { ...PAGES, 'vercel.json': { trailingSlash: true } });
+  await expectAll(get, { '/docs': '308 /docs/', '/docs/': '200 docs', '/about.html': '200 about' });
+});
+
+test('a site at the top of a project serves neither functions nor packages', async (t) => {
+  const files = {
+    'index.html': 'home',
+    'package.json': {},
+    'node_modules/a/a.js': '',
+    'api/a.js': ofNode('a'),
+    'api/_key.js': 'key',
+    '404.html': 'lost',
+  };
+  const { get } = await serveProject(t, 'api', files);
+  assert.equal(await get('/'), '200 home');
+  for (const path of [
+    '/package.json',
+    '/node_modules/a/a.js',
+    '/api/_key.js',
+    '/api%2F_key.js',
+    '//api/./_key.js',
+  ])
+    assert.equal(await get(path), '404 lost', path);
+});
+
+test("Netlify's functions are at their names, or only at their own paths", async (t) => {
+  const at = (name: string) => `netlify/functions/${name}`;
+  const { get, send } = await serveProject(t, 'netlify/functions', {
+    ...PAGES,
+    [at('plain.js')]: ofNetlify('plain'),
+    [at('plain.ts')]: ofNetlify('stale'),
+    [at('nested/index.mts')]: ofNetlify('nested'),
+    [at('nested/helper.js')]: ofNetlify('helper'),
+    [at('items.js')]: ofNetlify('items', {
+      path: ['/items/:id', '/all/*'],
+      excludedPath: '/items/0',
+      method: 'get',
+    }),
+    [at('over.js')]: ofNetlify('over', { path: '/about.html' }),
+    [at('spare.js')]: ofNetlify('spare', { path: '/docs/*', preferStatic: true }),
+    [at('empty.js')]: { default: () => {} },
+    [at('submission-created.js')]: ofNetlify('event'),
+    [at('cookie.js')]: {
+      default: {
+        fetch(_: Request, { cookies, ip }: Any) {
+          cookies.set({ name: 'a', value: cookies.get('b'), httpOnly: true });
+          cookies.delete('b');
+          return new Response(ip, { headers: { 'set-cookie': 'c=3' } });
+        },
+      },
+    },
+  });
+  await expectAll(get, {
+    '/.netlify/functions/plain': '200 plain {}',
+    '/.netlify/functions/nested/more': '200 nested {}',
+    '/.netlify/functions/helper': NOT_FOUND,
+    '/.netlify/functions/items': NOT_FOUND,
+    '/.netlify/functions/submission-created': NOT_FOUND,
+    '/.netlify/functions/empty': '204 ',
+    '/items/a%20b/': '200 items {"id":"a b"}',
+    '/all/a/b': '200 items {"0":"a/b"}',
+    '/items/0': NOT_FOUND,
+    '/about.html': '200 over {}',
+    '/docs/': '200 docs',
+    '/docs/a': '200 spare {"0":"a"}',
+  });
+  assert.equal(await get('/items/1', {}, 'POST'), NOT_FOUND);
+  const { text, headers } = await send('/.netlify/functions/cookie', {
+    cookie: 'b=2',
+    'x-forwarded-for': 'forged, 192.0.2.1',
+  });
+  assert.equal(text, '192.0.2.1');
+  assert.deepEqual(headers['set-cookie'], [
+    'c=3',
+    'a=2; HttpOnly',
+    'b=; Expires=Thu, 01 Jan 1970 00:00:00 GMT',
+  ]);
+  const limited = { [at('a.js')]: ofNetlify('a', { rateLimit: {} }) };
+  await assert.rejects(serveProject(t, 'netlify/functions', limited), /config\.rateLimit is not supported/);
+});
+
+test("Netlify's functions may have Lambda's signature, or run in the background", async (t) => {
+  const seen: string[] = [];
+  const { send, get, background } = await serveProject(t, 'netlify/functions', {
+    'netlify/functions/old.js': {
+      handler: async ({ httpMethod, path, queryStringParameters: query, body, isBase64Encoded }: Any) => ({
+        statusCode: 201,
+        multiValueHeaders: { 'set-cookie': ['a=1', 'b=2'] },
+        body: JSON.stringify([httpMethod, path, query, body, isBase64Encoded]),
+      }),
+    },
+    'netlify/functions/back.js': {
+      handler: (_event: Any, _context: Any, done: Any) =>
+        void setImmediate(done, null, { statusCode: 200, body: 'YQ==', isBase64Encoded: true }),
+    },
+    'netlify/functions/bare.js': { handler: async () => 'a' },
+    'netlify/functions/mail-background.js': {
+      default: async (request: Request) => void seen.push(await request.text()),
+    },
+  });
+  const { status, headers, text } = await send(
+    '/.netlify/functions/old?a=1&a=2',
+    { 'content-type': 'image/png' },
+    'PUT',
+    'a',
+  );
+  assert.deepEqual([status, headers['set-cookie']], [201, ['a=1', 'b=2']]);
+  assert.deepEqual(JSON.parse(text), ['PUT', '/.netlify/functions/old', { a: '1, 2' }, 'YQ==', true]);
+  await expectAll(get, {
+    '/.netlify/functions/back': '200 a',
+    '/.netlify/functions/bare': '500 Internal Server Error',
+  });
+  assert.equal(await get('/.netlify/functions/mail-background', {}, 'POST', 'mail'), '202 ');
+  await Promise.all(background);
+  assert.deepEqual(seen, ['mail']);
+});
+
+test("Netlify's rules give way to files, unless they are forced", async (t) => {
+  const { get, send } = await serveProject(t, 'netlify.toml', {
+    ...PAGES,
+    'public/admin/key.txt': 'key',
+    'public/_redirects':
+      '# comment\r\n/about /docs/\r\n/admin/* /about.html 404!\r\n/news/:year/* /blog/:splat?y=:year 302\r\n/docs /docs/ 301!',
+    'public/_headers': '/*\n  X-A: 1\n/docs/*\n  X-A: 2:3',
+    'functions/a.js': ofNetlify('a'),
+    'netlify.toml': `[functions]\ndirectory = "functions"
+      [[redirects]]\nfrom = "/api/*"\nto = "/.netlify/functions/:splat"\nstatus = 200
+      [[redirects]]\nfrom = "/*"\nto = "index.html"\nstatus = 200
+      [[headers]]\nfor = "/*"\nvalues = { X-B = """a,\n  b""" }`,
+  });
+  await expectAll(get, {
+    '/about': '200 about',
+    '/admin/key.txt': '404 about',
+    '/%61dmin/key.txt': '404 about',
+    '//admin//key.txt': '404 about',
+    '/admin%2fkey.txt': '200 home',
+    '/news/2020/a/b': '302 /blog/a/b?y=2020',
+    '/news/2020': '302 /blog/?y=2020',
+    '/docs': '301 /docs/',
+    '/docs/': '200 docs',
+    '/api/a': '200 a {}',
+    '/_redirects': '200 home',
+  });
+  const { headers } = await send('/docs/');
+  assert.deepEqual([headers['x-a'], headers['x-b']], ['1, 2:3', 'a, b']);
+  assert.equal((await send('/api/a')).headers['x-a'], undefined);
+});
+
+test('a schedule calls all jobs with its expression, which no visitor can call on Netlify', async (t) => {
+  const ran: string[] = [];
+  const job = (name: string, config = {}) => ({ default: () => void ran.push(name), config });
+  const netlify = await serveProject(t, 'netlify.toml', {
+    'netlify.toml': '[functions.a]\nschedule = "@daily"',
+    'netlify/functions/a.js': job('a'),
+    'netlify/functions/b.js': job('b', { schedule: '@daily' }),
+    'netlify/functions/c.js': job('c', { schedule: '@hourly' }),
+  });
+  await expectAll(netlify.get, { '/.netlify/functions/a': NOT_FOUND, '/.netlify/functions/b': NOT_FOUND });
+  assert.equal(await netlify.event(tick('@daily')), '200 ');
+  assert.deepEqual(ran.sort(), ['a', 'b']);
+  assert.match(await netlify.event(tick('@weekly')), /^500 no job has the schedule "@weekly"/);
+
+  const crons = [
+    { path: '/api/a?b=1', schedule: '1 * * * *' },
+    { path: '/api/none', schedule: '2 * * * *' },
+  ];
+  const GET = (request: Request) => new Response(String(ran.push(request.url)));
+  const vercel = await serveProject(t, 'api', { 'vercel.json': { crons }, 'api/a.js': { GET } });
+  assert.equal(await vercel.event(tick('1 * * * *')), '200 ');
+  assert.equal(ran.at(-1), 'http://localhost/api/a?b=1');
+  assert.equal(await vercel.event(tick('2 * * * *')), '500 Error: /api/none returned 404');
+});
+
+test('a Worker gets what its assets lack, unless it runs first', async (t) => {
+  const fetch = (request: Request, env: Any) =>
+    request.url.endsWith('?asset') ? env.FILES.fetch(request) : new Response('worker');
+  const serve = (assets: object, more = {}) =>
+    serveProject(t, 'wrangler.json', {
+      ...PAGES,
+      'public/private.txt': '',
+      'public/.assetsignore': 'private.*',
+      'a.js': { default: { fetch } },
+      'wrangler.json': {
+        main: 'a.js',
+        assets: { directory: 'public', binding: 'FILES', ...assets },
+        ...more,
+      },
+    });
+  await expectAll((await serve({})).get, {
+    '/about': '200 about',
+    '/a': '200 worker',
+    '/private.txt': '200 worker',
+    '/a?asset': NOT_FOUND,
+  });
+  await expectAll((await serve({ run_worker_first: true })).get, {
+    '/about': '200 worker',
+    '/about?asset': '200 about',
+  });
+  const singlePage = { not_found_handling: 'single-page-application' };
+  const some = await serve({ ...singlePage, run_worker_first: ['/docs/*', '!/docs/open/*'] });
+  await expectAll(some.get, {
+    '/docs/': '200 worker',
+    '/%64ocs/': '200 worker',
+    '/docs/open/a': '200 home',
+    '/a': '200 home',
+  });
+  const navigation = { 'sec-fetch-mode': 'navigate' };
+  const recent = await serve(singlePage, { compatibility_date: '2025-04-01' });
+  assert.deepEqual([await recent.get('/a', navigation), await recent.get('/a')], ['200 home', '200 worker']);
+  assert.equal(
+    await (await serve(singlePage, { compatibility_date: '2025-03-31' })).get('/a', navigation),
+    '200 worker',
+  );
+});
+
+test("a Worker sees its own spelling of a schedule's weekdays", async (t) => {
+  const seen: string[] = [];
+  const { event } = await serveProject(t, 'wrangler.json', {
+    'a.js': { default: { scheduled: ({ cron }: Any) => seen.push(cron) } },
+    'wrangler.json': { main: 'a.js', triggers: { crons: ['0 1 * * 2-6'] } },
+  });
+  await event(tick('0 1 * * MON-FRI'));
+  assert.deepEqual(seen, ['0 1 * * 2-6']);
+});

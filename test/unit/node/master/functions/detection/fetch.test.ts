@@ -1,0 +1,131 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { flagsOf } from '../../../../../../node/master/functions/detection/candidate.ts';
+import { guessOf } from '../../../../../../node/master/functions/detection/explain.ts';
+import { detectIn, inspectUpload } from '../../../../../support/detection.ts';
+import { memoryFiles } from '../../../../../support/memory-files.ts';
+
+const RESPONDS = "export default async () => new Response('no', { status: 401 })";
+const NODE = 'export default function handler(req, res) { res.json({}) }';
+const LAMBDA = 'exports.handler = async (event) => ({ statusCode: 200 })';
+const WRANGLER = { 'wrangler.toml': 'name = "a"\nmain = "src/index.js"' };
+
+async function detected(files: Record<string, string>, config = {}) {
+  const found = await detectIn(memoryFiles(files), config);
+  return found.ok ? found.value : assert.fail(found.error);
+}
+const choiceOf = async (files: Record<string, string>, config = {}) =>
+  flagsOf((await detected(files, config)).chosen ?? assert.fail());
+
+test('a module that takes requests is a Fetch handler', async () => {
+  for (const code of [
+    RESPONDS,
+    NODE,
+    'export default { async fetch(request, env) {} } satisfies ExportedHandler<Env>',
+    'const worker = { fetch: (request) => a(request) }; export default worker',
+    'module.exports = { fetch }',
+    'export default { async scheduled(event, env) {} }',
+    'export default class extends WorkerEntrypoint { async fetch(request) {} }',
+    "const app = new Hono<{ Bindings: A }>(); app.get('/', a); export default app",
+    'const app = express(); module.exports = app',
+    'export async function POST(request) {}',
+    'export default (req: Request, context: Context) => respond(req)',
+    'export default async function (request) { return respond(await request.json()) }',
+    'export const handler = async (request) => { return Response.json({}) }',
+    'module.exports = (req, res) => stream().pipe(res)',
+  ])
+    assert.equal(await choiceOf({ 'a.ts': code }), '--fetch a.ts', code);
+  assert.equal(await choiceOf({ 'src/index.js': RESPONDS, 'src/b.js': '' }), '--fetch src/index.js');
+  assert.equal(
+    await choiceOf({ 'b.js': '', 'c.js': RESPONDS, 'package.json': '{"main": "./c.js"}' }),
+    '--fetch c.js',
+  );
+});
+
+test('what works as a Lambda handler stays one', async () => {
+  for (const code of [
+    'export default async () => ({ a: 1 })',
+    'export default async (event) => { return new Response(event.body) }',
+    'export default async (request) => fetch(new URL(request.url))',
+    'export default async () => { const text = await new Response(stream).text(); return text }',
+    "import Response from './response.js'; export default async (req) => { return new Response(200, req) }",
+    'class Response {}; export const handler = () => new Response()',
+    'interface Request { a: string }; export default (req: Request) => req.a',
+    'export default (req) => { if (a) return new Response(); return { statusCode: 200 } }',
+    'export default (req, res) => res.succeed(req)',
+    'const app = express(); app.get("/", (req, res) => res.send()); export default serverless(app)',
+    'const app = new Hono(); export const handler = handle(app); export default app',
+    'module.exports = { fetch, handler }',
+  ])
+    assert.match(await choiceOf({ 'a.ts': code }), /^--handler /, code);
+  assert.equal(await choiceOf({ 'a.ts': RESPONDS }, { handler: 'a.default' }), '--handler a.default');
+  assert.equal(await choiceOf({ 'a.js': LAMBDA }, { fetch: 'a.js' }), '--fetch a.js');
+});
+
+test("a platform's project is one deployment", async () => {
+  const page = { 'public/index.html': '' };
+  const wrapped = 'const handler = (a, b) => b.end(); export default withCors(handler)';
+  const dev = { 'package.json': '{"scripts": {"start": "wrangler dev"}}' };
+  const worker = 'export default { fetch() {}, async queue(event) {} }';
+  assert.equal(await choiceOf({ ...WRANGLER, ...dev, 'src/index.js': worker }), '--fetch wrangler.toml');
+  assert.equal(await choiceOf({ ...page, 'api/hello.ts': NODE }), '--fetch api');
+  assert.equal(await choiceOf({ 'vercel.json': '{}', 'api/index.js': wrapped }), '--fetch api');
+  assert.equal(await choiceOf({ ...page, 'netlify/functions/a.mts': RESPONDS }), '--fetch netlify/functions');
+  const two = {
+    'f/a.js': LAMBDA,
+    'f/b.js': LAMBDA,
+    'netlify.toml': '[build]\nfunctions = "./f/"\ncommand = "make"',
+  };
+  assert.equal(await choiceOf(two), '--build make --fetch netlify.toml');
+  assert.equal((await detected(two, { fetch: 'netlify.toml' })).config.build, 'make');
+  assert.equal((await detected(two, { fetch: 'netlify.toml', build: 'own' })).config.build, 'own');
+});
+
+test('whatever started before still does, and the unused functions are named', async () => {
+  const api = { 'api/hello.js': NODE, 'vercel.json': '{}' };
+  const server = await detected({ ...api, 'package.json': '{"scripts": {"start": "node a"}}' });
+  assert.equal(server.config.serve, 'npm start');
+  assert.match(server.warnings.join(), /api is not used.* add --fetch api/);
+  const lambda = await detected({ 'netlify/functions/a.js': LAMBDA });
+  assert.equal(lambda.chosen?.kind, 'handler');
+  assert.match(lambda.warnings.join(), /add --fetch netlify\/functions/);
+  assert.match(
+    await choiceOf({ 'vercel.json': '{}', 'api/index.js': 'export default (event) => event' }),
+    /^--handler/,
+  );
+  const svelte = await detectIn(
+    memoryFiles({ ...api, 'package.json': '{"dependencies": {"@sveltejs/adapter-vercel": "5"}}' }),
+  );
+  assert.match(svelte.ok ? '' : svelte.error, /adapter-vercel builds no server.*--fetch api/s);
+  const image = await detectIn(memoryFiles({ 'index.js': 'export default { fetch }', Dockerfile: '' }));
+  assert.match(image.ok ? '' : image.error, /--dockerfile Dockerfile.*--fetch index\.js/s);
+  assert.equal(
+    await choiceOf({ 'index.html': '', 'wrangler.toml': '[assets]\ndirectory = "."' }),
+    '--fetch wrangler.toml',
+  );
+});
+
+test("only a project's front page is requested, and not a single function", async () => {
+  const isRequested = async (files: Record<string, string>) => {
+    const { candidates, chosen } = await detected(files);
+    return guessOf(candidates, chosen) !== undefined;
+  };
+  assert.equal(await isRequested({ 'a.js': RESPONDS }), false);
+  assert.equal(await isRequested({ 'api/a.js': NODE }), true);
+});
+
+test('Fetch handlers are a server with Node, and exclude other starts', async () => {
+  const inspect = (config: object) => inspectUpload(memoryFiles({ 'a.js': RESPONDS }), 'a.js', config);
+  const found = await inspect({ event_path: '/events' });
+  assert.ok(found.ok);
+  const { runtime, language, eventPath } = found.value.handler ?? {};
+  assert.deepEqual(
+    { runtime, language, eventPath },
+    { runtime: 'http', language: 'node', eventPath: '/events' },
+  );
+  assert.equal(found.value.fields.settings?.scaling?.concurrency, 80);
+  for (const config of [{ static: '.' }, { serve: 'a' }, { port: 80 }]) {
+    const refused = await inspect({ fetch: 'a.js', ...config });
+    assert.match(refused.ok ? '' : refused.error, /^Fetch handlers cannot be combined/);
+  }
+});
