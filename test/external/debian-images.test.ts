@@ -1,9 +1,10 @@
 /** Images of Debian's web servers, with their stock configuration, on three nodes. This downloads Debian packages. */
 import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { TestCluster } from '../support/daemon-process.ts';
-import { debianRoot, NO_DEBOOTSTRAP } from '../support/debian-root.ts';
+import { debianRoot, NO_MMDEBSTRAP } from '../support/debian-root.ts';
 import { eventually } from '../support/eventually.ts';
 import { FunctionUser } from '../support/function-user.ts';
 import { requestUrl } from '../support/lambda/url-request.ts';
@@ -16,8 +17,8 @@ exec gosu www-data "$@"
 `;
 const COUNTER = '<?php session_start(); echo $_SESSION["visits"] = ($_SESSION["visits"] ?? 0) + 1;';
 
-test("Debian's web servers run from images", { skip: NO_DEBOOTSTRAP }, async (t) => {
-  const debian = await debianRoot('nginx', 'apache2', 'libapache2-mod-php', 'gosu');
+test("Debian's web servers run from images", { skip: NO_MMDEBSTRAP }, async (t) => {
+  const debian = await readFile(await debianRoot('nginx', 'apache2', 'libapache2-mod-php', 'gosu'));
   using registry = await MockRegistry.start();
   const flags = ['--allow-registry', registry.host, '--function-urls', '127.0.0.1:0'];
   await using cluster = await TestCluster.of(3, flags);

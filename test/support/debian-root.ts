@@ -1,7 +1,7 @@
-/** A Debian root file system for the suite `external`, installed once into the user's cache with debootstrap. */
+/** A Debian root file system for the suite `external`, installed once into the user's cache with mmdebstrap. */
 import { execFile, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtempDisposable, readFile, rename } from 'node:fs/promises';
+import { mkdir, mkdtempDisposable, rename } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -9,24 +9,32 @@ import { promisify } from 'node:util';
 const run = promisify(execFile);
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'fsched', 'debian');
 const SUITE = 'bookworm';
-const LEFT_OUT = ['./usr/share/doc', './usr/share/locale', './var/cache/apt', './var/lib/apt/lists'];
+const LEFT_OUT = ['/usr/share/doc/*', '/usr/share/locale/*', '/usr/share/man/*'];
 
-export const NO_DEBOOTSTRAP =
-  (process.getuid?.() !== 0 || spawnSync('debootstrap', ['--version']).status !== 0) &&
-  'it needs root and debootstrap';
+export const NO_MMDEBSTRAP =
+  (process.getuid?.() !== 0 || spawnSync('mmdebstrap', ['--version']).status !== 0) &&
+  'it needs root and mmdebstrap';
 
-/** Returns a tar archive of a minimal system with these packages, with the owners and modes that they set. */
-export async function debianRoot(...packages: readonly string[]): Promise<Buffer> {
+/**
+ * Returns the path of a tar archive of a minimal system with these packages, with the owners and modes that they set.
+ * The variable `DEBIAN_MIRROR` replaces the default mirror.
+ */
+export async function debianRoot(...packages: readonly string[]): Promise<string> {
   const archive = join(CACHE, `${[SUITE, ...packages].join('+')}.tar`);
-  if (existsSync(archive)) return readFile(archive);
+  if (existsSync(archive)) return archive;
   await mkdir(CACHE, { recursive: true });
   await using scratch = await mkdtempDisposable(join(CACHE, 'partial-'));
-  const root = join(scratch.path, 'root');
   const partial = join(scratch.path, 'root.tar');
-  // In its own namespace, an interrupted debootstrap leaves no mounts behind.
-  const words = ['debootstrap', '--variant=minbase', `--include=${packages.join(',')}`, SUITE, root];
-  await run('unshare', ['--mount', ...words]);
-  await run('tar', ['-cf', partial, '-C', root, ...LEFT_OUT.map((path) => `--exclude=${path}`), '.']);
+  const options = [
+    '--variant=minbase',
+    ...packages.map((name) => `--include=${name}`),
+    ...LEFT_OUT.map((pattern) => `--dpkgopt=path-exclude=${pattern}`),
+    // mmdebstrap copies these two files from the host.
+    '--customize-hook=rm -f "$1/etc/resolv.conf" "$1/etc/hostname"',
+  ];
+  const mirror = process.env.DEBIAN_MIRROR;
+  // In its own namespace, an interrupted mmdebstrap leaves no mounts behind.
+  await run('unshare', ['--mount', 'mmdebstrap', ...options, SUITE, partial, ...(mirror ? [mirror] : [])]);
   await rename(partial, archive);
-  return readFile(archive);
+  return archive;
 }
