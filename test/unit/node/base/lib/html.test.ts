@@ -8,7 +8,9 @@ test('attributes are read as a browser reads them', () => {
 });
 
 test('scripts and style sheets are neither tags nor text', () => {
-  const { tags, text } = readHtml('<title>a<b></title><script>"<i>"</script><style>p{}</style>c &lt; d<p');
+  const { tags, text } = readHtml(
+    '<title>a<b></title><script>"<i>"</script><style>/*<u>*/</style>c &lt; d<p',
+  );
   assert.deepEqual(
     tags.map(({ name }) => name),
     ['title', 'script', 'style'],

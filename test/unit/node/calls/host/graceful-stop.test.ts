@@ -122,6 +122,14 @@ test('an eviction waits for background work, but only for the time limit', async
   assert.deepEqual(resident.terminations, ['running']);
 });
 
+test('background work counts during a request that has outlasted the time limit', async () => {
+  const { process, work, limitMs } = await responded();
+  process.acquire('call');
+  process.beginRequest();
+  await work(limitMs + 5000);
+  assert.equal(process.isBusy, true);
+});
+
 test("another server's report of background work counts for nothing", async () => {
   const { process, resident } = await responded(false);
   process.stop(EVICTED);

@@ -49,6 +49,7 @@ test('what cannot be honoured is refused by name', async () => {
       vercel({ rewrites: [{ ...rule, destination: 'https://a.example' }] }),
       /forwarding to "https:\/\/a\.example"/,
     ],
+    [vercel({ rewrites: [{ ...rule, destination: '//a.example' }] }), /forwarding to "\/\/a\.example"/],
     [vercel({ redirects: [{ ...rule, source: '/(' }] }), /redirects\[0\]: the path is not supported/],
     [vercel({ redirects: [{ source: '/a' }] }), /"redirects\[0\]\.destination" is missing/],
     [vercel({ redirects: [{ ...rule, statusCode: 30 }] }), /must be an HTTP status/],
@@ -68,6 +69,7 @@ test('what cannot be honoured is refused by name', async () => {
     [netlify('', { 'netlify/edge-functions/a.ts': '' }), /edge-functions\/a\.ts is not supported/],
     [netlify('', { 'netlify/functions/b/main.go': '' }), /main\.go is not supported/],
     [netlify('[build]\nbase = "site"'), /"build\.base" is not supported/],
+    [netlify('[build.environment]\n"A B" = "c"'), /"build\.environment\.A B" is no name of a variable/],
     [netlify('[build]\ncommand = "a\\nb"'), /have several lines/],
     [
       netlify('[[redirects]]\nfrom = "/"\nto = "/a"\nconditions = {Role = ["a"]}'),
@@ -128,6 +130,13 @@ test('files as Windows saves them are read', async () => {
   assert.deepEqual([plan.functions, plan.variables], [[{ file: 'a.js' }], [{ name: 'A', value: '1' }]]);
 });
 
+test("the plan has a Worker's required secrets, and the variables of vercel.json", async () => {
+  assert.deepEqual((await readingOf(...wrangler({ secrets: { required: ['KEY'] } }))).plan.required, ['KEY']);
+  assert.deepEqual((await readingOf(...vercel({ env: { A: '1' } }))).plan.variables, [
+    { name: 'A', value: '"1"' },
+  ]);
+});
+
 test('a function that schedules itself in its source gets no path', async () => {
   for (const code of [
     "export default a; export const config = { schedule: '@daily' }",
@@ -144,12 +153,14 @@ test('a function that schedules itself in its source gets no path', async () => 
 test("the build is the platform's own, with its variables, or else the project's script", async () => {
   const script = { 'package.json': { scripts: { build: 'b' } } };
   const buildOf = async ([target, files]: readonly [string, object], variables = {}) =>
-    (await readingOf(target, { ...files, ...script }, true, variables)).build?.command;
+    (await readingOf(target, { ...script, ...files }, true, variables)).build?.command;
   const toml =
     '[build]\ncommand = "a"\nenvironment = { A = "x y", B = 1 }\n[context.production]\ncommand = "p"';
   assert.equal(await buildOf(netlify(toml), { B: '2' }), "export A='x y' && p");
   assert.equal(await buildOf(netlify('')), 'npm run build');
   assert.equal(await buildOf(vercel({ buildCommand: '' })), undefined);
+  const both = { 'package.json': { scripts: { build: 'b', 'vercel-build': 'v' } } };
+  assert.equal(await buildOf(vercel({}, both)), 'npm run vercel-build');
   assert.equal(await buildOf(wrangler({})), undefined);
   assert.equal(await buildOf(wrangler({ assets: { directory: 'dist' } })), 'npm run build');
   assert.equal(await buildOf(wrangler({ build: { command: 'w' } })), 'w');

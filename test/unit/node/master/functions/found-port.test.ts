@@ -24,6 +24,12 @@ test("a server's only port is tried, unless it is random, a debugger's, or contr
   assert.equal(portToTry(server(), 'it exited'), undefined);
 });
 
+test('no port is tried for an image', () => {
+  const image = { sha256: '0'.repeat(64), variants: [] };
+  const task = { ...TASK, deployment: { dependencies: null, handler: null, image } };
+  assert.equal(portToTry(task, on(3000)), undefined);
+});
+
 test('the same command keeps a found port, but not one that was a setting', () => {
   const found = withFoundPort(server(), undefined, 3000);
   assert.equal(portOf(found), 3000);

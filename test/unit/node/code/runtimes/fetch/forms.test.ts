@@ -107,6 +107,32 @@ test("Node's form has Vercel's helpers, and can still read the body", async (t) 
   assert.deepEqual([raw.text, raw.headers['content-type']], ['4500002', 'text/html; charset=utf-8']);
 });
 
+test("on Vercel, Node's form also gets a body of unknown length", async (t) => {
+  const { get } = await serveProject(t, 'api', {
+    'api/a.js': { default: (req: Any, res: Any) => res.json(req.body) },
+  });
+  assert.equal(
+    await get('/api/a', { ...JSON_TYPE, 'transfer-encoding': 'chunked' }, 'POST', '[1]'),
+    '200 [1]',
+  );
+});
+
+test('a response whose handler fails halfway does not look complete', async (t) => {
+  const { url } = await serve(t, {
+    async default(_req: Any, res: Any) {
+      await new Promise((resolve) => res.write('half', resolve));
+      throw new Error('late');
+    },
+  });
+  await assert.rejects((await fetch(url)).text(), /terminated/);
+});
+
+test("a handler's own abort is a failure while its client waits", async (t) => {
+  const { get, logged } = await serve(t, { default: { fetch: () => AbortSignal.abort().throwIfAborted() } });
+  assert.equal(await get('/'), '500 Internal Server Error');
+  assert.match(logged(), /AbortError/);
+});
+
 test('a half-close aborts the signal, and an abort is no failure', async (t) => {
   const { url, logged } = await serve(t, {
     default: async ({ signal }: Request) => {
@@ -165,4 +191,18 @@ test('background work is reported until it ends or reaches the time limit', asyn
   await settled();
   assert.equal(finished.mock.callCount(), 1);
   assert.match(logged.mock.calls.map((call) => call.arguments[0]).join(), /lost.*time limit of 1.2 s/);
+});
+
+test('background work is finished only after the work that it has begun', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] });
+  const background = new Background({ limitMs: 1000, report: () => {} });
+  const second = Promise.withResolvers<void>();
+  background.waitUntil(Promise.resolve().then(() => background.waitUntil(second.promise)));
+  const finished = t.mock.fn();
+  void background.finished().then(finished);
+  await settled();
+  assert.equal(finished.mock.callCount(), 0);
+  second.resolve();
+  await settled();
+  assert.equal(finished.mock.callCount(), 1);
 });

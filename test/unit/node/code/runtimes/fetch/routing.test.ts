@@ -82,6 +82,7 @@ test("vercel.json's redirects precede files, and its rewrites follow them", asyn
   await expectAll(get, {
     '/about?a=1': '307 /docs?a=1',
     '/%61bout': '307 /docs',
+    '/About': '200 home',
     '/about.html': '308 /about',
     '/docs/index.html': '308 /docs',
     '/index.html': '308 /',
@@ -123,6 +124,19 @@ test('a site at the top of a project serves neither functions nor packages', asy
     '//api/./_key.js',
   ])
     assert.equal(await get(path), '404 lost', path);
+});
+
+test("a site at the top of a project serves neither a Worker's code nor Netlify's functions", async (t) => {
+  const worker = await serveProject(t, 'wrangler.json', {
+    'a.js': { default: { fetch: () => new Response('worker') } },
+    'wrangler.json': { main: 'a.js', assets: { directory: '.' } },
+  });
+  assert.equal(await worker.get('/a.js'), '200 worker');
+  const netlify = await serveProject(t, 'netlify.toml', {
+    'lambda/a.js': ofNetlify('a'),
+    'netlify.toml': '[build]\npublish = "."\nfunctions = "lambda"',
+  });
+  assert.equal(await netlify.get('/lambda/a.js'), NOT_FOUND);
 });
 
 test("Netlify's functions are at their names, or only at their own paths", async (t) => {
@@ -196,6 +210,7 @@ test("Netlify's functions may have Lambda's signature, or run in the background"
         void setImmediate(done, null, { statusCode: 200, body: 'YQ==', isBase64Encoded: true }),
     },
     'netlify/functions/bare.js': { handler: async () => 'a' },
+    'netlify/functions/later.js': ofNetlify('later', { background: true }),
     'netlify/functions/mail-background.js': {
       default: async (request: Request) => void seen.push(await request.text()),
     },
@@ -210,6 +225,7 @@ test("Netlify's functions may have Lambda's signature, or run in the background"
   assert.deepEqual(JSON.parse(text), ['PUT', '/.netlify/functions/old', { a: '1, 2' }, 'YQ==', true]);
   await expectAll(get, {
     '/.netlify/functions/back': '200 a',
+    '/.netlify/functions/later': '202 ',
     '/.netlify/functions/bare': '500 Internal Server Error',
   });
   assert.equal(await get('/.netlify/functions/mail-background', {}, 'POST', 'mail'), '202 ');
@@ -221,11 +237,13 @@ test("Netlify's rules give way to files, unless they are forced", async (t) => {
   const { get, send } = await serveProject(t, 'netlify.toml', {
     ...PAGES,
     'public/admin/key.txt': 'key',
+    'public/moved.txt': 'stale',
     'public/_redirects':
       '# comment\r\n/about /docs/\r\n/admin/* /about.html 404!\r\n/news/:year/* /blog/:splat?y=:year 302\r\n/docs /docs/ 301!',
     'public/_headers': '/*\n  X-A: 1\n/docs/*\n  X-A: 2:3',
     'functions/a.js': ofNetlify('a'),
     'netlify.toml': `[functions]\ndirectory = "functions"
+      [[redirects]]\nfrom = "/moved.txt"\nto = "/about"\nforce = true
       [[redirects]]\nfrom = "/api/*"\nto = "/.netlify/functions/:splat"\nstatus = 200
       [[redirects]]\nfrom = "/*"\nto = "index.html"\nstatus = 200
       [[headers]]\nfor = "/*"\nvalues = { X-B = """a,\n  b""" }`,
@@ -239,6 +257,7 @@ test("Netlify's rules give way to files, unless they are forced", async (t) => {
     '/news/2020/a/b': '302 /blog/a/b?y=2020',
     '/news/2020': '302 /blog/?y=2020',
     '/docs': '301 /docs/',
+    '/moved.txt': '301 /about',
     '/docs/': '200 docs',
     '/api/a': '200 a {}',
     '/_redirects': '200 home',
@@ -273,6 +292,19 @@ test('a schedule calls all jobs with its expression, which no visitor can call o
   assert.equal(await vercel.event(tick('2 * * * *')), '500 Error: /api/none returned 404');
 });
 
+test("Vercel's cron jobs present CRON_SECRET", async (t) => {
+  process.env.CRON_SECRET = 'a';
+  t.after(() => delete process.env.CRON_SECRET);
+  const { event } = await serveProject(t, 'api', {
+    'vercel.json': { crons: [{ path: '/api/a', schedule: '@daily' }] },
+    'api/a.js': {
+      GET: ({ headers }: Request) =>
+        new Response('', { status: headers.get('authorization') === 'Bearer a' ? 200 : 401 }),
+    },
+  });
+  assert.equal(await event(tick('@daily')), '200 ');
+});
+
 test('a Worker gets what its assets lack, unless it runs first', async (t) => {
   const fetch = (request: Request, env: Any) =>
     request.url.endsWith('?asset') ? env.FILES.fetch(request) : new Response('worker');
@@ -281,6 +313,8 @@ test('a Worker gets what its assets lack, unless it runs first', async (t) => {
       ...PAGES,
       'public/private.txt': '',
       'public/.assetsignore': 'private.*',
+      'public/moved.txt': 'stale',
+      'public/_redirects': '/moved.txt /about',
       'a.js': { default: { fetch } },
       'wrangler.json': {
         main: 'a.js',
@@ -292,6 +326,7 @@ test('a Worker gets what its assets lack, unless it runs first', async (t) => {
     '/about': '200 about',
     '/a': '200 worker',
     '/private.txt': '200 worker',
+    '/moved.txt': '302 /about',
     '/a?asset': NOT_FOUND,
   });
   await expectAll((await serve({ run_worker_first: true })).get, {
@@ -313,6 +348,26 @@ test('a Worker gets what its assets lack, unless it runs first', async (t) => {
     await (await serve(singlePage, { compatibility_date: '2025-03-31' })).get('/a', navigation),
     '200 worker',
   );
+  const optedOut = await serve(singlePage, {
+    compatibility_date: '2025-04-01',
+    compatibility_flags: ['assets_navigation_has_no_effect'],
+  });
+  assert.equal(await optedOut.get('/a', navigation), '200 worker');
+});
+
+test('a Worker can read an asset for a client that accepts compression', async (t) => {
+  const page = 'a'.repeat(1000);
+  const fetch = async (request: Request, env: Any) =>
+    new Response(await (await env.FILES.fetch(request)).text());
+  const { get } = await serveProject(t, 'wrangler.json', {
+    'public/index.html': page,
+    'a.js': { default: { fetch } },
+    'wrangler.json': {
+      main: 'a.js',
+      assets: { directory: 'public', binding: 'FILES', run_worker_first: true },
+    },
+  });
+  assert.equal(await get('/', { 'accept-encoding': 'gzip' }), `200 ${page}`);
 });
 
 test("a Worker sees its own spelling of a schedule's weekdays", async (t) => {

@@ -48,4 +48,8 @@ test("other platforms' functions are named as unsupported", async () => {
     /^Python functions in api\/ are not supported.* api\.index as m/,
   );
   assert.equal(await outcomeOf({ 'host.json': {}, 'a.py': 'def handler(event): pass' }), 'handler');
+  assert.equal(
+    await outcomeOf({ 'function.json': {}, 'a.py': 'def handler(event): pass', 'index.html': '' }),
+    'handler',
+  );
 });
