@@ -39,7 +39,9 @@ export async function findFetchStarts(project: Project, scanned: readonly string
   const wrangler = WRANGLER_FILES.find((file) => project.has(file));
   if (wrangler !== undefined) {
     const [, main = ''] =
-      /^[^#/\n]{0,256}?\bmain["']? ?[:=] ?["']([^"'\n]{1,256})/m.exec(await project.text(wrangler)) ?? [];
+      /^[^#/\n]{0,256}?\bmain["']?\s{0,64}[:=]\s{0,64}["']([^"'\n]{1,256})/m.exec(
+        await project.text(wrangler),
+      ) ?? [];
     starts.push({ target: wrangler, files: [normalize(main)] });
   }
   const ofNetlify = await netlifyScriptsOf(project);

@@ -25,8 +25,10 @@ const OF_BUNDLER = 'node_bundler external_node_modules ignored_node_modules incl
 /** Only Netlify itself may call functions with these names. */
 const EVENT_NAME =
   /^(?:deploy-(?:building|succeeded|failed|deleted|locked|unlocked)|identity-\w+|submission-created|split-test-\w+)(?:-background)?$/;
-/** Matches the property of `config`, and the wrapper of a function with Lambda's signature. */
-const SCHEDULE = /(?<![\w.])schedule\s{0,4}[:(]\s{0,16}["'`](@\w{1,16}|[\d*][^"'`\n]{8,128})["'`]/;
+/** The wrapper of a function with Lambda's signature, which leaves no trace at run time. */
+const WRAPPED = /^[\w. ]{0,32}handler ?= ?schedule\(\s{0,16}["'`]([^"'`\n]{1,128})["'`]/m;
+/** Only advice depends on this pattern. The runtime reads the real `config`. */
+const CONFIGURED = /^[\w. ]{0,32}config\b[^{\n]{0,32}\{[^}]{0,512}?\bschedule: ?["'`]([^"'`\n]{1,128})["'`]/m;
 const MAX_FUNCTIONS = 2000;
 
 /** Returns each function's file by its name. */
@@ -59,17 +61,20 @@ async function functionsOf(project: Project, directory: string, settings: Sectio
     throw new PlatformError(`${directory} has more than ${MAX_FUNCTIONS} functions`);
   const functions: FetchFunction[] = [];
   const jobs: FetchJob[] = [];
+  const configured: FetchJob[] = [];
   const unrouted: string[] = [];
   for (const [name, file] of files) {
     const text = await project.text(file);
-    const own = settings.section(name);
-    const cron = own.text('schedule') ?? SCHEDULE.exec(text)?.[1];
-    own.close(OF_BUNDLER);
+    const own = `directory ${OF_BUNDLER}`.split(' ').includes(name) ? undefined : settings.section(name);
+    const cron = own?.text('schedule') ?? WRAPPED.exec(text)?.[1];
+    own?.close(OF_BUNDLER);
+    const [, ofConfig] = CONFIGURED.exec(text) ?? [];
+    if (cron === undefined && ofConfig !== undefined) configured.push({ cron: ofConfig, target: file });
     if (EVENT_NAME.test(name) || !mayExportHandler(text, 'handler')) unrouted.push(file);
     else if (cron !== undefined) jobs.push({ cron: cron.trim(), target: file });
     else functions.push({ file, path: `/.netlify/functions/${name}` });
   }
-  return { functions, jobs, unrouted };
+  return { functions, jobs, configured, unrouted };
 }
 
 function ruleOf(section: Section, at: number): FetchRule {
@@ -117,7 +122,7 @@ export async function readNetlify(project: Project): Promise<Reading> {
   if ((pathAt(building, 'base') ?? '.') !== '.')
     building.refuse('base', 'is not supported: deploy that directory, with this file in it');
   refuseForeignCode(project, directory);
-  const { functions, jobs, unrouted } = await functionsOf(project, directory, settings);
+  const { functions, jobs, configured, unrouted } = await functionsOf(project, directory, settings);
   const [command] = [production, building].flatMap((each) => each.text('command') ?? []);
   const [named] = [production, building].flatMap((each) => pathAt(each, 'publish') ?? []);
   const given = command === undefined ? undefined : { command, source: `build.command in ${NETLIFY_FILE}` };
@@ -151,7 +156,7 @@ export async function readNetlify(project: Project): Promise<Reading> {
         : [
             `without a path, because they export no handler or take Netlify's own events: ${listed(unrouted)}`,
           ]),
-      ...scheduleNotes(jobs),
+      ...scheduleNotes([...jobs, ...configured]),
     ],
   };
 }

@@ -61,8 +61,8 @@ describe('Fetch handlers', { concurrency: 3 }, () => {
     const posing = { connection: 'x-forwarded-port', 'x-fsched-deadline-ms': '1' };
     const posed = await requestUrl(`${url}/api`, posing, '{"cron": "posed", "scheduledTime": 1}');
     assert.equal(posed.json().method, 'POST', "a visitor's request is no schedule");
-    const logs = () => user.ok('logs', '--function', 'worker');
-    await eventually('the job', async () => (await logs()).includes('tick * * * * * 0'));
+    const run = await eventually('a run', async () => (await user.json('schedule', 'show', 'tick')).last_run);
+    assert.equal(await user.ok('logs', run.run_id), 'tick * * * * * 0');
   });
 
   test('waitUntil outlasts a deploy, but not the time limit', async () => {

@@ -6,7 +6,7 @@ import ignore from 'ignore';
 import type { FetchAssets, HeaderRule } from '../../../../protocols/schema/fetch.ts';
 import { type Found, Site } from '../static/site-server.ts';
 import { responseFrom, sendText } from './listener.ts';
-import { canonicalPath, matcherOf } from './patterns.ts';
+import { canonicalPath, filledIn, matcherOf } from './patterns.ts';
 
 export type HeadersFor = (path: string) => Record<string, string>;
 
@@ -15,11 +15,14 @@ export function headersBy(rules: readonly HeaderRule[], joins: boolean): Headers
   const matchers = rules.map(({ source, headers }) => ({ matches: matcherOf(source), headers }));
   return (path) => {
     const found = new Map<string, string>();
-    for (const { name, value } of matchers.flatMap(({ matches, headers }) =>
-      matches(path) ? headers : [],
-    )) {
-      const earlier = joins ? found.get(name.toLowerCase()) : undefined;
-      found.set(name.toLowerCase(), earlier === undefined ? value : `${earlier}, ${value}`);
+    for (const { matches, headers } of matchers) {
+      const parameters = matches(path);
+      if (parameters === null) continue;
+      for (const { name, value } of headers) {
+        const earlier = joins ? found.get(name.toLowerCase()) : undefined;
+        const filled = filledIn(value, parameters);
+        found.set(name.toLowerCase(), earlier === undefined ? filled : `${earlier}, ${filled}`);
+      }
     }
     return Object.fromEntries(found);
   };

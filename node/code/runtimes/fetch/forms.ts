@@ -79,7 +79,7 @@ function methodOf(worker: unknown, name: string, { env }: Host) {
 }
 
 function webHandlerOf(exported: Exports, main: unknown, host: Host): WebHandler | undefined {
-  const worker = methodOf(main, 'fetch', host) ?? methodOf(exported, 'fetch', host);
+  const worker = methodOf(main, 'fetch', host);
   if (worker === undefined) return byMethod(exported, host) ?? byMethod(Object(main), host);
   return host.platform === 'netlify'
     ? withContext((request, context) => Object(main).fetch(request, context), host)

@@ -61,7 +61,8 @@ export const requestJob = (
       }),
     );
     await response.arrayBuffer();
-    if (response.status >= 400) throw new Error(`${path} returned ${response.status}`);
+    // A redirect, such as that of `trailingSlash`, means that the function has not run.
+    if (!response.ok) throw new Error(`${path} returned ${response.status}`);
   },
 });
 

@@ -137,17 +137,30 @@ test("the plan has a Worker's required secrets, and the variables of vercel.json
   ]);
 });
 
-test('a function that schedules itself in its source gets no path', async () => {
+test("a schedule in a function's source is named, and other text takes no function's path", async () => {
+  const read = async (code: string) => {
+    const { plan, notes } = await readingOf(...netlify('', { 'netlify/functions/a.js': code }));
+    return { paths: plan.functions.length, jobs: plan.jobs.length, isNamed: notes.join().includes('@daily') };
+  };
+  assert.deepEqual(await read('exports.handler = schedule("@daily", a)'), {
+    paths: 0,
+    jobs: 1,
+    isNamed: true,
+  });
+  const configured = "export default a\nexport const config: Config = {\n  schedule: '@daily' }";
+  assert.deepEqual(await read(configured), { paths: 1, jobs: 0, isNamed: true });
   for (const code of [
-    "export default a; export const config = { schedule: '@daily' }",
-    'exports.handler = schedule("@daily", a)',
-  ]) {
-    const { plan } = await readingOf(...netlify('', { 'netlify/functions/a.js': code }));
-    assert.deepEqual(
-      [plan.functions, plan.jobs],
-      [[], [{ cron: '@daily', target: 'netlify/functions/a.js' }]],
-    );
-  }
+    "export default () => Response.json({ schedule: '@daily' })",
+    "export default a\n// export const config = { schedule: '@daily' }",
+    'export default a\n// exports.handler = schedule("@daily", a)',
+  ])
+    assert.deepEqual(await read(code), { paths: 1, jobs: 0, isNamed: false }, code);
+});
+
+test('a function may have the name of a setting', async () => {
+  const files = { 'f/directory.js': 'export default a' };
+  const { plan } = await readingOf(...netlify('[functions]\ndirectory = "f"', files));
+  assert.deepEqual(plan.functions, [{ file: 'f/directory.js', path: '/.netlify/functions/directory' }]);
 });
 
 test("the build is the platform's own, with its variables, or else the project's script", async () => {

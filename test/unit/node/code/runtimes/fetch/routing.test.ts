@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { headersBy } from '../../../../../../node/code/runtimes/fetch/assets.ts';
 import { serveProject } from '../../../../../support/fetch-project.ts';
 
 // biome-ignore lint/suspicious/noExplicitAny: the handlers get what the runtime adds to their arguments.
@@ -290,6 +291,11 @@ test('a schedule calls all jobs with its expression, which no visitor can call o
   assert.equal(await vercel.event(tick('1 * * * *')), '200 ');
   assert.equal(ran.at(-1), 'http://localhost/api/a?b=1');
   assert.equal(await vercel.event(tick('2 * * * *')), '500 Error: /api/none returned 404');
+  const slashed = await serveProject(t, 'api', {
+    'vercel.json': { crons, trailingSlash: true },
+    'api/a.js': { GET },
+  });
+  assert.equal(await slashed.event(tick('1 * * * *')), '500 Error: /api/a?b=1 returned 308');
 });
 
 test("Vercel's cron jobs present CRON_SECRET", async (t) => {
@@ -378,4 +384,18 @@ test("a Worker sees its own spelling of a schedule's weekdays", async (t) => {
   });
   await event(tick('0 1 * * MON-FRI'));
   assert.deepEqual(seen, ['0 1 * * 2-6']);
+});
+
+test("a header's value can name a part of the path", () => {
+  const headers = [{ name: 'X-Title', value: 'https://a.example/:title, :other' }];
+  assert.deepEqual(headersBy([{ source: '/films/:title', headers }], true)('/films/a%0Ab'), {
+    'x-title': 'https://a.example/a%0Ab, :other',
+  });
+});
+
+test('a helper named fetch does not displace the default function', async (t) => {
+  const { get } = await serveProject(t, 'netlify/functions', {
+    'netlify/functions/a.js': { default: () => new Response('a'), fetch: () => new Response('helper') },
+  });
+  assert.equal(await get('/.netlify/functions/a'), '200 a');
 });

@@ -8,7 +8,7 @@ import { memoryFiles } from '../../../../../support/memory-files.ts';
 const RESPONDS = "export default async () => new Response('no', { status: 401 })";
 const NODE = 'export default function handler(req, res) { res.json({}) }';
 const LAMBDA = 'exports.handler = async (event) => ({ statusCode: 200 })';
-const WRANGLER = { 'wrangler.toml': 'name = "a"\nmain = "src/index.js"' };
+const WRANGLER = { 'wrangler.toml': 'name = "a"\nmain  =\t"src/index.js"' };
 
 async function detected(files: Record<string, string>, config = {}) {
   const found = await detectIn(memoryFiles(files), config);
