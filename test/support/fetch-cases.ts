@@ -49,6 +49,11 @@ const routes = {
   echo: (request) => new Response(request.body),
   proxy: (request) => fetch(new Request(request.headers.get('x-to'), request)),
   forward: (request) => fetch(request.headers.get('x-to'), { method: 'POST', body: request.body }),
+  async edited(request) {
+    const fetched = (await fetch(request.headers.get('x-to'), { method: 'POST', body: 'bo' })).clone();
+    return new Response((await fetched.text()) + 'dy', fetched);
+  },
+  mislabelled: () => new Response('0123456789', { headers: { 'content-length': '3' } }),
   endless(request) {
     request.signal.addEventListener('abort', () => (seen.aborted = true));
     return new Response(new ReadableStream({ pull: (to) => new Promise((go) => setTimeout(go, 20)).then(() => to.enqueue(bytes('.'))) }));
@@ -121,6 +126,12 @@ export async function checkFetchCases(
       length: '10',
       text: '{"a":"é"}',
     });
+    assert.deepEqual(await send('/mislabelled'), {
+      status: 200,
+      type: TEXT,
+      length: '10',
+      text: '0123456789',
+    });
     assert.deepEqual(await send('/empty'), { status: 204, text: '' });
     assert.deepEqual(await send('/bytes'), { status: 200, length: '2', text: 'hi' });
     const { status, location } = await send('/redirect');
@@ -187,7 +198,7 @@ export async function checkFetchCases(
         .end(body);
     });
     const headers = { 'x-to': `http://127.0.0.1:${await listenOnFreePort(upstream)}/` };
-    for (const path of ['/proxy', '/forward'])
+    for (const path of ['/proxy', '/forward', '/edited'])
       for (const framing of [{}, { 'transfer-encoding': 'chunked' }]) {
         const {
           status,

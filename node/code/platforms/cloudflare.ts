@@ -5,7 +5,7 @@ import type { Project } from '../plans/project.ts';
 import { packagesOf } from '../plans/scripts.ts';
 import { assetsIn, buildWith, EMPTY_PLAN, pathAt, type Reading, SCRIPT, scheduleNotes } from './reading.ts';
 import { checkedPattern, readHeaders, readRedirects } from './rules.ts';
-import { readWhole, Section } from './section.ts';
+import { PlatformError, quoted, readWhole, Section } from './section.ts';
 
 /** In Wrangler's order of precedence. */
 export const WRANGLER_FILES = ['wrangler.json', 'wrangler.jsonc', 'wrangler.toml'];
@@ -13,6 +13,7 @@ const INERT = `name account_id compatibility_date compatibility_flags workers_de
   upload_source_maps minify keep_names no_bundle placement limits send_metrics dev keep_vars env`;
 const NO_BINDINGS =
   "fsched has none of Cloudflare's bindings or bundler options; remove it, and keep its data in a database";
+const OF_PAGES = /^functions\/.+\.[jt]s$|(?:^|\/)_worker\.js(?:$|\/)/;
 const FALLBACKS = new Map([
   ['none', undefined],
   ['404-page', '404.html'],
@@ -85,6 +86,12 @@ export async function readCloudflare(project: Project, file: string): Promise<Re
   const top = await Section.of(project, file);
   const main = pathAt(top, 'main');
   if (main !== undefined && !SCRIPT.test(main)) top.refuse('main', 'must be a JavaScript or TypeScript file');
+  // Such code may guard the pages.
+  const ofPages = main === undefined && project.paths.find((path) => OF_PAGES.test(path));
+  if (ofPages || top.value('pages_build_output_dir') !== undefined)
+    throw new PlatformError(
+      `${quoted(ofPages || 'pages_build_output_dir')} is for Cloudflare Pages, which is not supported: migrate to a Worker with "main" and "assets" in ${file}`,
+    );
   const assets = await assetsOf(project, top, main);
   const variables = top.section('vars');
   const secrets = top.section('secrets');

@@ -4,7 +4,7 @@ import { stringOf } from '../manifests/inputs.ts';
 import type { Choice, Project } from '../plans/project.ts';
 import { exportsWebHandler } from '../runtimes/javascript/web-handler.ts';
 import { WRANGLER_FILES } from './cloudflare.ts';
-import { NETLIFY_DIRECTORY, NETLIFY_FILE, netlifyScriptsOf } from './netlify.ts';
+import { edgeFunctionOf, NETLIFY_DIRECTORY, NETLIFY_FILE, netlifyScriptsOf } from './netlify.ts';
 import { readFetch } from './read.ts';
 import { SCRIPT } from './reading.ts';
 import { API_DIRECTORY, apiScriptsOf, VERCEL_FILE } from './vercel.ts';
@@ -44,7 +44,7 @@ export async function findFetchStarts(project: Project, scanned: readonly string
       ) ?? [];
     starts.push({ target: wrangler, files: [normalize(main)] });
   }
-  const ofNetlify = await netlifyScriptsOf(project);
+  const ofNetlify = [...(await netlifyScriptsOf(project)), edgeFunctionOf(project) ?? []].flat();
   if (ofNetlify.length > 0)
     starts.push({ target: project.has(NETLIFY_FILE) ? NETLIFY_FILE : NETLIFY_DIRECTORY, files: ofNetlify });
   const ofVercel = apiScriptsOf(project);

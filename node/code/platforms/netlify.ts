@@ -99,11 +99,14 @@ function headerRuleOf(section: Section, at: number): HeaderRule {
   return checkedHeaders({ source, headers }, `${NETLIFY_FILE}, headers[${at}]`);
 }
 
-function refuseForeignCode({ paths }: Project, directory: string): void {
-  const edge = paths.find((path) => path.startsWith('netlify/edge-functions/') && SCRIPT.test(path));
+export const edgeFunctionOf = ({ paths }: Project): string | undefined =>
+  paths.find((path) => path.startsWith('netlify/edge-functions/') && SCRIPT.test(path));
+
+function refuseForeignCode(project: Project, directory: string): void {
+  const edge = edgeFunctionOf(project);
   if (edge !== undefined)
     throw new PlatformError(`${edge} is not supported: make edge functions ordinary functions`);
-  const other = paths.find(
+  const other = project.paths.find(
     (path) =>
       path.startsWith(`${directory}/`) && /\.(?:go|rs|zip)$/.test(path) && !path.includes('node_modules/'),
   );

@@ -5,6 +5,7 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import type { Project } from '../plans/project.ts';
 import { readCloudflare, WRANGLER_FILES } from './cloudflare.ts';
 import { NETLIFY_DIRECTORY, NETLIFY_FILE, readNetlify } from './netlify.ts';
+import { exposureIn } from './published.ts';
 import { EMPTY_PLAN, type Reading, SCRIPT } from './reading.ts';
 import { listed, PlatformError, quoted } from './section.ts';
 import { API_DIRECTORY, readVercel, VERCEL_FILE } from './vercel.ts';
@@ -12,7 +13,7 @@ import { API_DIRECTORY, readVercel, VERCEL_FILE } from './vercel.ts';
 const MAX_SCANNED = 200;
 /** The names that only other runtimes define. Code that tests for one does not need it. */
 const FOREIGN_NAME =
-  /(?<![\w$.]|typeof )(?:HTMLRewriter|WebSocketPair|caches(?=\.(?:default|open))|Deno(?=\.\w)|Bun(?=\.\w))\b|\breq(?:uest)?\.cf\b/;
+  /(?<![\w$.]|typeof )(?:HTMLRewriter|WebSocketPair|(?:IdentityTransform|FixedLength)Stream|scheduler\.wait|caches(?=\.(?:default|open))|Deno(?=\.\w)|Bun(?=\.\w))\b|\b(?:req(?:uest)?\.cf|subtle\.timingSafeEqual)\b/;
 const NOT_DEPLOYED = /(?:^|\/)(?:node_modules|tests?|scripts|public|dist)\/|\.(?:test|spec|config)\.\w+$/;
 
 export const spellingOf = (target: string): string => normalize(target).replace(/\/$/, '');
@@ -74,10 +75,10 @@ export async function readFetch(
         `the functions, rules and variables of ${target} exceed ${MAX_FETCH_PLAN_BYTES / 1024} KiB in total`,
       );
     if (awaitsBuild) return succeed(reading);
-    const missing = missingPart(project, reading, target);
-    return missing === undefined
+    const problem = missingPart(project, reading, target) ?? (await exposureIn(project, reading.plan));
+    return problem === undefined
       ? succeed({ ...reading, notes: [...reading.notes, ...(await foreignNotes(project))] })
-      : fail(missing);
+      : fail(problem);
   } catch (error) {
     if (error instanceof PlatformError) return fail(error.message);
     throw error;

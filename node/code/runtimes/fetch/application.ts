@@ -3,7 +3,7 @@ import type { FetchPlan } from '../../../../protocols/schema/fetch.ts';
 import { Assets, headersBy } from './assets.ts';
 import { handlerIn, type Loaded } from './forms.ts';
 import { type Job, requestJob, withJobs, workerJob } from './jobs.ts';
-import type { Host, Listener } from './listener.ts';
+import { type Host, type Listener, withClientAddress } from './listener.ts';
 import { type Route, Router } from './router.ts';
 import { netlifyRoute, vercelOrder, vercelRoute, workerRoutes } from './routes.ts';
 
@@ -62,6 +62,11 @@ const netlify: Assemble = async (plan, load, routerOf) => {
 };
 
 const PLATFORMS = { cloudflare, vercel, netlify };
+const ADDRESS_HEADERS = {
+  cloudflare: 'cf-connecting-ip',
+  vercel: 'x-real-ip',
+  netlify: 'x-nf-client-connection-ip',
+};
 
 /** @param importFile returns the exports of a file of the project */
 export async function loadApplication(
@@ -78,5 +83,6 @@ export async function loadApplication(
   const routerOf = (routes: readonly Route[]): Listener =>
     new Router(plan, { routes, assets, headersFor: isVercel ? headersFor : undefined }).listener;
   const { listener, jobs } = await PLATFORMS[plan.platform](plan, load, routerOf);
-  return jobs.length === 0 && listener !== undefined ? listener : withJobs(jobs, listener);
+  const served = jobs.length === 0 && listener !== undefined ? listener : withJobs(jobs, listener);
+  return withClientAddress(served, ADDRESS_HEADERS[plan.platform]);
 }

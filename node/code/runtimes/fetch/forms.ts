@@ -1,4 +1,5 @@
 /** Finds the handler among a module's exports, and calls each form with the arguments that it expects. */
+import { isResponse } from '../javascript/results.ts';
 import { METHODS, RESPONSE_PARAMETER } from './export-names.ts';
 import { type Host, type Listener, listenerOf, sendResponse, type WebHandler } from './listener.ts';
 import { fromLambda, inBackground, withContext } from './netlify.ts';
@@ -22,7 +23,8 @@ const isCallable = (value: unknown): value is Callable => typeof value === 'func
 /** A compiler or a bundler may wrap the default export in further ones. */
 function defaultOf(exported: Exports): unknown {
   let value: unknown = exported;
-  for (let depth = 0; depth < 4 && Object(value).default !== undefined; depth++)
+  // A router can be a proxy that has every property, but not as its own.
+  for (let depth = 0; depth < 4 && Object.hasOwn(Object(value), 'default'); depth++)
     value = Object(value).default;
   return value;
 }
@@ -115,7 +117,7 @@ export function handlerIn(file: string, exported: Exports, host: Host, role?: 'b
   if (!isOfNode(handler, host, config)) return loaded(withContext(handler, host));
   const listener: Listener = async (incoming, outgoing) => {
     const returned = await handler(incoming, outgoing);
-    if (returned instanceof Response) await sendResponse(outgoing, returned);
+    if (isResponse(returned)) await sendResponse(outgoing, returned);
   };
   return { listener: withHelpers(listener, host.platform === 'vercel'), scheduled, config };
 }

@@ -20,9 +20,22 @@ const FILE_MODULES = new Map([
   ['wasm', 'new WebAssembly.Module(bytes)'],
 ]);
 
+const HAS_ZSTD = (process.versions.undici ?? '').localeCompare('7.11', 'en', { numeric: true }) >= 0;
+const DECODED = ['gzip', 'x-gzip', 'deflate', 'br', ...(HAS_ZSTD ? ['zstd'] : [])];
+
 /** Only Node demands `duplex` beside a body that is a stream. */
 const withDuplex = (init: RequestInit | undefined): RequestInit | undefined =>
   init?.body && init.duplex === undefined ? Object.create(init, { duplex: { value: 'half' } }) : init;
+
+/** Node's `fetch` decompresses a body but keeps its headers, which `new Response(body, fetched)` would pass on. */
+function asDecoded(response: Response): Response {
+  const encoding = response.headers.get('content-encoding')?.toLowerCase() ?? '';
+  if (response.body === null || !DECODED.includes(encoding)) return response;
+  const headers = new Headers(response.headers);
+  for (const name of ['content-encoding', 'content-length']) headers.delete(name);
+  const clone = (): Response => asDecoded(Object.getPrototypeOf(response).clone.call(response));
+  return Object.defineProperties(response, { headers: { value: headers }, clone: { value: clone } });
+}
 
 /**
  * The adapter's requests and responses put off the work of Node's own classes, and a response knows its length. Node's
@@ -36,7 +49,8 @@ function adaptFetch(): void {
       Reflect.construct(target, [input, withDuplex(init)], subclass),
   });
   globalThis.Response = NodeResponse as unknown as typeof Response;
-  globalThis.fetch = (input, init) => nativeFetch(Object(input)._request ?? input, withDuplex(init));
+  globalThis.fetch = (input, init) =>
+    nativeFetch(Object(input)._request ?? input, withDuplex(init)).then(asDecoded);
 }
 
 function addWorkerModules({ env, waitUntil }: Host): void {

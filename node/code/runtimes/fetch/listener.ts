@@ -3,6 +3,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { Socket } from 'node:net';
 import { fetchNodeHandler, NodeRequest, sendNodeResponse } from 'srvx/node';
 import type { FetchPlan } from '../../../../protocols/schema/fetch.ts';
+import { isResponse } from '../javascript/results.ts';
 import type { Parameters } from './patterns.ts';
 
 /** What all handlers of a process share. */
@@ -21,14 +22,34 @@ export type WebHandler = (request: Request, parameters: Parameters) => unknown;
 /** The request that each connection has carried last. */
 const REQUESTS = new WeakMap<Socket, Request>();
 
+function removeHeader(incoming: IncomingMessage, name: string): void {
+  if (incoming.headers[name] === undefined) return;
+  incoming.rawHeaders = incoming.rawHeaders.filter(
+    (_, at, all) => all[at - (at % 2)]?.toLowerCase() !== name,
+  );
+  delete incoming.headers[name];
+}
+
+/** A proxy appends to what the client has sent. */
+export const clientAddressIn = (forwardedFor: string | null | undefined): string | undefined =>
+  forwardedFor?.slice(forwardedFor.lastIndexOf(',') + 1).trim();
+
+/** @param name the header that handlers trust, because their platform overwrites it */
+export const withClientAddress =
+  (listener: Listener, name: string): Listener =>
+  (incoming, outgoing) => {
+    const address = clientAddressIn(incoming.headers['x-forwarded-for']?.toString());
+    removeHeader(incoming, name);
+    if (address !== undefined) {
+      incoming.rawHeaders.push(name, address);
+      incoming.headers[name] = address;
+    }
+    return listener(incoming, outgoing);
+  };
+
 function requestOf(req: IncomingMessage, res: ServerResponse): Request {
   // `fetch` refuses this header, which a proxy would pass on.
-  if (req.headers['transfer-encoding'] !== undefined) {
-    req.rawHeaders = req.rawHeaders.filter(
-      (_, at, all) => all[at - (at % 2)]?.toLowerCase() !== 'transfer-encoding',
-    );
-    delete req.headers['transfer-encoding'];
-  }
+  removeHeader(req, 'transfer-encoding');
   // Only the node can connect, and it has checked the forwarded headers.
   const request = new NodeRequest({ req, res, trustProxy: true });
   REQUESTS.set(req.socket, request);
@@ -57,11 +78,30 @@ export function createFetchServer(listener: Listener): Server {
   );
 }
 
-export function sendResponse(outgoing: ServerResponse, response: unknown): Promise<void> {
-  if (!(response instanceof Response))
-    throw new TypeError(
-      `the handler must return a Response, but it returned ${response === null ? null : typeof response}`,
-    );
+/** Copies an instance of a library's own class, such as GraphQL Yoga's. */
+function standardResponse({ body, headers, status, statusText }: Response): Response {
+  const cookies = headers.getSetCookie?.().map((cookie): [string, string] => ['set-cookie', cookie]);
+  const others = [...headers].filter(([name]) => name !== 'set-cookie' || cookies === undefined);
+  return new Response(body && ReadableStream.from(body), {
+    headers: [...others, ...(cookies ?? [])],
+    status,
+    statusText,
+  });
+}
+
+export function responseOf(returned: unknown): Response {
+  if (returned instanceof Response) return returned;
+  if (isResponse(returned)) return standardResponse(returned);
+  throw new TypeError(
+    `the handler must return a Response, but it returned ${returned === null ? null : typeof returned}`,
+  );
+}
+
+export function sendResponse(outgoing: ServerResponse, returned: unknown): Promise<void> {
+  const response = responseOf(returned);
+  // As in workerd, the body decides. A handler that edits a fetched body copies the old length with the other headers.
+  if (outgoing.req.method !== 'HEAD' && response.headers.has('content-length') && response.url === '')
+    response.headers.delete('content-length');
   const sent = sendNodeResponse(outgoing, response);
   // The client of an event stream needs the head before the first event.
   if (!outgoing.writableEnded) setImmediate(() => outgoing.writableEnded || outgoing.flushHeaders());

@@ -1,7 +1,7 @@
 /** Netlify's conventions for handlers. See https://docs.netlify.com/build/functions/api/. */
 import { isUtf8 } from 'node:buffer';
 import { parseCookie, type SetCookie, stringifySetCookie } from 'cookie';
-import type { Host, WebHandler } from './listener.ts';
+import { clientAddressIn, type Host, responseOf, type WebHandler } from './listener.ts';
 import { decoded, type Parameters } from './patterns.ts';
 
 type Handler = (request: Request, context: object) => unknown;
@@ -34,8 +34,7 @@ function contextOf(request: Request, parameters: Parameters, host: Host, cookies
     env: host.env,
     waitUntil: host.waitUntil,
     params: Object.fromEntries(Object.entries(parameters).map(([name, value]) => [name, decoded(value)])),
-    // A proxy appends to what the client has sent.
-    ip: headers.get('x-forwarded-for')?.split(',').at(-1)?.trim(),
+    ip: clientAddressIn(headers.get('x-forwarded-for')),
     requestId: headers.get('x-request-id'),
     geo: {},
     log: console.log,
@@ -63,8 +62,9 @@ export const withContext =
     const returned = await handler(request, contextOf(request, parameters, host, cookies));
     const response =
       returned ?? (host.platform === 'netlify' ? new Response(null, { status: 204 }) : returned);
-    if (cookies.length === 0 || !(response instanceof Response)) return response;
-    const copy = new Response(response.body, response);
+    if (cookies.length === 0) return response;
+    const standard = responseOf(response);
+    const copy = new Response(standard.body, standard);
     for (const cookie of cookies) copy.headers.append('set-cookie', cookie);
     return copy;
   };

@@ -62,7 +62,12 @@ export class Router {
     let status = 200;
     let wanted = path;
     for (const rule of this.#rules) {
-      const parameters = rule.isForced || exact === null ? rule.matches(path) : null;
+      // A rule that blocks a page also blocks its short path.
+      const isBlocked = rule.isForced && rule.status >= 400 && exact !== null && 'file' in exact;
+      const longPath = path.endsWith('/') ? `${path}index.html` : `${path}.html`;
+      const parameters =
+        (rule.isForced || exact === null ? rule.matches(path) : null) ??
+        (isBlocked ? rule.matches(longPath) : null);
       if (parameters === null) continue;
       const destination = filledIn(rule.destination, parameters);
       if (isRedirect(rule)) {

@@ -31,9 +31,9 @@ export class JsonText {
   }
 }
 
-/** It reads the tag, because the first use of the global class loads Node's whole HTTP client. */
+/** Libraries have their own classes, and the first use of the global one loads Node's whole HTTP client. */
 export const isResponse = (value: unknown): value is Response =>
-  Object(value)[Symbol.toStringTag] === 'Response';
+  typeof Object(value).arrayBuffer === 'function' && typeof Object(value).status === 'number';
 
 /** Returns a `Response` in the format of Lambda's function URLs. */
 export async function resultOf(response: Response): Promise<object> {

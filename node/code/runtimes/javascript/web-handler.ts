@@ -6,7 +6,8 @@ import { METHODS, RESPONSE_PARAMETER } from '../fetch/export-names.ts';
 import { outlineNode } from './outline.ts';
 import { definitionOf, isApplication } from './web-application.ts';
 
-const ROUTER = /^(?:new (?:Elysia|H3|OpenAPIHono)\b|AutoRouter\()/;
+const ROUTER =
+  /^(?:new (?:Elysia|H3|OpenAPIHono)\b|(?:AutoRouter|createYoga)[(<]|[\w$]{1,64}\.fetch(?![\w$(.]))/;
 const PARAMETERS = /^(?:async ?)?(?:function ?[\w$]{0,64} ?)?(?:\(([^()]{0,255})\)|([\w$]{1,64}) ?=>)/;
 const OF_LAMBDA = /\bstatusCode["']? ?:|\bevent\.\w/;
 const RETURNS_RESPONSE = /(?:\breturn|=>) ?(?:new Response\(|Response\.(?:json|redirect)\()/;
@@ -38,12 +39,21 @@ function isWeb(code: string, name: string): boolean {
   const { value } = definitionOf(code, name);
   const isWorker =
     /^(?:\{|class\b)/.test(value) && /[{,;}] ?(?:async )?(?:fetch|scheduled) ?[(:,}]/.test(code);
+  const [, spread] = /^\{ ?\.\.\.([\w$]{1,64})/.exec(value) ?? [];
+  if (spread !== undefined && code.includes(`${spread} = AutoRouter(`)) return true;
   return isWorker || ROUTER.test(value) || isApplication(value) || takesRequest(code, value);
 }
 
 /** Whether the export of that name evidently takes HTTP requests. */
 export const isWebExport = (text: string, name: string): boolean =>
   isWeb(outlineNode(text).code.replace(/\s+/g, ' '), name);
+
+/** Whether a default function that counts as Lambda's reads its argument as if it were a `Request`. */
+export function mayTakeRequest(text: string): boolean {
+  const code = outlineNode(text).code.replace(/\s+/g, ' ');
+  const [, list, single] = PARAMETERS.exec(definitionOf(code, 'default').value) ?? [];
+  return /^req(?:uest)?\b/.test(list ?? single ?? '') && /\breq(?:uest)?\.(?:method|url)\b/.test(code);
+}
 
 /** Whether the file evidently exports one of the forms that ../fetch/forms.ts loads. */
 export function exportsWebHandler(text: string): boolean {

@@ -35,7 +35,7 @@ const HOST_FILES: readonly HostFile[] = [
   { path: atTop('now\\.json'), content: /"(?:builds|routes|alias)"\s*:/ },
   {
     path: atTop('middleware\\.[jt]s'),
-    content: /@vercel\/|next\/server|www-authenticate/i,
+    content: /@vercel\/|next\/server|www-authenticate|\bnew Response\(|\bResponse\.redirect\(/i,
   },
   // Firebase and App Engine
   { path: atTop('firebase\\.json') },

@@ -17,7 +17,7 @@ export async function withCandidate(
 ): Promise<Configured> {
   const { config, derived } = read;
   const { kind, source, settings, builds = [], start } = chosen;
-  if (start !== undefined) return read;
+  if (start !== undefined) return { ...read, notes: [...read.notes, ...(chosen.notes ?? [])] };
   const isRelevant = ({ topic }: Note): boolean =>
     topic === undefined || topic === 'development' || topic === 'access' || config[topic] === undefined;
   const isPlanned = chosen.notes !== undefined;

@@ -1,9 +1,11 @@
 /** The candidates that serve Fetch handlers, and the doubts that they cast on others. */
 
+import { shellQuoted } from '../../../base/lib/shell-quote.ts';
 import type { Project } from '../../../code/plans/project.ts';
 import { fetchBuildOf, findFetchStarts } from '../../../code/platforms/find.ts';
 import { USUAL_NAMES } from '../../../code/runtimes/detect.ts';
 import { outlineNode } from '../../../code/runtimes/javascript/outline.ts';
+import { mayTakeRequest } from '../../../code/runtimes/javascript/web-handler.ts';
 import type { Candidate } from './candidate.ts';
 
 /**
@@ -29,7 +31,11 @@ export async function withFetchCandidates(
         name === 'default' &&
         /\( ?_?event\b/.test(outlineNode(await project.text(file)).code));
     const isWeb = isOfWorker || (isConventional && !takesEvents);
-    candidates.push(isWeb ? { ...each, doubt: each.doubt ?? 'it is part of a Fetch handler' } : each);
+    const text = `${file} gets events, as on Lambda: if it takes a Request, add --fetch ${shellQuoted(file)}`;
+    if (isWeb) candidates.push({ ...each, doubt: each.doubt ?? 'it is part of a Fetch handler' });
+    else if (name === 'default' && mayTakeRequest(await project.text(file)))
+      candidates.push({ ...each, notes: [...(each.notes ?? []), { text }] });
+    else candidates.push(each);
   }
   for (const { target } of starts)
     candidates.push({

@@ -26,6 +26,14 @@ test('what cannot be honoured is refused by name', async () => {
     [wrangler({ main: '../a.js' }), /"main" is outside/],
     [wrangler({ main: 'b.js' }), /^the bundle has no "b\.js"/],
     [wrangler({ main: undefined }), /"main" is missing/],
+    [wrangler({ pages_build_output_dir: 'a' }), /^"pages_build_output_dir" is for Cloudflare Pages/],
+    [
+      [
+        'wrangler.toml',
+        { 'wrangler.toml': 'assets.directory = "a"', 'a/b': '', 'functions/_middleware.js': '' },
+      ],
+      /^"functions\/_middleware\.js" is for Cloudflare Pages/,
+    ],
     [wrangler({ vars: [] }), /"vars" must be an object/],
     [wrangler({ assets: { directory: 'dist' } }), /^the bundle has no "dist\/"/],
     [
@@ -188,4 +196,24 @@ test("the pages are the named ones, a bundler's output, or public/", async () =>
   const react = { 'package.json': { scripts: { build: 'b' }, dependencies: { 'react-scripts': '5' } } };
   assert.deepEqual(await assetsOf({}, react), { directory: 'build', hidden: [], fallback: 'index.html' });
   assert.equal(await assetsOf({}, {}), undefined);
+});
+
+test("a site at the top of a project does not publish its functions' modules and data", async () => {
+  const site = { 'index.html': '', 'app.js': '', 'lib/db.js': '', 'data/users.json': '' };
+  const errorOf = async (code: string, more = {}) => {
+    const read = await readProject('api', { ...site, 'api/a.js': `${code}; export default a`, ...more });
+    return read.ok ? '' : read.error;
+  };
+  assert.match(
+    await errorOf('import "../lib/db.js"'),
+    /^visitors could download "lib\/db\.js", which "api\/a\.js"/,
+  );
+  assert.match(await errorOf("require('../lib/db')"), /"lib\/db\.js"/);
+  assert.match(await errorOf("read(join(cwd(), 'data', 'users.json'))"), /"data\/users\.json"/);
+  assert.match(
+    await errorOf('import "./_b.js"', { 'api/_b.ts': 'import "../lib/db.js"' }),
+    /"api\/_b\.ts" uses/,
+  );
+  assert.equal(await errorOf('redirect("/app.js"); import "./app.js"', { 'api/app.js': '' }), '');
+  assert.equal(await errorOf('import "../public/b.js"', { 'public/b.js': '' }), '');
 });

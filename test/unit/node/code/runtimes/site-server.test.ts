@@ -153,6 +153,7 @@ test('a file with a common name is hidden only if it configures a host', async (
     ['app.yaml', 'runtime: python312', 'title: a'],
     ['functions/a/b.js', 'export function onRequestGet() {}', 'export const sum = 1'],
     ['middleware.js', 'import { next } from "@vercel/edge"', 'export const log = 1'],
+    ['middleware.ts', 'export default () => new Response("", { status: 401 })', 'export default a'],
   ] as const) {
     const host = await serve(t, { [name]: Buffer.from(config, 'utf16le'), [`${name}.gz`]: 'x' });
     const site = await serve(t, { [name]: content, [`${name}.gz`]: 'x' });

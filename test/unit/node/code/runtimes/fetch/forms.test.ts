@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { connect } from 'node:net';
+import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import { Background } from '../../../../../../node/code/runtimes/fetch/background.ts';
@@ -205,4 +206,35 @@ test('background work is finished only after the work that it has begun', async 
   second.resolve();
   await settled();
   assert.equal(finished.mock.callCount(), 1);
+});
+
+test('a router may be a proxy that has every property', async (t) => {
+  const anything = new Proxy({}, { get: () => () => {} });
+  const router = Object.setPrototypeOf({ fetch: () => new Response('routed') }, anything);
+  assert.equal(await (await serve(t, { default: router })).get('/'), '200 routed');
+});
+
+test("a response may be of a library's own class", async (t) => {
+  const headers = new Headers([
+    ['set-cookie', 'a=1'],
+    ['set-cookie', 'b=2'],
+    ['content-length', '1'],
+  ]);
+  const fetch = () => ({ status: 201, headers, body: Readable.from([Buffer.from('own')]), arrayBuffer() {} });
+  const response = await (await serve(t, { default: { fetch } })).send('/');
+  assert.deepEqual(
+    [response.status, response.text, response.headers['set-cookie']],
+    [201, 'own', ['a=1', 'b=2']],
+  );
+});
+
+test("a visitor cannot choose the address in its platform's header", async (t) => {
+  const { get } = await serve(t, {
+    default: {
+      fetch: ({ headers }: Request) =>
+        Response.json([headers.get('cf-connecting-ip'), new Headers(headers).get('cf-connecting-ip')]),
+    },
+  });
+  const headers = { 'CF-Connecting-IP': '192.0.2.1', 'x-forwarded-for': '192.0.2.2, 192.0.2.3' };
+  assert.equal(await get('/', headers), '200 ["192.0.2.3","192.0.2.3"]');
 });

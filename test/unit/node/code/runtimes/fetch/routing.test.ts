@@ -399,3 +399,11 @@ test('a helper named fetch does not displace the default function', async (t) =>
   });
   assert.equal(await get('/.netlify/functions/a'), '200 a');
 });
+
+test('a rule that blocks a page also blocks its short path', async (t) => {
+  const { get } = await serveProject(t, 'netlify.toml', {
+    ...PAGES,
+    'public/_redirects': '/about.html /index.html 404!\n/docs/index.html /index.html 404!',
+  });
+  await expectAll(get, { '/about.html': '404 home', '/about': '404 home', '/docs/': '404 home' });
+});

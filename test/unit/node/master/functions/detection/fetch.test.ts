@@ -28,6 +28,9 @@ test('a module that takes requests is a Fetch handler', async () => {
     'export default class extends WorkerEntrypoint { async fetch(request) {} }',
     "const app = new Hono<{ Bindings: A }>(); app.get('/', a); export default app",
     'const app = express(); module.exports = app',
+    "import app from './app'; export default app.fetch",
+    'export default createYoga({ schema })',
+    'const router = AutoRouter(); export default { ...router }',
     'export async function POST(request) {}',
     'export default (req: Request, context: Context) => respond(req)',
     'export default async function (request) { return respond(await request.json()) }',
@@ -128,4 +131,15 @@ test('Fetch handlers are a server with Node, and exclude other starts', async ()
     const refused = await inspect({ fetch: 'a.js', ...config });
     assert.match(refused.ok ? '' : refused.error, /^Fetch handlers cannot be combined/);
   }
+});
+
+test('a doubtful function gets events, and the flag is named', async () => {
+  const warningsOf = async (code: string) => (await detected({ 'a.mjs': code })).warnings.join();
+  assert.match(await warningsOf('export default (req) => json(req.method)'), /gets events.*--fetch a\.mjs/);
+  assert.equal(await warningsOf('export default (event) => json(event.method)'), '');
+});
+
+test('an edge function is not taken for the whole site', async () => {
+  const files = { 'index.html': '', 'netlify.toml': '', 'netlify/edge-functions/auth.js': RESPONDS };
+  assert.equal(await choiceOf(files), '--fetch netlify.toml');
 });
