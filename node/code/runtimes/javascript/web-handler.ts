@@ -36,11 +36,11 @@ function takesRequest(code: string, definition: string): boolean {
 }
 
 function isWeb(code: string, name: string): boolean {
-  const { value } = definitionOf(code, name);
+  const own = definitionOf(code, name).value;
+  const [, spread] = /^\{ ?\.\.\.([\w$]{1,64}) ?\}/.exec(own) ?? [];
+  const value = spread === undefined ? own : definitionOf(code, spread).value;
   const isWorker =
     /^(?:\{|class\b)/.test(value) && /[{,;}] ?(?:async )?(?:fetch|scheduled) ?[(:,}]/.test(code);
-  const [, spread] = /^\{ ?\.\.\.([\w$]{1,64})/.exec(value) ?? [];
-  if (spread !== undefined && code.includes(`${spread} = AutoRouter(`)) return true;
   return isWorker || ROUTER.test(value) || isApplication(value) || takesRequest(code, value);
 }
 

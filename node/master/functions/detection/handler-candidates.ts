@@ -12,7 +12,7 @@ import type { Candidate } from './candidate.ts';
 
 const MAX_HANDLERS = 10;
 const OTHER_KINDS =
-  'to run a plain program instead, name its file with --entry; for a web server, give its command with --serve';
+  'to run a plain program instead, name its file with --entry; for a web server, give its command with --serve; for a function of a Request, name its file with --fetch';
 const ONE_OF_SEVERAL = { doubt: 'it is one of several handlers', isOneOfSeveral: true } as const;
 
 export interface Found {

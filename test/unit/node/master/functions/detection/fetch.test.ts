@@ -30,7 +30,7 @@ test('a module that takes requests is a Fetch handler', async () => {
     'const app = express(); module.exports = app',
     "import app from './app'; export default app.fetch",
     'export default createYoga({ schema })',
-    'const router = AutoRouter(); export default { ...router }',
+    'const router=AutoRouter(); export default {...router}',
     'export async function POST(request) {}',
     'export default (req: Request, context: Context) => respond(req)',
     'export default async function (request) { return respond(await request.json()) }',
