@@ -9,7 +9,10 @@ import { TestCluster } from '../support/daemon-process.ts';
 import { FunctionUser } from '../support/function-user.ts';
 import { requestUrl } from '../support/lambda/url-request.ts';
 
-/** The source code would start without the Dockerfile, but would then lack the page and the variable. */
+/**
+ * The source code would start without the Dockerfile, but would then lack the page and the variable. The command needs
+ * the base image's entry point, which runs scripts with Node.
+ */
 const EXPRESS = {
   'shop/Dockerfile': `FROM node:20-slim AS build
 WORKDIR /app
@@ -19,14 +22,15 @@ COPY . .
 RUN mkdir public && echo '<h1>Shop</h1>' > public/index.html
 
 FROM node:20-slim
-ENV NODE_ENV=production CURRENCY=EUR
+ENV CURRENCY=EUR
 WORKDIR /app
 COPY --from=build --chown=node:node /app .
 USER node
 EXPOSE 3000
-CMD ["npm", "start"]
+CMD ["server.js"]
 `,
-  'shop/.dockerignore': 'node_modules\n',
+  'shop/.dockerignore': 'node_modules\npublic\n',
+  'shop/public/stale.html': 'The build would fail if it got this directory.',
   'shop/package.json': JSON.stringify({
     name: 'shop',
     scripts: { start: 'node server.js' },
@@ -36,7 +40,7 @@ CMD ["npm", "start"]
 const app = express();
 app.use(express.static('public'));
 app.get('/about', (request, response) =>
-  response.json({ node: process.version, home: process.env.HOME, currency: process.env.CURRENCY }));
+  response.json({ node: process.execPath, home: process.env.HOME, currency: process.env.CURRENCY }));
 app.listen(3000);
 `,
 };
@@ -49,7 +53,8 @@ RUN apt-get update && apt-get install -y --no-install-recommends hello && rm -rf
   && useradd --create-home --uid 1001 web
 WORKDIR /app
 COPY requirements.txt .
-RUN pip install --no-cache-dir -r requirements.txt
+ENV PATH=/opt/venv/bin:$PATH
+RUN python -m venv /opt/venv && pip install --no-cache-dir -r requirements.txt
 COPY . .
 USER web
 EXPOSE 8000
@@ -57,7 +62,7 @@ CMD ["gunicorn", "--bind", "0.0.0.0:8000", "notes.pages:assemble('Notes')"]
 `,
   'notes/requirements.txt': 'flask==3.0.3\ngunicorn==23.0.0\n',
   'notes/notes/__init__.py': '',
-  'notes/notes/pages.py': `import os, platform, subprocess
+  'notes/notes/pages.py': `import os, subprocess, sys
 from flask import Flask
 
 def assemble(title):
@@ -70,7 +75,7 @@ def assemble(title):
     @site.get("/about")
     def about():
         greeting = subprocess.check_output(["hello"], text=True)
-        return {"python": platform.python_version(), "home": os.environ["HOME"], "greeting": greeting}
+        return {"python": sys.prefix, "home": os.environ["HOME"], "greeting": greeting}
 
     return site
 `,
@@ -94,7 +99,9 @@ test('ordinary Dockerfiles are built and served', { skip }, async (t) => {
     assert.equal(exitCode, 0, stderr + stdout);
     const { function_url: url } = await user.json('task', 'show', name);
     const visit = (path: string) => requestUrl(new URL(path, url).href);
-    return { stderr, page: await visit('/'), about: await visit('/about') };
+    const about = await visit('/about');
+    assert.equal(about.status, 200);
+    return { stderr, page: await visit('/'), about };
   }
 
   await t.test('Express, in two stages, with --dockerfile', { skip: whyNoImage(node) }, async () => {
@@ -105,7 +112,7 @@ test('ordinary Dockerfiles are built and served', { skip }, async (t) => {
     const { page, about } = await publish('shop', '--dockerfile', 'Dockerfile');
     assert.equal(page.status, 200);
     assert.equal(String(page.bytes), '<h1>Shop</h1>\n');
-    assert.match(about.json().node, /^v20\./);
+    assert.equal(about.json().node, '/usr/local/bin/node');
     assert.equal(about.json().currency, 'EUR');
     assert.equal(about.json().home, '/home/node');
   });
@@ -117,7 +124,7 @@ test('ordinary Dockerfiles are built and served', { skip }, async (t) => {
     assert.match(stderr, /using Dockerfile, because the source code has no evident start/);
     assert.equal(page.status, 200);
     assert.equal(String(page.bytes), '<h1>Notes</h1>');
-    assert.match(about.json().python, /^3\.10\./);
+    assert.equal(about.json().python, '/opt/venv');
     assert.equal(about.json().greeting, 'Hello, world!\n');
     assert.equal(about.json().home, '/home/web');
   });

@@ -74,6 +74,10 @@ const routes = {
     context.waitUntil(new Promise((go) => setTimeout(go, 100)).then(() => (seen.later = true)));
     return new Response('ok');
   },
+  timer: () => new Promise((go) => {
+    setTimeout(() => { throw new Error('in a timer'); });
+    setTimeout(() => go(new Response('ok')), 200);
+  }),
   encoded: () => new Response('plain', { headers: { 'content-encoding': 'gzip' } }),
   globals: () => Response.json([typeof HTMLRewriter, typeof WebSocketPair, typeof caches]),
   seen: () => Response.json(seen),
@@ -248,5 +252,9 @@ export async function checkFetchCases(
   await t.test('Content-Encoding compresses the body only in workerd', async () => {
     const { text } = await send('/encoded', { headers: { 'accept-encoding': 'gzip' } });
     assert.equal(text === 'plain', differs({ fsched: true, workerd: false }));
+  });
+
+  await t.test('an exception in a timer ends the instance only on fsched', async () => {
+    assert.equal((await send('/timer')).status, differs({ fsched: 502, workerd: 200 }));
   });
 }
