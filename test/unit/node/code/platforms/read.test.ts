@@ -128,6 +128,7 @@ test("other runtimes' globals are named, unless the code only tests for them", a
   assert.match(await notesOf('new HTMLRewriter()'), /if they need HTMLRewriter in a\.js/);
   assert.match(await notesOf('request.cf.city'), /request\.cf in a\.js/);
   assert.equal(await notesOf('typeof HTMLRewriter; my.caches.open()\n// Deno.env'), '');
+  assert.deepEqual((await readingOf('a.js', { ...WORKER, 'a.test.js': 'new HTMLRewriter()' })).notes, []);
 });
 
 test('files as Windows saves them are read', async () => {

@@ -238,3 +238,10 @@ test("a visitor cannot choose the address in its platform's header", async (t) =
   const headers = { 'CF-Connecting-IP': '192.0.2.1', 'x-forwarded-for': '192.0.2.2, 192.0.2.3' };
   assert.equal(await get('/', headers), '200 ["192.0.2.3","192.0.2.3"]');
 });
+
+test("a module's own HEAD is used, and Node's form may return a Response", async (t) => {
+  const own = await serve(t, { GET: () => new Response(), HEAD: () => new Response(null, { status: 204 }) });
+  assert.equal(await own.get('/', {}, 'HEAD'), '204 ');
+  const mixed = await serve(t, { default: (_req: Any, _res: Any) => new Response('returned') });
+  assert.equal(await mixed.get('/'), '200 returned');
+});

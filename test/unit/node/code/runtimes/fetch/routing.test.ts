@@ -407,3 +407,11 @@ test('a rule that blocks a page also blocks its short path', async (t) => {
   });
   await expectAll(get, { '/about.html': '404 home', '/about': '404 home', '/docs/': '404 home' });
 });
+
+test("among Vercel's paths with parameters, a name precedes a parameter", async (t) => {
+  const { get } = await serveProject(t, 'api', {
+    'api/[kind]/[id].js': ofNode('any'),
+    'api/users/[id].js': ofNode('user'),
+  });
+  assert.match(await get('/api/users/1'), /^200 user /);
+});
