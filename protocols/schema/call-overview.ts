@@ -35,6 +35,19 @@ const heldWays = { domain, ...CallCache.properties, instances: whole() };
 
 const Refused = Type.Object({ tenant, name, count: whole() });
 
+/** What the health of a function needs to know of its recent calls. It omits the failures that a stranger can cause. */
+export const CallTally = Type.Object({
+  calls: whole(),
+  errors: whole(),
+  /** The calls that did not fail, but returned a 5xx status. */
+  badResponses: whole(),
+  unserved: whole(),
+  /** Estimates of the calls that had a slowdown target, and of those that missed it. */
+  judged: amount(),
+  missed: amount(),
+});
+export type CallTally = Value<typeof CallTally>;
+
 /** One node's part of the overview: the calls that entered at that node, and the cache classes of its processes. */
 export const NodeOverview = Type.Object({
   intervals: listOf(Interval, KEPT_INTERVALS),
@@ -46,6 +59,10 @@ export const NodeOverview = Type.Object({
   refused: Type.Optional(listOf(Refused, MAX_OVERVIEW_FUNCTIONS)),
   /** The functions whose statistics on this node have `unanswered`. */
   unanswered: Type.Optional(listOf(Type.Object({ tenant, name }), MAX_OVERVIEW_FUNCTIONS)),
+  /** Only on request, and then the other lists are empty. It has the functions with calls, and those with refusals. */
+  tallies: Type.Optional(
+    listOf(Type.Object({ tenant, name, ...CallTally.properties }), 2 * MAX_OVERVIEW_FUNCTIONS),
+  ),
 });
 export type NodeOverview = Value<typeof NodeOverview>;
 

@@ -186,9 +186,9 @@ export const ControlRequest = Type.Union([
   }),
   /**
    * To any member: return a summary of its direct calls. Nodes of feature level 3 reset the stream for this and the
-   * next two requests.
+   * next two requests. Releases before 0.7.0 ignore `onlyTallies`.
    */
-  variant('call-overview', ofTenant),
+  variant('call-overview', { ...ofTenant, onlyTallies: Type.Optional(Type.Literal(true)) }),
   /** To any member. One of an earlier release refuses it. */
   variant('call-outcomes', OutcomeRequest.properties),
   variant('process-list', ofTenant),

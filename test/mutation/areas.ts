@@ -715,10 +715,15 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'cli/{ids,long-help}.ts',
       'node/api/health/*.ts',
       'node/api/rest/function-summaries.ts',
+      'node/calls/routing/call-tally.ts',
       'node/api/ui/shared/resource-text.ts',
       'node/master/functions/{delete-function,function-resources}.ts',
     ],
-    moreTests: ['cli/{chosen-objects,function,program}', 'node/api/rest/function-summaries'],
+    moreTests: [
+      'cli/{chosen-objects,function,program}',
+      'node/api/rest/function-summaries',
+      'node/calls/routing/cluster-activity',
+    ],
   },
   dashboard: {
     sources: [

@@ -1,6 +1,6 @@
 /** Decides whether a function is healthy. Pure. */
 import type { FunctionStats, FunctionSummary } from '../../../client/index.ts';
-import { isStrangersStatus } from '../../../protocols/schema/call-outcomes.ts';
+import type { CallTally } from '../../../protocols/schema/call-overview.ts';
 import type { Problem } from '../../../protocols/schema/problem.ts';
 import type { ProblemCode } from '../../../protocols/schema/problem-codes.ts';
 import { formatShare, plural } from '../../base/lib/format.ts';
@@ -8,41 +8,34 @@ import { formatShare, plural } from '../../base/lib/format.ts';
 /** A slowdown target counts as missed above this share of calls. */
 export const MANY_MISSES = 0.1;
 
-type Stats = Pick<FunctionStats, 'refusals' | 'failed_responses'> & {
-  readonly total: Pick<FunctionStats['total'], 'calls' | 'errors' | 'rejected'>;
-  readonly target?: { readonly missed: number } | undefined;
-};
-
 export interface RecentWork {
   /** Null without recent calls. */
-  readonly stats: Stats | null;
+  readonly tally: CallTally | null;
   readonly hasFailedDeploy: boolean;
   readonly hasFailedRun: boolean;
   readonly failedEvents: number;
 }
 
-const countOf = (responses: Stats['refusals'] = []): number =>
-  responses.reduce((sum, { count }) => sum + count, 0);
-const countFaults = (responses: Stats['refusals'] = []): number =>
-  countOf(responses.filter(({ status }) => !isStrangersStatus(status)));
-
-/** Counts the calls that did not fail, but returned a 5xx status that a stranger cannot cause. */
-export const countBadResponses = (stats: Stats): number => countFaults(stats.failed_responses);
-
 /** Counts all requests that did not start. The API's `rejected` omits those that were not admitted. */
-export const countRejected = (stats: Stats): number => stats.total.rejected + countOf(stats.refusals);
+export const countRejected = ({
+  total,
+  refusals = [],
+}: Pick<FunctionStats, 'refusals'> & { readonly total: Pick<FunctionStats['total'], 'rejected'> }): number =>
+  refusals.reduce((sum, { count }) => sum + count, total.rejected);
 
 /** Returns what degrades a function without being an outage, except what its problems say already. */
 export function remarksOf(
-  { stats, hasFailedDeploy, hasFailedRun, failedEvents }: RecentWork,
+  { tally, hasFailedDeploy, hasFailedRun, failedEvents }: RecentWork,
   problems: readonly Pick<Problem, 'code'>[],
 ): Pick<Problem, 'code' | 'details'>[] {
   const has = (...codes: ProblemCode[]): boolean => problems.some(({ code }) => codes.includes(code));
-  const counted = has('calls-failing') ? null : stats;
-  const { calls = 0, errors = 0, rejected = 0 } = counted?.total ?? {};
-  const bad = countFaults(counted?.failed_responses);
-  const unserved = rejected + countFaults(counted?.refusals);
-  const missed = stats?.target?.missed ?? 0;
+  const {
+    calls = 0,
+    errors = 0,
+    badResponses: bad = 0,
+    unserved = 0,
+  } = (has('calls-failing') ? null : tally) ?? {};
+  const missed = tally?.judged ? tally.missed / tally.judged : 0;
   const candidates: readonly (readonly [applies: boolean, code: ProblemCode, details: string])[] = [
     [errors > 0, 'calls-failed', `${errors} of ${plural(calls, 'call')} failed`],
     [bad > 0, 'calls-failed', `${bad} of ${plural(calls, 'call')} returned a 5xx status`],

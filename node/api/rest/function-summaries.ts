@@ -1,8 +1,7 @@
 /** Gathers the kind, health, URL and recent calls of functions. */
 
 import { setImmediate } from 'node:timers/promises';
-import pMap from 'p-map';
-import type { FunctionStats, Task as TaskJson } from '../../../client/index.ts';
+import type { Task as TaskJson } from '../../../client/index.ts';
 import { FEATURES } from '../../../protocols/schema/features.ts';
 import {
   describeProblem,
@@ -10,23 +9,23 @@ import {
   ofFunction,
   type Problem,
 } from '../../../protocols/schema/problem.ts';
+import type { RouteSet } from '../../../protocols/schema/route-set.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { functionKey, refersTo } from '../../base/lib/function-reference.ts';
+import { functionKey, namesIn } from '../../base/lib/function-reference.ts';
 import { unwrap } from '../../calls/http/errors.ts';
 import { endedWarnings } from '../../master/functions/ended-references.ts';
 import { deletedWarning } from '../../master/volumes/condition.ts';
 import { isBad } from '../health/run-state.ts';
-import { countBadResponses, healthOf, remarksOf } from '../health/verdict.ts';
+import { healthOf, remarksOf } from '../health/verdict.ts';
 import { hasOnlyWorkers } from '../health/workers.ts';
 import type { RestBackend } from './backend.ts';
-import { toJson } from './json.ts';
 import type { RouteContext } from './routes/context.ts';
 import type { FunctionSummaryJson } from './schemas/functions.ts';
 import { presentTaskDetail } from './schemas/tasks.ts';
 
-/** The statistics of each function cost one request to every node. */
-const STATS_AT_ONCE = 8;
+/** Thousands of functions must not hold up the event loop. */
+const FUNCTIONS_PER_TURN = 50;
 const UNCHECKED = `its workers cannot be checked below feature level ${FEATURES.workHealth.level}`;
 
 /**
@@ -38,15 +37,18 @@ export async function examine(
   within: string | null,
   { backend, functionUrlOf }: Pick<RouteContext, 'backend' | 'functionUrlOf'>,
 ): Promise<{ functions: FunctionSummaryJson[]; unreachable: string[] }> {
-  const [overview, found] = await Promise.all([
-    backend.invoker.activity.overview(within),
+  const [tallies, found] = await Promise.all([
+    backend.invoker.activity.tallies(within),
     backend.searchProblems(),
   ]);
-  const active = new Set([...overview.functions, ...(overview.refused ?? [])].map(functionKey));
   const keyOf = ({ subject, functionName }: Problem): string =>
     `${subject.kind === 'volume' ? 'volume ' : ''}${subject.tenant}/${functionName ?? (subject.kind === 'volume' ? subject.name : '')}`;
   const problemsBy = Map.groupBy(unwrap(found), keyOf);
-  const deploys = unwrap(await backend.failedDeploys()).filter(({ superseded }) => !superseded);
+  const failedDeploys = new Set(
+    unwrap(await backend.failedDeploys()).flatMap(({ superseded, tenant, functionName: name }) =>
+      superseded ? [] : functionKey({ tenant, name }),
+    ),
+  );
   const failedEvents = Map.groupBy(backend.asyncEvents().failed, functionKey);
   const types = backend.processTypes();
   const isUnchecked = !types.ok && types.error.code === 'CONFLICT';
@@ -55,19 +57,16 @@ export async function examine(
   );
   const lastRuns = lastRunsOf(backend);
   const volumeKeys = new Set(backend.volumeConditions().map(({ volume }) => functionKey(volume)));
+  const routeSets = routeSetsByFunction(backend);
 
-  async function summaryOf(stored: Task): Promise<FunctionSummaryJson> {
-    // Thousands of idle functions must not hold up the event loop.
-    await setImmediate();
+  function summaryOf(stored: Task): FunctionSummaryJson {
     const key = functionKey(stored);
     const task = presentTaskDetail(
       backend.task(stored.id) ?? { task: stored, profiles: [], drift: null },
       functionUrlOf,
     );
     const { tenant, name } = task;
-    const stats: FunctionStats | null = active.has(key)
-      ? toJson(await backend.invoker.activity.stats(stored))
-      : null;
+    const tally = tallies.byFunction.get(key) ?? null;
     const lastRun = lastRuns.get(key);
     const volumes = stored.settings?.volumes?.flatMap(({ name: volume }): readonly Problem[] => {
       const details = deletedWarning({ tenant, name: volume });
@@ -76,8 +75,8 @@ export async function examine(
     });
     const listed = [...(volumes ?? []), ...(problemsBy.get(key) ?? [])];
     const recent = {
-      stats,
-      hasFailedDeploy: deploys.some((each) => each.tenant === tenant && each.functionName === name),
+      tally,
+      hasFailedDeploy: failedDeploys.has(key),
       hasFailedRun: lastRun !== undefined && isBad(lastRun.state),
       failedEvents: (failedEvents.get(key) ?? []).reduce((sum, { count }) => sum + count, 0),
     };
@@ -88,11 +87,9 @@ export async function examine(
       ),
       ...remarksOf(recent, listed).map(({ code, details }) => ofFunction(code, stored, details)),
     ];
-    const hasWorked = Boolean(stats?.total.calls) || lastRun !== undefined || working.has(stored.id);
+    const hasWorked = Boolean(tally?.calls) || lastRun !== undefined || working.has(stored.id);
     const hasWorkers = Object.values(task.settings?.scale ?? {}).some(Boolean);
-    const routeSet = backend
-      .routeSets()
-      .find((set) => set.tenant === tenant && set.routes.some((route) => refersTo(name, route.functionName)));
+    const routeSet = routeSets.get(key);
     return {
       tenant,
       name,
@@ -112,13 +109,24 @@ export async function examine(
         })),
       }),
       url: task.function_url ?? task.configured_url?.address ?? (routeSet ? functionUrlOf(routeSet) : null),
-      calls: stats?.total.calls ?? 0,
-      errors: stats ? stats.total.errors + countBadResponses(stats) : 0,
+      calls: tally?.calls ?? 0,
+      errors: tally ? tally.errors + tally.badResponses : 0,
     };
   }
 
-  const functions = await pMap(newest, summaryOf, { concurrency: STATS_AT_ONCE });
-  return { functions, unreachable: [...overview.unreachable] };
+  const functions: FunctionSummaryJson[] = [];
+  for (const stored of newest)
+    if (functions.push(summaryOf(stored)) % FUNCTIONS_PER_TURN === 0) await setImmediate();
+  return { functions, unreachable: tallies.unreachable };
+}
+
+/** Returns the first route set that leads to each function, by `functionKey`. */
+function routeSetsByFunction(backend: RestBackend): ReadonlyMap<string, RouteSet> {
+  const first = new Map<string, RouteSet>();
+  for (const set of backend.routeSets().toReversed())
+    for (const { functionName = '' } of set.routes)
+      for (const name of namesIn(functionName)) first.set(functionKey({ tenant: set.tenant, name }), set);
+  return first;
 }
 
 function kindOf(task: Pick<TaskJson, 'deployment' | 'settings'>): FunctionSummaryJson['kind'] {

@@ -39,7 +39,7 @@ async function loadHealth(gone: AbortSignal) {
 /** Loads the status of every function that the caller may see. */
 export function useFunctionRows() {
   const versionIds = tasks.value.map(({ task_id: id }) => id).join();
-  // The master requests the statistics of each active function from every node, so this polls less often than the rest.
+  // The master asks every node for its calls and problems, so this polls less often than the rest.
   const health = useApi(loadHealth, [versionIds], 2 * POLL_MS);
   const failed = useApi((signal) => fsched.GET('/deployments/failed', { signal }), [versionIds], POLL_MS);
   const failures = failed.value?.failed_deployments ?? [];

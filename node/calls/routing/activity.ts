@@ -2,7 +2,12 @@
 
 import pMap from 'p-map';
 import type { NodeOutcomes, OutcomeRequest } from '../../../protocols/schema/call-outcomes.ts';
-import type { CallOverview, InstanceList, ListedInstance } from '../../../protocols/schema/call-overview.ts';
+import type {
+  CallOverview,
+  CallTally,
+  InstanceList,
+  ListedInstance,
+} from '../../../protocols/schema/call-overview.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import {
   type CallCounts,
@@ -18,6 +23,7 @@ import type { ControlRequest, ControlResponse } from '../../../protocols/schema/
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { sumOf } from '../../../protocols/schema/statistics.ts';
 import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { functionKey } from '../../base/lib/function-reference.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -26,6 +32,7 @@ import { sumCaches, sumGuarantees } from './call-counts.ts';
 import { statsRangeOf } from './call-interval.ts';
 import { combineOverviews } from './call-overview.ts';
 import { summarize } from './call-stats.ts';
+import { sumTallies, tallyOf } from './call-tally.ts';
 import { summarizeTimings, sumTimings } from './latency-split.ts';
 import { combineLogs, cursorKey, NOT_STORED, parseCursor, sumGaps } from './log-pages.ts';
 import { sumRefusals } from './refusal-log.ts';
@@ -45,6 +52,7 @@ const RANGE_TIMEOUT_MS = 8_000;
 /** A node answers from its last readings, and a dead one must not hold up the list of tenants. */
 const MEMORY_TIMEOUT_MS = 500;
 const PARALLEL_REQUESTS = 32;
+const STATS_AT_ONCE = 8;
 
 export interface ActivityDependencies {
   readonly stateStore: StateStore;
@@ -184,6 +192,30 @@ export class ClusterActivity {
     return { ...combineOverviews(parts, this.#deps.stateStore), unreachable: unreachable(collected) };
   }
 
+  /** Returns the recent calls of each function that has any, by `functionKey`, with one request to each member. */
+  async tallies(
+    within: string | null,
+  ): Promise<{ byFunction: ReadonlyMap<string, CallTally>; unreachable: string[] }> {
+    const collected = await this.#collect(() => ({ type: 'call-overview', within, onlyTallies: true }));
+    const parts = collected.flatMap(({ response }) => (response?.type === 'call-overview' ? response : []));
+    const grouped = Map.groupBy(
+      parts.flatMap(({ tallies = [] }) => tallies),
+      functionKey,
+    );
+    const byFunction = new Map(Array.from(grouped, ([key, same]) => [key, sumTallies(same)]));
+    // A member of an earlier release has only named its functions. Their statistics cover all members.
+    const named = parts.flatMap(({ functions, refused = [] }) => [...functions, ...refused]);
+    const tasks = new Set(
+      named.flatMap(({ name, tenant }) => this.#deps.stateStore.taskNamed(name, tenant) ?? []),
+    );
+    const readOne = async (task: ResolvedTask): Promise<void> => {
+      const stats = await this.stats(task);
+      byFunction.set(functionKey(task), tallyOf({ ...stats, judged: 1, missed: stats.target?.missed ?? 0 }));
+    };
+    await pMap(tasks, readOne, { concurrency: STATS_AT_ONCE });
+    return { byFunction, unreachable: unreachable(collected) };
+  }
+
   async outcomes(request: OutcomeRequest): Promise<NodeOutcomes[]> {
     const collected = await this.#collect(() => ({ type: 'call-outcomes', ...request }));
     return collected.flatMap(({ response }) => (response?.type === 'call-outcomes' ? response : []));
@@ -245,14 +277,13 @@ export class ClusterActivity {
 
   #instancesOf(collected: readonly Collected[], within: string | null = null): ListedInstance[] {
     const { stateStore } = this.#deps;
-    // Cache the version numbers, because computing a version number scans all tasks.
+    // One lookup numbers all versions of a function.
     const versions = new Map<string, number | null>();
     const versionOf = ({ taskId, functionName, tenant }: Unnumbered): number | null => {
-      if (!versions.has(taskId))
-        versions.set(
-          taskId,
-          stateStore.versionsOf(functionName, tenant).find(({ id }) => id === taskId)?.version ?? null,
-        );
+      if (!versions.has(taskId)) {
+        versions.set(taskId, null);
+        for (const { id, version } of stateStore.versionsOf(functionName, tenant)) versions.set(id, version);
+      }
       return versions.get(taskId) ?? null;
     };
     return collected

@@ -91,14 +91,7 @@ export class CallStats {
    */
   overview(within: string | null, nowMs: number): Pick<NodeOverview, 'intervals' | 'functions'> {
     const spanMs = RATE_INTERVALS * INTERVAL_MS + (nowMs % INTERVAL_MS);
-    const visible = this.#functions
-      .values()
-      .filter(({ tenant }) => within === null || isWithin(tenant, within))
-      .map(({ versions, ...history }) => ({
-        ...history,
-        intervals: retained([...versions.values()].flat(), nowMs),
-      }))
-      .filter(({ intervals }) => intervals.length > 0);
+    const visible = this.recent(within, nowMs);
     return {
       // If the wall clock has stepped back, there can be more than KEPT_INTERVALS intervals.
       intervals: sumByInterval(visible.flatMap(({ intervals }) => intervals)).slice(-KEPT_INTERVALS),
@@ -114,6 +107,26 @@ export class CallStats {
         };
       }),
     };
+  }
+
+  /** Returns the intervals of each function that has had calls. */
+  recent(
+    within: string | null,
+    nowMs: number,
+  ): (Omit<History, 'versions'> & { readonly intervals: readonly Interval[] })[] {
+    return this.#functions
+      .values()
+      .filter(({ tenant }) => within === null || isWithin(tenant, within))
+      .map(({ versions, ...history }) => ({
+        ...history,
+        intervals: retained([...versions.values()].flat(), nowMs),
+      }))
+      .filter(({ intervals }) => intervals.length > 0);
+  }
+
+  /** Returns the intervals of all versions, unsorted. A staged version has a key of its own. */
+  intervalsOf(key: FunctionKey, nowMs: number): readonly Interval[] {
+    return retained([...(this.#functions.peek(key)?.versions.values() ?? [])].flat(), nowMs);
   }
 
   forget(key: FunctionKey): void {

@@ -68,6 +68,12 @@ export function addTiming(
   return next;
 }
 
+/** Estimates how many calls had a slowdown target, and how many missed it. */
+export function verdictsOf(sums: TimingSums): { readonly judged: number; readonly missed: number } {
+  const missed = MISS_CAUSES.reduce((sum, cause) => sum + sums[cause], 0);
+  return { judged: sums.kept + sums.unknown + missed, missed };
+}
+
 export function summarizeTimings(sums: TimingSums): Pick<FunctionStats, 'latencySplit' | 'target'> {
   if (sums.calls === 0) return {};
   const latencySplit = {
@@ -75,8 +81,7 @@ export function summarizeTimings(sums: TimingSums): Pick<FunctionStats, 'latency
     calls: Math.round(sums.calls),
     ...recordOf(PHASES, (phase) => Number((sums[phase] / sums.calls).toFixed(3))),
   };
-  const missed = MISS_CAUSES.reduce((sum, cause) => sum + sums[cause], 0);
-  const all = sums.kept + sums.unknown + missed;
+  const { judged: all, missed } = verdictsOf(sums);
   if (all === 0) return { latencySplit };
   const target = {
     samples: sums.judged,

@@ -17,7 +17,10 @@ import { keyOfFunction } from '../../cluster/state/task-versions.ts';
 import { incarnationOf } from '../../cluster/state/tenants.ts';
 import type { HostedProcesses } from '../host/host.ts';
 import type { HostedProcess } from '../host/types.ts';
+import { sumCounts } from './call-counts.ts';
 import type { CallHistory, CallStats } from './call-stats.ts';
+import { tallyOf } from './call-tally.ts';
+import { sumTimings, verdictsOf } from './latency-split.ts';
 import type { OutcomeLog } from './outcome-log.ts';
 import type { RefusalLog } from './refusal-log.ts';
 
@@ -66,6 +69,10 @@ export async function answerActivity(
     case 'function-stats':
       return { type: request.type, ...(await statsOf(request, deps)) };
     case 'call-overview':
+      if (request.onlyTallies) {
+        const tallies = talliesWithin(request.within, deps);
+        return { type: request.type, intervals: [], functions: [], classes: [], tallies };
+      }
       return {
         type: request.type,
         ...stats.overview(request.within, clock.nowMs()),
@@ -118,6 +125,25 @@ async function statsOf(
     refusals: refusals.read(taskIds, clock.nowMs(), range),
     failedResponses: failedResponses.read(taskIds, clock.nowMs(), range),
   };
+}
+
+function talliesWithin(
+  within: string | null,
+  { stateStore, stats, refusals, failedResponses, clock }: NodeActivityDependencies,
+): NonNullable<NodeOverview['tallies']> {
+  const nowMs = clock.nowMs();
+  const active = [...stats.recent(within, nowMs), ...refusals.overview(within, nowMs, stateStore)];
+  return Array.from(new Map(active.map((each) => [keyOfFunction(each), each])), ([key, { tenant, name }]) => {
+    const intervals = stats.intervalsOf(key, nowMs);
+    const taskIds = stateStore.versionsOf(name, tenant).map(({ id }) => id);
+    const tally = tallyOf({
+      total: sumCounts(intervals),
+      refusals: refusals.read(taskIds, nowMs),
+      failedResponses: failedResponses.read(taskIds, nowMs),
+      ...verdictsOf(sumTimings(intervals.map(({ timings }) => timings))),
+    });
+    return { tenant, name, ...tally };
+  });
 }
 
 function processesWithin(

@@ -78,6 +78,25 @@ export abstract class Records<T extends Row['type'], Item = RecordOf<T>> extends
   }
 }
 
+/** An index of a table: the ids of the records that share a key, in insertion order. */
+export class IdsByKey {
+  readonly #groups = new Map<string, Set<string>>();
+
+  of(key: string): string[] {
+    return [...(this.#groups.get(key) ?? [])];
+  }
+  add(key: string, id: string): void {
+    this.#groups.set(key, (this.#groups.get(key) ?? new Set<string>()).add(id));
+  }
+  delete(key: string, id: string): void {
+    const ids = this.#groups.get(key);
+    if (ids?.delete(id) && ids.size === 0) this.#groups.delete(key);
+  }
+  clear(): void {
+    this.#groups.clear();
+  }
+}
+
 /** Records that are identified by some of their fields. */
 export class RecordsByKey<T extends Row['type'], Key> extends Records<T, RecordOf<T> & Key> {
   readonly #keyOf: (key: Key) => string;

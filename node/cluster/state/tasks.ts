@@ -1,15 +1,15 @@
-/** The table of tasks, with an index of the newest version of each function. */
+/** The table of tasks, with indexes of the versions of each function. */
 
 import type { BlobRef } from '../../../protocols/schema/files.ts';
 import { isSuperseded } from '../../../protocols/schema/lambda.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { dependencyBlobs } from './blobs.ts';
-import { Records } from './table.ts';
+import { IdsByKey, Records } from './table.ts';
 import { type FunctionKey, keyOfFunction, numbered, parseVersion } from './task-versions.ts';
 
 export class TaskTable extends Records<'task'> {
   readonly #newest = new Map<FunctionKey, Task>();
+  readonly #versions = new IdsByKey();
   /**
    * When the last task below feature level 4 was created. This is not replicated state: a node knows it only if it has
    * applied the step to level 4 since it last loaded a snapshot. No command may read it.
@@ -43,11 +43,7 @@ export class TaskTable extends Records<'task'> {
   }
 
   versionsOf(name: string, tenant: string): ReturnType<typeof numbered> {
-    return numbered(
-      this.all().filter(
-        (task) => task.name === name && tenantOf(task) === tenant && !task.staged && !isSuperseded(task),
-      ),
-    );
+    return numbered(this.#current(keyOfFunction({ name, tenant })));
   }
 
   /** Adds a task. It replaces any staged task (a version that is still being deployed) with the same id. */
@@ -55,6 +51,7 @@ export class TaskTable extends Records<'task'> {
     const staged = this.byKey.get(task.id);
     if (staged?.staged) this.delete(staged);
     this.byKey.set(task.id, task);
+    this.#versions.add(keyOfFunction(task), task.id);
     if (!isSuperseded(task)) this.#newest.set(keyOfFunction(task), task);
   }
 
@@ -68,8 +65,9 @@ export class TaskTable extends Records<'task'> {
   delete(task: Task): void {
     const key = keyOfFunction(task);
     this.byKey.delete(task.id);
+    this.#versions.delete(key, task.id);
     if (this.#newest.get(key) !== task) return;
-    const older = this.all().findLast((other) => keyOfFunction(other) === key && !isSuperseded(other));
+    const older = this.#current(key).at(-1);
     if (older) this.#newest.set(key, older);
     else this.#newest.delete(key);
   }
@@ -81,6 +79,15 @@ export class TaskTable extends Records<'task'> {
   override clear(): void {
     this.byKey.clear();
     this.#newest.clear();
+    this.#versions.clear();
     this.earlyUntilMs = undefined;
+  }
+
+  /** Returns the versions that are not superseded, oldest first. */
+  #current(key: FunctionKey): Task[] {
+    return this.#versions
+      .of(key)
+      .flatMap((id) => this.byKey.get(id) ?? [])
+      .filter((task) => keyOfFunction(task) === key && !isSuperseded(task));
   }
 }

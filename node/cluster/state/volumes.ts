@@ -2,9 +2,13 @@
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Volume } from '../../../protocols/schema/volume.ts';
-import { type Name, RecordsByKey } from './table.ts';
+import { IdsByKey, type Name, RecordsByKey } from './table.ts';
+
+const keyOf = ({ tenant, name }: Name): string => `${tenant}\n${name}`;
 
 export class VolumeTable extends RecordsByKey<'volume', Pick<Volume, 'id'>> {
+  readonly #byName = new IdsByKey();
+
   constructor() {
     super('volume', 'volume', ({ id }) => id);
   }
@@ -13,10 +17,28 @@ export class VolumeTable extends RecordsByKey<'volume', Pick<Volume, 'id'>> {
     return this.all().filter(({ state }) => state === 'ready');
   }
 
-  named({ tenant, name }: Name): Volume | undefined {
-    return this.byKey
-      .values()
-      .find((each) => each.name === name && each.tenant === tenant && each.state === 'ready');
+  named(name: Name): Volume | undefined {
+    const same = this.#byName.of(keyOf(name)).map((id) => this.byKey.get(id));
+    return same.find((each) => each?.state === 'ready');
+  }
+
+  override put(volume: Volume): void {
+    const earlier = this.get(volume);
+    if (earlier !== undefined && keyOf(earlier) !== keyOf(volume))
+      this.#byName.delete(keyOf(earlier), volume.id);
+    this.#byName.add(keyOf(volume), volume.id);
+    super.put(volume);
+  }
+
+  override delete(key: Pick<Volume, 'id'>): boolean {
+    const volume = this.get(key);
+    if (volume !== undefined) this.#byName.delete(keyOf(volume), volume.id);
+    return super.delete(key);
+  }
+
+  override clear(): void {
+    this.#byName.clear();
+    super.clear();
   }
 
   /** Whether the node has all the volumes of a version. */
@@ -34,6 +56,15 @@ export class VolumeTable extends RecordsByKey<'volume', Pick<Volume, 'id'>> {
     });
     return places?.join(', and ') ?? null;
   }
+}
+
+/** Returns a lookup of the versions that mount a volume, for a caller that asks about many. */
+export function mountsIn(tasks: readonly Task[]): (volume: Name) => readonly Task[] {
+  const mounts = tasks.flatMap(
+    (task) => task.settings?.volumes?.map(({ name }) => ({ task, tenant: tenantOf(task), name })) ?? [],
+  );
+  const byVolume = Map.groupBy(mounts, keyOf);
+  return (volume) => byVolume.get(keyOf(volume))?.map(({ task }) => task) ?? [];
 }
 
 /** Returns the newest version that mounts a volume, or else the first staged one. */

@@ -18,7 +18,7 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 import { dayOf } from '../../cluster/state/tenants.ts';
 import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
 import { unavailable } from '../propose.ts';
-import { storedBytes } from './storage-quota.ts';
+import { storedBytes, storedBytesIn } from './storage-quota.ts';
 import { isTenant, unknownTenant } from './tenants.ts';
 
 /** A tenant and its usage, including that of its sub-tenants. */
@@ -63,7 +63,8 @@ export class TenantService {
     const { tenants } = this.#deps.stateStore;
     const known = tenants.all();
     const first = tenants.get(DEFAULT_TENANT) === undefined ? [IMPLICIT_DEFAULT_TENANT] : [];
-    return [...first, ...known].map((tenant) => this.#view(tenant));
+    const bytesOf = storedBytesIn(this.#deps.stateStore);
+    return [...first, ...known].map((tenant) => this.#view(tenant, bytesOf(tenant.name)));
   }
 
   /** Changes of one tenant take turns, because each keeps the settings that it does not name. */
@@ -100,7 +101,7 @@ export class TenantService {
     const tenant: Tenant = { ...kept, name, ...wanted, ...(network && { network: [...new Set(network)] }) };
     const outcome = await propose({ type: 'tenant-put', tenant });
     if (!outcome.ok) return unavailable(outcome.error);
-    if (outcome.value.ok) return succeed(this.#view(tenant));
+    if (outcome.value.ok) return succeed(this.#view(tenant, storedBytes(stateStore, name)));
     return conflict(
       `a deleted tenant ${name} left tasks, or runs that unfinished runs depend on: delete the tasks and let the runs finish first`,
     );
@@ -136,7 +137,7 @@ export class TenantService {
     return failed === undefined ? succeed(undefined) : unavailable(failed.error);
   }
 
-  #view(tenant: Tenant): TenantView {
+  #view(tenant: Tenant, bytes: number): TenantView {
     const { stateStore, scheduler, clock } = this.#deps;
     const { name } = tenant;
     const account = stateStore.tenants.account(name);
@@ -150,7 +151,7 @@ export class TenantService {
     return {
       tenant,
       ...current,
-      storedBytes: storedBytes(stateStore, name),
+      storedBytes: bytes,
       endedRuns: account?.runs ?? 0,
       calls: account?.calls ?? 0,
       callMs: account?.callMs ?? 0,

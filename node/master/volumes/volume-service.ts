@@ -13,7 +13,7 @@ import { pause } from '../../base/lib/pause.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Name } from '../../cluster/state/table.ts';
-import { userOf } from '../../cluster/state/volumes.ts';
+import { mountsIn, userOf } from '../../cluster/state/volumes.ts';
 import { unknownTenant } from '../access/tenants.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { unavailable } from '../propose.ts';
@@ -97,11 +97,13 @@ export class VolumeService {
     return this.#claims.values().some((each) => each.name === task.name && tenantOf(each) === tenantOf(task));
   }
 
-  userOf(name: Name): Task | undefined {
-    const { stateStore } = this.#deps;
-    return userOf(name, [...this.#claims, ...stateStore.tasks()], (task) =>
-      stateStore.taskNamed(task.name, tenantOf(task)),
-    );
+  /** @param tasks at least those that mount the volume */
+  userOf(name: Name, tasks: readonly Task[] = this.#tasks()): Task | undefined {
+    return userOf(name, tasks, (task) => this.#deps.stateStore.taskNamed(task.name, tenantOf(task)));
+  }
+
+  #tasks(): Task[] {
+    return [...this.#claims, ...this.#deps.stateStore.tasks()];
   }
 
   /** The wanted nodes that are up. If there is none, it waits for the members that have not reported. */
@@ -123,15 +125,16 @@ export class VolumeService {
   }
 
   list(isVisible: (volume: Volume) => boolean): Promise<VolumeView[]> {
+    const mountsOf = mountsIn(this.#tasks());
     return Promise.all(
       this.#deps.stateStore.volumes
         .ready()
         .filter(isVisible)
-        .map((volume) => this.view(volume)),
+        .map((volume) => this.view(volume, mountsOf(volume))),
     );
   }
 
-  async view(volume: Volume): Promise<VolumeView> {
+  async view(volume: Volume, tasks?: readonly Task[]): Promise<VolumeView> {
     using job = this.open(volume);
     const answer = await job.ask({ type: 'usage' });
     const isUp = answer.ok || answer.error.code === 'CONFLICT';
@@ -142,7 +145,7 @@ export class VolumeService {
     const damage = problem !== undefined && { problem };
     return {
       volume,
-      functionName: this.userOf(volume)?.name ?? null,
+      functionName: this.userOf(volume, tasks)?.name ?? null,
       usage,
       ...(damage && { problem: answer.ok ? `volume ${volume.name}: ${problem}` : answer.error.message }),
       ...conditionOf(volume, { ...facts, ...damage, ...(usage?.isFull && { usedShare: 1 }) }),

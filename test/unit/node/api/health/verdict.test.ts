@@ -8,14 +8,18 @@ import {
 } from '../../../../../node/api/health/verdict.ts';
 import type { ProblemCode } from '../../../../../protocols/schema/problem-codes.ts';
 
-const responses = (status: number) => [{ status, count: 60, cause: '', last_at: '' }];
-const stats = (errors: number, rejected = 0, more = {}) => ({
-  total: { calls: 10, errors, rejected },
+const tally = (more = {}) => ({
+  calls: 10,
+  errors: 0,
+  badResponses: 0,
+  unserved: 0,
+  judged: 0,
+  missed: 0,
   ...more,
 });
 const codesOf = (work: Partial<RecentWork>, ...known: ProblemCode[]): string =>
   remarksOf(
-    { stats: null, hasFailedDeploy: false, hasFailedRun: false, failedEvents: 0, ...work },
+    { tally: null, hasFailedDeploy: false, hasFailedRun: false, failedEvents: 0, ...work },
     known.map((code) => ({ code })),
   )
     .map(({ code }) => code)
@@ -29,23 +33,29 @@ test('a function is failing with an outage, degraded with another problem, and i
 });
 
 test('recent failures are remarks', () => {
-  assert.equal(codesOf({ stats: stats(0) }), '');
-  assert.equal(codesOf({ stats: stats(1, 1) }), 'calls-failed,calls-unserved');
-  assert.equal(codesOf({ stats: stats(0, 0, { failed_responses: responses(500) }) }), 'calls-failed');
-  assert.equal(codesOf({ stats: stats(0, 0, { refusals: responses(500) }) }), 'calls-unserved');
-  assert.equal(codesOf({ stats: stats(0, 0, { target: { missed: 0.2 } }) }), 'target-missed');
+  assert.equal(codesOf({ tally: tally() }), '');
+  assert.equal(codesOf({ tally: tally({ errors: 1, unserved: 1 }) }), 'calls-failed,calls-unserved');
+  assert.equal(codesOf({ tally: tally({ badResponses: 1 }) }), 'calls-failed');
+  assert.equal(codesOf({ tally: tally({ judged: 10, missed: 2 }) }), 'target-missed');
+  assert.equal(codesOf({ tally: tally({ judged: 20, missed: 2 }) }), '');
   assert.equal(
     codesOf({ hasFailedDeploy: true, hasFailedRun: true, failedEvents: 1 }),
     'deploy-failed,run-failed,failed-events',
   );
 });
 
-test('what any client can cause is counted, but is no remark', () => {
-  const scanned = stats(0, 0, { refusals: responses(429), failed_responses: responses(501) });
-  assert.equal(countRejected(scanned), 60);
-  assert.equal(codesOf({ stats: scanned }), '');
+test('requests that were not admitted count as rejected', () => {
+  const refusals = [{ status: 429, count: 60, cause: '', last_at: '' }];
+  assert.equal(countRejected({ total: { rejected: 1 }, refusals }), 61);
 });
 
 test('a remark does not repeat a problem', () => {
-  assert.equal(codesOf({ stats: stats(5, 5), hasFailedRun: true }, 'calls-failing', 'schedule-failing'), '');
+  assert.equal(
+    codesOf(
+      { tally: tally({ errors: 5, unserved: 5 }), hasFailedRun: true },
+      'calls-failing',
+      'schedule-failing',
+    ),
+    '',
+  );
 });

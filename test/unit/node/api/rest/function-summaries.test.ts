@@ -16,6 +16,8 @@ import { FakeBackend } from './fake-backend.ts';
 import { aRun } from './fixtures.ts';
 import { startRest } from './harness.ts';
 
+const SIX_CALLS = { calls: 6, errors: 0, badResponses: 0, unserved: 0, judged: 0, missed: 0 };
+
 const server = (name: string, settings: NonNullable<Task['settings']>): Task => ({
   ...handlerTask(name),
   deployment: { handler: { runtime: 'http', file: 'a', name: 'a' }, dependencies: null },
@@ -41,18 +43,8 @@ test('the list has the newest version, kind, health, URL and calls of each funct
     { ...handlerTask('busy'), id: 'foreign', tenant: 'acme' },
   ];
   backend.stateStore.tasks = tasks.map((task, createdAtMs) => ({ ...task, createdAtMs }));
-  const { activity } = backend.invoker;
-  const overview = await activity.overview(null);
-  const stats = await activity.stats(TASK);
-  const asked: string[] = [];
-  activity.overview = async () => ({ ...overview, refused: [{ tenant: 'default', name: 'busy', count: 1 }] });
-  activity.stats = async ({ name }) => {
-    asked.push(name);
-    const failedResponses = [{ status: 500, cause: 'returned', count: 2, lastAtMs: 1 }];
-    return name === 'busy'
-      ? { ...stats, total: { ...stats.total, calls: 6, errors: 1 }, failedResponses }
-      : stats;
-  };
+  const byFunction = new Map([['default/busy', { ...SIX_CALLS, errors: 1, badResponses: 2 }]]);
+  backend.invoker.activity.tallies = async () => ({ byFunction, unreachable: [] });
   backend.finishedRuns = () => [
     finished('broken', 'failed'),
     finished('broken', 'cancelled'),
@@ -96,7 +88,6 @@ test('the list has the newest version, kind, health, URL and calls of each funct
     ],
   );
   assert.deepEqual(functions[1]?.problems, ['3 failed events']);
-  assert.deepEqual(asked, ['busy'], 'idle functions cost no requests to the nodes');
   assert.deepEqual((await list('?name=busy')).functions, functions.slice(-1));
   const { next, total } = await list('?limit=5');
   assert.deepEqual([total, (await list(`?cursor=${next}`)).functions], [7, functions.slice(5)]);
@@ -139,17 +130,11 @@ test("the list asks the nodes about the caller's tenant, counts its calls, and n
   backend.stateStore.tasks = [{ ...handlerTask('shop'), ...shop }];
   backend.bound = 'acme';
   const own = backend.addToken('own', 'read');
-  const { activity } = backend.invoker;
-  const overview = await activity.overview(null);
-  const stats = await activity.stats(TASK);
-  const guarantee = { enforced: 0, emulated: 0, missed: 0 };
-  const called = { ...shop, ...overview.total, taskId: null, guarantee, cache: [] };
   const asked: (string | null)[] = [];
-  activity.overview = async (within) => {
+  backend.invoker.activity.tallies = async (within) => {
     asked.push(within);
-    return { ...overview, functions: [called], unreachable: ['beta'] };
+    return { byFunction: new Map([['acme/shop', SIX_CALLS]]), unreachable: ['beta'] };
   };
-  activity.stats = async () => ({ ...stats, total: { ...stats.total, calls: 6 } });
   await using rest = await startRest({}, backend);
   const { functions, unreachable } = (await rest.call('GET', '/functions', undefined, own))
     .json as FunctionList;

@@ -53,7 +53,10 @@ function setUp(level = 4) {
     const node = {
       id: peerId(name),
       name,
-      kind: 'current' as 'current' | 'old' | 'down',
+      kind: 'current' as 'current' | 'withoutTallies' | 'old' | 'down',
+      requests: 0,
+      refusals: new RefusalLog(),
+      failedResponses: new RefusalLog(),
       stats: new CallStats(),
       outcomes: new OutcomeLog({ stateStore, clock: { nowMs: () => time.ms } }),
       processes: [] as HostedProcess[],
@@ -79,6 +82,8 @@ function setUp(level = 4) {
   const call: Mesh['call'] = async (to, sent) => {
     const node = [a, b, c].find(({ id }) => id === to) ?? a;
     const request = decode(ControlRequest, encode(ControlRequest, sent)) as ActivityRequest;
+    node.requests++;
+    if (node.kind === 'withoutTallies') Reflect.deleteProperty(request, 'onlyTallies');
     if (node.kind === 'down' || (node.kind === 'old' && request.type !== 'function-stats'))
       return fail({ code: 'UNREACHABLE', message: 'the stream was reset' });
     const hosted = {
@@ -92,8 +97,8 @@ function setUp(level = 4) {
     const response = await answerActivity(request, {
       stateStore,
       stats: node.stats,
-      refusals: new RefusalLog(),
-      failedResponses: new RefusalLog(),
+      refusals: node.refusals,
+      failedResponses: node.failedResponses,
       outcomes: node.outcomes,
       hosted,
       usage: { memory: () => node.memory },
@@ -349,3 +354,27 @@ test("a tenant's memory includes its sub-tenants' on the nodes that answer, once
   assert.deepEqual(Object.fromEntries((await activity.memory()) ?? []), { acme: 7, 'acme.web': 6 });
   assert.equal(await setUp(7).activity.memory(), null);
 });
+
+for (const kind of ['current', 'withoutTallies'] as const)
+  test(`tallies sum all nodes and omit what strangers cause, with a node that is ${kind}`, async () => {
+    const { a, b, c, time, activity } = setUp();
+    const responses = (status: number, count: number) => ({ status, count, cause: '', lastAtMs: time.ms });
+    b.kind = kind;
+    c.kind = 'down';
+    a.served(4, f1);
+    a.served(9, { ...f1, id: 'next', staged: true });
+    b.served(2, f2, undefined, 'error');
+    b.rejected(1, f2);
+    a.failedResponses.record(f1.id, responses(500, 3), 'default');
+    a.failedResponses.record(f1.id, responses(501, 50), 'default');
+    b.refusals.record(f2.id, responses(503, 7), 'default');
+    b.refusals.record(f2.id, responses(429, 50), 'default');
+    a.refusals.record(namesake.id, responses(500, 1), 'acme.web');
+    const { byFunction, unreachable } = await activity.tallies(null);
+    const own = { calls: 6, errors: 2, badResponses: 3, unserved: 8, missed: 0 };
+    assert.partialDeepStrictEqual(byFunction.get('default/f'), own);
+    assert.partialDeepStrictEqual(byFunction.get('acme.web/f'), { calls: 0, unserved: 1 });
+    assert.deepEqual(unreachable, ['c']);
+    assert.equal(a.requests, kind === 'current' ? 1 : 2);
+    assert.deepEqual([...(await activity.tallies('acme')).byFunction.keys()], ['acme.web/f']);
+  });
