@@ -165,9 +165,7 @@ export function expected(shape: Shape): string {
   if (shape['x-expected'] !== undefined) return shape['x-expected'];
   const variants = shape.anyOf?.filter(({ type }) => type !== 'null');
   if (variants !== undefined) {
-    const tags = variants.flatMap(({ properties }) =>
-      Object.values(properties ?? {}).flatMap((property) => property.const ?? []),
-    );
+    const tags = variants.flatMap(({ properties }) => Object.values(properties ?? {})[0]?.const ?? []);
     if (tags.length > 0) return `an object of one of the types ${tags.join(', ')}`;
     return `${variants.map(expected).join(' or ')}${variants.length < (shape.anyOf?.length ?? 0) ? ' or null' : ''}`;
   }
