@@ -33,7 +33,14 @@ export function outsideSite(root: string, settings: DeployFields): ((path: strin
 /** Lists the files of other hosts outside the site, which the master names or refuses. */
 function rulesAbove(root: string, prefix: string): string[] {
   const parents = prefix.split('/').map((_, depth, names) => prefixOf(names.slice(0, depth).join('/')));
-  return [...parents, ...MIDDLEWARE_DIRECTORIES]
-    .flatMap((parent) => (orNull(() => readdirSync(join(root, parent))) ?? []).map((name) => parent + name))
-    .filter((path) => !path.startsWith(prefix) && rulesDirectoryOf(prefix, path) !== undefined);
+  const pathsIn = (parent: string, isDeep: boolean): string[] =>
+    (orNull(() => readdirSync(join(root, parent), { withFileTypes: true })) ?? []).flatMap((entry) =>
+      isDeep && entry.isDirectory() && entry.name !== 'node_modules'
+        ? pathsIn(`${parent}${entry.name}/`, true)
+        : parent + entry.name,
+    );
+  return [
+    ...parents.flatMap((each) => pathsIn(each, false)),
+    ...MIDDLEWARE_DIRECTORIES.flatMap((each) => pathsIn(each, true)),
+  ].filter((path) => !path.startsWith(prefix) && rulesDirectoryOf(prefix, path) !== undefined);
 }

@@ -5,8 +5,8 @@ import { outsideSite } from '../../../cli/deploy/site-upload.ts';
 import { scratch } from '../../support/builders/directories.ts';
 
 test('a site needs its directory, those above it, and the files that the master inspects', () => {
-  const rules = ['netlify.toml', 'web/.htaccess', 'functions/_middleware.ts'];
-  const others = ['Dockerfile', 'src/_headers', 'functions/a.js'];
+  const rules = ['netlify.toml', 'web/.htaccess', 'functions/_middleware.ts', 'functions/a/_middleware.js'];
+  const others = ['Dockerfile', 'src/_headers', 'functions/a.js', 'functions/node_modules/_middleware.js'];
   using root = scratch(
     Object.fromEntries(['web/out/index.html', ...rules, ...others].map((name) => [name, ''])),
   );

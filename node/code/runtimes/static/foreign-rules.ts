@@ -27,7 +27,7 @@ async function demandsLogin(files: BundleFiles, path: string, login: RegExp): Pr
     const slice = (await files.read(path, SLICE_BYTES, at)) ?? Buffer.alloc(0);
     const text = decodeText(slice)
       .replace(/[^\S\n]+/g, ' ')
-      .replace(/^ ?(?:#.*)?(?:\n|$)|^ /gm, '');
+      .replace(/^ ?(?:(?:#|\/\/).*)?(?:\n|$)|^ /gm, '');
     if (login.test(text)) return true;
     if (slice.length < SLICE_BYTES) return false;
   }

@@ -22,11 +22,31 @@ export interface HostFile {
 const atTop = (name: string): RegExp => new RegExp(`^(?:${name})$`, 'i');
 const anywhere = (name: string): RegExp => new RegExp(`(?:^|/)(?:${name})$`, 'i');
 
+/** Code that asks for a password, denies a request, or sends its visitor to a login page. */
+const CHALLENGE = 'www-authenticate';
+const DENIAL = String.raw`\bstatus["']? ?: ?401\b|\b(?:redirect|rewrite)\(.{0,128}?(?:log-?in|sign-?in|authorize)\b`;
+/** Middleware runs before the pages, so whatever it denies is one of them. */
+const IN_MIDDLEWARE = new RegExp(String.raw`${CHALLENGE}|${DENIAL}|\bstatus["']? ?: ?403\b`, 'i');
+/** Other code may protect only its own responses, unless it passes requests on to the pages. */
+const IN_SERVER_CODE = new RegExp(
+  String.raw`${CHALLENGE}|^(?=[^]*?(?:\bnext|\bASSETS\.fetch)\()[^]*?(?:${DENIAL})`,
+  'i',
+);
+
 const HOST_FILES: readonly HostFile[] = [
   // Netlify and Cloudflare
   { path: anywhere('_headers(?:\\.txt)?'), login: /^Basic-Auth ?:/im },
   { path: anywhere('_redirects(?:\\.txt)?'), login: / Role=| \d{3}!? (?:\S+ ){0,4}role=/ },
   { path: anywhere('netlify\\.toml'), login: /\b(?:Basic-Auth["']? ?=|Role["']? ?= ?\[)/i },
+  {
+    path: atTop('netlify/edge-functions/.+\\.[cm]?[jt]sx?|_worker\\.js(?:/index\\.js)?'),
+    login: IN_SERVER_CODE,
+  },
+  {
+    path: atTop('functions/(?!node_modules/)(?:.+/)?_middleware\\.[jt]s'),
+    content: /\bonRequest/,
+    login: IN_MIDDLEWARE,
+  },
   { path: atTop('netlify/(?:edge-)?functions/.+|_worker\\.js(?:\\.map|/.+)?') },
   { path: atTop('functions/(?!node_modules/).+\\.[jt]s'), content: /\bonRequest/ },
   { path: atTop('_routes\\.json|wrangler\\.(?:toml|jsonc?)') },
@@ -34,8 +54,9 @@ const HOST_FILES: readonly HostFile[] = [
   { path: atTop('vercel\\.(?:json|ts)') },
   { path: atTop('now\\.json'), content: /"(?:builds|routes|alias)"\s*:/ },
   {
-    path: atTop('middleware\\.[jt]s'),
+    path: atTop('middleware\\.[cm]?[jt]s'),
     content: /@vercel\/|next\/server|www-authenticate|\bnew Response\(|\bResponse\.redirect\(/i,
+    login: IN_MIDDLEWARE,
   },
   // Firebase and App Engine
   { path: atTop('firebase\\.json') },

@@ -26,7 +26,8 @@ export function belongsToSite(directory: string, path: string): boolean {
 
 /** Where Cloudflare and Netlify find the code that runs before each request, relative to the project. */
 export const MIDDLEWARE_DIRECTORIES = ['functions/', 'netlify/edge-functions/'];
-const MIDDLEWARE = /^(?:functions\/_middleware|netlify\/edge-functions\/[^/]+)\.[jt]s$/;
+const MIDDLEWARE =
+  /^(?:functions\/(?!node_modules\/)(?:.+\/)?_middleware|netlify\/edge-functions\/.+)\.[cm]?[jt]sx?$/;
 
 /**
  * Returns the directory of a file that may tell another host how to serve the site, if it is above the site's own.

@@ -7,6 +7,7 @@ type Files = Record<string, string | Buffer>;
 
 const SITE = { 'index.html': '', 'staff/plan.pdf': '', 'draft.html': '', 'manifest.json': '' };
 const BASIC_AUTH = '/*\n  Basic-Auth: ann:secret';
+const DENY = "new Response('no', { status: 401 })";
 
 const mayBePublic = async (files: Files, directory = '.'): Promise<boolean> =>
   (await checkForeignRules(memoryFiles(files), { static: directory, url: 'public' }, false)).ok;
@@ -42,6 +43,19 @@ const CASES: Readonly<Record<string, { readonly closed: string[]; readonly open:
   AUTH: { closed: ['ann:secret'], open: [] },
   'nginx.conf': { closed: [], open: ['location /api { auth_basic "Staff"; }'] },
   'static.json': { closed: ['{"basic_auth": true}'], open: ['{"basic_auth": false}'] },
+  'middleware.js': {
+    closed: [DENY, "new Response('', { status: 403 })", "Response.redirect(new URL('/login', request.url))"],
+    open: [`  // ${DENY}`, "Response.redirect(new URL('/en', request.url))", 'const reply = { status: 401 }'],
+  },
+  'functions/staff/_middleware.ts': {
+    closed: [`onRequest = () => ${DENY}`],
+    open: ['onRequest = (c) => c.next()'],
+  },
+  '_worker.js': {
+    closed: [`${DENY};\nenv.ASSETS.fetch(request)`, "headers.set('WWW-Authenticate', 'Basic')"],
+    open: [DENY, "env.ASSETS.fetch(request); new Response('', { status: 403 })"],
+  },
+  'netlify/edge-functions/auth/index.ts': { closed: [`context.next();\n${DENY}`], open: [DENY] },
   '_headers.bak': { closed: [], open: [BASIC_AUTH] },
   '.git/.htaccess': { closed: [], open: ['AuthType Basic'] },
 };
@@ -92,4 +106,10 @@ test('a long list of files is cut', async () => {
 test("other hosts' rules matter only to a site", async () => {
   assert.deepEqual(await warningsOf({ _headers: BASIC_AUTH }), {});
   assert.deepEqual(await warningsOf(SITE, '.'), {});
+});
+
+test("a project's middleware guards a site in one of its directories", async () => {
+  const code = `export const onRequest = (context) => context.next() ?? ${DENY}`;
+  for (const path of ['middleware.ts', 'functions/a/_middleware.js', 'netlify/edge-functions/a/index.ts'])
+    assert.equal(await mayBePublic({ 'out/index.html': '', [path]: code }, 'out'), false, path);
 });
