@@ -1,6 +1,6 @@
 /** Finds the handler among a module's exports, and calls each form with the arguments that it expects. */
 import { isResponse } from '../javascript/results.ts';
-import { METHODS, RESPONSE_PARAMETER } from './export-names.ts';
+import { isUsedAsResponse, METHODS, RESPONSE_PARAMETER } from './export-names.ts';
 import { type Host, type Listener, listenerOf, sendResponse, type WebHandler } from './listener.ts';
 import { fromLambda, inBackground, withContext } from './netlify.ts';
 import { withHelpers } from './node-helpers.ts';
@@ -36,7 +36,7 @@ function isOfNode(handler: Callable, { platform }: Host, config: Exports): boole
     .replace(/^\s*\{[^}]*\}/, '')
     .split(',')
     .map((each) => each.trim());
-  if (RESPONSE_PARAMETER.test(second)) return true;
+  if (RESPONSE_PARAMETER.test(second) || isUsedAsResponse(String(handler), second)) return true;
   const isEdge = String(config.runtime).includes('edge');
   return platform === 'vercel' && !isEdge && handler.length !== 1 && !CONTEXT_PARAMETER.test(second);
 }

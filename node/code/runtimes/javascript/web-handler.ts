@@ -2,7 +2,7 @@
  * Recognizes the modules that take HTTP requests instead of events. In doubt, a function is Lambda's, because deploy
  * commands rely on that. The text is untrusted, so every pattern must follow the rules in `source-outline.ts`.
  */
-import { METHODS, RESPONSE_PARAMETER } from '../fetch/export-names.ts';
+import { isUsedAsResponse, METHODS, RESPONSE_PARAMETER } from '../fetch/export-names.ts';
 import { outlineNode } from './outline.ts';
 import { definitionOf, isApplication } from './web-application.ts';
 
@@ -27,6 +27,7 @@ function takesRequest(code: string, definition: string): boolean {
     return new RegExp(String.raw`\b${response} ?\.(?:${RESPONSE_METHODS})\b|\.pipe\(${response}\)`).test(
       code,
     );
+  if (isUsedAsResponse(code, response) && !code.includes('streamifyResponse')) return true;
   if (/: ?Request$/.test(first) && !shadows(code, 'Request')) return true;
   if (!/^_?(?:req(?:uest)?)?$/.test(request) || OF_LAMBDA.test(code)) return false;
   const reads = new RegExp(

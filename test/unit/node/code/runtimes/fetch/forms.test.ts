@@ -245,3 +245,8 @@ test("a module's own HEAD is used, and Node's form may return a Response", async
   const mixed = await serve(t, { default: (_req: Any, _res: Any) => new Response('returned') });
   assert.equal(await mixed.get('/'), '200 returned');
 });
+
+test("Node's response is recognized by its use, whatever its name", async (t) => {
+  const { get } = await serve(t, { default: (_: Any, r: Any) => r.status(201).send('made') });
+  assert.equal(await get('/'), '201 made');
+});

@@ -36,6 +36,7 @@ test('a module that takes requests is a Fetch handler', async () => {
     'export default async function (request) { return respond(await request.json()) }',
     'export const handler = async (request) => { return Response.json({}) }',
     'module.exports = (req, res) => stream().pipe(res)',
+    'module.exports=(q,r)=>r.send("x")',
   ])
     assert.equal(await choiceOf({ 'a.ts': code }), '--fetch a.ts', code);
   assert.equal(await choiceOf({ 'src/index.js': RESPONDS, 'src/b.js': '' }), '--fetch src/index.js');
@@ -59,6 +60,9 @@ test('what works as a Lambda handler stays one', async () => {
     'const app = express(); app.get("/", (req, res) => res.send()); export default serverless(app)',
     'const app = new Hono(); export const handler = handle(app); export default app',
     'module.exports = { fetch, handler }',
+    'export default (e, c) => clients.forEach((c) => c.send(e))',
+    'export default (e, c) => sockets.c.send(c.functionName)',
+    'export const handler = (e, out) => out.end(); export default awslambda.streamifyResponse(handler)',
   ])
     assert.match(await choiceOf({ 'a.ts': code }), /^--handler /, code);
   assert.equal(await choiceOf({ 'a.ts': RESPONDS }, { handler: 'a.default' }), '--handler a.default');
@@ -72,6 +76,10 @@ test("a platform's project is one deployment", async () => {
   const worker = 'export default { fetch() {}, async queue(event) {} }';
   assert.equal(await choiceOf({ ...WRANGLER, ...dev, 'src/index.js': worker }), '--fetch wrangler.toml');
   assert.equal(await choiceOf({ ...page, 'api/hello.ts': NODE }), '--fetch api');
+  assert.equal(
+    await choiceOf({ 'index.html': '', 'api/h.js': 'module.exports=(q,r)=>r.send("x")' }),
+    '--fetch api',
+  );
   assert.equal(await choiceOf({ 'vercel.json': '{}', 'api/index.js': wrapped }), '--fetch api');
   assert.equal(await choiceOf({ ...page, 'netlify/functions/a.mts': RESPONDS }), '--fetch netlify/functions');
   const two = {
