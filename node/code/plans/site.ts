@@ -38,8 +38,8 @@ const WEB_EXTENSIONS = new Set(
    ico bmp woff woff2 ttf otf eot mp3 mp4 webm ogg wav vtt`.split(/\s+/),
 );
 const WEB_NAME = /^(?:LICEN[CS]E|COPYING|NOTICE|README|CNAME|_redirects|_headers)$/;
-const PRIVATE_NAME =
-  /^(?:package|composer|deno)\.json$|^requirements\.txt$|^pom\.xml$|^server\.m?js$|(?:secret|credential|password|service.?account).{0,64}\.(?:json|txt|xml)$/i;
+const PROJECT_NAME = /^(?:(?:package|composer|deno)\.json|requirements\.txt|pom\.xml|server\.m?js)$/i;
+export const SECRET_NAME = /(?:secret|credential|password|service.?account).{0,64}\.(?:json|txt|xml)$/i;
 const SERVER_CODE =
   /\b(?:require\(|from|import\(?)\s{0,8}["'](?:node:|npm:|(?:https?|http2|net|express|fastify|koa|hono)["'])|\b(?:Deno|Bun)\.serve\b|\bprocess\.env\.(?!NODE_)/;
 const HANDLER = /\b(?:exports\.|export (?:const|(?:async )?function) )((?:lambda_?)?[hH]andler)\b/;
@@ -148,7 +148,7 @@ export async function bundledSite(project: Project, json: Table): Promise<Offer[
 
 function isWebFile(path: string): boolean {
   const name = basename(path);
-  if (PRIVATE_NAME.test(name)) return false;
+  if (PROJECT_NAME.test(name) || SECRET_NAME.test(name)) return false;
   return (
     WEB_EXTENSIONS.has(extname(name).slice(1).toLowerCase()) ||
     WEB_NAME.test(name) ||

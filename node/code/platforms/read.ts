@@ -2,6 +2,7 @@
 import { normalize } from 'node:path';
 import { MAX_FETCH_PLAN_BYTES } from '../../../protocols/schema/fetch.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { serviceWorkerProblem } from '../plans/foreign-functions.ts';
 import type { Project } from '../plans/project.ts';
 import { readCloudflare, WRANGLER_FILES } from './cloudflare.ts';
 import { NETLIFY_DIRECTORY, NETLIFY_FILE, readNetlify } from './netlify.ts';
@@ -75,7 +76,11 @@ export async function readFetch(
         `the functions, rules and variables of ${target} exceed ${MAX_FETCH_PLAN_BYTES / 1024} KiB in total`,
       );
     if (awaitsBuild) return succeed(reading);
-    const problem = missingPart(project, reading, target) ?? (await exposureIn(project, reading.plan));
+    const [main] = reading.plan.functions;
+    const problem =
+      missingPart(project, reading, target) ??
+      (main && (await serviceWorkerProblem(project, main.file))) ??
+      (await exposureIn(project, reading.plan));
     return problem === undefined
       ? succeed({ ...reading, notes: [...reading.notes, ...(await foreignNotes(project))] })
       : fail(problem);

@@ -218,3 +218,28 @@ test("a site at the top of a project does not publish its functions' modules and
   assert.equal(await errorOf('redirect("/app.js"); import "./app.js"', { 'api/app.js': '' }), '');
   assert.equal(await errorOf('import "../public/b.js"', { 'public/b.js': '' }), '');
 });
+
+test('a top directory that the configuration publishes has no keys and no databases', async () => {
+  const errorOf = async (more: object, directory = '.') => {
+    const [target, files] = wrangler({ assets: { directory } });
+    const read = await readProject(target, { ...files, 'index.html': '', ...more });
+    return read.ok ? '' : read.error;
+  };
+  const key = '-----BEGIN OPENSSH PRIVATE KEY-----';
+  for (const name of ['id.pem', 'ssh/id_ed25519', 'app.sqlite', 'service-account.json'])
+    assert.match(await errorOf({ [name]: key }), new RegExp(`^visitors could download "${name}": move`));
+  assert.equal(await errorOf({ 'ca.pem': '-----BEGIN CERTIFICATE-----' }), '');
+  assert.equal(await errorOf({ 'id.pem': key, '.assetsignore': '*.pem' }), '');
+  assert.equal(await errorOf({ 'public/app.sqlite': '' }, 'public'), '');
+});
+
+test('a Worker in the service worker format is refused by name', async () => {
+  const [main = ''] = Object.keys(WORKER);
+  const errorOf = async (code: string) => {
+    const [target, files] = wrangler({});
+    const read = await readProject(target, { ...files, [main]: code });
+    return read.ok ? '' : read.error;
+  };
+  assert.match(await errorOf("addEventListener('fetch', (event) => {})"), /service worker format/);
+  assert.equal(await errorOf("export default { fetch: () => `addEventListener('fetch', a)` }"), '');
+});

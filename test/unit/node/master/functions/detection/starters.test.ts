@@ -47,6 +47,9 @@ test("other platforms' functions are named as unsupported", async () => {
     await outcomeOf({ 'api/index.py': 'class handler(BaseHTTPRequestHandler):\n  pass' }),
     /^Python functions in api\/ are not supported.* api\.index as m/,
   );
+  const listener = "addEventListener('fetch', (event) => event.respondWith(new Response()))";
+  assert.match(await outcomeOf({ 'a.js': listener }), /^a\.js has the service worker format/);
+  assert.match(await outcomeOf({ 'README.md': '', 'src/index.js': listener }), /service worker format/);
   assert.equal(await outcomeOf({ 'host.json': {}, 'a.py': 'def handler(event): pass' }), 'handler');
   assert.equal(
     await outcomeOf({ 'function.json': {}, 'a.py': 'def handler(event): pass', 'index.html': '' }),
