@@ -1,6 +1,6 @@
 /**
  * Real routers, hosts and a master, with fake processes. Unless a test says otherwise, there are two nodes, and calls
- * enter at the first. The file is long because it has a scenario for each rule of docs/cache/placement.md.
+ * enter at the first. The file is long because it has a scenario for each rule of placement.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
