@@ -19,8 +19,8 @@ import type { BundleFiles, Bundles } from '../../code/bundle/types.ts';
 import { SETTINGS_FILES } from '../../code/environments/job.ts';
 import { isBuildOptional } from '../../code/plans/optional-build.ts';
 import { type Note, Project, textsOf } from '../../code/plans/project.ts';
+import { checkPages } from '../../code/platforms/guards.ts';
 import { shadowWarnings } from '../../code/runtimes/python/shadowed.ts';
-import { checkForeignRules } from '../../code/runtimes/static/foreign-rules.ts';
 import { functionNameOf } from '../inputs/submission.ts';
 import { DEPLOY_INTERRUPTED } from './deploy-interrupted.ts';
 import type { Target } from './deploy-revision.ts';
@@ -186,7 +186,7 @@ async function inspectDetected(
     candidates: listCandidates(detected.candidates, chosen),
     guess: guessOf(detected.candidates, chosen, files.paths, config.build),
   };
-  const foreign = await checkForeignRules(files, config, config.build !== undefined && !isBuilt);
+  const foreign = await checkPages(files, config, config.build !== undefined && !isBuilt);
   if (!foreign.ok) return foreign;
   const { access, unread } = foreign.value;
   const notes = [...found];

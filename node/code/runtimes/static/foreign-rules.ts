@@ -33,14 +33,23 @@ async function demandsLogin(files: BundleFiles, path: string, login: RegExp): Pr
   }
 }
 
+/** Cloudflare runs the middleware of a subdirectory only for that directory's paths. */
+function coversPages(files: BundleFiles, path: string, prefix: string, awaitsBuild: boolean): boolean {
+  const [, scope] = /^functions\/([^[/]+)\/(?:.+\/)?_middleware\./.exec(path) ?? [];
+  if (scope === undefined) return true;
+  return awaitsBuild ? scope !== 'api' : files.paths.some((each) => each.startsWith(prefix + scope));
+}
+
 /**
  * Returns the warnings of a deployment, or its error. Neither quotes a file, which may contain passwords.
  * @param awaitsBuild whether a build command has yet to write the site's directory, whose files then do not count
+ * @param served the files that run as the site's own Fetch handlers
  */
 export async function checkForeignRules(
   files: BundleFiles,
   { static: directory, url }: FunctionConfig,
   awaitsBuild: boolean,
+  served: readonly string[] = [],
 ): Promise<Outcome<{ readonly access?: string; readonly unread?: string }, string>> {
   if (directory === undefined) return succeed({});
   const prefix = prefixOf(directory);
@@ -59,8 +68,9 @@ export async function checkForeignRules(
   }
   const restricting: string[] = [];
   for (const [path, { login }] of found) {
-    if (login === undefined || originalOf(path) !== path) continue;
-    if (await demandsLogin(files, path, login)) restricting.push(path);
+    if (login === undefined || originalOf(path) !== path || served.includes(path)) continue;
+    if ((await demandsLogin(files, path, login)) && coversPages(files, path, prefix, awaitsBuild))
+      restricting.push(path);
   }
   const access = `fsched does not enforce the access rules in ${listOf(restricting)}: protect the site with --url token or a route's authorizer, or start a web server with --serve`;
   if (restricting.length > 0 && url === 'public') return fail(accessRefusal(access));

@@ -22,14 +22,24 @@ export interface HostFile {
 const atTop = (name: string): RegExp => new RegExp(`^(?:${name})$`, 'i');
 const anywhere = (name: string): RegExp => new RegExp(`(?:^|/)(?:${name})$`, 'i');
 
-/** Code that asks for a password, denies a request, or sends its visitor to a login page. */
-const CHALLENGE = 'www-authenticate';
-const DENIAL = String.raw`\bstatus["']? ?: ?401\b|\b(?:redirect|rewrite)\(.{0,128}?(?:log-?in|sign-?in|authorize)\b`;
+/** Code that denies a request, sends its visitor to a login page, asks for a password, or imports what does that. */
+const DENIAL = [
+  String.raw`\bstatus["']? ?: ?401\b`,
+  String.raw`\b(?:redirect|rewrite)\(.{0,128}?(?:log-?in|sign-?in|authorize)\b`,
+  String.raw`\btype=\\?["']?password|\benv\.\w{0,32}password`,
+  String.raw`\b(?:import|from|require)\b ?\(?["'{\w][^\n]{0,128}?(?:auth(?!or)|authori[sz]|jwt|guard|cloudflare-access)`,
+].join('|');
+/** The code is in another file, which the upload may lack. */
+const RE_EXPORT = String.raw`\bexport ?(?:\*|\{[^}]{0,64}\b(?:default|onRequest)\b[^}]{0,64}\}) ?from\b`;
+const ONLY_FOR_API = String.raw`\bmatcher: ?(?:["']/api/[^"']{0,128}["']|\[ ?["']/api/[^"']{0,128}["'] ?\])`;
 /** Middleware runs before the pages, so whatever it denies is one of them. */
-const IN_MIDDLEWARE = new RegExp(String.raw`${CHALLENGE}|${DENIAL}|\bstatus["']? ?: ?403\b`, 'i');
+const IN_MIDDLEWARE = new RegExp(
+  String.raw`^(?![^]*?${ONLY_FOR_API})[^]*?(?:www-authenticate|${DENIAL}|\bstatus["']? ?: ?403\b|${RE_EXPORT})`,
+  'i',
+);
 /** Other code may protect only its own responses, unless it passes requests on to the pages. */
 const IN_SERVER_CODE = new RegExp(
-  String.raw`${CHALLENGE}|^(?=[^]*?(?:\bnext|\bASSETS\.fetch)\()[^]*?(?:${DENIAL})`,
+  String.raw`www-authenticate|^(?=[^]*?(?:\bnext|\bASSETS\.fetch)\()[^]*?(?:${DENIAL})`,
   'i',
 );
 
@@ -44,7 +54,7 @@ const HOST_FILES: readonly HostFile[] = [
   },
   {
     path: atTop('functions/(?!node_modules/)(?:.+/)?_middleware\\.[jt]s'),
-    content: /\bonRequest/,
+    content: /\bonRequest|\bexport ?\*/,
     login: IN_MIDDLEWARE,
   },
   { path: atTop('netlify/(?:edge-)?functions/.+|_worker\\.js(?:\\.map|/.+)?') },
@@ -55,7 +65,10 @@ const HOST_FILES: readonly HostFile[] = [
   { path: atTop('now\\.json'), content: /"(?:builds|routes|alias)"\s*:/ },
   {
     path: atTop('middleware\\.[cm]?[jt]s'),
-    content: /@vercel\/|next\/server|www-authenticate|\bnew Response\(|\bResponse\.redirect\(/i,
+    content: new RegExp(
+      String.raw`@vercel/|next/server|www-authenticate|\bnew Response\(|\bResponse\.redirect\(|${RE_EXPORT}`,
+      'i',
+    ),
     login: IN_MIDDLEWARE,
   },
   // Firebase and App Engine

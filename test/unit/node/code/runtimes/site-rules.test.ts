@@ -44,15 +44,39 @@ const CASES: Readonly<Record<string, { readonly closed: string[]; readonly open:
   'nginx.conf': { closed: [], open: ['location /api { auth_basic "Staff"; }'] },
   'static.json': { closed: ['{"basic_auth": true}'], open: ['{"basic_auth": false}'] },
   'middleware.js': {
-    closed: [DENY, "new Response('', { status: 403 })", "Response.redirect(new URL('/login', request.url))"],
-    open: [`  // ${DENY}`, "Response.redirect(new URL('/en', request.url))", 'const reply = { status: 401 }'],
+    closed: [
+      DENY,
+      "new Response('', { status: 403 })",
+      "Response.redirect(new URL('/login', request.url))",
+      'export { default } from "./lib/a.js"',
+      `${DENY}; export const config = { matcher: ['/api/a', '/staff'] }`,
+    ],
+    open: [
+      `  // ${DENY}`,
+      "Response.redirect(new URL('/en', request.url))",
+      'const reply = { status: 401 }',
+      `${DENY}; export const config = { matcher: '/api/:path*' }`,
+    ],
   },
-  'functions/staff/_middleware.ts': {
-    closed: [`onRequest = () => ${DENY}`],
-    open: ['onRequest = (c) => c.next()'],
+  'functions/_middleware.ts': {
+    closed: [
+      `onRequest = () => ${DENY}`,
+      'import plugin from "@cloudflare/pages-plugin-cloudflare-access";\nexport const onRequest = plugin()',
+      'export * from "../lib/a.js"',
+      "onRequest = () => new Response('<input type=password>')",
+      'onRequest = ({ env }) => check(env.CFP_PASSWORD)',
+    ],
+    open: [
+      'import { authors } from "./authors.js";\nonRequest = (c) => c.next()',
+      "onRequest = () => headers.set('Access-Control-Allow-Headers', 'Authorization')",
+    ],
   },
   '_worker.js': {
-    closed: [`${DENY};\nenv.ASSETS.fetch(request)`, "headers.set('WWW-Authenticate', 'Basic')"],
+    closed: [
+      `${DENY};\nenv.ASSETS.fetch(request)`,
+      'import { a } from "hono/basic-auth";\nc.env.ASSETS.fetch(b)',
+      "headers.set('WWW-Authenticate', 'Basic')",
+    ],
     open: [DENY, "env.ASSETS.fetch(request); new Response('', { status: 403 })"],
   },
   'netlify/edge-functions/auth/index.ts': { closed: [`context.next();\n${DENY}`], open: [DENY] },
@@ -111,5 +135,20 @@ test("other hosts' rules matter only to a site", async () => {
 test("a project's middleware guards a site in one of its directories", async () => {
   const code = `export const onRequest = (context) => context.next() ?? ${DENY}`;
   for (const path of ['middleware.ts', 'functions/a/_middleware.js', 'netlify/edge-functions/a/index.ts'])
-    assert.equal(await mayBePublic({ 'out/index.html': '', [path]: code }, 'out'), false, path);
+    assert.equal(await mayBePublic({ 'out/a/index.html': '', [path]: code }, 'out'), false, path);
+});
+
+test("a subdirectory's middleware counts only if it covers a page", async () => {
+  const isOpen = async (scope: string, awaitsBuild: boolean) => {
+    const files = {
+      'out/staff.html': '',
+      [`functions/${scope}/_middleware.js`]: `onRequest = () => ${DENY}`,
+    };
+    return (await checkForeignRules(memoryFiles(files), { static: 'out', url: 'public' }, awaitsBuild)).ok;
+  };
+  assert.equal(await isOpen('staff', false), false);
+  assert.equal(await isOpen('[name]', false), false);
+  assert.equal(await isOpen('hooks', false), true);
+  assert.equal(await isOpen('hooks', true), false, 'the build may make such pages');
+  assert.equal(await isOpen('api', true), true);
 });
