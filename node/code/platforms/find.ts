@@ -22,6 +22,10 @@ export interface FetchStart {
 /** Whether the setting names a platform's project. Such a project has a front page, which a deploy may request. */
 export const isPlatformProject = (target: string): boolean => !SCRIPT.test(target);
 
+/** Whether the file is Vercel's middleware of a site. It returns nothing to let a page through, so it is no handler. */
+export const isMiddleware = (project: Project, file: string): boolean =>
+  /^middleware\.\w+$/.test(file) && ['index.html', 'public/index.html'].some((page) => project.has(page));
+
 export async function fetchBuildOf(project: Project, target: string): Promise<Choice[]> {
   const read = await readFetch(project, target, true);
   return read.ok && read.value.build ? [read.value.build] : [];
@@ -58,6 +62,9 @@ export async function findFetchStarts(project: Project, scanned: readonly string
     ...scripts.filter((path) => scripts.length === 1 || ENTRY.test(path)),
     ...(scanned.length === 1 ? scanned : []),
   ];
-  const target = await firstHandlerIn(project, entries);
+  const target = await firstHandlerIn(
+    project,
+    entries.filter((file) => !isMiddleware(project, file)),
+  );
   return target === undefined ? [] : [{ target, files: [] }];
 }

@@ -28,7 +28,8 @@ const EVENT_NAME =
 /** The wrapper of a function with Lambda's signature, which leaves no trace at run time. */
 const WRAPPED = /^[\w. ]{0,32}handler ?= ?schedule\(\s{0,16}["'`]([^"'`\n]{1,128})["'`]/m;
 /** Only advice depends on this pattern. The runtime reads the real `config`. */
-const CONFIGURED = /^[\w. ]{0,32}config\b[^{\n]{0,32}\{[^}]{0,512}?\bschedule: ?["'`]([^"'`\n]{1,128})["'`]/m;
+const CONFIGURED =
+  /(?:^|;)[\w. ]{0,32}config\b[^{\n]{0,32}\{[^}]{0,512}?\bschedule\b(?:: ?["'`]([^"'`\n]{1,128})["'`])?/m;
 const MAX_FUNCTIONS = 2000;
 
 /** Returns each function's file by its name. */
@@ -68,8 +69,8 @@ async function functionsOf(project: Project, directory: string, settings: Sectio
     const own = `directory ${OF_BUNDLER}`.split(' ').includes(name) ? undefined : settings.section(name);
     const cron = own?.text('schedule') ?? WRAPPED.exec(text)?.[1];
     own?.close(OF_BUNDLER);
-    const [, ofConfig] = CONFIGURED.exec(text) ?? [];
-    if (cron === undefined && ofConfig !== undefined) configured.push({ cron: ofConfig, target: file });
+    const [isConfigured, ofConfig = `EXPRESSION_IN_${name}`] = CONFIGURED.exec(text) ?? [];
+    if (cron === undefined && isConfigured) configured.push({ cron: ofConfig, target: file });
     if (EVENT_NAME.test(name) || !mayExportHandler(text, 'handler')) unrouted.push(file);
     else if (cron !== undefined) jobs.push({ cron: cron.trim(), target: file });
     else functions.push({ file, path: `/.netlify/functions/${name}` });

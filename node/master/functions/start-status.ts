@@ -65,10 +65,12 @@ export async function standingOf(
   const same = [base, lasting].find((each) => each && isDeepStrictEqual(startOf(each), startOf(task)));
   if (!isGiven) return same?.startStatus ?? 'detected';
   if (same !== undefined || previous === undefined) return same?.startStatus;
-  // A server's command that is one of the candidates was copied from a deploy's advice.
-  const isServer = task.settings?.serve !== undefined && task.deployment?.image === undefined;
+  // A server's command or a Fetch project that is one of the candidates was copied from a deploy's advice.
+  const { serve, fetch } = patchConfig(task, {});
+  const isServer = (serve ?? fetch) !== undefined && task.deployment?.image === undefined;
   const { candidates = [] } = isServer ? await detectEarlier(task, deps) : {};
-  if (candidates.some(({ settings }) => settings.serve === task.settings?.serve)) return 'detected';
+  if (candidates.some(({ settings }) => settings.serve === serve && settings.fetch === fetch))
+    return 'detected';
   const hasWorked =
     previous.startStatus !== undefined || (request.verify !== false && (await provesItself(previous, deps)));
   return hasWorked ? 'temporary' : undefined;

@@ -9,7 +9,8 @@ import { definitionOf, isApplication } from './web-application.ts';
 const ROUTER =
   /^(?:new (?:Elysia|H3|OpenAPIHono)\b|(?:AutoRouter|createYoga)[(<]|[\w$]{1,64}\.fetch(?![\w$(.]))/;
 const PARAMETERS = /^(?:async ?)?(?:function ?[\w$]{0,64} ?)?(?:\(([^()]{0,255})\)|([\w$]{1,64}) ?=>)/;
-const OF_LAMBDA = /\bstatusCode["']? ?:|\bevent\.\w/;
+const OF_LAMBDA =
+  /\bstatusCode["']? ?:|\bevent\.\w|\breq(?:uest)?\.(?:rawPath|requestContext|httpMethod|Records)\b/;
 const RETURNS_RESPONSE = /(?:\breturn|=>) ?(?:new Response\(|Response\.(?:json|redirect)\()/;
 const RESPONSE_METHODS = 'end|send|json|status|statusCode|writeHead|setHeader|write|redirect';
 

@@ -113,10 +113,13 @@ export function choiceNotes(
   const [handler] = candidates.filter(({ kind }) => kind === 'handler');
   const fetch = candidates.find((each) => each.kind === 'fetch' && each !== chosen);
   // A server may well load a module that exports its application.
-  if (fetch !== undefined && (chosen.kind === 'handler' || isPlatformProject(fetch.source)))
-    return [
-      `${fetch.source} is not used, because ${chosen.source} takes precedence: to serve it instead, add ${flagsOf(fetch)}`,
-    ];
+  if (fetch !== undefined && (chosen.kind === 'handler' || isPlatformProject(fetch.source))) {
+    const unused =
+      fetch.source === chosen.source
+        ? `the Fetch handler in ${fetch.source} is not used, because its Lambda handler`
+        : `${fetch.source} is not used, because ${chosen.source}`;
+    return [`${unused} takes precedence: to serve it instead, add ${flagsOf(fetch)}`];
+  }
   if (chosen.kind !== 'handler')
     return handler === undefined || (handler.doubt !== undefined && chosen.evidence !== 'procfile')
       ? []

@@ -2,10 +2,10 @@
 
 import { shellQuoted } from '../../../base/lib/shell-quote.ts';
 import type { Project } from '../../../code/plans/project.ts';
-import { fetchBuildOf, findFetchStarts } from '../../../code/platforms/find.ts';
+import { fetchBuildOf, findFetchStarts, isMiddleware } from '../../../code/platforms/find.ts';
 import { USUAL_NAMES } from '../../../code/runtimes/detect.ts';
 import { outlineNode } from '../../../code/runtimes/javascript/outline.ts';
-import { mayTakeRequest } from '../../../code/runtimes/javascript/web-handler.ts';
+import { exportsWebHandler, mayTakeRequest } from '../../../code/runtimes/javascript/web-handler.ts';
 import type { Candidate } from './candidate.ts';
 
 /**
@@ -32,7 +32,12 @@ export async function withFetchCandidates(
         /\( ?_?event\b/.test(outlineNode(await project.text(file)).code));
     const isWeb = isOfWorker || (isConventional && !takesEvents);
     const text = `${file} gets events, as on Lambda: if it takes a Request, add --fetch ${shellQuoted(file)}`;
-    if (isWeb) candidates.push({ ...each, doubt: each.doubt ?? 'it is part of a Fetch handler' });
+    if (name === 'default' && isMiddleware(project, file) && exportsWebHandler(await project.text(file)))
+      candidates.push({
+        ...each,
+        doubt: each.doubt ?? "it is a site's middleware, which fsched does not run",
+      });
+    else if (isWeb) candidates.push({ ...each, doubt: each.doubt ?? 'it is part of a Fetch handler' });
     else if (name === 'default' && mayTakeRequest(await project.text(file)))
       candidates.push({ ...each, notes: [...(each.notes ?? []), { text }] });
     else candidates.push(each);

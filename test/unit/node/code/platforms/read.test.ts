@@ -158,6 +158,11 @@ test("a schedule in a function's source is named, and other text takes no functi
   });
   const configured = "export default a\nexport const config: Config = {\n  schedule: '@daily' }";
   assert.deepEqual(await read(configured), { paths: 1, jobs: 0, isNamed: true });
+  assert.equal((await read("export default a; export const config={schedule:'@daily'}")).isNamed, true);
+  const computed = {
+    'netlify/functions/a.js': 'export default a\nexport const config = { schedule: every }',
+  };
+  assert.match((await readingOf(...netlify('', computed))).notes.join(), /schedule add .* EXPRESSION_IN_a/);
   for (const code of [
     "export default () => Response.json({ schedule: '@daily' })",
     "export default a\n// export const config = { schedule: '@daily' }",

@@ -124,6 +124,17 @@ test("a server's command that detection has offered lasts", async (t) => {
   assert.equal(await start(both), 'npm start');
 });
 
+test('a Fetch project that detection has offered lasts', async (t) => {
+  const { start, live, said } = setUp(t);
+  const site = { 'netlify.toml': '', 'public/index.html': '', 'netlify/functions/hi.js': HANDLER['api.js'] };
+  await start(site);
+  assert.match(said(), /add --fetch netlify\.toml/);
+  await start(site, { fetch: 'netlify.toml' });
+  assert.doesNotMatch(said(), /lasts only/);
+  await start(site);
+  assert.equal(live().deployment?.handler?.fetch?.platform, 'netlify');
+});
+
 test('a flag lasts if the earlier start has left the code', async (t) => {
   const { start } = setUp(t);
   const rewritten = { 'config.ru': '', 'public/index.html': '' };

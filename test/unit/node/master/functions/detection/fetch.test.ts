@@ -60,6 +60,7 @@ test('what works as a Lambda handler stays one', async () => {
     'const app = express(); app.get("/", (req, res) => res.send()); export default serverless(app)',
     'const app = new Hono(); export const handler = handle(app); export default app',
     'module.exports = { fetch, handler }',
+    'export default async (req) => Response.json({ a: req.rawPath }).json()',
     'export default (e, c) => clients.forEach((c) => c.send(e))',
     'export default (e, c) => sockets.c.send(c.functionName)',
     'export const handler = (e, out) => out.end(); export default awslambda.streamifyResponse(handler)',
@@ -150,4 +151,20 @@ test('a doubtful function gets events, and the flag is named', async () => {
 test('an edge function is not taken for the whole site', async () => {
   const files = { 'index.html': '', 'netlify.toml': '', 'netlify/edge-functions/auth.js': RESPONDS };
   assert.equal(await choiceOf(files), '--fetch netlify.toml');
+});
+
+test("a site's middleware is no handler of either kind", async () => {
+  const middleware =
+    'export default function middleware(request: Request) { if (old) return Response.redirect(a) }';
+  const found = await detectIn(memoryFiles({ 'index.html': '', 'middleware.ts': middleware }), {});
+  assert.notEqual(found.ok && found.value.chosen?.source, 'middleware.ts');
+  assert.doesNotMatch(JSON.stringify(found), /--fetch/);
+  assert.equal(await choiceOf({ 'middleware.ts': middleware }), '--fetch middleware.ts');
+});
+
+test('a module with both kinds of handler says which is used', async () => {
+  const { warnings } = await detected({
+    'a.js': 'export default { fetch }; export const handler = (event) => 1',
+  });
+  assert.match(warnings.join(), /the Fetch handler in a\.js is not used, because its Lambda handler/);
 });
