@@ -1771,10 +1771,16 @@ export type FunctionStats = {
     created_at: string;
     /** Direct calls and durable runs that it has finished. Absent on a node of an older version. */
     finished_calls?: number | undefined;
-    /** Resident memory of its processes, without mapped files. Absent before its process starts, or if its node is of an older version or ran out of time. */
+    /** Memory of its processes, resident or in swap, without mapped files. Absent before its process starts, or if its node is of an older version or ran out of time. */
     memory_bytes?: number | undefined;
     /** CPU time of its processes since it started. Absent before its process starts, or if its node is of an older version or ran out of time. */
     cpu_seconds?: number | undefined;
+    /** Present and true while it is idle and paged out to swap. */
+    paged?: boolean | undefined;
+    /** How often it has come back from swap. Absent if never. */
+    wakes?: number | undefined;
+    /** How long it waited for the disk in its last finished wake. */
+    wake_ms?: number | undefined;
   }>;
   /** What the members that responded are missing in the requested range. */
   gaps: Array<{
@@ -1959,6 +1965,10 @@ export type Health = {
     shares?: "cgroup" | "nice" | "pause" | undefined;
     /** Whether heavy neighbours are paused while a sensitive call with a target computes. */
     cache_time_sharing?: boolean | undefined;
+    /** The swap to which idle instances are paged out. */
+    swap_bytes?: number | undefined;
+    /** Why idle instances are not paged out, and what to do. */
+    no_paging?: string | undefined;
     /** Which limits are not enforced, why, and what to do. */
     warning?: string | undefined;
   } | undefined;
@@ -2007,10 +2017,16 @@ export type InstanceList = {
     created_at: string;
     /** Direct calls and durable runs that it has finished. Absent on a node of an older version. */
     finished_calls?: number | undefined;
-    /** Resident memory of its processes, without mapped files. Absent before its process starts, or if its node is of an older version or ran out of time. */
+    /** Memory of its processes, resident or in swap, without mapped files. Absent before its process starts, or if its node is of an older version or ran out of time. */
     memory_bytes?: number | undefined;
     /** CPU time of its processes since it started. Absent before its process starts, or if its node is of an older version or ran out of time. */
     cpu_seconds?: number | undefined;
+    /** Present and true while it is idle and paged out to swap. */
+    paged?: boolean | undefined;
+    /** How often it has come back from swap. Absent if never. */
+    wakes?: number | undefined;
+    /** How long it waited for the disk in its last finished wake. */
+    wake_ms?: number | undefined;
     /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
     tenant: string;
     /** Function name. It resolves to the newest task with that name. */
@@ -3561,10 +3577,16 @@ export type StoppedInstance = {
   created_at: string;
   /** Direct calls and durable runs that it has finished. Absent on a node of an older version. */
   finished_calls?: number | undefined;
-  /** Resident memory of its processes, without mapped files. Absent before its process starts, or if its node is of an older version or ran out of time. */
+  /** Memory of its processes, resident or in swap, without mapped files. Absent before its process starts, or if its node is of an older version or ran out of time. */
   memory_bytes?: number | undefined;
   /** CPU time of its processes since it started. Absent before its process starts, or if its node is of an older version or ran out of time. */
   cpu_seconds?: number | undefined;
+  /** Present and true while it is idle and paged out to swap. */
+  paged?: boolean | undefined;
+  /** How often it has come back from swap. Absent if never. */
+  wakes?: number | undefined;
+  /** How long it waited for the disk in its last finished wake. */
+  wake_ms?: number | undefined;
   /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant: string;
   /** Function name. It resolves to the newest task with that name. */

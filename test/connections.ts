@@ -48,6 +48,7 @@ export const CONNECTORS: Readonly<Record<string, readonly string[]>> = {
     'node/code/environments/workspace.ts',
     'node/code/runtimes/{discovery,python/standard-library}.ts',
     'node/daemon/doctor/check-observation.ts',
+    'node/worker/exec/resident/page-tools.ts',
     'node/worker/exec/spawn/{capture,pipe-pool,spawn-driver}.ts',
     'node/worker/firewall/{machine,table}.ts',
     'node/worker/isolation/{exec-chain,open-isolation,run-user,priority/resume-guard}.ts',

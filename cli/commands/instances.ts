@@ -1,6 +1,11 @@
 import type { Command } from 'commander';
 import type { FunctionStats, InstanceList } from '../../client/index.ts';
-import { formatMask } from '../../node/api/ui/shared/call-text.ts';
+import {
+  describeState,
+  describeWakes,
+  formatMask,
+  type RestingInstance,
+} from '../../node/api/ui/shared/call-text.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, withApiOptions } from '../api-command.ts';
 import { formatAge, formatBytes, formatSeconds, plural } from '../format.ts';
@@ -51,6 +56,12 @@ export const CACHE_COLUMNS: readonly Column<Placed>[] = [
   { title: 'ENFORCEMENT', value: ({ cache }) => cache?.enforcement ?? '-' },
 ];
 
+/** The wakes from swap have a column only if there was one. */
+export const stateColumns = (instances: readonly RestingInstance[]): Column<RestingInstance>[] => [
+  { title: 'STATE', value: describeState },
+  ...(instances.some(({ wakes }) => wakes !== undefined) ? [{ title: 'WAKES', value: describeWakes }] : []),
+];
+
 const nameOf = ({ function_name: name, version }: Instance): string =>
   version === null ? `${name} (deleted)` : `${name}@${version}`;
 
@@ -67,7 +78,7 @@ async function list(flags: ApiFlags): Promise<void> {
     ID_COLUMN,
     { title: 'FUNCTION', value: nameOf, cut: 'middle', minWidth: 12 },
     ...(listed.instances.some(({ process_type: type }) => type !== undefined) ? [TYPE_COLUMN] : []),
-    { title: 'STATE', value: ({ state }) => state },
+    ...stateColumns(listed.instances),
     { title: 'CALLS', value: ({ finished_calls: calls }) => String(calls ?? '-'), align: 'right' },
     ...(listed.instances.some(({ calls }) => (calls ?? 0) > 1) ? [BUSY_COLUMN] : []),
     {

@@ -16,7 +16,7 @@ import { describeNeeds } from '../model-view.ts';
 import { note, show } from '../output.ts';
 import { formatPairs, formatTable, type Pair } from '../table.ts';
 import { type RangeFlags, rangeOf, withRangeOptions } from '../time-range.ts';
-import { CACHE_COLUMNS, ID_COLUMN } from './instances.ts';
+import { CACHE_COLUMNS, ID_COLUMN, stateColumns } from './instances.ts';
 
 export function registerStats(program: Command): void {
   withRangeOptions(withApiOptions(program.command('stats <function>')))
@@ -84,7 +84,7 @@ function describe(stats: FunctionStats, range: RangeFlags, versions: readonly st
   const table = formatTable<FunctionStats['instances'][number]>(instances, [
     ID_COLUMN,
     { title: 'VER', value: ({ version }) => String(version), align: 'right' },
-    { title: 'STATE', value: ({ state }) => state },
+    ...stateColumns(instances),
     { title: 'NODE', value: ({ node }) => node, cut: 'end' },
     { title: 'LLC', value: ({ domain }) => String(domain), align: 'right' },
     ...CACHE_COLUMNS,

@@ -195,10 +195,19 @@ const usageFields = {
     }),
   ),
   memoryBytes: Type.Optional(
-    whole({ description: `Resident memory of its processes, without mapped files. ${UNLESS_UNREAD}` }),
+    whole({
+      description: `Memory of its processes, resident or in swap, without mapped files. ${UNLESS_UNREAD}`,
+    }),
   ),
   cpuSeconds: Type.Optional(
     amount({ description: `CPU time of its processes since it started. ${UNLESS_UNREAD}` }),
+  ),
+  paged: Type.Optional(
+    Type.Boolean({ description: 'Present and true while it is idle and paged out to swap.' }),
+  ),
+  wakes: Type.Optional(whole({ description: 'How often it has come back from swap. Absent if never.' })),
+  wakeMs: Type.Optional(
+    amount({ description: 'How long it waited for the disk in its last finished wake.' }),
   ),
 };
 

@@ -1,5 +1,5 @@
 import Type from 'typebox';
-import { oneOf, sentence, type Value } from './fields.ts';
+import { oneOf, sentence, type Value, whole } from './fields.ts';
 
 export const LimitStatus = Type.Object(
   {
@@ -21,6 +21,10 @@ export const LimitStatus = Type.Object(
       Type.Boolean({
         description: 'Whether heavy neighbours are paused while a sensitive call with a target computes.',
       }),
+    ),
+    swap_bytes: Type.Optional(whole({ description: 'The swap to which idle instances are paged out.' })),
+    no_paging: Type.Optional(
+      sentence({ description: 'Why idle instances are not paged out, and what to do.' }),
     ),
     warning: Type.Optional(sentence({ description: 'Which limits are not enforced, why, and what to do.' })),
   },

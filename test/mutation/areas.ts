@@ -419,6 +419,14 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
     moreTests: ['node/worker/resident-lifecycle.slow'],
   },
+  paging: {
+    sources: [
+      'node/base/os/swap.ts',
+      'node/worker/exec/resident/pager.ts',
+      'node/worker/handlers/swap-space.ts',
+      'node/worker/isolation/cgroup-memory.ts',
+    ],
+  },
   metering: {
     sources: [
       'node/base/os/loop-delay.ts',

@@ -8,7 +8,14 @@ import { MissingNodes, RejectionAdvice } from './call-stats.tsx';
 import { type CpuReading, cpuRates } from './cpu-rates.ts';
 import { useStats } from './function-data.ts';
 import { addressOf } from './route.ts';
-import { describeCache, describeGuarantee, lacksWays, PRIORITY_NOTE } from './shared/call-text.ts';
+import {
+  describeCache,
+  describeGuarantee,
+  describeState,
+  describeWakes,
+  lacksWays,
+  PRIORITY_NOTE,
+} from './shared/call-text.ts';
 import { describeCacheNeed } from './shared/mode-text.ts';
 import { maySubmit, now } from './state.ts';
 import { ErrorText, formatCount, Loading, Section, Table } from './widgets.tsx';
@@ -85,7 +92,9 @@ function InstanceTable({
           Instance: ({ id }) => <code>{id.slice(0, 8)}</code>,
           Node: ({ node }) => <a href={addressOf('nodes', node)}>{node}</a>,
           Version: ({ version }) => version,
-          State: ({ state, process_type: type }) => (type === undefined ? state : `${state} (${type})`),
+          State: (each) =>
+            each.process_type === undefined ? describeState(each) : `${each.state} (${each.process_type})`,
+          ...(instances.some(({ wakes }) => wakes !== undefined) && { Wakes: describeWakes }),
           Calls: ({ finished_calls: calls }) => (calls === undefined ? '–' : formatCount(calls)),
           Memory: ({ memory_bytes: bytes }) => (bytes === undefined ? '–' : formatBytes(bytes)),
           CPU: ({ id }) => (rates.has(id) ? `${Math.round(100 * (rates.get(id) ?? 0))}%` : '–'),

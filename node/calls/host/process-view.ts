@@ -14,6 +14,8 @@ export function viewOf(process: HandlerProcess, cache: CallCache, idleSlots = 0)
   const calls = process.uses.call - Math.max(idleSlots, process.parkedSlots) + process.runs;
   const isWorking = calls > 0 || (processType !== undefined && (takesWork || process.isStopping));
   if (!takesWork && !isWorking) return null;
+  const paging = process.resident?.paging;
+  const wakeMs = paging?.recentWakesMs.at(-1);
   return {
     id,
     domain: workload.domain,
@@ -24,5 +26,8 @@ export function viewOf(process: HandlerProcess, cache: CallCache, idleSlots = 0)
     createdAtMs,
     sample: () => process.resident?.sample() ?? null,
     ...(processType !== undefined && { processType }),
+    ...(paging?.state === 'paged' && { paged: true }),
+    ...(paging !== undefined && paging.wakes > 0 && { wakes: paging.wakes }),
+    ...(wakeMs !== undefined && { wakeMs: Math.round(wakeMs) }),
   };
 }

@@ -1,7 +1,7 @@
 /** The types through which direct calls reach the handler processes of a node. */
 
 import type { SiteCondition } from '../../../protocols/schema/budget.ts';
-import type { LogEntry } from '../../../protocols/schema/function-activity.ts';
+import type { LogEntry, ProcessReport } from '../../../protocols/schema/function-activity.ts';
 import type { Call, CallCache, CallResult, FinishedCache } from '../../../protocols/schema/invocation.ts';
 import type { Mode } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -177,7 +177,7 @@ export interface Excess {
   readonly busy: number;
 }
 
-export interface ProcessView {
+export interface ProcessView extends Pick<ProcessReport, 'paged' | 'wakes' | 'wakeMs'> {
   readonly id: string;
   readonly domain: number;
   /** `active`: the process is loading or has a call. `draining`: it stops after its calls. */

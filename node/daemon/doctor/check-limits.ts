@@ -1,13 +1,21 @@
-/** Reports whether the resource limits of runs are enforced. */
+/** Reports whether the resource limits of runs are enforced, and whether idle instances can be paged out. */
 import { constants, existsSync } from 'node:fs';
 import { access, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LimitStatus } from '../../../protocols/schema/limits.ts';
+import { fail } from '../../../protocols/schema/outcome.ts';
+import { formatBytes } from '../../base/lib/format.ts';
 import { succeeds } from '../../base/lib/or-null.ts';
 import { findOwnCgroup } from '../../base/os/own-cgroup.ts';
+import { readSwap } from '../../base/os/swap.ts';
 import { readCgroupMembers } from '../../worker/isolation/cgroup-members.ts';
 import { NO_CGROUP_V2 } from '../../worker/isolation/cgroup-tree.ts';
-import { statusWithCgroups, statusWithoutCgroups } from '../../worker/isolation/limit-status.ts';
+import {
+  NO_CGROUPS_TO_PAGE,
+  pagingStatus,
+  statusWithCgroups,
+  statusWithoutCgroups,
+} from '../../worker/isolation/limit-status.ts';
 import { sharesMechanism } from '../../worker/isolation/priority/node-priority.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { type Finding, finding } from './finding.ts';
@@ -20,16 +28,35 @@ import { nodeIn } from './listeners.ts';
 export async function checkLimits(
   { dataDir }: NodeConfig,
   reported: LimitStatus | undefined,
-): Promise<Finding> {
-  if (reported !== undefined) return describe('the running node', reported);
+): Promise<Finding[]> {
+  if (reported !== undefined) return [describe('the running node', reported), ...describePaging(reported)];
   const pid = await nodeIn(dataDir);
   if (pid === null) {
-    const status = await predictLimits(findOwnCgroup());
+    const group = findOwnCgroup();
+    const status = await predictLimits(group);
     const shares = sharesMechanism(status.cpus === 'cgroup');
-    return describe('a node started from this shell', { ...status, shares });
+    const swap = group !== null && status.memory === 'cgroup' ? readSwap(group) : fail(NO_CGROUPS_TO_PAGE);
+    return [
+      describe('a node started from this shell', { ...status, shares }),
+      ...describePaging(pagingStatus(swap)),
+    ];
   }
   const message = `the running node (process ${pid}) does not report its limits: restart it if fsched was upgraded`;
-  return finding('cgroups', 'missing', message);
+  return [finding('cgroups', 'missing', message)];
+}
+
+/** A node of an earlier release reports neither field. */
+export function describePaging({ swap_bytes: bytes, no_paging: reason }: Partial<LimitStatus>): Finding[] {
+  if (bytes !== undefined)
+    return [
+      finding(
+        'swap',
+        'ok',
+        `idle instances are paged out to ${formatBytes(bytes)} of swap, secrets included`,
+      ),
+    ];
+  const gain = 'idle instances beyond half of the memory are stopped; in swap, they would stay ready';
+  return reason === undefined ? [] : [finding('swap', 'missing', `${gain}, but ${reason}`)];
 }
 
 const SHARES: Record<NonNullable<LimitStatus['shares']>, string> = {

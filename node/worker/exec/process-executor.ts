@@ -11,6 +11,7 @@ import type { NetworkPolicy } from '../../base/net/outbound-policy.ts';
 import { LoopDelay } from '../../base/os/loop-delay.ts';
 import { readNodeMemory } from '../../base/os/node-memory.ts';
 import { openProcessSlots } from '../../base/os/process-slots.ts';
+import type { Swap } from '../../base/os/swap.ts';
 import { type CommandFailure, resolveProgram } from '../command.ts';
 import { Firewall } from '../firewall/firewall.ts';
 import { openMachine } from '../firewall/requirements.ts';
@@ -42,6 +43,7 @@ import { type ExecutionServices, execute } from './execute.ts';
 import { type NativeProcess, nativeDriver } from './native-driver.ts';
 import { PreviousRuns } from './previous-runs.ts';
 import { launchResident } from './resident/launch-resident.ts';
+import { PageTools } from './resident/page-tools.ts';
 import { PipePool } from './spawn/pipe-pool.ts';
 import { spawnDriver } from './spawn/spawn-driver.ts';
 import { findLatchShell } from './spawn/start-latch.ts';
@@ -98,6 +100,7 @@ interface Ready extends ExecutionServices {
   readonly driver: Driver;
   readonly firewall: Firewall;
   readonly resolverFiles: ResolverFiles;
+  readonly pageTools: PageTools | null;
 }
 
 const NO_RULES: NetworkPolicy = { rulesOf: () => [], machines: { hosts: () => [], apis: () => [] } };
@@ -194,6 +197,11 @@ export class ProcessExecutor implements Executor {
     return this.#ready?.isolator.priority.processesOn(cpus) ?? [];
   }
 
+  readSwap(): Swap | null {
+    const swap = this.#ready?.isolator.readSwap();
+    return swap?.ok ? swap.value : null;
+  }
+
   moveToBackground(pid: number): void {
     this.#ready?.isolator.priority.moveToBackground(pid);
   }
@@ -275,6 +283,7 @@ export class ProcessExecutor implements Executor {
     this.#ready = {
       isolator,
       resolverFiles,
+      pageTools: isolator.launcher && new PageTools(isolator.launcher.path, logger),
       firewall: new Firewall({ policy, machine, resolverFiles, clock, logger }),
       instanceApis: this.instanceApis,
       driver,
@@ -316,6 +325,7 @@ export class ProcessExecutor implements Executor {
     this.#stopped.abort();
     await this.#compiler.stop();
     await this.#warm?.stop();
+    await this.#ready?.pageTools?.stop();
     await this.#ready?.firewall[Symbol.asyncDispose]();
     await this.#ready?.resolverFiles[Symbol.asyncDispose]();
     this.#leftovers.stop();

@@ -49,11 +49,11 @@ export class ProcessSupervisor {
   readonly #program: SupervisedProgram;
   readonly #deps: SupervisorDependencies;
   readonly #unwatch: (() => void) | undefined;
-  readonly #unwatchMemory: (() => void) | undefined;
   readonly meter: Meter | undefined;
   readonly #unwatchWakes: (() => void) | undefined;
   readonly #memoryLimitBytes: number | null;
   readonly #markStopping = (): void => this.priority.markStopping();
+  #unwatchMemory: (() => void) | undefined;
   #isOverMemory = false;
   #overDisk: string | null = null;
 
@@ -76,7 +76,6 @@ export class ProcessSupervisor {
       this.priority.begin(workOf(launch.policy));
       this.observed?.noteWork(launch);
     }
-    launch.resident?.attach(group);
     this.meter = dependencies.usage?.watch({
       tenant: launch.policy.tenant?.name ?? DEFAULT_TENANT,
       sample: this.sample,
@@ -89,19 +88,23 @@ export class ProcessSupervisor {
     if (this.kills.aborted) this.priority.markStopping();
     const uid = launch.user.own ? launch.user.user.uid : null;
     this.#memoryLimitBytes = isolator.memoryLimitBytes(launch.process.memoryBytes);
-    if (group === null && this.#memoryLimitBytes !== null) {
-      this.#unwatchMemory = isolator.memoryWatch.watch({
+    const watchMemory = (): void => {
+      if (this.#memoryLimitBytes === null) return;
+      this.#unwatchMemory ??= isolator.memoryWatch.watch({
         name: directory,
         pid,
         uid,
         limitBytes: this.#memoryLimitBytes,
         resident: launch.resident,
+        readBytes: group === null ? undefined : () => group.memory.usedBytes(),
         onExceeded: () => {
           this.#isOverMemory = true;
           full.abort();
         },
       });
-    }
+    };
+    if (group === null) watchMemory();
+    launch.resident?.attach(group, watchMemory);
     const end = (why: string): void => {
       this.#overDisk = why;
       full.abort();

@@ -1,6 +1,7 @@
 /**
  * Admits new processes while the node has memory, process slots and user ids for them. If one of these runs short,
- * other processes give way in fair-share order, and a health warning names the resource.
+ * other processes give way in fair-share order, and a health warning names the resource. For memory, an idle process is
+ * paged out instead if the node has swap.
  */
 
 import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
@@ -12,6 +13,7 @@ import { type Executor, NO_USERS } from '../process/executor.ts';
 import type { Families } from './families.ts';
 import type { HandlerProcess } from './handler-process.ts';
 import { type Progress, type Request, ScarceResource } from './scarce-resource.ts';
+import { SwapSpace } from './swap-space.ts';
 
 /**
  * Fractions of the node's memory: the minimum that must stay available, and the maximum that unused processes may
@@ -38,7 +40,10 @@ export interface Applicant extends Request {
 }
 
 export interface AdmissionDependencies {
-  readonly executor: Pick<Executor, 'allocateUser' | 'readMemory' | 'readFreeSlots' | 'countOwedUsers'>;
+  readonly executor: Pick<
+    Executor,
+    'allocateUser' | 'readMemory' | 'readSwap' | 'readFreeSlots' | 'countOwedUsers'
+  >;
   readonly families: Families;
   readonly clock: Clock;
 }
@@ -55,9 +60,10 @@ type Refusal = { readonly lacks: keyof typeof PROBLEMS; readonly progress: Progr
 
 export class Admission {
   readonly #deps: AdmissionDependencies;
-  readonly #memory: ScarceResource;
-  readonly #slots: ScarceResource;
-  readonly #users: ScarceResource;
+  readonly #swap: SwapSpace;
+  readonly #memory: ScarceResource<HandlerProcess>;
+  readonly #slots: ScarceResource<HandlerProcess>;
+  readonly #users: ScarceResource<HandlerProcess>;
   /** The processes that have a user id, until they have released it. */
   readonly #admitted = new Set<HandlerProcess>();
   /** The number of requests that have passed the checks, and are not among the admitted processes yet. */
@@ -66,16 +72,28 @@ export class Admission {
 
   constructor(dependencies: AdmissionDependencies) {
     const { families, clock } = dependencies;
-    const resource = (sizeOf: (process: HandlerProcess) => number): ScarceResource => {
-      const pathOf = (process: HandlerProcess) => families.get(process.workload)?.path ?? [];
-      const holders = () =>
-        [...this.#admitted].map((process) => ({ process, path: pathOf(process), size: sizeOf(process) }));
-      return new ScarceResource({ holders, clock });
-    };
+    const holders = () =>
+      [...this.#admitted].map((process) => ({
+        process,
+        path: families.get(process.workload)?.path ?? [],
+        size: 1,
+      }));
     this.#deps = dependencies;
-    this.#memory = resource((each) => families.memoryOf(each) || families.sizeOf(each.workload.taskId));
-    this.#slots = resource(() => 1);
-    this.#users = resource(() => 1);
+    this.#swap = new SwapSpace({ ...dependencies, processes: () => this.#admitted });
+    this.#memory = new ScarceResource({
+      holders: () =>
+        holders().map(({ process, path }) => ({
+          process,
+          path,
+          size: families.memoryOf(process) || families.sizeOf(process.workload.taskId),
+          paging: process.resident?.paging?.state,
+          isSpared: this.#swap.spares(process),
+        })),
+      pageOut: (process) => this.#swap.take(process),
+      clock,
+    });
+    this.#slots = new ScarceResource({ holders, clock });
+    this.#users = new ScarceResource({ holders, clock });
   }
 
   get healthWarning(): string | null {
@@ -142,7 +160,7 @@ export class Admission {
     });
   }
 
-  /** Stops unused processes while memory is short, and frees the user ids that another node of this machine lacks. */
+  /** Evicts unused processes while memory is short, and frees the user ids that another node of this machine lacks. */
   sweep(): void {
     const { executor, families } = this.#deps;
     const all = [...this.#admitted];
@@ -150,12 +168,12 @@ export class Admission {
     if (owed > 0) this.#users.shed(owed, true);
     const memory = executor.readMemory?.();
     if (memory === undefined) return;
+    this.#swap.sweep();
     const unused = all.filter(({ isIdle, state }) => isIdle && state === 'serving');
     const unusedBytes = unused.reduce((sum, process) => sum + families.memoryOf(process), 0);
-    const excessBytes = Math.max(
-      memory.totalBytes * MIN_AVAILABLE_SHARE - memory.availableBytes,
-      unusedBytes - memory.totalBytes * MAX_UNUSED_SHARE,
-    );
+    const missingBytes = memory.totalBytes * MIN_AVAILABLE_SHARE - memory.availableBytes;
+    if (missingBytes > 0) this.#swap.hurry();
+    const excessBytes = Math.max(missingBytes, unusedBytes - memory.totalBytes * MAX_UNUSED_SHARE);
     if (excessBytes > 0) this.#memory.shed(excessBytes, false);
   }
 
@@ -164,8 +182,10 @@ export class Admission {
     if (applicant.taskId === null) return null;
     const size = families.sizeOf(applicant.taskId);
     const missingBytes = this.#missingBytes(applicant, size);
-    if (missingBytes > 0)
+    if (missingBytes > 0) {
+      this.#swap.hurry();
       return { lacks: 'memory', progress: this.#memory.reclaim(applicant, size, missingBytes) };
+    }
     const free = executor.readFreeSlots?.(this.#admitted.size + this.#allocating) ?? Number.POSITIVE_INFINITY;
     const missing = 1 + this.#slots.reservedBefore(applicant) - free;
     return missing > 0 ? { lacks: 'slots', progress: this.#slots.reclaim(applicant, 1, missing) } : null;
@@ -181,7 +201,7 @@ export class Admission {
     // New processes will grow to the size of their function's other processes. The kernel's figure for available
     // memory does not include that growth yet, so add it.
     for (const process of this.#admitted)
-      if (process.takesWork && process.session.served === 0)
+      if (process.takesWork && process.session.served === 0 && !process.resident?.paging?.swappedBytes)
         bytes += Math.max(0, families.sizeOf(process.workload.taskId) - families.memoryOf(process));
     return bytes;
   }

@@ -19,6 +19,8 @@ export interface Holder {
   readonly isLoading: boolean;
   /** Whether it may still work after a response. Its tenant's other idle processes go first. @default false */
   readonly isFinishing?: boolean;
+  /** Whether all other idle processes of its tenant go first, however long it has been idle. @default false */
+  readonly isSpared?: boolean;
 }
 
 export interface Claim {
@@ -44,7 +46,8 @@ export function pathOf(taskId: string, policy: Pick<WorkloadPolicy, 'tenant' | '
 const functionOf = (path: Path): string => path.at(-1)?.name ?? '';
 const tenantOf = (path: Path): string => path.at(-2)?.name ?? '';
 /** A process that is retained beyond the usual idle timeout only uses what is spare, and gives way to any claim. */
-const isStale = ({ idleMs }: Holder): boolean => (idleMs ?? 0) >= DEFAULT_IDLE_TIMEOUT_MS;
+const isStale = ({ idleMs, isSpared }: Holder): boolean =>
+  !isSpared && (idleMs ?? 0) >= DEFAULT_IDLE_TIMEOUT_MS;
 
 /** How much of one resource each tenant and function holds. */
 export class Shares<H extends Holder> {
@@ -95,6 +98,7 @@ export class Shares<H extends Holder> {
       return [
         Number(isStale(holder)),
         this.#shareOf(path, 0),
+        Number(!holder.isSpared),
         Number(!holder.isFinishing),
         (idleMs ?? 0) / (isOnly ? ONLY_PROCESS_FACTOR : 1),
       ];

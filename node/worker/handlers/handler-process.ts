@@ -212,6 +212,12 @@ export class HandlerProcess {
     return this.isUnused && !this.workload.policy.alwaysOn && !this.isBusy;
   }
 
+  /** Whether the process is idle, has its memory, and could be frozen now. */
+  get mayPageOut(): boolean {
+    const isResident = this.#resident?.paging?.state === 'resident';
+    return isResident && this.state === 'serving' && this.isIdle && this.#rest.awakeFor.size === 0;
+  }
+
   /** Whether the process has background work that a planned stop waits for. */
   get isBusy(): boolean {
     return this.#rest.busyMs > 0;
@@ -322,6 +328,13 @@ export class HandlerProcess {
   /** The process has said that it has background work. Meanwhile it is not frozen. */
   noteBusy(): void {
     this.#rest.noteBusy();
+  }
+
+  /** Freezes the process at once, and moves its memory to swap. Precondition: `mayPageOut`. See `Paging.pageOut`. */
+  pageOut(): Promise<boolean> {
+    assert(this.mayPageOut && this.#resident?.paging, 'the process cannot be paged out');
+    this.#rest.freeze(this.#resident);
+    return this.#resident.paging.pageOut();
   }
 
   /** While this is set, the process is not frozen. */

@@ -64,8 +64,9 @@ export class ProcessRest {
     const { process, policy, job } = this.#process.workload;
     const work = job.kind === 'worker' && process.cpuLimit !== undefined ? 'reserved' : 'best-effort';
     if (policy.alwaysOn || this.awakeFor.size > 0) this.#endBackground ??= resident.priority?.begin(work);
-    else if (this.finishingMs > 0) this.#endFinishing ??= this.#letFinish(resident);
-    else this.#freeze(resident);
+    else if (this.finishingMs > 0 && (resident.paging?.state ?? 'resident') === 'resident')
+      this.#endFinishing ??= this.#letFinish(resident);
+    else this.freeze(resident);
     // A process that has served calls is observed already, with their workload.
     if (policy.alwaysOn && this.#process.session.served === 0)
       resident.observed?.noteWork(this.#process.workload);
@@ -84,7 +85,7 @@ export class ProcessRest {
   }
 
   /** The work ends first, because the end of a pause would thaw the process. */
-  #freeze(resident: ResidentProcess): void {
+  freeze(resident: ResidentProcess): void {
     this.end();
     resident.freeze(this.onFrozen);
   }

@@ -1,10 +1,12 @@
 /**
- * Frees one resource, such as memory, by stopping resident processes in fair-share order. It remembers the claims that
- * wait for the resource, so that a function that has just given up a process cannot take the resource back first.
+ * Frees one resource, such as memory, by stopping resident processes in fair-share order, or by paging them out. It
+ * remembers the claims that wait for the resource, so that a function that has just given up a process cannot take the
+ * resource back first.
  */
 import type { Clock } from '../../base/lib/ports.ts';
 import { EVICTED } from '../process/faults.ts';
-import { type Claim, type Holder, type Path, Shares } from './fair-share.ts';
+import type { Paging } from '../process/process-port.ts';
+import { type Claim, type Holder, Shares } from './fair-share.ts';
 import type { HandlerProcess } from './handler-process.ts';
 
 export interface Request extends Omit<Claim, 'size'> {
@@ -14,33 +16,41 @@ export interface Request extends Omit<Claim, 'size'> {
   readonly validMs: number;
 }
 
-/** `evicting`: idle processes are ending. `retiring`: busy processes will end after their calls. */
+/** `evicting`: idle processes are ending or being paged out. `retiring`: busy processes will end after their calls. */
 export type Progress = 'evicting' | 'retiring' | 'none';
 
 type Stoppable = Pick<
   HandlerProcess,
   'state' | 'takesWork' | 'isIdle' | 'usedAtMs' | 'finishingMs' | 'stop' | 'retire'
 >;
-type Held = Holder & { readonly process: Stoppable };
 
-export interface ScarceResourceDependencies {
+interface Holding<Process> extends Pick<Holder, 'path' | 'size' | 'isSpared'> {
+  readonly process: Process;
+  /** A paged process holds little, so it is stopped only when no other process can give way. */
+  readonly paging?: Paging['state'] | undefined;
+}
+type Held<Process> = Holder & Holding<Process>;
+
+export interface ScarceResourceDependencies<Process> {
   /** Lists the processes that hold the resource, including those that are ending. */
-  readonly holders: () => readonly { process: Stoppable; path: Path; size: number }[];
+  readonly holders: () => readonly Holding<Process>[];
+  /** Begins to free the resource without stopping the idle process, or returns false. */
+  readonly pageOut?: (process: Process) => boolean;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
 /** If a retired process is still in its call after this time, another process may be retired too. */
 const RETIRING_MS = 1000;
 
-export class ScarceResource {
-  /** When a request last found too little of the resource. */
+export class ScarceResource<Process extends Stoppable = Stoppable> {
+  /** When a request last found too little of the resource, and paging did not make up for that. */
   shortAtMs = Number.NEGATIVE_INFINITY;
-  readonly #deps: ScarceResourceDependencies;
+  readonly #deps: ScarceResourceDependencies<Process>;
   /** The claims for which processes are ending, oldest first. */
   readonly #waiting = new Map<string, Claim & { readonly untilMs: number }>();
   readonly #retiredAtMs = new WeakMap<Stoppable, number>();
 
-  constructor(dependencies: ScarceResourceDependencies) {
+  constructor(dependencies: ScarceResourceDependencies<Process>) {
     this.#deps = dependencies;
   }
 
@@ -55,34 +65,42 @@ export class ScarceResource {
   }
 
   /**
-   * Stops processes until `missing` is covered. Busy processes are retired only if that covers all of it.
+   * Evicts processes until `missing` is covered. Busy processes are retired only if that covers all of it.
    * @param size what the request needs; `missing` also counts `reservedBefore`
    */
   reclaim(request: Request, size: number, missing: number): Progress {
     const nowMs = this.#deps.clock.monotonicMs();
     const shares = this.#shares();
     const claim = { ...request, size };
-    this.shortAtMs = nowMs;
     let progress: Progress = 'none';
     let left = missing + this.#sumWaiting(request, (order, isOlder) => order === 0 && isOlder);
-    for (const { process, size: freed } of this.#deps.holders()) {
+    let paged = 0;
+    for (const { process, size: freed, paging } of this.#deps.holders()) {
       const retiredAtMs = process.state === 'retired' ? this.#retiredAtMs.get(process) : undefined;
+      const isLeaving = paging === 'leaving' && process.takesWork;
       // An idle process is retired only until its gateway has returned it.
-      const isEnding = process.state === 'retired' ? process.isIdle : !process.takesWork;
+      const isEnding = isLeaving || (process.state === 'retired' ? process.isIdle : !process.takesWork);
       if (retiredAtMs !== undefined) progress = 'retiring';
       else if (isEnding && progress === 'none') progress = 'evicting';
       if (isEnding || (retiredAtMs !== undefined && nowMs - retiredAtMs < RETIRING_MS)) left -= freed;
+      if (isLeaving) paged += freed;
     }
-    const busy: Held[] = [];
+    const busy: Held<Process>[] = [];
     const takesTurns = request.isEssential && progress !== 'retiring';
+    let last: Shares<Held<Process>> | undefined;
     while (left > 0) {
-      const next = shares.take(claim, takesTurns);
+      let next = shares.take(claim, takesTurns);
+      if (next === undefined) {
+        last ??= this.#shares('paged');
+        next = last.take(claim, false);
+      }
       if (next === undefined) break;
       left -= next.size;
       if (next.idleMs === null) busy.push(next);
-      else next.process.stop(EVICTED);
+      else if (this.#evict(next)) paged += next.size;
       if (next.idleMs !== null && progress === 'none') progress = 'evicting';
     }
+    if (paged < missing) this.shortAtMs = nowMs;
     for (const { process } of left > 0 ? [] : busy) {
       this.#retiredAtMs.set(process, nowMs);
       process.retire();
@@ -99,18 +117,28 @@ export class ScarceResource {
   }
 
   /**
-   * Stops processes that hold `amount`, for no request of this node.
+   * Frees `amount`, for no request of this node. Paged processes go last.
    * @param includesBusy whether to retire busy processes once no idle one is left
    */
   shed(amount: number, includesBusy: boolean): void {
     const shares = this.#shares();
-    for (let left = amount; left > 0; ) {
-      const next = shares.takeIdle() ?? (includesBusy ? shares.takeBusy() : undefined);
+    const paged = this.#shares('paged');
+    let left = amount;
+    for (const { paging, size } of this.#deps.holders()) if (paging === 'leaving') left -= size;
+    while (left > 0) {
+      const next = shares.takeIdle() ?? paged.takeIdle() ?? (includesBusy ? shares.takeBusy() : undefined);
       if (next === undefined) return;
       left -= next.size;
       if (next.idleMs === null) next.process.retire();
-      else next.process.stop(EVICTED);
+      else this.#evict(next);
     }
+  }
+
+  /** Returns whether the process is paged out, and not stopped. */
+  #evict({ process }: Held<Process>): boolean {
+    if (this.#deps.pageOut?.(process)) return true;
+    process.stop(EVICTED);
+    return false;
   }
 
   #sumWaiting(request: Request, counts: (order: number, isOlder: boolean) => boolean): number {
@@ -126,16 +154,17 @@ export class ScarceResource {
     return sum;
   }
 
-  #shares(): Shares<Held> {
+  #shares(state: Paging['state'] = 'resident'): Shares<Held<Process>> {
     const nowMs = this.#deps.clock.monotonicMs();
     return new Shares(
       this.#deps
         .holders()
-        .filter(({ process }) => process.takesWork)
-        .map(({ process, path, size }) => {
+        .filter(({ process, paging = 'resident' }) => process.takesWork && paging === state)
+        .map((holding) => {
+          const { process } = holding;
           const isLoading = process.state === 'loading';
           const idleMs = process.isIdle && !isLoading ? nowMs - process.usedAtMs : null;
-          return { process, path, size, isLoading, idleMs, isFinishing: process.finishingMs > 0 };
+          return { ...holding, isLoading, idleMs, isFinishing: process.finishingMs > 0 };
         }),
     );
   }

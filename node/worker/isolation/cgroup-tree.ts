@@ -10,6 +10,7 @@ import { orNull } from '../../base/lib/or-null.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { findOwnCgroup } from '../../base/os/own-cgroup.ts';
+import { readSwap, type Swap } from '../../base/os/swap.ts';
 import { readCgroupMembers } from './cgroup-members.ts';
 import { IDLE, type KernelPriority } from './priority/types.ts';
 import { RunCgroup } from './run-cgroup.ts';
@@ -81,6 +82,11 @@ export class CgroupTree {
     return REQUIRED.every((name) => this.#controllers.includes(name));
   }
 
+  /** Reads the swap that runs can use, or says why they cannot be paged out. */
+  readSwap(): Outcome<Swap, string> {
+    return readSwap(this.#runs);
+  }
+
   get limitsCpu(): boolean {
     return this.#controllers.includes('cpu');
   }
@@ -130,6 +136,8 @@ export class CgroupTree {
     await this.#enableBelow();
     const words = this.#controllers.map((name) => `+${name}`).join(' ');
     writeFileSync(join(this.#runs, 'cgroup.subtree_control'), words);
+    // A daemon that waits for swap misses its heartbeats. There is no such file without swap, or in the root cgroup.
+    orNull(() => writeFileSync(join(this.#leaf, 'memory.swap.max'), '0', { flag: 'r+' }));
   }
 
   /**

@@ -6,12 +6,14 @@ import { mkdir } from 'node:fs/promises';
 import { relative } from 'node:path';
 import type { SandboxLacks } from '../../../protocols/schema/capacity.ts';
 import type { LimitStatus } from '../../../protocols/schema/limits.ts';
+import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Isolation } from '../../../protocols/schema/run.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { shareCalls } from '../../base/lib/shared-calls.ts';
 import { isInside } from '../../base/os/installation.ts';
 import { readOpenFilesLimit } from '../../base/os/open-files.ts';
 import { countTasks } from '../../base/os/procfs.ts';
+import type { Swap } from '../../base/os/swap.ts';
 import { formatUidRange } from '../../base/os/uid-range.ts';
 import { formatCpuList } from '../../llc/cpu-list.ts';
 import type { ProgramSpec } from '../launcher/frames.ts';
@@ -19,7 +21,7 @@ import type { LauncherClient } from '../launcher/launcher-client.ts';
 import type { CgroupTree } from './cgroup-tree.ts';
 import type { ExecChain } from './exec-chain.ts';
 import { SHOWN_SECRETS } from './image-view.ts';
-import { statusWithCgroups, statusWithoutCgroups } from './limit-status.ts';
+import { NO_CGROUPS_TO_PAGE, pagingStatus, statusWithCgroups, statusWithoutCgroups } from './limit-status.ts';
 import type { MemoryWatch } from './memory-watch.ts';
 import { NodePriority } from './priority/node-priority.ts';
 import { reach } from './reach.ts';
@@ -261,7 +263,14 @@ export class Isolator implements AsyncDisposable {
     return this.#parts.cgroups?.create(name, limits) ?? null;
   }
 
-  /** Limits the memory of runs that have no cgroup. */
+  /** Reads the swap to which idle instances can be paged out, or says why there is none. */
+  readSwap(): Outcome<Swap, string> {
+    const { cgroups, launcher } = this.#parts;
+    if (cgroups === null) return fail(NO_CGROUPS_TO_PAGE);
+    return launcher === null ? fail('paging needs the native launcher') : cgroups.readSwap();
+  }
+
+  /** Limits the memory of runs that have no cgroup, or that have been paged out. */
   get memoryWatch(): MemoryWatch {
     return this.#parts.memoryWatch;
   }
@@ -275,7 +284,7 @@ export class Isolator implements AsyncDisposable {
             hasRlimits: (launcher ?? chain.prlimit) !== null,
             runsAsRoot: identity.kind !== 'own' && identity.user.uid === 0,
           });
-    return { ...status, ...this.priority.status };
+    return { ...status, ...this.priority.status, ...pagingStatus(this.readSwap()) };
   }
 
   /** Whether a program can connect to loopback services as the daemon's own user. */

@@ -1,5 +1,7 @@
 /** Describes which limits this node enforces, for the log, the health report and `fsched doctor`. Pure. */
 import type { LimitStatus } from '../../../protocols/schema/limits.ts';
+import type { Outcome } from '../../../protocols/schema/outcome.ts';
+import type { Swap } from '../../base/os/swap.ts';
 
 const NO_CPU_LIMIT = '--cpus and --cpu-limit do not limit CPU time';
 
@@ -24,3 +26,8 @@ export function statusWithoutCgroups(
     warning: `runs are not limited by cgroups (${gaps.join('; ')}): ${reason}`,
   };
 }
+
+export const NO_CGROUPS_TO_PAGE = 'paging needs cgroups';
+
+export const pagingStatus = (swap: Outcome<Swap, string>): Pick<LimitStatus, 'swap_bytes' | 'no_paging'> =>
+  swap.ok ? { swap_bytes: swap.value.totalBytes } : { no_paging: swap.error };

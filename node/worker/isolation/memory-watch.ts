@@ -1,6 +1,7 @@
 /**
- * Enforces memory limits by sampling, on nodes without cgroups. Resource limits cannot do this: RLIMIT_DATA and
- * RLIMIT_AS count untouched memory such as thread stacks, and apply to each process separately.
+ * Enforces memory limits by sampling: on nodes without cgroups, and for programs with pages in swap, which a cgroup's
+ * limit does not count. Resource limits cannot do this: RLIMIT_DATA and RLIMIT_AS count untouched memory such as thread
+ * stacks, and apply to each process separately.
  */
 
 import { sum } from '../../../protocols/schema/statistics.ts';
@@ -18,6 +19,8 @@ export interface WatchedProgram {
   readonly limitBytes: number;
   /** Present for a resident process. While it is idle, it is frozen, so that its memory cannot grow. */
   readonly resident?: { readonly isIdle: () => boolean; readonly woken: Pick<Signal, 'on'> } | undefined;
+  /** Reads the memory of the program's cgroup. Without it, the program's processes are read. */
+  readonly readBytes?: (() => number) | undefined;
   readonly onExceeded: () => void;
 }
 
@@ -59,6 +62,12 @@ export class MemoryWatch {
           const delayMs = Math.min(MAX_FLOOR_MS, Math.max(WOKEN_INTERVAL_MS, this.#programs.size * 2));
           cancel = clock.after(delayMs, () => void sample());
         });
+        return;
+      }
+      const groupBytes = program.readBytes?.();
+      if (groupBytes !== undefined) {
+        if (groupBytes > program.limitBytes) program.onExceeded();
+        else cancel = schedule(groupBytes, 0);
         return;
       }
       const subreaper = subreaperOf(program.pid);

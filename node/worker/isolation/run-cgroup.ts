@@ -5,6 +5,7 @@ import { orNull } from '../../base/lib/or-null.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { isOutOfDescriptors } from '../../base/os/open-files.ts';
+import { CgroupMemory } from './cgroup-memory.ts';
 import { WEIGHT_PER_LEVEL } from './priority/share-levels.ts';
 import type { KernelPriority } from './priority/types.ts';
 import type { RunLimits } from './types.ts';
@@ -16,11 +17,13 @@ const TIMEOUT_MS = 5000;
 const THAW_AGAIN_MS = 100;
 
 export class RunCgroup {
+  readonly memory: CgroupMemory;
   readonly #directory: string;
   readonly #clock: Clock;
   #cancelThaw: Cancel | null = null;
 
   constructor(directory: string, clock: Clock) {
+    this.memory = new CgroupMemory(directory);
     this.#directory = directory;
     this.#clock = clock;
   }
@@ -30,6 +33,7 @@ export class RunCgroup {
     const { memoryBytes, processes, cpus } = limits;
     if (memoryBytes !== null && controllers.includes('memory')) {
       this.#write('memory.max', String(memoryBytes));
+      this.memory.limitBytes = memoryBytes;
       // Kill the whole run when it is out of memory. A run can rarely continue after losing a process, and killing all
       // of it lets the report give the cause.
       this.#write('memory.oom.group', '1');

@@ -25,6 +25,7 @@ export const SOURCES = [
   'volumes.c',
   'freeze.c',
   'firewall.c',
+  'paging.c',
 ];
 export const HEADERS = ['launcher.h', 'runs.h', 'dialer.h', 'supervisor.h'];
 /** Static linking is tried first. Without a static C library, the program is linked dynamically. */

@@ -145,6 +145,8 @@ static void handle_frame(void) {
 int main(int count, char **words) {
   if (count > 1 && strcmp(words[1], "--freeze") == 0) return freeze_programs(count - 2, words + 2);
   if (count == 3 && strcmp(words[1], "--firewall") == 0) return hold_firewall(words[2]);
+  if (count > 2 && strcmp(words[1], "--page-out") == 0) return page_out(words[2], count > 3);
+  if (count == 2 && strcmp(words[1], "--prefetch") == 0) return prefetch_pages();
   struct stat channel;
   if (fstat(CHANNEL_FD, &channel) < 0 || !S_ISSOCK(channel.st_mode)) {
     fputs("This is an internal helper of fsched; see fsched start --help.\n", stderr);

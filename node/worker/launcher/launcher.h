@@ -116,6 +116,10 @@ void make_mount_point(const char *path, const char *user);
 /* freeze.c: a mode of its own. Returns the exit status. */
 int freeze_programs(int count, char **pids);
 
+/* paging.c: two modes of their own. They return the exit status. */
+int page_out(const char *cgroup, int lists);
+int prefetch_pages(void);
+
 /* firewall.c: a mode of its own. Returns the exit status. */
 int hold_firewall(const char *pid);
 

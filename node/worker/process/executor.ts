@@ -1,6 +1,7 @@
 /** The node's interface for running programs. `process-executor.ts` implements it, and unit tests use a fake. */
 
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
+import type { Swap } from '../../base/os/swap.ts';
 import type { UidLease } from '../isolation/types.ts';
 import type { AttemptJob } from '../workload.ts';
 import type { LaunchedProcess, LaunchFailure, LaunchSpec } from './launch.ts';
@@ -42,6 +43,8 @@ export interface Executor {
    * pressure.
    */
   readMemory?(): NodeMemory;
+  /** Reads the swap to which resident processes can be paged out. Null if they cannot. */
+  readSwap?(): Swap | null;
   /** Gives a helper of the daemon only the CPU time that no program wants, or throws. */
   moveToBackground?(pid: number): void;
   /** How many more resident processes the node's descriptors and process ids allow, beside `resident` of them. */

@@ -53,8 +53,14 @@ export interface ResidentHooks {
   log(bytes: Buffer): void;
   /** The calls that the daemon has sent to the process. */
   origins(): readonly Origin[];
-  /** Called when the process exists. */
-  attach(group: Pick<RunCgroup, 'members' | 'setFrozen' | 'freezeFile'> | null): void;
+  /**
+   * Called when the process exists.
+   * @param watchMemory enforces the memory limit from then on, also for pages in swap
+   */
+  attach(
+    group: Pick<RunCgroup, 'members' | 'setFrozen' | 'freezeFile' | 'memory'> | null,
+    watchMemory: () => void,
+  ): void;
   /** Whether the process has been frozen for so long that its memory needs no regular checks. */
   readonly isIdle: () => boolean;
   readonly isFrozen: () => boolean;

@@ -39,7 +39,7 @@ export interface ThreadTimes {
 }
 
 export interface ProcessSample extends CpuSample {
-  /** Memory that the kernel cannot reclaim. */
+  /** Memory that the kernel cannot drop, whether resident or in swap. */
   readonly memoryBytes: number;
   /** Absent on a kernel without scheduler statistics. */
   readonly threads?: ThreadTimes;
@@ -123,6 +123,18 @@ export interface PipeReference {
 /** What another process needs in order to thaw a frozen one. */
 export type Frozen = { readonly freezeFile: string } | { readonly pids: readonly number[] };
 
+/** Moves the memory of a frozen process to swap. A thaw brings it back. */
+export interface Paging {
+  readonly state: 'resident' | 'leaving' | 'paged';
+  /** As of its last freeze or page-out. */
+  readonly swappedBytes: number;
+  readonly wakes: number;
+  /** How long it waited for its pages in its last two wakes, oldest first. */
+  readonly recentWakesMs: readonly number[];
+  /** Resolves with false if most of the memory has stayed, although the process was not thawed. Never rejects. */
+  pageOut(): Promise<boolean>;
+}
+
 export interface ResidentProcess
   extends Pick<
     LaunchedProcess,
@@ -146,7 +158,9 @@ export interface ResidentProcess
   /** `thaw` must follow even if another process has thawed it. */
   freeze(onFrozen?: (frozen: Frozen) => void): void;
   thaw(): void;
-  /** Returns the memory of the process, as measured when it was last frozen. */
+  /** Absent if the process has no cgroup. */
+  readonly paging?: Paging | undefined;
+  /** Returns the memory of the process, as measured when it was last frozen. It excludes what was paged out. */
   memoryBytes(): number;
   /** The usage since the process started, or null if it is not measured. */
   usage(): ProgramUsage | null;

@@ -26,7 +26,8 @@ const field = (text: string, name: string): number =>
 const bytesOf = (text: string, ...names: string[]): number =>
   1024 * names.reduce((sum, name) => sum + field(text, name), 0);
 
-const usedBytesOf = (status: string): number =>
+/** @param status the text of /proc/PID/status */
+export const usedBytesOf = (status: string): number =>
   status.includes('\nRssAnon:') ? bytesOf(status, 'RssAnon', 'RssShmem', 'VmSwap') : bytesOf(status, 'VmRSS');
 
 /** Returns 0 if the process is gone. */

@@ -14,21 +14,34 @@ export function requireQemu(): void {
     );
 }
 
+export interface Machine {
+  readonly memoryMib: number;
+  /** As QEMU's `-smp`. */
+  readonly cpus: string;
+  /** The test files that it runs. */
+  readonly files: string;
+}
+
+/**
+ * Each socket is an LLC domain. With two cores, a CPU limit of 1 differs from the domain's affinity. Only test_smt.py
+ * brings the second threads online.
+ */
+export const USUAL: Machine = { memoryMib: 3072, cpus: '8,sockets=2,cores=2,threads=2', files: 'test_*.py' };
+/** Filling several times the usual memory would take an hour in emulation. */
+export const SMALL: Machine = { memoryMib: 960, cpus: '2', files: 'small_*.py' };
+
 /**
  * Boots the guest, which mounts `share`, executes its `run.sh` and powers off. Returns an error if QEMU failed or
  * timed out.
  */
-export function runMachine(image: string, share: string): Error | undefined {
+export function runMachine(image: string, share: string, machine: Machine): Error | undefined {
   const shim = join(share, 'rdt-shim.so');
   execFileSync('cc', ['-shared', '-fPIC', '-O2', '-o', shim, join(import.meta.dirname, 'rdt-shim.c')]);
   const { error, status } = spawnSync(
     QEMU,
     [
       // The shim adds CPUID leaves up to 16 to an Intel CPU. KVM would bypass it.
-      ...['-accel', 'tcg', '-cpu', 'Nehalem,level=16', '-m', '3072'],
-      // Each socket is an LLC domain. With two cores, a CPU limit of 1 differs from the domain's affinity.
-      // Only test_smt.py brings the second threads online.
-      ...['-smp', '8,sockets=2,cores=2,threads=2'],
+      ...['-accel', 'tcg', '-cpu', 'Nehalem,level=16', '-m', String(machine.memoryMib), '-smp', machine.cpus],
       ...['-nodefaults', '-nic', 'none', '-display', 'none', '-no-reboot'],
       ...['-kernel', join(image, 'vmlinuz'), '-initrd', join(image, 'initrd.img'), '-append', KERNEL_OPTIONS],
       ...['-drive', `file=${join(image, 'disk.img')},format=raw,if=virtio,snapshot=on`],

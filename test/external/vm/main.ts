@@ -11,7 +11,7 @@ import { buildSync } from 'esbuild';
 import { compileProbe } from '../../support/network-matrix.ts';
 import { installWeed } from '../../support/seaweedfs.ts';
 import { prepareImage } from './image.ts';
-import { requireQemu, runMachine } from './machine.ts';
+import { requireQemu, runMachine, SMALL, USUAL } from './machine.ts';
 
 requireQemu();
 const image = prepareImage();
@@ -35,14 +35,24 @@ cpSync(await installWeed(), join(share, 'weed'));
 cpSync(join(import.meta.dirname, '../../../docs/start/first-server.md'), join(share, 'first-server.md'));
 cpSync(join(import.meta.dirname, '../../../docs/operate/backup.md'), join(share, 'backup.md'));
 compileProbe(join(share, 'network-probe'));
-writeFileSync(join(share, 'patterns.json'), JSON.stringify(process.argv.slice(2)));
 execFileSync(process.execPath, [join(import.meta.dirname, '../../../packaging/debian.mjs'), share], {
   env: { ...process.env, FSCHED_DEB_COMPRESSION: 'none' },
   stdio: 'inherit',
 });
 
-const error = runMachine(image, share);
-if (existsSync(join(share, 'passed'))) rmSync(share, { recursive: true });
+const patterns = process.argv.slice(2);
+const isSmall = (pattern: string): boolean => /paging/i.test(pattern);
+const passed = join(share, 'passed');
+let error: Error | undefined;
+for (const machine of [SMALL, USUAL]) {
+  const own = patterns.filter((pattern) => isSmall(pattern) === (machine === SMALL));
+  if (own.length === 0 && patterns.length > 0) continue;
+  rmSync(passed, { force: true });
+  writeFileSync(join(share, 'selection.json'), JSON.stringify({ files: machine.files, patterns: own }));
+  error = runMachine(image, share, machine);
+  if (!existsSync(passed)) break;
+}
+if (existsSync(passed)) rmSync(share, { recursive: true });
 else {
   process.stderr.write(
     `${error?.message ?? 'the tests failed'}: see console.log and journal.log in ${share}\n`,

@@ -1,5 +1,5 @@
 /** Direct calls and their cache in words, for the CLI and the dashboard. Pure. */
-import type { CallOverview } from '../../../../client/index.ts';
+import type { CallOverview, FunctionStats } from '../../../../client/index.ts';
 import type { CallCache } from '../../../../protocols/schema/invocation.ts';
 import { formatAge, plural } from '../../../base/lib/format.ts';
 
@@ -51,3 +51,14 @@ export const PRIORITY_NOTE = "a target's CPU priority needs no exclusive ways";
 /** Whether some calls lacked the exclusive ways that others had. Without resctrl, no call is expected to have them. */
 export const lacksWays = ({ enforced, emulated, missed }: FunctionCalls['guarantee']): boolean =>
   enforced > 0 && emulated + missed > 0;
+
+export type RestingInstance = Pick<
+  FunctionStats['instances'][number],
+  'state' | 'paged' | 'wakes' | 'wake_ms'
+>;
+
+/** The API's `state` stays `idle`, because programs may know no other. */
+export const describeState = ({ state, paged }: RestingInstance): string => (paged ? 'paged' : state);
+
+export const describeWakes = ({ wakes = 0, wake_ms: ms }: RestingInstance): string =>
+  ms === undefined ? String(wakes) : `${wakes}, last ${ms} ms`;

@@ -10,6 +10,8 @@ import { membersOf } from '../../quota/members.ts';
 import { storeValue } from '../../workspace/handler.ts';
 import { type ExecutionServices, execute } from '../execute.ts';
 import { Freezer } from './freezer.ts';
+import type { PageTools } from './page-tools.ts';
+import { Pager } from './pager.ts';
 import { openPipes, type ResidentPipes } from './pipes.ts';
 import { sampleTree } from './sample.ts';
 import { readUsage } from './usage.ts';
@@ -19,20 +21,35 @@ interface Connection {
   /** The reason why `pipes` is null. */
   problem: string;
   group: Parameters<ResidentHooks['attach']>[0];
+  watchMemory: () => void;
   /** The process id. Null before the process starts and after it exits. */
   pid: number | null;
   unreadBytes: number;
+}
+
+export interface ResidentServices extends ExecutionServices {
+  readonly driver: Driver;
+  readonly starts: Record<'cold' | 'warm', number>;
+  /** Null without the native launcher. */
+  readonly pageTools: PageTools | null;
 }
 
 export async function launchResident(
   launch: LaunchSpec,
   listener: ProcessListener,
   kill: AbortSignal,
-  services: ExecutionServices & { readonly driver: Driver; readonly starts: Record<'cold' | 'warm', number> },
+  services: ResidentServices,
 ): Promise<Outcome<ResidentProcess, LaunchFailure>> {
   const { clock, driver, isolator } = services;
   const isNative = isolator.launcher !== null;
-  const state: Connection = { pipes: null, problem: '', group: null, pid: null, unreadBytes: 0 };
+  const state: Connection = {
+    pipes: null,
+    problem: '',
+    group: null,
+    watchMemory: () => {},
+    pid: null,
+    unreadBytes: 0,
+  };
   const stop = new AbortController();
   const uid = launch.user.own ? launch.user.user.uid : null;
   const members = async (): Promise<readonly number[]> =>
@@ -80,6 +97,11 @@ export async function launchResident(
   void exited?.then(() => {
     state.pid = null;
   });
+  const { pageTools: tools } = services;
+  const pager =
+    state.group && tools
+      ? new Pager({ memory: state.group.memory, tools, onSwap: state.watchMemory, clock })
+      : undefined;
   return succeed({
     ...launched.value,
     server: dialerPath,
@@ -89,12 +111,18 @@ export async function launchResident(
     lendPipes: pipes.lend,
     takePipesBack: pipes.takeBack,
     unreadBytes: () => state.unreadBytes,
-    freeze: (onFrozen) =>
+    freeze(onFrozen) {
+      pager?.rest();
       freezer.freeze((pids) =>
         onFrozen?.(pids.length === 0 && state.group ? { freezeFile: state.group.freezeFile } : { pids }),
-      ),
-    thaw: () => freezer.thaw(),
-    memoryBytes: () => freezer.memoryBytes,
+      );
+    },
+    thaw() {
+      pager?.wake();
+      freezer.thaw();
+    },
+    paging: pager,
+    memoryBytes: () => pager?.residentBytes ?? freezer.memoryBytes,
     usage: () => (isNative && state.pid !== null ? readUsage(pid) : null),
     sample: () => (state.pid === null ? null : sampleTree(pid)),
     countRun: (isWarm) => void services.starts[isWarm ? 'warm' : 'cold']++,
@@ -103,6 +131,7 @@ export async function launchResident(
         problem: `the return value could not be stored: ${messageOf(error)}`,
       })),
     ended: ended.finally(() => {
+      pager?.end();
       freezer.forget();
       state.unreadBytes = pipes.close();
       return removeDialer();
@@ -123,8 +152,9 @@ function hooksOf(
         state.problem = messageOf(error);
       }
     },
-    attach(group) {
+    attach(group, watchMemory) {
       state.group = group;
+      state.watchMemory = watchMemory;
     },
     isIdle: () => freezer.isIdle,
     isFrozen: () => freezer.isFrozen,

@@ -5,6 +5,7 @@ import { readdirSync } from 'node:fs';
 import { orNull } from '../../../base/lib/or-null.ts';
 import { readProcFile as read } from '../../../base/os/procfs.ts';
 import { type ProcessSample, type ThreadTime, TICK_MS } from '../../process/process-port.ts';
+import { usedBytesOf } from '../../quota/memory-usage.ts';
 
 /**
  * The limit on threads read per sample, because the reads block the event loop and a handler can start any number of
@@ -50,8 +51,7 @@ export function sampleTree(root: number): ProcessSample | null {
     total.isRunnable ||= fields[0] === 'R';
     const status = read(`/proc/${pid}/status`);
     if (pid === root) rootStatus = status;
-    total.memoryBytes +=
-      1024 * (numberOf(status, 'RssAnon') + numberOf(status, 'RssShmem') || numberOf(status, 'VmRSS'));
+    total.memoryBytes += usedBytesOf(status);
   }
   if (live.size === 0) return total;
   const sleeps = numberOf(rootStatus, 'voluntary_ctxt_switches');

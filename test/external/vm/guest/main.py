@@ -1,4 +1,4 @@
-"""Runs the tests that `patterns.json` selects, or all of them, in alphabetical order."""
+"""Runs the tests that `selection.json` selects, in alphabetical order."""
 
 import json
 import sys
@@ -27,9 +27,10 @@ class LiveResult(unittest.TextTestResult):
 
 
 loader = unittest.TestLoader()
-patterns = json.loads((HERE / "patterns.json").read_text())
+selection = json.loads((HERE / "selection.json").read_text())
+patterns = selection["patterns"]
 loader.testNamePatterns = [f"*{pattern}*" for pattern in patterns] or None
-suite = loader.discover(str(HERE))
+suite = loader.discover(str(HERE), selection["files"])
 if suite.countTestCases() == 0:
     sys.exit(f"no test matches {' or '.join(patterns)}")
 result = unittest.TextTestRunner(verbosity=2, resultclass=LiveResult).run(suite)

@@ -73,6 +73,7 @@ export class SimulatedExecutor implements NodeExecutor {
   }
 
   readMemory = () => MEMORY;
+  readSwap = () => null;
   readFreeSlots = () => 10_000;
   readLoopDelayMs = () => 0;
   countOwedUsers = () => 0;

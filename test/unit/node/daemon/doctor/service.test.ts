@@ -12,6 +12,9 @@ import { statusWithCgroups } from '../../../../../node/worker/isolation/limit-st
 import { explainUserNamespaces } from '../../../../../node/worker/isolation/user-namespaces.ts';
 import { scratch } from '../../../../support/builders/directories.ts';
 
+const firstOf = async (status: Parameters<typeof checkLimits>[1]) =>
+  (await checkLimits(defaultsOf({}, readHost()), status))[0] ?? assert.fail();
+
 test('diagnostic commands examine the node of the installed system package by default', async () => {
   using directory = scratch();
   const { path } = directory;
@@ -26,11 +29,11 @@ test('diagnostic commands examine the node of the installed system package by de
 });
 
 test('doctor reports whether the running node can enforce resource limits', async () => {
-  const check = (hasCpu: boolean) => checkLimits(defaultsOf({}, readHost()), statusWithCgroups(hasCpu));
+  const check = (hasCpu: boolean) => firstOf(statusWithCgroups(hasCpu));
   assert.equal((await check(true)).state, 'ok');
   assert.match((await check(false)).message, /running node, --cpus .* no cpu controller/);
   const idle = { ...statusWithCgroups(false), priority: 'sched-idle' } as const;
-  assert.match((await checkLimits(defaultsOf({}, readHost()), idle)).message, /SCHED_IDLE/);
+  assert.match((await firstOf(idle)).message, /SCHED_IDLE/);
 });
 
 test("doctor warns if a node's cgroup contains processes other than the node and its helper processes", async () => {

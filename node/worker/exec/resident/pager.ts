@@ -1,0 +1,106 @@
+/**
+ * Moves the memory of one frozen process to swap, and measures its wakes. The pages that are in memory after a wake are
+ * its working set, which the next wake prefetches. A gateway thaws a parked process by itself, so the prefetch begins
+ * one message later, beside the process's own faults.
+ */
+import type { Cancel, Clock } from '../../../base/lib/ports.ts';
+import type { CgroupMemory, GroupMemory } from '../../isolation/cgroup-memory.ts';
+import type { Paging } from '../../process/process-port.ts';
+import type { PageTools } from './page-tools.ts';
+
+/** The waits of a wake are counted until the process is frozen again, but no longer than this. */
+const WAKE_WINDOW_MS = 5000;
+/** The last pages that a page-out leaves. */
+const NEGLIGIBLE_BYTES = 1024 ** 2;
+
+interface PagerDependencies {
+  readonly memory: Pick<CgroupMemory, 'directory' | 'read' | 'stalledMs' | 'openSwap' | 'closeSwap'>;
+  readonly tools: Pick<PageTools, 'pageOut' | 'prefetch'>;
+  /** Called before the first page goes to swap. */
+  readonly onSwap: () => void;
+  readonly clock: Pick<Clock, 'after'>;
+}
+
+export class Pager implements Paging {
+  state: Paging['state'] = 'resident';
+  wakes = 0;
+  recentWakesMs: readonly number[] = [];
+  readonly #deps: PagerDependencies;
+  /** Null until the first page-out. */
+  #memory: GroupMemory | null = null;
+  #leaving: AbortController | null = null;
+  /** Whether all that is in memory was used since a page-out. */
+  #hasWorkingSet = false;
+  #workingSet: Buffer | null = null;
+  #endWake: Cancel | null = null;
+
+  constructor(dependencies: PagerDependencies) {
+    this.#deps = dependencies;
+  }
+
+  /** The memory that it occupied when it was last frozen or paged out. Null until the first page-out. */
+  get residentBytes(): number | null {
+    return this.#memory && this.#memory.residentBytes + this.#memory.kernelBytes;
+  }
+
+  get swappedBytes(): number {
+    return this.#memory?.swappedBytes ?? 0;
+  }
+
+  async pageOut(): Promise<boolean> {
+    if (this.state !== 'resident') return true;
+    const { memory, tools, onSwap } = this.#deps;
+    const leaving = new AbortController();
+    if (this.#memory === null) onSwap();
+    const before = memory.read();
+    this.#memory = before;
+    this.#leaving = leaving;
+    this.state = 'leaving';
+    memory.openSwap();
+    const list = await tools.pageOut(memory.directory, this.#hasWorkingSet, leaving.signal);
+    if (leaving.signal.aborted) return true;
+    memory.closeSwap();
+    this.#memory = memory.read();
+    // Locked pages stay, and so does everything if the swap is full.
+    const isPaged =
+      list !== null && this.#memory.residentBytes <= Math.max(NEGLIGIBLE_BYTES, before.residentBytes / 2);
+    this.state = isPaged ? 'paged' : 'resident';
+    this.#hasWorkingSet = isPaged;
+    this.#workingSet = list;
+    return isPaged;
+  }
+
+  /** Call this when the process is thawed. */
+  wake(): void {
+    const { memory, tools, clock } = this.#deps;
+    const { state } = this;
+    if (state === 'resident') return;
+    this.state = 'resident';
+    if (this.#workingSet?.length) tools.prefetch(this.#workingSet);
+    if (state === 'leaving') {
+      this.#leaving?.abort();
+      memory.closeSwap();
+      return;
+    }
+    this.wakes++;
+    const stalledMs = memory.stalledMs();
+    const cancel = clock.after(WAKE_WINDOW_MS, () => this.#endWake?.());
+    this.#endWake = () => {
+      cancel();
+      this.#endWake = null;
+      this.recentWakesMs = [...this.recentWakesMs.slice(-1), Math.max(0, memory.stalledMs() - stalledMs)];
+    };
+  }
+
+  /** Call this when the process is frozen. */
+  rest(): void {
+    this.#endWake?.();
+    if (this.#memory !== null && this.state === 'resident') this.#memory = this.#deps.memory.read();
+  }
+
+  /** Call this when the process has ended. */
+  end(): void {
+    this.#leaving?.abort();
+    this.#endWake?.();
+  }
+}

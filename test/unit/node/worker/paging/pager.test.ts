@@ -1,0 +1,94 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { FakeClock } from '../../../../support/fake-clock.ts';
+import { MIB, pagerOf } from './fixture.ts';
+
+test('swap is open only during a page-out, and the limit is watched from the first', async () => {
+  const { pager, seen, requests, finish, use } = pagerOf(new FakeClock());
+  pager.rest();
+  assert.equal(pager.residentBytes, null);
+  const paged = pager.pageOut();
+  assert.equal(pager.state, 'leaving');
+  assert.equal(seen.isSwapOpen, true);
+  assert.equal(await pager.pageOut(), true);
+  assert.equal(requests.length, 1, 'a second request joins the first');
+  await finish();
+  assert.equal(await paged, true);
+  assert.equal(pager.state, 'paged');
+  assert.equal(seen.isSwapOpen, false);
+  assert.equal(pager.residentBytes, MIB);
+  assert.equal(pager.swappedBytes, 100 * MIB);
+  use(0);
+  assert.equal(pager.residentBytes, 11 * MIB, 'a woken process occupies only what it has used');
+  void pager.pageOut();
+  assert.equal(seen.watches, 1);
+});
+
+test('a wake prefetches what the wake before it has used', async () => {
+  const { pager, seen, finish, use } = pagerOf(new FakeClock());
+  for (let round = 0; round < 3; round++) {
+    void pager.pageOut();
+    await finish();
+    use(0);
+  }
+  use(0);
+  assert.deepEqual(seen.prefetched, ['list 2', 'list 3']);
+  assert.equal(pager.wakes, 3, 'a thaw of a resident process is no wake');
+});
+
+test('a thaw cancels the page-out, whose late end changes nothing', async () => {
+  const { pager, seen, requests } = pagerOf(new FakeClock());
+  const first = pager.pageOut();
+  pager.wake();
+  assert.equal(requests[0]?.cancel.aborted, true);
+  assert.equal(seen.isSwapOpen, false);
+  assert.equal(pager.wakes, 0);
+  void pager.pageOut();
+  requests[0]?.end(null);
+  assert.equal(await first, true);
+  assert.equal(pager.state, 'leaving');
+  assert.equal(seen.isSwapOpen, true);
+  assert.equal(requests[1]?.lists, false);
+  pager.end();
+  assert.equal(requests[1]?.cancel.aborted, true);
+});
+
+test('a page-out fails if its helper does, or if most of the memory stays', async () => {
+  for (const [mib, leftMib, expected] of [
+    [100, 50, true],
+    [100, 51, false],
+    [1, 1, true],
+  ] as const) {
+    const { pager, finish } = pagerOf(new FakeClock(), mib);
+    const paged = pager.pageOut();
+    await finish(leftMib);
+    assert.equal(await paged, expected, `${leftMib} of ${mib} MiB`);
+    assert.equal(pager.state, expected ? 'paged' : 'resident');
+  }
+  const { pager, requests, seen } = pagerOf(new FakeClock(), 1);
+  const paged = pager.pageOut();
+  requests[0]?.end(null);
+  assert.equal(await paged, false);
+  assert.equal(seen.isSwapOpen, false);
+});
+
+test('a wake counts the waits until the next freeze, for at most five seconds', async () => {
+  const clock = new FakeClock();
+  const { pager, seen, finish, use } = pagerOf(clock);
+  seen.stalledMs = 1000;
+  for (const ms of [30, 20]) {
+    void pager.pageOut();
+    await finish();
+    use(ms);
+  }
+  assert.deepEqual(pager.recentWakesMs, [30, 20]);
+  assert.deepEqual(clock.pending(), []);
+  void pager.pageOut();
+  await finish();
+  pager.wake();
+  seen.stalledMs += 7;
+  await clock.pass(5000);
+  seen.stalledMs += 500;
+  pager.rest();
+  assert.deepEqual(pager.recentWakesMs, [20, 7]);
+});
