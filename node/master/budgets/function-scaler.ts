@@ -363,7 +363,19 @@ export class FunctionScaler {
     const reason = isReserved
       ? demands.whyNot(spec)
       : (demands.limitReached(spec) ?? 'its instances are busy');
-    return { taskId, kind: 'busy', reason };
+    return { taskId, kind: 'busy', reason: this.#stoppingInstance() ?? reason };
+  }
+
+  /** An instance counts against the maximum and against limits until it has ended. */
+  #stoppingInstance(): string | null {
+    const { ledger, demands } = this.#deps;
+    const { budget } = this;
+    const isStopping = ledger.ofTask(this.task.id).some(({ state }) => state === 'draining');
+    if (!isStopping || budget.usable().length > 0) return null;
+    if (budget.need().room > 0 && demands.limitReached(budget.typicalCall()) === null) return null;
+    const graceMs = this.task.settings?.graceMs ?? 0;
+    const advice = graceMs > 0 ? `, which may take the ${graceMs / 1000} s of its --grace` : '';
+    return `its next instance cannot start until the previous one has stopped${advice}`;
   }
 }
 

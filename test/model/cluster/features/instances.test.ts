@@ -199,3 +199,28 @@ test('the process of a function that only has events is listed, and can be stopp
   assert.deepEqual(await instancesOf(api), []);
   assert.equal((await api.ok('GET', `/runs/${run}`)).state, 'failed');
 });
+
+for (const [limit, settings] of Object.entries({
+  max_instances: { max_instances: 1 },
+  max_running: { max_running: 1 },
+  'a volume': { volumes: ['data:/data'] },
+}))
+  test(`under ${limit}, a request learns that the only instance is stopping, and a later one is served`, async () => {
+    using cluster = await SimulatedCluster.of(1);
+    const { api, time, faults } = cluster.first;
+    faults.intercept = (process) => {
+      process.terminate = () => true;
+      return false;
+    };
+    const server = { serve: 'node main.js', url: 'public', idle_timeout_seconds: 5, grace_seconds: 60 };
+    const { function_url: url } = await api.deploy('f', 'exports.handler = () => ({});', {
+      ...server,
+      ...settings,
+    });
+    assert.equal((await api.request('GET', url)).status, 200);
+    await time.pass(15_000);
+    const refused = await api.request('GET', url);
+    assert.equal(refused.status, 429);
+    assert.match(refused.text, /previous one has stopped.* 60 s of its --grace/);
+    assert.equal((await api.request('GET', url)).status, 200);
+  });

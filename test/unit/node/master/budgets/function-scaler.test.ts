@@ -50,3 +50,22 @@ test("a review predicts nothing for an unmeasured function, and an idle one's pr
   };
   assert.deepEqual([0, 1999, 1].map(predictionAfter), [1, 1, 2]);
 });
+
+test('a stopping instance is the cause of a shortage only if it is the last, and leaves no room for another', async () => {
+  for (const [name, maxInstances, isLimitReached, remaining, expected] of [
+    ['at the maximum', 1, false, 0, true],
+    ['at a limit', 9, true, 0, true],
+    ['with room', 9, false, 0, false],
+    ['beside a busy instance', 2, false, 1, false],
+  ] as const) {
+    const task = handlerTask('f', { maxInstances });
+    const { report, tell, world, blocks, stateStore, scalerDependencies } = masterRig([task]);
+    await report({ f: 1 });
+    await report({});
+    await tell('instance-unfit', stateStore.blocks.all()[0]?.spec.id ?? assert.fail());
+    assert.equal(blocks().filter((block) => block.includes('active')).length, remaining, name);
+    world.limit = isLimitReached ? 'at its limit' : null;
+    const { reason } = new FunctionScaler(task, scalerDependencies()).explain();
+    assert.equal(reason.endsWith('until the previous one has stopped'), expected, name);
+  }
+});
