@@ -319,7 +319,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/master/functions/{deploy-attempts,deploy-kept,heroku-files,kept-settings}.ts',
       'node/worker/handlers/{after-response,process-rest}.ts',
       'node/calls/entries/urls/site-cache.ts',
-      'node/master/functions/{ephemeral-advice,sandbox-survey}.ts',
+      'node/master/functions/{ephemeral-advice,frozen-timeouts,sandbox-survey}.ts',
       'node/worker/exec/ephemeral/{classify,tracker}.ts',
       'node/worker/exec/server-ports.ts',
     ],

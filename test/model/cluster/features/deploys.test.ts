@@ -34,3 +34,14 @@ test("a scheduled run has the schedule's time limit, or else the function's time
     assert.partialDeepStrictEqual(run, { time_limit_seconds: seconds, result: { value: { a: 1 } } });
   }
 });
+
+test("a deploy names gunicorn's timeout, unless the instances are always on", async () => {
+  using cluster = await SimulatedCluster.of(1);
+  const namesOption = async (settings: object): Promise<boolean> => {
+    const server = { serve: 'gunicorn --timeout 10 main.js', ...settings };
+    const { warnings = [] } = await cluster.first.api.deploy('f', 'exports.handler = () => ({});', server);
+    return warnings.some((text: string) => text.includes('"--timeout 10"'));
+  };
+  assert.equal(await namesOption({}), true);
+  assert.equal(await namesOption({ always_on: true }), false);
+});
