@@ -301,7 +301,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   starts: {
     sources: [
-      'node/calls/routing/reloader.ts',
+      'node/calls/routing/{load-turns,reloader}.ts',
       'node/worker/exec/compiler.ts',
       'node/worker/workspace/entries.ts',
     ],
@@ -776,7 +776,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/calls/host/{graceful-stop,local-scaling.slow}',
       'node/calls/routing/{aliases,balancer,ejection,hosted-work,instance-usage,invocations,last-instance}',
       'node/calls/routing/{loading,refusal-log,resolver,router,routing}',
-      'node/master/budgets/scaling.slow',
+      'node/master/budgets/{cache/cache-placer.slow,scaling.slow}',
       'node/master/sizing/call-evidence',
     ],
   },

@@ -1,7 +1,7 @@
 /**
- * Remembers the versions that have worked on this node, and has the master load them again after a restart. They load
- * one at a time, and only while the node has CPU time and memory to spare. The process itself has the normal priority:
- * a starved one would exceed its load time limit, and without privileges it could not be raised for its first call.
+ * Remembers the versions that have worked on this node, and has the master load them again after a restart. They load in
+ * turns, and only while the node has CPU time and memory to spare. The process itself has the normal priority: a
+ * starved one would exceed its load time limit, and without privileges it could not be raised for its first call.
  */
 
 import Type from 'typebox';
@@ -10,18 +10,19 @@ import { supports } from '../../../protocols/schema/features.ts';
 import { listOf, moment, TaskId } from '../../../protocols/schema/fields.ts';
 import { DEFAULT_SCALING, lastIdleTimeoutMs } from '../../../protocols/schema/function.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { tenantOf, topTenantOf } from '../../../protocols/schema/tenant.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { TenantLru } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { ManagedProcess } from '../../worker/isolation/priority/managed-process.ts';
 import type { CallMaster } from '../host/placed-site.ts';
+import { LoadTurns } from './load-turns.ts';
 
 export const MAX_RELOADED = 1024;
 export const SAVE_MS = 10_000;
 const RETRY_MS = 1000;
-/** A version that has not loaded after this many requests no longer holds up the others. */
+/** A version that has not loaded after this many requests is given up. */
 const MAX_TRIES = 5;
 /** A time of use is renewed after this share of the version's idle timeout, so that the file is seldom written. */
 const RENEWAL_SHARE = 0.1;
@@ -42,14 +43,19 @@ interface NodeUse {
   readonly cpus: number;
   /** The number of CPUs that calls want, queued calls included. */
   readonly callCpus: number;
-  readonly processes: readonly Pick<ManagedProcess, 'work' | 'usedCpus' | 'isComputing'>[];
+  readonly processes: readonly Pick<ManagedProcess, 'work' | 'usedCpus' | 'isComputing' | 'isLoading'>[];
   readonly availableBytes: number;
   readonly totalBytes: number;
 }
 
-/** Best-effort work does not count, because one tenant's backlog would then leave all functions cold. */
+/**
+ * Best-effort work does not count, because one tenant's backlog would then leave all functions cold. Neither do
+ * processes that load, because one slow function would then hold up the others.
+ */
 export function hasRoomToReload({ cpus, callCpus, processes, availableBytes, totalBytes }: NodeUse): boolean {
-  const reserved = processes.filter((each) => each.work === 'reserved' && each.isComputing());
+  const reserved = processes.filter(
+    (each) => each.work === 'reserved' && !each.isLoading && each.isComputing(),
+  );
   // A measurement can be old, or from a time at which the process had to wait for a CPU.
   const busyCpus = reserved.reduce((sum, { usedCpus }) => sum + Math.max(1, usedCpus), callCpus);
   return busyCpus < cpus / 2 && availableBytes > totalBytes / 4;
@@ -87,7 +93,7 @@ export class Reloader {
 
   /** A missing or damaged file costs only cold starts. */
   async #restore(): Promise<void> {
-    const { file, stateStore, isCurrent } = this.#deps;
+    const { file, stateStore, isCurrent, hasRoom, clock } = this.#deps;
     const parsed: unknown = await file
       .read()
       .then(JSON.parse)
@@ -97,10 +103,13 @@ export class Reloader {
     for (const { id, atMs } of saved.toReversed()) this.noteUse(id, atMs);
     this.#saving = this.#keepSaving();
     if (!supports(stateStore.featureLevel, 'reloads')) return;
-    const tasks = saved.flatMap(({ id }) => stateStore.task(id) ?? []);
-    const queues = [...Map.groupBy(tasks, (task) => topTenantOf(tenantOf(task))).values()];
-    while (queues.some(({ length }) => length > 0))
-      for (const task of queues.flatMap((queue) => queue.shift() ?? [])) await this.#load(task);
+    const turns = new LoadTurns({
+      mayStart: () => isCurrent() && hasRoom(),
+      stopped: this.#stop.signal,
+      clock,
+    });
+    for (const task of saved.flatMap(({ id }) => stateStore.task(id) ?? []))
+      turns.add(tenantOf(task), () => this.#load(task));
   }
 
   async #load(task: Task): Promise<void> {

@@ -94,6 +94,11 @@ export class ManagedProcess extends PausedTime implements ProcessPriority, Load 
     return this.work !== null && this.#life !== 'ended';
   }
 
+  /** Whether the process was started for calls, and is still loading its handler. */
+  get isLoading(): boolean {
+    return this.#servesCalls && !this.#hasRested && this.#counts.reserved > 0;
+  }
+
   get mayLower(): boolean {
     return this.#deps.canRaise || !this.#servesCalls;
   }
@@ -212,8 +217,7 @@ export class ManagedProcess extends PausedTime implements ProcessPriority, Load 
 
   /** A benchmark has chosen its own CPUs. A handler that loads may size its thread pools by them, for life. */
   setCpus(cpus: readonly number[] | null): void {
-    const isLoading = this.#servesCalls && !this.#hasRested && this.#counts.reserved > 0;
-    if (this.#life !== 'ended' && !this.#isBenchmark && !isLoading) this.#deps.control.setCpus(cpus);
+    if (this.#life !== 'ended' && !this.#isBenchmark && !this.isLoading) this.#deps.control.setCpus(cpus);
   }
 
   /** Applies the priority again, to catch children that were missed and processes that changed their own. */

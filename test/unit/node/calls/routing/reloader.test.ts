@@ -88,12 +88,12 @@ test('loading waits for a master and for room, and a restart meanwhile forgets n
   }
 });
 
-test('a version that does not load is given up, and an older master is not asked', async () => {
+test('a version that does not load holds up no other and is given up, and an older master is not asked', async () => {
   const { world, restart, use } = setUp();
   await restart();
   use('a', 'b');
   world.stuck = 'b';
-  assert.equal((await restart()).join(''), 'bbbbba');
+  assert.equal((await restart()).join(''), 'babbbb');
   world.level = 6;
   assert.deepEqual(await restart(), []);
 });
@@ -158,7 +158,7 @@ test('a deleted version is forgotten, and the others load', async () => {
 
 test('a reload yields to calls and to reserved work that computes, and leaves a quarter of the memory', () => {
   const idle = { cpus: 8, callCpus: 0, processes: [], availableBytes: 26, totalBytes: 100 };
-  const busy = { work: 'reserved', usedCpus: 4, isComputing: () => true } as const;
+  const busy = { work: 'reserved', usedCpus: 4, isLoading: false, isComputing: () => true } as const;
   for (const [name, use, expected] of [
     ['idle', {}, true],
     ['little memory', { availableBytes: 25 }, false],
@@ -174,6 +174,7 @@ test('a reload yields to calls and to reserved work that computes, and leaves a 
     ['two processes', { processes: [2, 2].map((usedCpus) => ({ ...busy, usedCpus })) }, false],
     ['an instance between calls', { processes: [{ ...busy, work: null }] }, true],
     ['a process that waits', { processes: [{ ...busy, isComputing: () => false }] }, true],
+    ['a process that loads', { processes: [{ ...busy, isLoading: true }] }, true],
     ['best-effort work', { processes: [{ ...busy, work: 'best-effort' }] }, true],
     ['a call counts once', { callCpus: 3, processes: [{ ...busy, work: 'call' }] }, true],
   ] as const)
