@@ -105,6 +105,7 @@ export async function openInvocations(
   });
   reloader.start();
   stack.defer(() => reloader.stop());
+  shutdown.beforeDrains((signal) => invocations.awaitMoves(signal));
   shutdown.onDrain((signal) => invocations.drain(signal));
   return { invocations, gatewayAddress };
 }

@@ -1,10 +1,12 @@
 /**
- * Graceful shutdown: the node announces that it takes no more runs, transfers the leadership, waits for its runs, and
- * requeues any runs that take too long. An idle node needs only milliseconds.
+ * Graceful shutdown: the node announces that it takes no more runs, transfers the leadership, lets its functions load
+ * elsewhere, waits for its calls and runs, and requeues any runs that take too long. A node without instances and runs
+ * needs only milliseconds.
  */
 import type { Fence } from '../../protocols/schema/attempt.ts';
 import { pause } from '../base/lib/pause.ts';
 import type { Clock } from '../base/lib/ports.ts';
+import { STOP_HANDOVER_MS } from '../calls/routing/policy.ts';
 import { anySuccessorTo, type LeaderTransferDependencies } from '../master/cluster/leader-transfer.ts';
 import type { AttemptService } from '../worker/attempt-service.ts';
 
@@ -26,10 +28,14 @@ export interface GracefulShutdownDependencies extends LeaderTransferDependencies
   readonly deliverGivenBack: (attempt: Fence) => Promise<void>;
 }
 
+/** The signal aborts when the shutdown waits no longer. */
+type Wait = (signal: AbortSignal) => Promise<void>;
+
 export class GracefulShutdown {
   readonly #options: GracefulShutdownOptions;
   readonly #deps: GracefulShutdownDependencies;
-  readonly #drains: ((signal: AbortSignal) => Promise<void>)[] = [];
+  readonly #moves: Wait[] = [];
+  readonly #drains: Wait[] = [];
   #isStopping = false;
 
   constructor(options: GracefulShutdownOptions, dependencies: GracefulShutdownDependencies) {
@@ -42,8 +48,13 @@ export class GracefulShutdown {
     return this.#isStopping ? 'it is being stopped and takes no runs' : null;
   }
 
-  /** Registers work that a shutdown waits for in addition to the runs. The signal aborts when the wait ends. */
-  onDrain(drain: (signal: AbortSignal) => Promise<void>): void {
+  /** Registers a short wait during which the node still takes calls. Those calls get the whole drain timeout after it. */
+  beforeDrains(move: Wait): void {
+    this.#moves.push(move);
+  }
+
+  /** Registers work that a shutdown waits for in addition to the runs. */
+  onDrain(drain: Wait): void {
     this.#drains.push(drain);
   }
 
@@ -62,9 +73,14 @@ export class GracefulShutdown {
   }
 
   async #awaitDrains(force: AbortSignal): Promise<void> {
+    const { drainTimeout } = this.#options;
+    await this.#awaitAll(this.#moves, Math.min(STOP_HANDOVER_MS, drainTimeout), force);
+    await this.#awaitAll(this.#drains, drainTimeout, force);
+  }
+
+  async #awaitAll(waits: readonly Wait[], limitMs: number, force: AbortSignal): Promise<void> {
     const over = new AbortController();
-    const drained = Promise.all(this.#drains.map((drain) => drain(over.signal)));
-    await atMost(this.#deps.clock, this.#options.drainTimeout, drained, force);
+    await atMost(this.#deps.clock, limitMs, Promise.all(waits.map((wait) => wait(over.signal))), force);
     over.abort();
   }
 

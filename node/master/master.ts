@@ -258,7 +258,7 @@ export class Master {
     this.domains = new DomainService({ ...dependencies, propose });
     this.certificates = new CertificateService({ ...dependencies, secretService, propose });
     this.routes = new RouteService({ ...dependencies, propose });
-    const load = (taskId: string, how: LoadOptions) => this.budgets.load(taskId, how, call);
+    const load = (taskId: string, how: LoadOptions) => this.budgets.load(taskId, how);
     this.aliases = new AliasService({ ...dependencies, propose, load });
     this.planner = new WayPlanner({
       ...dependencies,
@@ -357,6 +357,7 @@ export class Master {
       ...dependencies,
       propose,
       dispatcher,
+      call,
       term,
       demands: this.scheduler.demands,
       planner: this.planner,
@@ -504,7 +505,7 @@ export class Master {
       case 'instance-workers':
         return this.budgets.handle(from, request);
       case 'version-reload':
-        return this.budgets.reload(request.taskId, (...call) => this.#deps.mesh.call(...call));
+        return this.budgets.reload(request.taskId);
       case 'footprint-sample':
         this.#observations.add(request);
         return { type: 'ok' };

@@ -63,6 +63,9 @@ export const BudgetBlock = Type.Object({
 export type BudgetBlock = Value<typeof BudgetBlock>;
 
 export const processesOf = ({ processes = 1 }: Pick<BudgetBlock, 'processes'>): number => processes;
+/** A block without a process count stands for one process that the node loads in advance. */
+export const isPreloaded = ({ processes }: Pick<BudgetBlock, 'processes'>): boolean =>
+  processes === undefined;
 /** Whether the block is charged for as long as it exists. Any other is charged for its calls. */
 export const isMetered = ({ isAllocated, processType }: BudgetBlock, task: Task | undefined): boolean =>
   isAllocated || processType !== undefined || task?.settings?.alwaysOn === true;

@@ -95,6 +95,7 @@ export const FEATURES = {
   answeredStarts: { level: 9, title: 'records of the detected start that last answered' },
   problemCodes: { level: 10, title: 'notifications about domains, the quorum and nodes of the same name' },
   cacheMoves: { level: 10, title: 'moves of functions to nodes that suit their cache need' },
+  stopHandovers: { level: 10, title: 'calls on a stopping node until its functions have loaded elsewhere' },
   ownedRecords: { level: 10, title: 'the refusal of writes that arrive after the deletion of their tenant' },
   wildcardRules: { level: 10, title: 'wildcards in network rules' },
   daemonRules: { level: 10, title: "network rules for the daemon's connections" },

@@ -1,6 +1,6 @@
 /** Chooses the node for the next call of one function version: the one with the least expected delay. Pure. */
 
-import { type BudgetBlock, processesOf } from '../../../protocols/schema/budget.ts';
+import { type BudgetBlock, isPreloaded, processesOf } from '../../../protocols/schema/budget.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import { type CallResult, type ExecutedCall, isUnreachable } from '../../../protocols/schema/invocation.ts';
 import { sumOf } from '../../../protocols/schema/statistics.ts';
@@ -100,7 +100,8 @@ export class Balancer {
         const blocks = own.filter(isOpen);
         const processes = sumOf(blocks, (each) => (takesCalls(each, policy) ? processesOf(each) : 0));
         const ways = own.some(({ isAllocated }) => isAllocated) ? 0 : (own.at(-1)?.assignment.ways ?? 0);
-        const preloaded = blocks.filter((each) => each.processes === undefined).length;
+        // An idle block may be the destination of a move, which is still loading.
+        const preloaded = blocks.filter((each) => isPreloaded(each) && each.state !== 'idle').length;
         // A function without a recent call through this node is most likely warm where it started.
         const loaded = Math.max(preloaded, Number(index === 0)) * policy.concurrency;
         const fresh = {

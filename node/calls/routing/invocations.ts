@@ -19,6 +19,7 @@ import type { Mesh } from '../../cluster/mesh/types.ts';
 import { changesFunctions } from '../../cluster/state/references.ts';
 import { versionsInRelease } from '../../cluster/state/releases.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { isOpen } from '../host/budget.ts';
 import { FunctionHost, type HostDependencies, type HostedProcesses } from '../host/host.ts';
 import type { CallMaster } from '../host/placed-site.ts';
 import type { SiteSet } from '../host/site-set.ts';
@@ -243,6 +244,14 @@ export class Invocations implements DirectInvocations {
         this.#router.tick(uses, [...sites.takeCharges(), ...(isCounted ? cpuTime : [])]);
       }),
     ];
+  }
+
+  /** Resolves when the master has moved this node's functions away, or if there is no master to do so. */
+  async awaitMoves(signal: AbortSignal): Promise<void> {
+    const { stateStore, mesh, clock, leader } = this.#deps;
+    const takesCalls = (block: BudgetBlock): boolean => isOpen(block) && block.processType === undefined;
+    const mustWait = (): boolean => leader() !== null && stateStore.blocks.onNode(mesh.id).some(takesCalls);
+    while (!signal.aborted && mustWait()) await pause(clock, POLL_MS, signal);
   }
 
   /** Resolves when the calls in progress have finished, and routers no longer send calls to this node. */

@@ -16,6 +16,12 @@ import type { ResolvedTask } from './types.ts';
 /** The period of load reports and of retries. */
 export const TICK_MS = 500;
 
+/**
+ * How long a stopping node still takes calls while its functions load elsewhere. Service managers may allow a stop as
+ * little as 10 s.
+ */
+export const STOP_HANDOVER_MS = 5_000;
+
 export interface Policy extends Scaling, BudgetRules {
   readonly maxQueued: number;
 }

@@ -7,6 +7,7 @@
 import type { FunctionLoad, LoadReport, Shortage } from '../../../protocols/schema/budget.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
+import { LoadTurns } from '../../calls/routing/load-turns.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { changesFunctions } from '../../cluster/state/references.ts';
 import { isTenant } from '../access/tenants.ts';
@@ -19,14 +20,16 @@ import { NodeConditions } from './node-conditions.ts';
 import { REBALANCE_MS, rebalance } from './rebalance.ts';
 import { ReviewTurns } from './review-turns.ts';
 import { isLost } from './scale-down.ts';
-import { WorkerScaler, type WorkerScalerDependencies } from './workers/scaler.ts';
+import { WorkerScaler } from './workers/scaler.ts';
 
 const REVIEW_MS = 250;
 const EXPIRY_MS = 1000;
 
-export type AutoscalerDependencies = Omit<FunctionScalerDependencies, 'loads' | 'nodes' | 'placer'> &
-  Pick<CachePlacerDependencies, 'traitsOf'> &
-  Pick<WorkerScalerDependencies, 'statusCache'>;
+export type AutoscalerDependencies = Omit<
+  FunctionScalerDependencies,
+  'loads' | 'nodes' | 'placer' | 'loadTurns' | 'stopped'
+> &
+  Pick<CachePlacerDependencies, 'traitsOf'>;
 
 export class Autoscaler {
   readonly workers: WorkerScaler;
@@ -35,6 +38,8 @@ export class Autoscaler {
   readonly #loads = new Loads();
   readonly #nodes = new NodeConditions();
   readonly #turns = new ReviewTurns();
+  readonly #stop = new AbortController();
+  readonly #loadTurns: LoadTurns;
   readonly #scalers = new Map<string, FunctionScaler>();
   /** Functions that have a smaller budget than their load needs. */
   readonly #short = new Set<FunctionScaler>();
@@ -47,6 +52,7 @@ export class Autoscaler {
 
   constructor(dependencies: AutoscalerDependencies) {
     this.#deps = dependencies;
+    this.#loadTurns = new LoadTurns({ stopped: this.#stop.signal, clock: dependencies.clock });
     const parts = { ...dependencies, nodes: this.#nodes, scalerOf: (id: string) => this.scalerOf(id) };
     this.placer = new CachePlacer({ ...parts, loads: this.#loads });
     this.workers = new WorkerScaler(parts);
@@ -55,6 +61,7 @@ export class Autoscaler {
   start(): readonly Cancel[] {
     const { stateStore, demands, clock } = this.#deps;
     return [
+      () => this.#stop.abort(),
       clock.every(REVIEW_MS, () => this.#review()),
       clock.every(REBALANCE_MS, () => this.#rebalance()),
       clock.every(PLACEMENT_REVIEW_MS, () => this.placer.review()),
@@ -68,6 +75,7 @@ export class Autoscaler {
           else this.#turns.wakeAll(clock.monotonicMs());
         }
         if (changesFunctions(type)) this.#forgetTasks();
+        if (type === 'member-remove' && !stateStore.member(command.id)) this.#nodes.noteRemoved(command.id);
         if (type !== 'tenant-delete') return;
         // The tenant's name may be in use again before the next review.
         for (const { spec } of stateStore.blocks.all())
@@ -112,6 +120,8 @@ export class Autoscaler {
       loads: this.#loads,
       nodes: this.#nodes,
       placer: this.placer,
+      loadTurns: this.#loadTurns,
+      stopped: this.#stop.signal,
     });
     this.#scalers.set(taskId, scaler);
     return scaler;

@@ -14,12 +14,7 @@ import type { Dispatcher } from '../runs/dispatcher.ts';
 import { Autoscaler, type AutoscalerDependencies } from './autoscaler.ts';
 import { CallEvidence } from './call-evidence.ts';
 import { BlockLedger, type LedgerDependencies } from './ledger.ts';
-import {
-  type LoadOptions,
-  type LoadResult,
-  loadVersion,
-  type VersionLoaderDependencies,
-} from './version-loader.ts';
+import { type LoadOptions, type LoadResult, loadVersion } from './version-loader.ts';
 
 const USAGE_COMMIT_MS = 5_000;
 
@@ -98,18 +93,19 @@ export class BudgetService {
   }
 
   /** Loads the handler of a version without calling it. */
-  load(taskId: string, options: LoadOptions, call: VersionLoaderDependencies['call']): Promise<LoadResult> {
-    return loadVersion(taskId, options, { autoscaler: this.#autoscaler, call, clock: this.#deps.clock });
+  load(taskId: string, options: LoadOptions): Promise<LoadResult> {
+    const { call, clock } = this.#deps;
+    return loadVersion(taskId, options, { autoscaler: this.#autoscaler, call, clock });
   }
 
   /** Answers a node that has restarted. A load that outlasts the answer continues. */
-  async reload(taskId: string, call: VersionLoaderDependencies['call']): Promise<ControlResponse> {
+  async reload(taskId: string): Promise<ControlResponse> {
     const { stateStore, demands, clock } = this.#deps;
     const task = stateStore.task(taskId);
     if (task === undefined || demands.isOverQuota(task)) return OK;
     const limit = new AbortController();
     const cancel = clock.after(RELOAD_WAIT_MS, () => limit.abort());
-    const result = await this.load(taskId, { signal: limit.signal }, call).finally(cancel);
+    const result = await this.load(taskId, { signal: limit.signal }).finally(cancel);
     return 'reason' in result
       ? { type: 'refused', code: 'NOT_LOADED', message: 'the version has not loaded yet' }
       : OK;
@@ -132,7 +128,6 @@ export class BudgetService {
     }
     if (request.type === 'instance-condition') {
       const scaler = this.#autoscaler.scalerOf(request.taskId);
-      if (request.state === 'loaded') scaler?.move.noteLoaded(from);
       if (scaler?.ejector.report(from, request) !== true) return NOT_EJECTED;
       this.#autoscaler.reconsider([scaler]);
       return OK;

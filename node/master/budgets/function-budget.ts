@@ -11,8 +11,11 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { PeakSize } from '../../base/lib/peak-size.ts';
 import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
 import { sumProcesses } from '../../calls/host/budget.ts';
+import type { LoadTurns } from '../../calls/routing/load-turns.ts';
 import { type Policy, policyOf } from '../../calls/routing/policy.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
+import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
+import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Demands } from '../runs/demands.ts';
@@ -53,6 +56,11 @@ export interface FunctionScalerDependencies extends CandidatesDependencies {
   /** Why the function has to wait for its dependencies; null if it does not. */
   readonly awaitsBuild: (spec: RunSpec) => string | null;
   readonly term: () => number;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
+  readonly loadTurns: Pick<LoadTurns, 'add'>;
+  readonly call: Mesh['call'];
+  /** Aborts when this master stops. */
+  readonly stopped: AbortSignal;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -87,6 +95,16 @@ export class FunctionBudget {
 
   get policy(): Policy {
     return policyOf(this.#deps.stateStore, this.task);
+  }
+
+  /** Whether the version is its function's newest, or an alias leads to it. */
+  get isCurrent(): boolean {
+    const { stateStore } = this.#deps;
+    const { task } = this;
+    return (
+      stateStore.taskNamed(task.name, tenantOf(task))?.id === task.id ||
+      stateStore.aliasesUsing(task).length > 0
+    );
   }
 
   /** The number of processes in the function's active blocks on responsive nodes. */
@@ -200,6 +218,10 @@ export class FunctionBudget {
     return this.#deps.ledger
       .ofTask(this.task.id)
       .filter((each) => each.state !== 'draining' && !isGuarantee(each));
+  }
+
+  on(node: NodeId): readonly BudgetBlock[] {
+    return this.live().filter(({ assignment }) => assignment.node === node);
   }
 
   usable(): readonly BudgetBlock[] {

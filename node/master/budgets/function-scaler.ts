@@ -6,6 +6,7 @@
 import {
   type BudgetBlock,
   isGuarantee,
+  isPreloaded,
   processesOf,
   type Shortage,
 } from '../../../protocols/schema/budget.ts';
@@ -16,10 +17,11 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { type Policy, TICK_MS } from '../../calls/routing/policy.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { bestCandidate, blockSize, budgetFor, nextBlock } from './block-placement.ts';
-import { CacheMove } from './cache/cache-move.ts';
 import { heldByNode, type NodeCandidate } from './candidates.ts';
 import { FunctionBudget, type FunctionScalerDependencies } from './function-budget.ts';
 import { FunctionEjector } from './function-ejector.ts';
+import { FunctionEvacuation } from './function-evacuation.ts';
+import { FunctionMove } from './function-move.ts';
 import { FunctionSpreader } from './function-spreader.ts';
 import { scaleDown } from './scale-down.ts';
 
@@ -42,11 +44,12 @@ export class FunctionScaler {
   readonly budget: FunctionBudget;
   readonly spreader: FunctionSpreader;
   readonly ejector: FunctionEjector;
-  readonly move: CacheMove;
+  readonly move: FunctionMove;
   /** Why the last attempt to add processes failed. */
   shortage: Shortage | null = null;
   grownAtMs = 0;
   readonly #deps: FunctionScalerDependencies;
+  readonly #evacuation: FunctionEvacuation;
   #usedAtMs = new Map<string, number>();
   #defersUntilMs = 0;
   #exceededAtMs = Number.NEGATIVE_INFINITY;
@@ -58,9 +61,10 @@ export class FunctionScaler {
     this.task = task;
     this.#deps = dependencies;
     this.budget = new FunctionBudget(task, dependencies);
-    this.spreader = new FunctionSpreader(this.budget, dependencies);
-    this.ejector = new FunctionEjector(this.budget, dependencies);
-    this.move = new CacheMove(this.budget, dependencies);
+    this.move = new FunctionMove(this.budget, dependencies);
+    this.spreader = new FunctionSpreader(this.budget, { ...dependencies, move: this.move });
+    this.ejector = new FunctionEjector(this.budget, { ...dependencies, move: this.move });
+    this.#evacuation = new FunctionEvacuation(this.budget, { ...dependencies, move: this.move });
   }
 
   /** Whether the function's blocks count against a limit or reserve CPUs. */
@@ -114,8 +118,7 @@ export class FunctionScaler {
   /** Avoids the node for a while, and drains the function's blocks of processes on that node. */
   leave(node: NodeId, reason: string): void {
     this.budget.avoid(node, reason);
-    for (const block of this.budget.live())
-      if (block.assignment.node === node) void this.#deps.ledger.update(block, { state: 'draining' });
+    this.move.drain(this.budget.on(node));
   }
 
   /**
@@ -157,26 +160,19 @@ export class FunctionScaler {
    * review.
    */
   review(contention: Contention): boolean {
-    const { stateStore, ledger, nodes, clock } = this.#deps;
-    const { id: taskId, name } = this.task;
+    const { ledger, nodes, clock } = this.#deps;
     const { policy } = this.budget;
     const nowMs = clock.monotonicMs();
     this.budget.expire(nowMs);
     this.ejector.review(nowMs);
-    this.move.review(nowMs);
-    const isNewest = stateStore.taskNamed(name, tenantOf(this.task))?.id === taskId;
+    this.#evacuation.review(nowMs);
     const isAlwaysOn = this.task.settings?.alwaysOn === true;
     const isUnfunded = isAlwaysOn && this.#deps.demands.isOverQuota(this.task);
-    const isCurrent = !isUnfunded && (isNewest || stateStore.aliasesUsing(this.task).length > 0);
+    const isCurrent = !isUnfunded && this.budget.isCurrent;
     const minimum = isCurrent ? Math.min(policy.minInstances, nodes.mostIdle) : 0;
     const retained = new Set(this.budget.usable().filter(isPreloaded).slice(0, minimum));
     const [last] = isCurrent ? this.budget.usable() : [];
-    const used = new Set([
-      ...this.budget.used(),
-      ...this.spreader.used(),
-      ...this.ejector.used(),
-      ...this.move.used(),
-    ]);
+    const used = new Set([...this.budget.used(), ...this.spreader.used(), ...this.move.used()]);
     const isHeld = this.#holds > 0 || this.task.staged === true;
     const isOutdated = isAlwaysOn && !isCurrent;
     const usualIdleMs = Math.min(
@@ -185,7 +181,7 @@ export class FunctionScaler {
     );
     const usedBefore = this.#usedAtMs;
     this.#usedAtMs = new Map();
-    for (const record of ledger.ofTask(taskId).toReversed()) {
+    for (const record of ledger.ofTask(this.task.id).toReversed()) {
       const { spec, assignment, state, isAllocated } = record;
       const usedAtMs = isHeld || used.has(record) ? nowMs : (usedBefore.get(spec.id) ?? nowMs);
       this.#usedAtMs.set(spec.id, usedAtMs);
@@ -194,8 +190,10 @@ export class FunctionScaler {
         continue;
       }
       const idleTimeoutMs = record === last ? lastIdleTimeoutMs(policy) : usualIdleMs;
+      const { silentMs, mustLeave } = nodes.of(assignment.node);
       const action = scaleDown({
-        ...nodes.of(assignment.node),
+        silentMs,
+        mustLeave: mustLeave && !this.#evacuation.retains(assignment.node, nowMs),
         state,
         isAllocated,
         unusedMs: nowMs - usedAtMs,
@@ -214,7 +212,9 @@ export class FunctionScaler {
     }
     if (this.budget.live().filter(isPreloaded).length < minimum) this.#addPreloaded(policy);
     const hasFaults = this.budget.unfit.size > 0 || !this.budget.outliers.isEmpty;
-    return isHeld || this.budget.needed > 0 || this.#usedAtMs.size > 0 || hasFaults;
+    return (
+      isHeld || this.budget.needed > 0 || this.#usedAtMs.size > 0 || hasFaults || this.#evacuation.isPending
+    );
   }
 
   /** One process at a time, because the report that asks for it stands until the next. */
@@ -264,12 +264,21 @@ export class FunctionScaler {
     });
   }
 
+  /**
+   * Returns the idle blocks that may be activated. Routers would take a move's new block for loaded, so it stays idle
+   * while others serve the calls.
+   */
+  #spareBlocks(): BudgetBlock[] {
+    const loading = this.budget.active > 0 ? this.move.used() : [];
+    return this.budget.idle().filter((block) => !loading.includes(block));
+  }
+
   #growUnreserved({ isLimited }: Policy, exceedsQuota: boolean): boolean {
     const { stateStore, ledger, demands } = this.#deps;
     const need = this.budget.need();
     if (isLimited && !exceedsQuota && demands.limitReached(this.budget.typicalCall()) !== null) return false;
     if (this.budget.active < budgetFor(need) && this.spreader.completeMove()) return true;
-    const [idle] = this.budget.active < budgetFor(need) ? this.budget.idle() : [];
+    const [idle] = this.budget.active < budgetFor(need) ? this.#spareBlocks() : [];
     if (idle !== undefined) {
       const assignment = this.budget.assignment(this.budget.counted(idle.assignment));
       void ledger.update(idle, { state: 'active', assignment });
@@ -296,7 +305,7 @@ export class FunctionScaler {
     const { ledger, demands } = this.#deps;
     const { room, processes } = this.budget.need();
     if (this.budget.active >= processes) return false;
-    for (const block of room > 0 ? [...this.budget.idle(), undefined] : this.budget.idle()) {
+    for (const block of room > 0 ? [...this.#spareBlocks(), undefined] : this.#spareBlocks()) {
       const spec = this.budget.spec(block);
       const pinnedTo = block ? { node: block.assignment.node, domain: block.assignment.domain } : null;
       const placement = demands.place(
@@ -378,6 +387,3 @@ export class FunctionScaler {
     return `its next instance cannot start until the previous one has stopped${advice}`;
   }
 }
-
-/** A block without a process count stands for one process that the node loads in advance. */
-const isPreloaded = ({ processes }: BudgetBlock): boolean => processes === undefined;

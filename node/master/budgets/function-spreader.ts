@@ -1,15 +1,17 @@
 /**
  * Gives one function version budget on a less busy node, whatever the work that keeps its own node busy. Entry nodes
- * then choose between the nodes for each call. A function that cannot have more budget moves some instead.
+ * then choose between the nodes for each call. A function that cannot have more budget moves some instead,
+ * and loads the new instances first if its maximum allows them.
  */
 
-import { type BudgetBlock, processesOf } from '../../../protocols/schema/budget.ts';
+import { type BudgetBlock, isPreloaded, processesOf } from '../../../protocols/schema/budget.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import { sumProcesses } from '../../calls/host/budget.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { blockSize, budgetFor, lowest } from './block-placement.ts';
 import type { NodeCandidate } from './candidates.ts';
 import type { FunctionBudget, FunctionScalerDependencies } from './function-budget.ts';
+import type { FunctionMove } from './function-move.ts';
 import { blocksToMove, couldAbsorb, isClearlyBusier, type NodeLoad } from './imbalance.ts';
 
 /** For this long after a move, the freed budget goes to the destination, and no budget moves away from there. */
@@ -22,7 +24,8 @@ type SpreadBudget = Pick<
   'task' | 'policy' | 'need' | 'places' | 'activeBlocks' | 'blockOn' | 'byCache'
 >;
 type SpreaderDependencies = Omit<FunctionScalerDependencies, 'ledger'> & {
-  readonly ledger: Pick<FunctionScalerDependencies['ledger'], 'ofTask' | 'isChanging' | 'create' | 'update'>;
+  readonly ledger: Pick<FunctionScalerDependencies['ledger'], 'ofTask' | 'isChanging' | 'create'>;
+  readonly move: Pick<FunctionMove, 'current' | 'preload' | 'complete' | 'drain'>;
 };
 
 export interface BusyNode extends NodeLoad {
@@ -118,26 +121,43 @@ export class FunctionSpreader {
 
   /** Drains blocks. They count against every limit until their node has stopped their processes. */
   #startMove(from: BusyNode, to: NodeCandidate, work: number): Relief | null {
-    const { ledger, clock, logger } = this.#deps;
+    const { ledger, move, clock, logger } = this.#deps;
     const { task, policy } = this.#budget;
     const isMoving = ledger
       .ofTask(task.id)
       .some((each) => each.state === 'draining' || ledger.isChanging(each));
-    if (isMoving || this.#recentMove()?.node === from.node) return null;
+    if (isMoving || move.current.length > 0 || this.#recentMove()?.node === from.node) return null;
     const active = this.#budget.activeBlocks();
     const there = active.filter(({ assignment }) => assignment.node === from.node);
     // One block stays to serve calls during the move, unless they would wait for the call in progress anyway.
     const staying = sumProcesses(active) * policy.concurrency > 1 ? active[0] : undefined;
     // A minimum instance stays too, because it would be loaded on the same node again.
-    const movable = there.filter((each) => each !== staying && each.processes !== undefined).reverse();
+    const isMinimum = (block: BudgetBlock): boolean => policy.minInstances > 0 && isPreloaded(block);
+    const movable = there.filter((each) => each !== staying && !isMinimum(each)).reverse();
     const workEach = work / sumProcesses(there);
     const works = movable.map((block) => workEach * processesOf(block));
     const moving = movable.slice(0, blocksToMove(works, from, to));
     if (moving.length === 0) return null;
-    for (const block of moving) void ledger.update(block, { state: 'draining' });
     const processes = sumProcesses(moving);
+    const loadsFirst = processes <= this.#budget.need().room && !task.settings?.alwaysOn;
+    if (loadsFirst) void this.#loadFirst(from.node, to, moving);
+    else move.drain(moving);
     logger.debug({ task: task.id, from: from.node, to: to.node, processes }, BUDGET_MOVES);
-    this.#move = { node: to.node, untilMs: clock.monotonicMs() + MOVE_MS, processes };
+    this.#move = {
+      node: to.node,
+      untilMs: clock.monotonicMs() + MOVE_MS,
+      processes: loadsFirst ? 0 : processes,
+    };
     return { node: to.node, work: workEach * processes };
+  }
+
+  /** The new blocks are idle, and become active once the old ones no longer count against the limit. */
+  async #loadFirst(from: NodeId, to: NodeCandidate, moving: readonly BudgetBlock[]): Promise<void> {
+    const { ledger, move } = this.#deps;
+    const blockIds = move.preload(to, sumProcesses(moving));
+    if (!(await move.complete({ from, to: to.node, blockIds }))) return;
+    const ids = moving.map(({ spec }) => spec.id);
+    const blocks = ledger.ofTask(this.#budget.task.id);
+    move.drain(blocks.filter(({ spec, state }) => ids.includes(spec.id) && state !== 'draining'));
   }
 }

@@ -16,7 +16,13 @@ export class NodeConditions {
   #silentSinceMs = new Map<NodeId, number>();
   #openSinceMs = new Map<NodeId, number>();
   #takesCalls = new Map<NodeId, boolean>();
+  /** The removed members that may still have blocks. */
+  #removed = new Set<NodeId>();
   #nowMs = 0;
+
+  noteRemoved(node: NodeId): void {
+    this.#removed.add(node);
+  }
 
   /**
    * @param domains the offers of all responsive members
@@ -36,6 +42,7 @@ export class NodeConditions {
     );
     this.isSettled = hosts.every((node) => this.cpusByNode.has(node));
     const silent = hosts.filter((node) => !this.#takesCalls.has(node));
+    this.#removed = this.#removed.intersection(new Set(silent));
     this.#silentSinceMs = new Map(silent.map((node) => [node, this.#silentSinceMs.get(node) ?? nowMs]));
   }
 
@@ -47,7 +54,7 @@ export class NodeConditions {
   of(node: NodeId): Pick<Situation, 'silentMs' | 'mustLeave'> {
     return {
       silentMs: this.#nowMs - (this.#silentSinceMs.get(node) ?? this.#nowMs),
-      mustLeave: this.#takesCalls.get(node) === false,
+      mustLeave: this.#takesCalls.get(node) === false || this.#removed.has(node),
     };
   }
 }

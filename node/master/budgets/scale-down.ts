@@ -16,7 +16,7 @@ const LOST_AFTER_MS = 5_000;
 
 export interface Situation {
   readonly state: BlockState;
-  /** Whether the block's node is drained or stopping. */
+  /** Whether the block's node is drained, stopping or removed. */
   readonly mustLeave: boolean;
   /** How long the block's node has been unresponsive. */
   readonly silentMs: number;

@@ -65,6 +65,7 @@ export const fschedCalls =
       specOf: ({ id }) =>
         specOf({ id: '', taskId: id, command: 'python3', inputSize: 1, ways: 1, yields: true }),
       awaitsBuild: () => null,
+      call: () => assert.fail('nothing moves on one node'),
       random: { next: prng(2).next, id: () => `i${++ids}` },
     });
     master.start();

@@ -4,6 +4,7 @@
  */
 import type { FunctionUse, WorkerReport } from '../../../../protocols/schema/budget.ts';
 import { supports } from '../../../../protocols/schema/features.ts';
+import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { backOff } from '../../../base/lib/back-off.ts';
 import { sumProcesses } from '../../../calls/host/budget.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
@@ -13,6 +14,7 @@ import type { FunctionScaler } from '../function-scaler.ts';
 import { CacheMap, type CacheMapDependencies, type Work } from './cache-map.ts';
 import { gainOf, hasBetterCache, hopCostOf, type Outlook } from './node-choice.ts';
 
+export const FUNCTION_MOVES = 'a function moves to a node that suits its cache need';
 export const PLACEMENT_REVIEW_MS = 1_000;
 /** A function is reviewed this often, unless a review would exceed `PER_REVIEW`. */
 export const TURN_MS = 5_000;
@@ -29,7 +31,10 @@ const PAYBACK_MS = 300_000;
 const SETTLED_MS = 20_000;
 
 export interface CachePlacerDependencies
-  extends Pick<FunctionScalerDependencies, 'stateStore' | 'ledger' | 'nodes' | 'loads' | 'domains' | 'clock'>,
+  extends Pick<
+      FunctionScalerDependencies,
+      'stateStore' | 'ledger' | 'nodes' | 'loads' | 'domains' | 'clock' | 'logger'
+    >,
     Pick<CacheMapDependencies, 'traitsOf'> {
   readonly scalerOf: (taskId: string) => FunctionScaler | undefined;
 }
@@ -104,7 +109,7 @@ export class CachePlacer {
       if (move === null || turn.confirmations < CONFIRMATIONS) continue;
       turn.confirmations = 0;
       turn.dueAtMs = nowMs + backOff(REST, turn.moves++);
-      move();
+      void move();
     }
   }
 
@@ -115,8 +120,9 @@ export class CachePlacer {
     const [home] = hosts.toSorted((a, b) => (used.get(b) ?? 0) - (used.get(a) ?? 0));
     if (home === undefined) return null;
     const nameOf = (node: NodeId): string => this.#deps.stateStore.member(node)?.name ?? node;
-    if (move.current)
-      return `on ${nameOf(move.current.from)}, and moving to ${nameOf(move.current.to)} once it has loaded there`;
+    const [moving] = move.current;
+    if (moving)
+      return `on ${nameOf(moving.from)}, and moving to ${nameOf(moving.to)} once it has loaded there`;
     // A block allows processes, but only work shows that there are any.
     const more = hosts.filter((node) => node !== home && used.has(node)).length;
     const where = `on ${nameOf(home)}${more > 0 ? ` and ${more} more` : ''}`;
@@ -176,9 +182,9 @@ export class CachePlacer {
     return best;
   }
 
-  /** Returns a function that begins the version's best move, if it has one. */
-  #findMove({ task, budget, move }: FunctionScaler, nowMs: number): (() => void) | null {
-    const { nodes } = this.#deps;
+  /** Returns a function that makes the version's best move, if it has one. */
+  #findMove({ task, budget, move }: FunctionScaler, nowMs: number): (() => Promise<void>) | null {
+    const { nodes, logger } = this.#deps;
     const work = { budget };
     const { sinceMs = nowMs, times } = this.#map.uses.version(task.id) ?? {};
     if (!times || move.isBusy || move.obstacle !== null) return null;
@@ -209,10 +215,15 @@ export class CachePlacer {
       const processes = place.held > 0 && used.has(place.node) ? 0 : Math.min(wanted, budget.need().room);
       if (gain * cpus * PAYBACK_MS < processes * times.startMs && task.settings?.maxSlowdown === undefined)
         continue;
-      const count = (): void => this.#map.move(task.id, from, place.node, outlook);
-      return () => {
-        move.begin(from, place, processes, count);
-        count();
+      const to = place.node;
+      return async () => {
+        const blockIds = move.preload(place, processes);
+        this.#map.move(task.id, from, to, outlook);
+        if (!(await move.complete({ from, to, blockIds }))) return;
+        logger.info({ function: task.name, tenant: tenantOf(task), from, to }, FUNCTION_MOVES);
+        move.drain(budget.on(from));
+        // The old node has reported more work during the load.
+        this.#map.move(task.id, from, to, outlook);
       };
     }
     return null;

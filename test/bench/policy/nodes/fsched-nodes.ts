@@ -9,7 +9,8 @@ import { NodeLoads } from '../../../../node/calls/routing/node-loads.ts';
 import { policyOf, TICK_MS } from '../../../../node/calls/routing/policy.ts';
 import { RecentCalls } from '../../../../node/calls/routing/recent-calls.ts';
 import { BudgetService } from '../../../../node/master/budgets/budget-service.ts';
-import { FUNCTION_MOVES } from '../../../../node/master/budgets/cache/cache-move.ts';
+import { FUNCTION_MOVES } from '../../../../node/master/budgets/cache/cache-placer.ts';
+import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { prng } from '../../../model/simulation/prng.ts';
 import { specOf } from '../../../support/builders/entities.ts';
 import type { CalledFunction } from '../call-scenarios.ts';
@@ -58,7 +59,7 @@ export const fschedNodes =
     }
     const routeOf = (name: string): Route => routes.get(name) ?? assert.fail();
     let ids = 0;
-    const master = new BudgetService({
+    const master: BudgetService = new BudgetService({
       ...cluster,
       dispatcher: {
         buildDispatch: (...order) => dispatcher.buildDispatch(...order),
@@ -72,6 +73,10 @@ export const fschedNodes =
       specOf: ({ id }) =>
         specOf({ id: '', taskId: id, command: 'python3', inputSize: 1, ways: 1, yields: true }),
       awaitsBuild: () => null,
+      call: async (to, request) => {
+        const isLoaded = request.type === 'version-load' && nodes.get(to)?.hasLoaded(request.taskId);
+        return succeed({ type: 'version-load', state: isLoaded ? 'loaded' : 'loading' });
+      },
       random: { next: prng(2).next, id: () => `i${++ids}` },
     });
     master.start();

@@ -161,10 +161,13 @@ export class SimulatedNode {
       this.#clock.after(START_MS, () => {
         site.loading -= 1;
         site.idle.unshift(this.#spawn(site));
-        const condition = { taskId: site.callee.name, state: 'loaded', reason: '' } as const;
-        void this.#master.handle(id, { type: 'instance-condition', ...condition });
       });
     }
+  }
+
+  hasLoaded(name: string): boolean {
+    const site = this.#sites.get(name);
+    return site !== undefined && site.loading === 0 && site.idle.length + site.busy.size > 0;
   }
 
   #readIdle() {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pause } from '../../../../node/base/lib/pause.ts';
+import { STOP_HANDOVER_MS } from '../../../../node/calls/routing/policy.ts';
 import { emptyStatus } from '../../../../node/cluster/consensus/status-view.ts';
 import { NodeStatusCache } from '../../../../node/cluster/membership/node-status-cache.ts';
 import { GracefulShutdown } from '../../../../node/daemon/shutdown.ts';
@@ -114,4 +115,20 @@ test('a stopping leader hands over to a voter that takes no runs, but not to a s
     nodes.map(({ did }) => did.includes('hands over to b')),
     [true, false],
   );
+});
+
+test('a stopping node waits briefly for its functions to move, and then for the whole drain timeout', async () => {
+  const { clock, did, shutdown } = setUp(0);
+  shutdown.beforeDrains((signal) => pause(clock, 600_000, signal));
+  shutdown.onDrain((signal) => {
+    did.push('takes no calls');
+    return pause(clock, 600_000, signal);
+  });
+  await settled();
+  await clock.pass(STOP_HANDOVER_MS - 1);
+  assert.deepEqual(did, FIRST);
+  await clock.pass(30_000);
+  assert.deepEqual(did, [...FIRST, 'takes no calls']);
+  await clock.pass(100);
+  assert.equal(did.at(-1), 'is gone');
 });

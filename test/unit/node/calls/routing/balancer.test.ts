@@ -119,6 +119,7 @@ test('without a recent call, a function counts as warm on its first node and whe
     [[block('a', 2), block('b', 2), block('s', 2)], 0, 'as'],
     [[block('a', 2), block('b', 2), block('s', 2)], 1, 'sa'],
     [[block('a', 2), block('s', 1, preloaded)], 0, 'sa'],
+    [[block('a', 2), block('s', 1, { ...preloaded, state: 'idle' })], 0, 'as'],
     [[block('s', 2), block('a', 2), block('b', 1, preloaded)], 0, 'bs'],
   ] as const)
     assert.equal(

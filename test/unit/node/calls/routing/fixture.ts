@@ -68,6 +68,8 @@ export function cluster(
   const unreachable = new Set<string>();
   /** Nodes that never answer a call from another node's daemon. */
   const frozen = new Set<string>();
+  /** Nodes that the master's requests do not reach. */
+  const mute = new Set<string>();
   /** By node, why it cannot start a function without a master. */
   const obstacles = new Map<string, string>();
   clock.every(1000, () => {
@@ -110,7 +112,7 @@ export function cluster(
   };
   /** What is predicted of each task, or of `TASK TYPE` for workers. */
   const traits = new Map<string, CacheTraits>();
-  const createMaster = () =>
+  const createMaster = (): BudgetService =>
     new BudgetService({
       stateStore,
       clock,
@@ -140,6 +142,10 @@ export function cluster(
         traitsOf: ({ taskId }, _llc, type) => traits.get(type ? `${taskId} ${type}` : taskId) ?? {},
       },
       term: () => 1,
+      call: async (to, request) =>
+        mute.has(to) || request.type !== 'version-load'
+          ? fail({ code: 'UNREACHABLE', message: '' })
+          : succeed(await (nodes[ids.indexOf(to)] as Invocations).preload(request)),
     });
   let master = createMaster();
   master.start();
@@ -332,5 +338,6 @@ export function cluster(
     states,
     budget,
     frozen,
+    mute,
   };
 }

@@ -3,9 +3,6 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Invocations } from '../../../../../node/calls/routing/invocations.ts';
-import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
-import type { PreloadRequest } from '../../../../../protocols/schema/preload.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { NODE_A, NODE_B } from '../../master/runs/scheduling-fixture.ts';
@@ -14,24 +11,15 @@ import { cluster } from './fixture.ts';
 function setUp(live: Task) {
   const world = cluster([live]);
   const next = { ...live, id: 'next' };
-  const mute = new Set<string>();
   const load = (taskId: string, replaces?: string) =>
-    world.master.load(taskId, { replaces, signal: new AbortController().signal }, async (to, request) =>
-      mute.has(to)
-        ? fail({ code: 'UNREACHABLE', message: '' })
-        : succeed(
-            await (world.nodes[[NODE_A, NODE_B].indexOf(to)] as Invocations).preload(
-              request as PreloadRequest,
-            ),
-          ),
-    );
+    world.master.load(taskId, { replaces, signal: new AbortController().signal });
   const stage = () => {
     world.apply({ type: 'task-create', task: { ...next, staged: true } });
     return load(next.id, live.id);
   };
   const commit = () => world.apply({ type: 'task-create', task: next, replacesStaged: true });
   const processesOfNext = () => world.launched.filter(({ taskId }) => taskId === next.id);
-  return { ...world, mute, stage, commit, processesOfNext };
+  return { ...world, stage, commit, processesOfNext };
 }
 
 test('under load, a new function version has its processes ready before it gets a call', async () => {

@@ -39,7 +39,12 @@ function setUp(nodes: string, processes: number, room = 99) {
       ofTask: () => [],
       isChanging: () => false,
       create: (block) => commit(`add ${block.processes}`),
-      update: ({ spec }) => commit(`drain ${spec.id}`),
+    },
+    move: {
+      current: [],
+      preload: () => assert.fail('the function is at its maximum'),
+      complete: () => assert.fail('the function is at its maximum'),
+      drain: (drained) => changes.push(...drained.map(({ spec }) => `drain ${spec.id}`)),
     },
   });
   return { spreader, budget, blocks, need, changes, clock, relieve: () => spreader.relieve(at('a', 6), 6) };

@@ -71,7 +71,9 @@ test("the master moves a process budget off a departing node at once, and drops 
   leaving.world.offers.reverse();
   Object.assign(leaving.world.offers[1] ?? {}, { takesRuns: false, cpus: 1, freeCpus: 0 });
   await leaving.pass(250);
-  assert.deepEqual(leaving.blocks(), ['f a draining 1', 'f b active 1']);
+  assert.deepEqual(leaving.blocks(), ['f a draining 1', 'f b idle pre']);
+  await leaving.pass(250);
+  assert.deepEqual(leaving.blocks(), ['f a draining 1', 'f b active pre']);
 
   const { report, world, pass, blocks } = masterRig([handlerTask('f')], { nodes: ['a', 'b'] });
   await report({ f: 1 });
@@ -188,8 +190,7 @@ test("a loading version gets process budgets like the old version's, but inactiv
       task: { ...handlerTask('f', { minInstances: 1, idleTimeoutMs: 1000 }), ...changes, id: 'f2' },
     });
     const stopping = new AbortController();
-    const loading = async () => ({ ok: true, value: { type: 'version-load', state: 'loading' } }) as const;
-    const loaded = master().load('f2', { replaces: 'f', signal: stopping.signal }, loading);
+    const loaded = master().load('f2', { replaces: 'f', signal: stopping.signal });
     await pass(2000);
     assert.deepEqual(blocks(), [...before, ...expected]);
     stopping.abort();

@@ -3,6 +3,7 @@
  * scheduler.
  */
 
+import { LoadTurns } from '../../../../../node/calls/routing/load-turns.ts';
 import type { ReceivedStatus } from '../../../../../node/cluster/membership/node-status-cache.ts';
 import {
   BudgetService,
@@ -16,6 +17,7 @@ import { Ejections } from '../../../../../node/master/scheduler/ejections.ts';
 import { type BudgetBlock, fenceOf, type LoadReport } from '../../../../../protocols/schema/budget.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import type { PreloadStatus } from '../../../../../protocols/schema/preload.ts';
 import type { RunSpec } from '../../../../../protocols/schema/run.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { NO_LIMITS, tenantOf } from '../../../../../protocols/schema/tenant.ts';
@@ -56,6 +58,8 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     events: [] as string[],
     /** What every node has gossiped. */
     status: undefined as ReceivedStatus | undefined,
+    /** What each node responds when it is asked to load a version. The default is `loading`. */
+    loads: new Map<string, PreloadStatus['state']>(),
     commits: [] as Command[],
     beforeRuns: () => {},
   };
@@ -83,7 +87,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     blocksRuns: () => world.blocksRuns,
     sharesReachedLimit: () => world.sharesLimit,
     whyNot: () => 'no room',
-    suitable: (_spec, domains) => domains,
+    suitable: (_spec, domains) => domains.filter(({ takesRuns }) => takesRuns !== false),
     place({ pinnedTo }) {
       if (world.free === 0) return null;
       world.free -= 1;
@@ -115,6 +119,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     awaitsBuild: () => world.build,
     planner: { guaranteedWays: () => world.neededWays },
     statusCache: { get: () => world.status },
+    call: async (to) => succeed({ type: 'version-load', state: world.loads.get(to) ?? 'loading' }),
     async propose(command: Command) {
       await Promise.resolve();
       world.commits.push(command);
@@ -154,8 +159,11 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     scalerDependencies(): FunctionScalerDependencies {
       const conditions = new NodeConditions();
       conditions.update(world.offers, stateStore.blocks.nodes(), 0);
+      const stopped = new AbortController().signal;
       return {
         ...dependencies,
+        stopped,
+        loadTurns: new LoadTurns({ stopped, clock }),
         ledger: new BlockLedger(dependencies),
         loads: new Loads(),
         nodes: conditions,

@@ -57,3 +57,17 @@ test('a node is silent from its first missing offer, and leaves only if it takes
     [{ well: 4, full: 2 }, 64],
   );
 });
+
+test('a removed node must be left, until it has no blocks or is a member again', () => {
+  for (const [domains, hosts] of [
+    [[], []],
+    [[offerOf('a', { takesRuns: true })], ['a']],
+  ] as const) {
+    const nodes = new NodeConditions();
+    nodes.noteRemoved('a');
+    nodes.update([], ['a'], 0);
+    assert.equal(nodes.of('a').mustLeave, true);
+    nodes.update(domains, hosts, 250);
+    assert.equal(nodes.of('a').mustLeave, false);
+  }
+});

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { masterRig } from './master-rig.ts';
 
@@ -8,7 +7,8 @@ import { masterRig } from './master-rig.ts';
 async function reload(taskId: string, state: 'loaded' | 'loading', world = {}) {
   const rig = masterRig([handlerTask('f')]);
   Object.assign(rig.world, world);
-  const answer = rig.master().reload(taskId, async () => succeed({ type: 'version-load', state }));
+  rig.world.loads.set('a', state);
+  const answer = rig.master().reload(taskId);
   await rig.pass(3000);
   return [(await Promise.race([answer, null]))?.type, rig.blocks().length];
 }

@@ -133,10 +133,13 @@ test('a function at its maximum moves blocks only once their node has released t
 test('under a limit, a block moves instead of being added, even if it is the only one', async () => {
   const { work, tell, blocks, world } = await twoNodes({ ...handlerTask('f'), maxRunning: 9 }, 1);
   world.limit = 'at its limit';
-  assert.deepEqual(await work(3000, 4, 0), ['f a draining 1']);
+  assert.deepEqual(await work(5000, 4, 0), ['f a active 1', 'f b idle pre'], 'it loads first');
+  world.loads.set('b', 'loaded');
+  assert.deepEqual(await work(500, 4, 0), ['f a draining 1', 'f b idle pre']);
   world.limit = null;
   await tell('instance-released', 'i1');
-  assert.deepEqual(blocks(), ['f b active 1']);
+  assert.deepEqual(blocks(), ['f b active pre']);
+  assert.deepEqual(await work(MOVE_MS + 3000, 0, 4), ['f b active pre', 'f a idle pre'], 'it can move again');
 });
 
 test('no block moves if it has reserved CPUs, serves all of several calls, or an older master may take over', async () => {

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { REST, TURN_MS, UNKNOWN_MS } from '../../../../../../node/master/budgets/cache/cache-placer.ts';
-import { MOVE_WAIT_MS } from '../../../../../../node/master/budgets/function-ejector.ts';
+import { MOVE_WAIT_MS } from '../../../../../../node/master/budgets/function-move.ts';
 import { FunctionScaler } from '../../../../../../node/master/budgets/function-scaler.ts';
 import type { DomainOffer } from '../../../../../../node/master/scheduler/capacity/offers.ts';
 import type { Task } from '../../../../../../protocols/schema/task.ts';

@@ -1,0 +1,217 @@
+/** The master's decisions when node `a` leaves. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { MAX_LOADS_PER_TENANT } from '../../../../../node/calls/routing/load-turns.ts';
+import { STOP_HANDOVER_MS } from '../../../../../node/calls/routing/policy.ts';
+import { MOVE_WAIT_MS } from '../../../../../node/master/budgets/function-move.ts';
+import { FunctionScaler } from '../../../../../node/master/budgets/function-scaler.ts';
+import { fenceOf } from '../../../../../protocols/schema/budget.ts';
+import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
+import type { Task } from '../../../../../protocols/schema/task.ts';
+import { noticeOf } from '../../../../support/builders/entities.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { offerOf } from '../../../../support/builders/scheduling.ts';
+import { masterRig } from './master-rig.ts';
+
+const F = handlerTask('f');
+const LOADING = ['f a active 2', 'f b idle pre'];
+const MOVED = ['f a draining 2', 'f b idle pre'];
+const COLD = ['f a draining 2'];
+
+/** Each function has had a call on `a`, and is quiet. The other nodes have joined since. */
+async function setUp(tasks: readonly Task[] = [F], { others = ['b'], level = SUPPORTED_LEVEL } = {}) {
+  const rig = masterRig(tasks, { level });
+  const { world } = rig;
+  await rig.pass(250);
+  await rig.report(Object.fromEntries(tasks.map(({ id }) => [id, 1])));
+  await rig.report({});
+  world.offers.push(...others.map((node) => offerOf(node, { takesRuns: true })));
+  const after = async (ms: number): Promise<string[]> => {
+    await rig.pass(ms);
+    return rig.blocks();
+  };
+  const drain = (isDrained = true): Promise<string[]> => {
+    world.offers[0] = offerOf('a', { takesRuns: !isDrained });
+    return after(500);
+  };
+  const gossip = (fields: Parameters<typeof noticeOf>[1]): void => {
+    world.status = { notice: noticeOf('a', fields), receivedAtMs: 0, aheadMs: 0, isStalled: false };
+  };
+  return { ...rig, after, drain, gossip };
+}
+
+test('the old block stays until the new node has loaded the function', async () => {
+  const { world, drain, after } = await setUp();
+  assert.deepEqual(await drain(), LOADING);
+  world.loads.set('b', 'partial');
+  assert.deepEqual(await after(10_000), LOADING);
+  world.loads.set('b', 'loaded');
+  assert.deepEqual(await after(250), MOVED);
+});
+
+test('a slow load continues without the old block, after a time that depends on why the node leaves', async () => {
+  for (const [takesRuns, patienceMs] of [
+    [true, MOVE_WAIT_MS],
+    [false, STOP_HANDOVER_MS],
+  ] as const) {
+    const { drain, after, gossip } = await setUp();
+    gossip({ takesRuns, memoryBytes: 4, freeMemoryBytes: 4 });
+    await drain();
+    assert.deepEqual(await after(patienceMs - 500), LOADING);
+    assert.deepEqual(await after(250), MOVED);
+    assert.deepEqual(await after(2 * MOVE_WAIT_MS), MOVED);
+  }
+});
+
+test('a stopping node of an older release takes no calls, so its block does not wait', async () => {
+  const { drain, gossip } = await setUp([F], { level: 9 });
+  gossip({ takesRuns: false, memoryBytes: 4, freeMemoryBytes: 4 });
+  assert.deepEqual(await drain(), MOVED);
+});
+
+test('a move stays within the maximum number of instances, and retains an old block if it can', async () => {
+  for (const [maxInstances, expected] of [
+    [1, ['f a draining 1', 'f b idle pre']],
+    [2, ['f a active 1', 'f a draining 1', 'f b idle pre']],
+  ] as const) {
+    const { drain } = await setUp([handlerTask('f', { maxInstances })]);
+    assert.deepEqual(await drain(), expected);
+  }
+});
+
+test('a volume, always-on work, a newer version and a used-up quota each rule the load out', async () => {
+  for (const settings of [{ volumes: [{ name: 'data', path: '/data' }] }, { alwaysOn: true }]) {
+    const { drain } = await setUp([{ ...F, settings }]);
+    assert.deepEqual(await drain(), COLD, JSON.stringify(settings));
+  }
+  const replaced = await setUp();
+  replaced.apply({ type: 'task-create', task: { ...F, id: 'next', createdAtMs: F.createdAtMs + 1 } });
+  assert.deepEqual(await replaced.drain(), COLD);
+  const unfunded = await setUp();
+  unfunded.world.isOverQuota = true;
+  assert.deepEqual(await unfunded.drain(), COLD);
+});
+
+test('nothing is loaded first while the nodes may be too old to report a load', async () => {
+  const { drain } = await setUp([F], { level: 3 });
+  assert.deepEqual(await drain(), ['f a draining pre']);
+});
+
+test('only a function with calls is loaded on a node that is short of memory', async () => {
+  for (const [calls, expected] of [
+    [{}, COLD],
+    [{ f: 1 }, LOADING],
+  ] as const) {
+    const { drain, gossip, report } = await setUp();
+    gossip({ memoryBytes: 4, freeMemoryBytes: 1 });
+    await report(calls);
+    assert.deepEqual(await drain(), expected);
+  }
+});
+
+test('a quiet function is not loaded on a node whose calls use half of its CPUs', async () => {
+  const { drain, master, world } = await setUp();
+  const work = (world.offers[1]?.cpus ?? 0) / 2;
+  for (let count = 0; count < 20; count++)
+    await master().handle('b', { type: 'instance-load', loads: [], usage: [], uses: [], work });
+  assert.deepEqual(await drain(), COLD);
+});
+
+test('a function that does not load is tried once on each node, and then leaves all the same', async () => {
+  const { world, drain, after } = await setUp([F], { others: ['b', 'c'] });
+  world.loads.set('b', 'failed');
+  assert.deepEqual(await drain(), ['f a active 2', 'f b draining pre', 'f c idle pre']);
+  world.loads.set('c', 'failed');
+  assert.deepEqual(await after(500), ['f a draining 2', 'f b draining pre', 'f c draining pre']);
+});
+
+test('a function tries another node when the new one falls silent', async () => {
+  const { world, drain, after } = await setUp([F], { others: ['b', 'c'] });
+  await drain();
+  world.offers.splice(1, 1);
+  assert.deepEqual(await after(1000), ['f a active 2', 'f b draining pre', 'f c idle pre']);
+});
+
+test('an undrain ends the move, and the next drain begins another', async () => {
+  const { drain, tell } = await setUp();
+  await drain();
+  assert.deepEqual(await drain(false), ['f a active 2', 'f b draining pre']);
+  await tell('instance-released', 'i2');
+  assert.deepEqual(await drain(), LOADING);
+});
+
+test('an undrain does not end a move whose old block has gone', async () => {
+  const { drain } = await setUp([handlerTask('f', { maxInstances: 1 })]);
+  await drain();
+  assert.deepEqual(await drain(false), ['f a draining 1', 'f b idle pre']);
+});
+
+test('a new master continues the move without a second instance, and the old one changes nothing', async () => {
+  const { world, drain, after, elect } = await setUp([F], { others: ['b', 'c'] });
+  await drain();
+  elect();
+  assert.deepEqual(await after(1000), LOADING);
+  world.loads.set('b', 'loaded');
+  assert.deepEqual(await after(250), MOVED);
+});
+
+test('the deletion of the function ends its move', async () => {
+  const { apply, drain, after } = await setUp([F], { others: ['b', 'c'] });
+  await drain();
+  apply({ type: 'task-delete', taskId: 'f', atMs: 1 });
+  assert.deepEqual(await after(1000), ['f a draining 2', 'f b draining pre']);
+});
+
+test('quiet functions take turns, also after their old blocks have gone, and one with calls goes first', async () => {
+  const tasks = Array.from({ length: MAX_LOADS_PER_TENANT + 3 }, (_, index) => handlerTask(`f${index}`));
+  const { world, drain, after, gossip, report, stateStore, tell } = await setUp(tasks);
+  const busy = tasks.at(-1)?.id ?? assert.fail();
+  const loading = (): string[] => [...new Set(stateStore.blocks.onNode('b').map(({ spec }) => spec.taskId))];
+  await report({ [busy]: 1 });
+  gossip({ takesRuns: false, memoryBytes: 4, freeMemoryBytes: 4 });
+  await drain();
+  assert.deepEqual(loading().toSorted(), ['f0', 'f1', busy]);
+  await after(STOP_HANDOVER_MS);
+  assert.equal(loading().length, MAX_LOADS_PER_TENANT + 1);
+  world.offers.shift();
+  await after(500);
+  for (const { spec } of stateStore.blocks.onNode('a'))
+    assert.equal(await tell('instance-released', spec.id), 'ok');
+  world.loads.set('b', 'loaded');
+  await after(2000);
+  assert.equal(loading().length, tasks.length);
+});
+
+test('a minimum instance moves to a node that has none', async () => {
+  const rig = masterRig([handlerTask('f', { minInstances: 2 })], { nodes: ['a', 'b', 'c'] });
+  await rig.pass(1000);
+  rig.world.offers[0] = offerOf('a', { takesRuns: false });
+  await rig.pass(500);
+  assert.deepEqual(rig.blocks(), ['f a active pre', 'f b active pre', 'f c idle pre']);
+});
+
+test('a function gets as many new instances as its calls occupy', async () => {
+  const { world, drain, report } = await setUp([F], { others: [] });
+  await report({ f: 2 });
+  world.offers.push(offerOf('b', { takesRuns: true }));
+  assert.equal((await drain()).filter((block) => block.startsWith('f b idle')).length, 2);
+});
+
+test('a rise in load does not activate the block that is still loading', async () => {
+  const { drain, report, blocks } = await setUp();
+  await drain();
+  await report({ f: 2 });
+  assert.deepEqual(blocks().slice(0, 2), LOADING);
+  assert.match(blocks()[2] ?? '', /^f b active \d/);
+});
+
+test('the master does not forget a function whose load waits for its turn', async () => {
+  const { world, apply, record, blocks, scalerDependencies } = await setUp();
+  world.offers[0] = offerOf('a', { takesRuns: false });
+  const scaler = new FunctionScaler(F, { ...scalerDependencies(), loadTurns: { add() {} } });
+  const review = (): boolean => scaler.review({ forCpu: false, forLimit: false });
+  review();
+  apply({ type: 'instance-remove', ...fenceOf(record('i1')), atMs: 1 });
+  assert.deepEqual(blocks(), []);
+  assert.equal(review(), true);
+});
