@@ -36,6 +36,7 @@ export const TASKS = {
       cluster: ['test/bench/cluster.ts', 'the overhead of daemons'],
       compiled: ['test/bench/compiled.ts', 'the CPU time of cold starts from compiled code'],
       consensus: ['test/bench/consensus.ts', 'commits, beside etcd'],
+      density: ['test/bench/density/main.ts', 'the memory of idle functions, and their wakes from swap'],
       history: ['test/bench/history.ts', 'memory with many finished runs'],
       hostile: ['test/bench/hostile.ts', 'latency beside misbehaving peers'],
       'image-start': ['test/bench/image-start.ts', 'cold starts from an image'],

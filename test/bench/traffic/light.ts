@@ -22,12 +22,15 @@ const PER_SECOND = 40;
 const EVENT = { wait_ms: 10 };
 const DEPLOYS_AT_A_TIME = 8;
 
-export async function startPlain(stack: AsyncDisposableStack, ...args: string[]) {
-  const command = [process.execPath, join(import.meta.dirname, 'plain-proxy.mjs'), ...args];
+export async function startPlain(stack: AsyncDisposableStack, file: string, ...args: string[]) {
+  const command = [process.execPath, join(import.meta.dirname, file), ...args];
   const { pid, stdout } = await startServer(stack, command, { stdio: ['ignore', 'pipe', 'inherit'] });
   assert.ok(pid && stdout);
   return { pid, port: String(await once(stdout, 'data')).trim() };
 }
+
+export const startProxy = async (stack: AsyncDisposableStack) =>
+  startPlain(stack, 'plain-proxy.mjs', (await startPlain(stack, 'plain-proxy.mjs')).port);
 
 /** Returns the CPU time, in milliseconds, by which each reading grows in `durationMs`. */
 export async function growthOf(read: () => number[], durationMs: number): Promise<number[]> {
@@ -58,7 +61,7 @@ export const light =
     const theirs = makeArrivals();
 
     await using stack = new AsyncDisposableStack();
-    const proxy = await startPlain(stack, (await startPlain(stack)).port);
+    const proxy = await startProxy(stack);
     const cluster = stack.use(await TestCluster.of(3, AS_SHIPPED, settings.bundle));
     const { nodes } = cluster;
     // Killed daemons would leave hundreds of user ids for the next daemon of this machine to clean up.

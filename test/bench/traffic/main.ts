@@ -1,6 +1,6 @@
 /**
  * Sends ordinary traffic to real daemons with default settings, and prints each figure beside its goal. Needs two CPUs
- * and an otherwise idle machine. The scenario `guarantee` needs valgrind, and `logging` needs wrk.
+ * and an otherwise idle machine. The scenario `guarantee` needs valgrind, `logging` wrk, and `watched` Chromium.
  *
  *     npm run bench -- traffic [SCENARIO...] [--json] [--checkout DIRECTORY] [--baseline DIRECTORY] [--seed 1]
  *                              [--rounds 1] [--scale 1]
@@ -24,7 +24,9 @@ import { pauses } from './pauses.ts';
 import { backlog, burst, chain, compute, quota } from './scaling.ts';
 import { type Figure, isMet, type Scenario, type Settings } from './scenario.ts';
 import { joining, twoNodes } from './spreading.ts';
+import { timers } from './timers.ts';
 import { TRACE_OPTIONS, trace } from './trace.ts';
+import { watched } from './watched.ts';
 
 const SCENARIOS: Record<string, Scenario> = {
   'burst-python': burst('work.py', false),
@@ -44,6 +46,9 @@ const SCENARIOS: Record<string, Scenario> = {
   'light-20': light(20),
   'light-500': light(500),
   'light-pauses': pauses,
+  'timers-one-node': timers(1),
+  'timers-three-nodes': timers(3),
+  watched,
   'spread-two-nodes': twoNodes,
   'spread-join': joining,
   'logging-python': logging('print.py'),

@@ -13,7 +13,7 @@ import { AS_SHIPPED, TestCluster } from '../../support/daemon-process.ts';
 import { urlAt } from '../../support/streaming/client.ts';
 import { processMs } from '../invoke/daemon-cpu.ts';
 import { quantile } from '../statistics.ts';
-import { growthOf, startPlain } from './light.ts';
+import { growthOf, startProxy } from './light.ts';
 import { figure, type Scenario, scaled } from './scenario.ts';
 import { deploySource } from './testbed.ts';
 import { readDaemonMs } from './usage.ts';
@@ -37,7 +37,7 @@ export const pauses: Scenario = async (settings) => {
   const samples = scaled(8, settings);
   const secondMs = scaled(1000, settings);
   await using stack = new AsyncDisposableStack();
-  const proxy = await startPlain(stack, (await startPlain(stack)).port);
+  const proxy = await startProxy(stack);
   const callProxy = () => time(`http://127.0.0.1:${proxy.port}`);
   const flags = [...AS_SHIPPED, '--function-urls', '127.0.0.1:0'];
   const cluster = stack.use(await TestCluster.of(1, flags, settings.bundle));

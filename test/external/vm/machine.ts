@@ -34,7 +34,7 @@ export const SMALL: Machine = { memoryMib: 960, cpus: '2', files: 'small_*.py' }
  * Boots the guest, which mounts `share`, executes its `run.sh` and powers off. Returns an error if QEMU failed or
  * timed out.
  */
-export function runMachine(image: string, share: string, machine: Machine): Error | undefined {
+export function runMachine(image: string, share: string, machine: Omit<Machine, 'files'>): Error | undefined {
   const shim = join(share, 'rdt-shim.so');
   execFileSync('cc', ['-shared', '-fPIC', '-O2', '-o', shim, join(import.meta.dirname, 'rdt-shim.c')]);
   const { error, status } = spawnSync(

@@ -3,42 +3,28 @@
  *
  *     npm run test:vm [-- PATTERN...]        only the tests whose file, class or name contains a pattern
  */
-import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { buildSync } from 'esbuild';
 import { compileProbe } from '../../support/network-matrix.ts';
 import { installWeed } from '../../support/seaweedfs.ts';
 import { prepareImage } from './image.ts';
 import { requireQemu, runMachine, SMALL, USUAL } from './machine.ts';
+import { sharePackage, shareScripts } from './share.ts';
 
 requireQemu();
 const image = prepareImage();
 const share = mkdtempSync(join(tmpdir(), 'fsched-vm-'));
 cpSync(join(import.meta.dirname, 'guest'), share, { recursive: true });
-buildSync({
-  entryPoints: {
-    'user-killer-host': join(import.meta.dirname, '../../unit/node/worker/user-killer-host.ts'),
-    'network-guest': join(import.meta.dirname, 'network-guest.ts'),
-  },
-  outdir: share,
-  outExtension: { '.js': '.mjs' },
-  banner: { js: "const require = process.getBuiltinModule('module').createRequire(import.meta.url);" },
-  // Only the inspection of a test cluster needs it.
-  external: ['*/unauthenticated-requests.ts', '*/key-file.ts'],
-  bundle: true,
-  platform: 'node',
-  format: 'esm',
+shareScripts(share, {
+  'user-killer-host': join(import.meta.dirname, '../../unit/node/worker/user-killer-host.ts'),
+  'network-guest': join(import.meta.dirname, 'network-guest.ts'),
 });
 cpSync(await installWeed(), join(share, 'weed'));
 cpSync(join(import.meta.dirname, '../../../docs/start/first-server.md'), join(share, 'first-server.md'));
 cpSync(join(import.meta.dirname, '../../../docs/operate/backup.md'), join(share, 'backup.md'));
 compileProbe(join(share, 'network-probe'));
-execFileSync(process.execPath, [join(import.meta.dirname, '../../../packaging/debian.mjs'), share], {
-  env: { ...process.env, FSCHED_DEB_COMPRESSION: 'none' },
-  stdio: 'inherit',
-});
+sharePackage(share);
 
 const patterns = process.argv.slice(2);
 const isSmall = (pattern: string): boolean => /paging/i.test(pattern);
