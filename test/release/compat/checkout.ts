@@ -1,11 +1,28 @@
-/** Checks out earlier commits from git history. They use this tree's node_modules, so nothing is downloaded. */
+/**
+ * Checks out earlier commits from git history. The last release gets the libraries of its own lock file, because its
+ * nodes meet this tree's in a rolling upgrade. The others use this tree's node_modules, which saves their downloads.
+ */
 import { execFile, execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, renameSync, symlinkSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { LAST_RELEASE } from './releases.ts';
 
 export const ROOT = join(import.meta.dirname, '../../..');
+const CACHE = join(ROOT, 'node_modules/.cache/releases');
+
+/** Returns a directory with the checkout's lock file and the libraries that it lists. */
+function installLibraries(tree: string, commit: string): string {
+  const cached = join(CACHE, commit);
+  if (existsSync(cached)) return cached;
+  const draft = `${cached}.${process.pid}`;
+  for (const name of ['package.json', 'package-lock.json']) cpSync(join(tree, name), join(draft, name));
+  // The scripts only install Node and native TensorFlow, and the release runs without both.
+  execFileSync('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: draft });
+  renameSync(draft, cached);
+  return cached;
+}
 
 /** Extracts `commit` into a new directory under `parent` and returns that directory. */
 export function checkOut(commit: string, parent: string): string {
@@ -19,7 +36,8 @@ export function checkOut(commit: string, parent: string): string {
     });
   }
   execFileSync('tar', ['-xf', `${tree}.tar`, '-C', tree]);
-  symlinkSync(join(ROOT, 'node_modules'), join(tree, 'node_modules'));
+  const libraries = commit === LAST_RELEASE.commit ? installLibraries(tree, commit) : ROOT;
+  symlinkSync(join(libraries, 'node_modules'), join(tree, 'node_modules'));
   return tree;
 }
 
@@ -32,12 +50,12 @@ export async function build(tree: string): Promise<string> {
 /** Checks out and builds a commit. The build is cached for as long as the libraries stay the same. */
 export async function buildRelease(commit: string, parent: string): Promise<string> {
   const tree = checkOut(commit, parent);
-  const libraries = hash('sha256', readFileSync(join(ROOT, 'package-lock.json'))).slice(0, 12);
-  const cached = join(ROOT, `node_modules/.cache/releases/${commit}-${libraries}.tar`);
+  const libraries = hash('sha256', readFileSync(join(tree, 'node_modules/.package-lock.json'))).slice(0, 12);
+  const cached = join(CACHE, `${commit}-${libraries}.tar`);
   if (existsSync(cached)) execFileSync('tar', ['-xf', cached, '-C', tree]);
   else {
     await build(tree);
-    mkdirSync(dirname(cached), { recursive: true });
+    mkdirSync(CACHE, { recursive: true });
     const draft = `${cached}.${process.pid}`;
     execFileSync('tar', ['-cf', draft, '-C', tree, 'dist']);
     renameSync(draft, cached);
