@@ -95,9 +95,15 @@ export class MemberRegistrar implements Registrar {
   getProtocols: Registrar['getProtocols'] = () => this.#registrar.getProtocols();
   getHandler: Registrar['getHandler'] = (protocol) => this.#registrar.getHandler(protocol);
   getTopologies: Registrar['getTopologies'] = (protocol) => this.#registrar.getTopologies(protocol);
-  use: Registrar['use'] = (protocol, middleware) => this.#registrar.use(protocol, middleware);
-  unuse: Registrar['unuse'] = (protocol) => this.#registrar.unuse(protocol);
   getMiddleware: Registrar['getMiddleware'] = (protocol) => this.#registrar.getMiddleware(protocol);
+
+  get use(): Registrar['use'] {
+    return this.#registrar.use.bind(this.#registrar);
+  }
+
+  get unuse(): Registrar['unuse'] {
+    return this.#registrar.unuse.bind(this.#registrar);
+  }
 
   #deliver({ stream, connection, handler }: Waiting): void | Promise<void> {
     const id = connection.remotePeer.toString();
