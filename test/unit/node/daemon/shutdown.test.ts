@@ -16,7 +16,7 @@ const HELD = { runId: 'r', attempt: 1, term: 1, domain: 0, ways: 1, phase: 'runn
 const { domain: _, ways: __, phase: ___, ...FENCE } = HELD;
 
 /** A leader with `runs` active runs. `did` records its actions in order. */
-function setUp(runs: number, ofVoter: Parameters<typeof noticeOf>[1] = {}) {
+function setUp(runs: number, ofVoter: Parameters<typeof noticeOf>[1] = {}, drainTimeout = 30_000) {
   const clock = new FakeClock();
   const statusCache = new NodeStatusCache({
     clock,
@@ -32,7 +32,7 @@ function setUp(runs: number, ofVoter: Parameters<typeof noticeOf>[1] = {}) {
   let leads = true;
   const progress = new Map([['b', { matchIndex: 1, nextIndex: 2, active: true, caughtUp: true }]]);
   const shutdown = new GracefulShutdown(
-    { drainTimeout: 30_000 },
+    { drainTimeout },
     {
       consensus: {
         status: () => ({
@@ -130,5 +130,13 @@ test('a stopping node waits briefly for its functions to move, and then for the 
   await clock.pass(30_000);
   assert.deepEqual(did, [...FIRST, 'takes no calls']);
   await clock.pass(100);
+  assert.equal(did.at(-1), 'is gone');
+});
+
+test('a short drain timeout also shortens the wait for the moves', async () => {
+  const { clock, did, shutdown } = setUp(0, {}, 1000);
+  shutdown.beforeDrains((signal) => pause(clock, 600_000, signal));
+  await settled();
+  await clock.pass(1100);
   assert.equal(did.at(-1), 'is gone');
 });

@@ -215,3 +215,80 @@ test('the master does not forget a function whose load waits for its turn', asyn
   assert.deepEqual(blocks(), []);
   assert.equal(review(), true);
 });
+
+test('calls get the block that is still loading if no other is left, and a failed load does not take it away', async () => {
+  const { world, drain, report, after } = await setUp([handlerTask('f', { maxInstances: 1 })]);
+  await drain();
+  await report({ f: 1 });
+  assert.deepEqual(await after(250), ['f a draining 1', 'f b active pre']);
+  world.loads.set('b', 'failed');
+  assert.deepEqual(await after(250), ['f a draining 1', 'f b active pre']);
+});
+
+test('a function at its maximum does not return to a node that was cut off, once its new block has calls', async () => {
+  const { world, clock, report, blocks, after } = await setUp([handlerTask('f', { maxInstances: 1 })]);
+  const loads = [{ taskId: 'f', concurrency: 1, inputSize: null, unreachable: ['a'] }];
+  const cutOff = world.offers.splice(0, 1);
+  for (let count = 0; count < 4; count++) {
+    await report({}, { loads });
+    await clock.pass(250);
+  }
+  assert.deepEqual(blocks(), ['f a active 1', 'f b active pre']);
+  world.offers.unshift(...cutOff);
+  await report({ f: 1 });
+  assert.deepEqual(await after(500), ['f a draining 1', 'f b active pre']);
+});
+
+test('under a limit, a function gets no more new instances than it had', async () => {
+  const { world, drain, report } = await setUp([{ ...F, maxRunning: 1 }]);
+  world.limit = 'at its limit';
+  await report({ f: 4 });
+  assert.deepEqual(await drain(), ['f a active 1', 'f b idle pre']);
+});
+
+test('a new block does not expire while it loads', async () => {
+  const { drain, after, report } = await setUp([handlerTask('f', { idleTimeoutMs: 2000 })]);
+  await report({ f: 1 });
+  await drain();
+  assert.deepEqual(await after(10_000), LOADING);
+});
+
+test('a leaving node that falls silent retains no block', async () => {
+  const { world, drain, after, apply } = await setUp();
+  await drain();
+  world.offers.shift();
+  apply({ type: 'member-remove', id: 'a', atMs: 1 });
+  assert.deepEqual(await after(1000), MOVED);
+});
+
+test('a minimum instance loads first even on a node that is short of memory', async () => {
+  const { drain, gossip } = await setUp([handlerTask('f', { minInstances: 1 })]);
+  gossip({ memoryBytes: 4, freeMemoryBytes: 1 });
+  assert.match((await drain()).join(), /^f a active .*f b idle pre$/);
+});
+
+test("one tenant's slow loads do not hold up the move of another tenant's function", async () => {
+  const slow = Array.from({ length: MAX_LOADS_PER_TENANT + 1 }, (_, index) => handlerTask(`f${index}`));
+  const { apply, quota, report, drain, after, world } = await setUp(slow, { others: [] });
+  quota('other', null);
+  apply({ type: 'task-create', task: { ...handlerTask('g'), tenant: 'other' } });
+  await report({ g: 1 });
+  await report({});
+  world.offers.push(offerOf('b', { takesRuns: true }));
+  await drain();
+  assert.ok((await after(2000)).includes('g b idle pre'), 'g is loading');
+});
+
+test('a function that has enough on another node gets no block, and retains the old one until that has loaded', async () => {
+  for (const maxInstances of [3, 4]) {
+    const { world, apply, record, drain, after } = await setUp([handlerTask('f', { maxInstances })], {
+      others: ['b', 'c'],
+    });
+    const old = record('i1');
+    const there = { spec: { ...old.spec, id: 'there' }, assignment: { ...old.assignment, node: 'c' } };
+    apply({ type: 'instance-put', instance: { ...old, ...there }, atMs: 1 });
+    assert.deepEqual(await drain(), ['f a active 1', 'f a active 1', 'f c active 1']);
+    world.loads.set('c', 'loaded');
+    assert.deepEqual(await after(250), ['f a draining 1', 'f a draining 1', 'f c active 1']);
+  }
+});

@@ -1,6 +1,7 @@
 /** Tests how the master's budgets follow the work of all functions. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { MOVE_WAIT_MS } from '../../../../../node/master/budgets/function-move.ts';
 import { MOVE_MS } from '../../../../../node/master/budgets/function-spreader.ts';
 import { MAX_SPREAD_PER_NODE, REBALANCE_MS } from '../../../../../node/master/budgets/rebalance.ts';
 import { IDLE_PER_REVIEW } from '../../../../../node/master/budgets/review-turns.ts';
@@ -140,6 +141,22 @@ test('under a limit, a block moves instead of being added, even if it is the onl
   await tell('instance-released', 'i1');
   assert.deepEqual(blocks(), ['f b active pre']);
   assert.deepEqual(await work(MOVE_MS + 3000, 0, 4), ['f b active pre', 'f a idle pre'], 'it can move again');
+});
+
+test('a block stays on its busy node if the new instance fails to load, or loads too slowly', async () => {
+  for (const state of ['failed', 'loading'] as const) {
+    const { work, world } = await twoNodes({ ...handlerTask('f'), maxRunning: 9 }, 1);
+    await work(5000, 4, 0);
+    world.loads.set('b', state);
+    assert.deepEqual(await work(MOVE_WAIT_MS, 4, 0), ['f a active 1', 'f b draining pre'], state);
+  }
+});
+
+test('an always-on instance stops before it moves, so that it does not run twice', async () => {
+  const task = { ...handlerTask('f'), maxRunning: 9, settings: { alwaysOn: true } };
+  const { work, world } = await twoNodes(task, 1);
+  world.limit = 'at its limit';
+  assert.deepEqual(await work(5000, 4, 0), ['f a draining 1']);
 });
 
 test('no block moves if it has reserved CPUs, serves all of several calls, or an older master may take over', async () => {

@@ -39,6 +39,10 @@ test("the swap is the least of the machine's and of each enclosing cgroup's", ()
   });
 });
 
+test("a cgroup's limit above the machine's swap adds none", () => {
+  assert.deepEqual(swapWith({ 'service/memory.swap.max': '99000\n' }), swapWith({}));
+});
+
 test('doctor names what prevents paging, and its remedy', () => {
   const said = (changes: Record<string, string | null>) =>
     describePaging(pagingStatus(swapWith(changes)))
@@ -73,6 +77,15 @@ test('a page counts once, whether it is in memory, in swap or in both', () => {
     kernelBytes: 0,
   });
   assert.equal(usedBytesOf('Name: a\nRssAnon: 1 kB\nVmSwap: 2 kB\n'), 3072);
+});
+
+test('a page that moves during a read does not put a cgroup over its limit', (context) => {
+  using root = scratch(GROUP);
+  const memory = new CgroupMemory(root.path);
+  memory.limitBytes = 614;
+  const torn = { ...memory.read(), residentBytes: 135 };
+  context.mock.method(memory, 'read').mock.mockImplementationOnce(() => torn);
+  assert.equal(memory.usedBytes(), 614);
 });
 
 test('a cgroup with a limit may swap up to it, and then keeps only the swap that it has', () => {

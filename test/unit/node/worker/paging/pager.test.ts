@@ -92,3 +92,11 @@ test('a wake counts the waits until the next freeze, for at most five seconds', 
   pager.rest();
   assert.deepEqual(pager.recentWakesMs, [20, 7]);
 });
+
+test('the pages that a failed page-out has left are no working set', async () => {
+  const { pager, requests, finish } = pagerOf(new FakeClock());
+  void pager.pageOut();
+  await finish(99);
+  void pager.pageOut();
+  assert.equal(requests[1]?.lists, false);
+});

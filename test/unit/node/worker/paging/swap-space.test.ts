@@ -1,6 +1,7 @@
 /** Admission with real handler processes and pagers, on a node with 1,000 MiB of memory. Each process has 100. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { pause } from '../../../../../node/base/lib/pause.ts';
 import { systemRandom } from '../../../../../node/base/os/adapters.ts';
 import { viewOf } from '../../../../../node/calls/host/process-view.ts';
 import type { HandlerProcess } from '../../../../../node/worker/handlers/handler-process.ts';
@@ -15,13 +16,16 @@ import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { FakeResident } from '../../../../support/fake-resident.ts';
 import { MIB, pagerOf } from './fixture.ts';
 
-const USER = { user: { name: 'a', uid: 1, gid: 1 }, own: true, release: async () => {} };
+const USER = { user: { name: 'a', uid: 1, gid: 1 }, own: true };
 const OWNER = { onReady() {}, onOutput() {}, onTaken() {}, onEnd() {} };
 const START_MS = 200;
 
 function nodeWith(swapMib: number | null = 4000) {
   const clock = new FakeClock();
-  const machine = { availableMib: 1000, swapMib, freeSwapMib: swapMib ?? 0 };
+  const machine = { availableMib: 1000, swapMib, freeSwapMib: swapMib ?? 0, releaseMs: 0 };
+  const release = async (): Promise<void> => {
+    if (machine.releaseMs > 0) await pause(clock, machine.releaseMs);
+  };
   const pagers = new Map<string, ReturnType<typeof pagerOf>>();
   const programs = new Map<string, FakeResident>();
   const processes = new Map<string, HandlerProcess>();
@@ -29,7 +33,7 @@ function nodeWith(swapMib: number | null = 4000) {
     clock,
     random: systemRandom,
     executor: {
-      allocateUser: async () => succeed(USER),
+      allocateUser: async () => succeed({ ...USER, release }),
       readMemory: () => ({ totalBytes: 1000 * MIB, availableBytes: machine.availableMib * MIB }),
       readSwap: () =>
         machine.swapMib === null
@@ -245,4 +249,67 @@ test('an instance shows that it is paged, and its wakes', async () => {
   assert.deepEqual(shown(), { state: 'idle', paged: true });
   node.pagerOf('a').use(12.4);
   assert.deepEqual(shown(), { state: 'idle', wakes: 1, wakeMs: 12 });
+});
+
+test('a page-out that has ended reserves no swap', async () => {
+  const node = nodeWith(1000);
+  node.machine.freeSwapMib = 249;
+  await node.start('abcdef');
+  await node.sweep();
+  await node.pagerOf('a').finish();
+  await node.sweep();
+  assert.equal(node.those('leaving'), 'b');
+});
+
+test('a slow page-out is not given up once a call has woken its process', async () => {
+  const node = nodeWith();
+  await node.start('abcdef');
+  await node.clock.pass(20_000);
+  node.processOf('a').acquire('call');
+  node.pagerOf('a').pager.wake();
+  node.machine.availableMib = 99;
+  await node.sweep();
+  assert.equal(node.those('stopped'), '');
+});
+
+/** Pages the processes out, and leaves 1 MiB too little of a swap of 1,000. */
+async function fillSwap(node: ReturnType<typeof nodeWith>, names: string): Promise<void> {
+  for (const name of names) {
+    void node.processOf(name).pageOut();
+    await node.pagerOf(name).finish();
+  }
+  node.machine.freeSwapMib = 99;
+}
+
+test('the swap of a process that is still ending counts as free', async () => {
+  const node = nodeWith(1000);
+  node.machine.releaseMs = 30_000;
+  await node.start('abc');
+  await fillSwap(node, 'abc');
+  await node.sweep();
+  await node.sweep();
+  assert.equal(node.those('stopped'), 'a');
+});
+
+test('when swap runs short, a minimum instance goes last', async () => {
+  const node = nodeWith(1000);
+  await node.start('a', { scaling: { ...DEFAULT_SCALING, minInstances: 1 } });
+  await node.start('b');
+  await fillSwap(node, 'ab');
+  await node.sweep();
+  assert.equal(node.those('stopped'), 'b');
+});
+
+test('no memory is set aside for a paged process that has never had a call', async () => {
+  const node = nodeWith();
+  await node.start('abc');
+  for (const name of 'abc') {
+    void node.processOf(name).pageOut();
+    await node.pagerOf(name).finish();
+  }
+  node.machine.availableMib = 130;
+  const next = node.begin('d');
+  await settled();
+  assert.notEqual(next.resident, null);
+  assert.equal(node.those('paged'), 'abc');
 });
