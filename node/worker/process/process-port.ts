@@ -160,7 +160,7 @@ export interface ResidentProcess
   thaw(): void;
   /** Absent if the process has no cgroup. */
   readonly paging?: Paging | undefined;
-  /** Returns the memory of the process, as measured when it was last frozen. It excludes what was paged out. */
+  /** Returns the memory of the process, as measured when it was last frozen or later. It excludes swap. */
   memoryBytes(): number;
   /** The usage since the process started, or null if it is not measured. */
   usage(): ProgramUsage | null;

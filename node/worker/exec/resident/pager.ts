@@ -28,6 +28,7 @@ export class Pager implements Paging {
   readonly #deps: PagerDependencies;
   /** Null until the first page-out. */
   #memory: GroupMemory | null = null;
+  #isThawed = false;
   #leaving: AbortController | null = null;
   /** Whether all that is in memory was used since a page-out. */
   #hasWorkingSet = false;
@@ -38,9 +39,10 @@ export class Pager implements Paging {
     this.#deps = dependencies;
   }
 
-  /** The memory that it occupied when it was last frozen or paged out. Null until the first page-out. */
+  /** The memory that it occupies. Null until the first page-out. */
   get residentBytes(): number | null {
-    return this.#memory && this.#memory.residentBytes + this.#memory.kernelBytes;
+    const memory = this.#memory && this.#isThawed ? this.#deps.memory.read() : this.#memory;
+    return memory && memory.residentBytes + memory.kernelBytes;
   }
 
   get swappedBytes(): number {
@@ -74,6 +76,7 @@ export class Pager implements Paging {
   wake(): void {
     const { memory, tools, clock } = this.#deps;
     const { state } = this;
+    this.#isThawed = true;
     if (state === 'resident') return;
     this.state = 'resident';
     if (this.#workingSet?.length) tools.prefetch(this.#workingSet);
@@ -94,6 +97,7 @@ export class Pager implements Paging {
 
   /** Call this when the process is frozen. */
   rest(): void {
+    this.#isThawed = false;
     this.#endWake?.();
     if (this.#memory !== null && this.state === 'resident') this.#memory = this.#deps.memory.read();
   }

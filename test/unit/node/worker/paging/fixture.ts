@@ -30,12 +30,15 @@ export function pagerOf(clock: FakeClock, mib = 100) {
     request?.end(Buffer.from(request.lists ? `list ${requests.length}` : ''));
     await settled();
   }
+  function touch(usedMib: number): void {
+    Object.assign(group, { residentBytes: usedMib * MIB, swappedBytes: (mib - usedMib) * MIB });
+  }
   /** A wake that waits this long for its working set, and the freeze after it. */
   function use(stalledMs: number, usedMib = 10): void {
     pager.wake();
     seen.stalledMs += stalledMs;
-    Object.assign(group, { residentBytes: usedMib * MIB, swappedBytes: (mib - usedMib) * MIB });
+    touch(usedMib);
     pager.rest();
   }
-  return { pager, seen, requests, finish, use };
+  return { pager, seen, requests, finish, touch, use };
 }

@@ -100,3 +100,12 @@ test('the pages that a failed page-out has left are no working set', async () =>
   void pager.pageOut();
   assert.equal(requests[1]?.lists, false);
 });
+
+test('a woken process counts with the memory that it has now, before it is frozen again', async () => {
+  const { pager, finish, touch } = pagerOf(new FakeClock());
+  void pager.pageOut();
+  await finish();
+  pager.wake();
+  touch(60);
+  assert.equal(pager.residentBytes, 61 * MIB);
+});
