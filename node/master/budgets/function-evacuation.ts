@@ -23,7 +23,16 @@ interface Departure {
   readonly preloaded: number;
   /** The nodes on which the version did not load. */
   readonly failed: Set<NodeId>;
-  isPending: boolean;
+  /** `queued`: the version has no calls, and waits for its turn. */
+  state: 'queued' | 'loading' | 'over';
+}
+
+interface Plan {
+  readonly to: NodeCandidate;
+  /** How many more processes the version needs there. */
+  readonly processes: number;
+  /** Whether another node gets some of the minimum instances. */
+  readonly isPartial?: boolean;
 }
 
 export class FunctionEvacuation {
@@ -43,7 +52,7 @@ export class FunctionEvacuation {
 
   /** Whether a load is in progress, or waits for its turn. */
   get isPending(): boolean {
-    return this.#departures.values().some(({ isPending }) => isPending);
+    return this.#departures.values().some(({ state }) => state !== 'over');
   }
 
   /** Call this before the version's blocks on leaving nodes are drained. */
@@ -52,15 +61,19 @@ export class FunctionEvacuation {
       this.#budget.live().filter((block) => this.#isLeaving(block)),
       ({ assignment }) => assignment.node,
     );
-    for (const [node, { isPending }] of this.#departures)
-      if (!isPending && !leaving.has(node)) this.#departures.delete(node);
     for (const [from, blocks] of leaving) if (!this.#departures.has(from)) this.#begin(from, blocks, nowMs);
+    for (const [node, departure] of this.#departures) {
+      if (departure.state === 'over' && !leaving.has(node)) this.#departures.delete(node);
+      // Calls can begin during the wait, and a new master learns of them only with the next reports.
+      else if (!this.#isQuiet) void this.#load(departure);
+    }
   }
 
   /** Whether the blocks on a leaving node should stay for now. */
   retains(node: NodeId, nowMs: number): boolean {
     const departure = this.#departures.get(node);
-    return departure?.isPending === true && nowMs - departure.sinceMs < this.#patienceMs(node);
+    if (departure === undefined || departure.state === 'over') return false;
+    return nowMs - departure.sinceMs < this.#patienceMs(node);
   }
 
   /** A drained node serves calls for as long as it has blocks, and a stopping one only briefly. */
@@ -79,13 +92,11 @@ export class FunctionEvacuation {
       processes: sumProcesses(blocks),
       preloaded: Math.min(policy.minInstances, blocks.filter(isPreloaded).length),
       failed: new Set(),
-      isPending: false,
+      state: 'queued',
     };
     this.#departures.set(from, departure);
-    departure.isPending = this.#plan(departure) !== null;
-    if (!departure.isPending) return;
-    if (this.#isQuiet) this.#deps.loadTurns.add(tenantOf(task), () => this.#load(departure));
-    else void this.#load(departure);
+    if (this.#plan(departure) === null) departure.state = 'over';
+    else if (this.#isQuiet) this.#deps.loadTurns.add(tenantOf(task), () => this.#load(departure));
   }
 
   /** The load of such a version is optional, so it is limited like a reload. */
@@ -94,19 +105,21 @@ export class FunctionEvacuation {
   }
 
   async #load(departure: Departure): Promise<void> {
-    const { from, failed } = departure;
+    const { from, failed, state } = departure;
+    if (state !== 'queued') return;
+    departure.state = 'loading';
     const mustLeave = (): boolean =>
       !this.#deps.nodes.cpusByNode.has(from) || this.#budget.on(from).length === 0;
     for (let plan = this.#plan(departure); plan !== null && mustLeave(); plan = this.#plan(departure)) {
       const to = plan.to.node;
       const blockIds = this.#move.preload(plan.to, this.#makeRoom(from, plan.processes));
-      if (await this.#move.complete({ from, to, blockIds, mustLeave })) {
+      if (!(await this.#move.complete({ from, to, blockIds, mustLeave }))) failed.add(to);
+      else if (!plan.isPartial || blockIds.length === 0) {
         this.#move.drain(this.#budget.on(from));
         break;
       }
-      failed.add(to);
     }
-    departure.isPending = false;
+    departure.state = 'over';
   }
 
   /** Drains old blocks until the maximum allows one more process. Returns how many of `wanted` it allows. */
@@ -117,8 +130,8 @@ export class FunctionEvacuation {
     return Math.min(wanted, Math.max(0, budget.need().room));
   }
 
-  /** Returns where to load the version, and how many more processes it needs there. Null if it is not to be loaded. */
-  #plan({ processes, preloaded, failed }: Departure): { to: NodeCandidate; processes: number } | null {
+  /** Returns where to load the version next, or null if it is not to be loaded. */
+  #plan({ from, processes, preloaded, failed }: Departure): Plan | null {
     if (!this.#mayLoad) return null;
     const budget = this.#budget;
     const staying = budget.usable().filter((block) => !this.#isLeaving(block));
@@ -129,12 +142,14 @@ export class FunctionEvacuation {
     const missing = Math.max(1, Math.min(budget.needed, processes)) - sumProcesses(staying);
     const places = budget
       .places(staying)
-      .filter((place) => !failed.has(place.node) && (!this.#isQuiet || this.#hasRoom(place)));
+      .filter(({ node }) => node !== from && !failed.has(node))
+      .filter((place) => !this.#isQuiet || this.#hasRoom(place));
     if (missingMinimum > 0) {
       // Minimum instances go to different nodes, so that they survive the loss of one.
       const spread = places.map((place) => ({ ...place, useful: 0 }));
       const to = bestCandidate(spread, budget.byCache);
-      return to && { to, processes: missingMinimum };
+      const share = Math.ceil(missingMinimum / places.length);
+      return to && { to, processes: share, isPartial: share < missingMinimum };
     }
     const to = bestCandidate(missing > 0 ? places : places.filter(({ held }) => held > 0), budget.byCache);
     return to && { to, processes: Math.max(0, Math.min(missing, to.useful)) };

@@ -136,3 +136,22 @@ for (const event of ['drain', 'restart'])
     assert.equal(host.processes.size, 8);
     for (const name of quick) assert.equal(await callWarm(first, name), host.name);
   });
+
+test('a busy function on a stopping master does not wait behind the quiet ones', async () => {
+  using cluster = await SimulatedCluster.of(1, { drainTimeout: '30s' });
+  const { first, time } = cluster;
+  for (const name of [...Array.from({ length: 12 }, (_, at) => `quiet-${at}`), 'f']) {
+    await first.api.deploy(name, HANDLER);
+    await callWarm(first, name);
+  }
+  await cluster.join();
+  const entry = await cluster.join();
+  await time.pass(20_000);
+  slowDown(cluster);
+  const call = () => time.pass(50).then(() => callWarm(entry));
+  await underLoad([entry], call, async () => {
+    await time.pass(2000);
+    await first.stop();
+    await time.pass(5000);
+  });
+});

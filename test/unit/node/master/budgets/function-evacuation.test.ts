@@ -292,3 +292,44 @@ test('a function that has enough on another node gets no block, and retains the 
     assert.deepEqual(await after(250), ['f a draining 1', 'f a draining 1', 'f c active 1']);
   }
 });
+
+const quietFunctions = (length: number): Task[] => Array.from({ length }, (_, at) => handlerTask(`f${at}`));
+
+test('a function whose calls begin while it waits for its turn is loaded at once, and only once', async () => {
+  const { world, drain, after, report } = await setUp(quietFunctions(10));
+  const ofLast = async (ms: number) => (await after(ms)).filter((block) => block.startsWith('f9 b'));
+  await drain();
+  assert.deepEqual(await ofLast(2000), [], 'slow loads are ahead of it');
+  await report({ f9: 1 });
+  assert.deepEqual(await ofLast(250), ['f9 b idle pre']);
+  world.loads.set('b', 'loaded');
+  assert.equal((await ofLast(5000)).filter((block) => block.endsWith('pre')).length, 1);
+});
+
+test('a function that has waited for its turn does not move to the node that it has left', async () => {
+  const { world, drain, after, gossip, stateStore, tell } = await setUp(quietFunctions(6));
+  gossip({ takesRuns: false, memoryBytes: 4, freeMemoryBytes: 4 });
+  await drain();
+  await after(STOP_HANDOVER_MS + 1000);
+  for (const { spec } of stateStore.blocks.onNode('a')) await tell('instance-released', spec.id);
+  gossip({ takesRuns: true, memoryBytes: 4, freeMemoryBytes: 4 });
+  await drain(false);
+  for (const node of ['a', 'b']) world.loads.set(node, 'loaded');
+  await after(3000);
+  assert.deepEqual(stateStore.blocks.onNode('a'), []);
+  assert.equal(stateStore.blocks.onNode('b').length, 6);
+});
+
+test('the minimum instances of one node go to different nodes, and the old ones wait for all', async () => {
+  const { world, pass, blocks } = masterRig([handlerTask('f', { minInstances: 2 })], {
+    level: SUPPORTED_LEVEL,
+  });
+  await pass(1000);
+  world.offers = ['a', 'b', 'c'].map((node) => offerOf(node, { takesRuns: node !== 'a' }));
+  world.loads.set('b', 'loaded');
+  await pass(5000);
+  assert.deepEqual(blocks(), ['f a active pre', 'f a active pre', 'f b idle pre', 'f c idle pre']);
+  world.loads.set('c', 'loaded');
+  await pass(500);
+  assert.deepEqual(blocks(), ['f a draining pre', 'f a draining pre', 'f b idle pre', 'f c idle pre']);
+});
