@@ -50,6 +50,8 @@ export class BlobSync {
   #sweeping = false;
   /** Archive segments whose runs' blobs were all found on this node. The set is cleared at each garbage collection. */
   #complete = new WeakSet<Segment>();
+  /** The state's blobs that were found since the last full sweep began. A deploy need not check them again. */
+  readonly #found = new Set<string>();
 
   constructor(dependencies: BlobSyncDependencies) {
     this.#deps = dependencies;
@@ -64,7 +66,7 @@ export class BlobSync {
       stateStore.onApplied(({ type }) => {
         if (type === 'blob-storage-set') this.#complete = new WeakSet();
         if (type === 'task-create' || type === 'project-put' || type === 'model-put')
-          clock.after(0, () => this.#try(() => this.sweep()));
+          clock.after(0, () => this.#try(() => this.#sweepUnchecked()));
       }),
       stateStore.onReplaced(() => this.#try(() => this.sweep())),
     ];
@@ -150,12 +152,17 @@ export class BlobSync {
     );
   }
 
-  async sweep(): Promise<void> {
+  sweep(): Promise<void> {
+    this.#found.clear();
+    return this.#sweepUnchecked();
+  }
+
+  async #sweepUnchecked(): Promise<void> {
     const { self, stateStore, configuration } = this.#deps;
     if (this.#sweeping || !configuration().voters.includes(self)) return;
     this.#sweeping = true;
     try {
-      await this.#fetchMissing(stateStore.blobs());
+      await this.#fetchMissing(stateStore.blobs(), this.#found);
       for (const segment of stateStore.archive.segments) {
         if (!this.#storesEverything) return;
         const blobs = this.#complete.has(segment) ? null : await this.blobsIn(segment);
@@ -185,15 +192,16 @@ export class BlobSync {
   }
 
   /** Returns true if all the blobs are stored locally afterwards. */
-  async #fetchMissing(blobs: Iterable<BlobRef>): Promise<boolean> {
+  async #fetchMissing(blobs: Iterable<BlobRef>, found?: Set<string>): Promise<boolean> {
     let isComplete = true;
     for (const { sha256, size } of blobs) {
       if (!this.#storesEverything) return false;
+      if (found?.has(sha256)) continue;
       // Check metadata only. After a restart, hashing would read every blob, and compete with the Raft log for the
       // disk.
-      if (await this.#deps.blobStore.looksWhole(sha256, size)) continue;
+      if (await this.#deps.blobStore.looksWhole(sha256, size)) found?.add(sha256);
       // One transfer at a time needs no tenant's share, and finding each owner would take quadratic time.
-      if ((await this.#fetchOnce(sha256, size, () => NO_TENANT)) !== 'fetched') isComplete = false;
+      else if ((await this.#fetchOnce(sha256, size, () => NO_TENANT)) !== 'fetched') isComplete = false;
     }
     return isComplete;
   }

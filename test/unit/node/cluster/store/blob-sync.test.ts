@@ -186,3 +186,16 @@ test('blob sync recovers after temporary disk errors', async () => {
   assert.ok(stored.has(TASK.sha256));
   blobSync.stop();
 });
+
+test("a deploy checks only the new blobs, and the periodic sweep checks all", async () => {
+  const { blobSync, apply, clock, stored } = setUp({ holders: ['a'] });
+  stored.set(TASK.sha256, 0);
+  blobSync.start();
+  await blobSync.sweep();
+  stored.clear();
+  apply({ type: 'task-create', task: { ...TASK, id: 'next', sha256: OUTPUT_SHA } });
+  await clock.pass(1);
+  assert.deepEqual([...stored.keys()], [OUTPUT_SHA]);
+  await clock.pass(10_000);
+  assert.ok(stored.has(TASK.sha256));
+});
