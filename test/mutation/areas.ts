@@ -426,6 +426,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/worker/handlers/swap-space.ts',
       'node/worker/isolation/cgroup-memory.ts',
     ],
+    moreTests: ['node/worker/{pager,swap-files,swap-space}'],
   },
   metering: {
     sources: [

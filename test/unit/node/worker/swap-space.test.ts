@@ -1,20 +1,20 @@
 /** Admission with real handler processes and pagers, on a node with 1,000 MiB of memory. Each process has 100. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { pause } from '../../../../../node/base/lib/pause.ts';
-import { systemRandom } from '../../../../../node/base/os/adapters.ts';
-import { viewOf } from '../../../../../node/calls/host/process-view.ts';
-import type { HandlerProcess } from '../../../../../node/worker/handlers/handler-process.ts';
-import { ProcessPool } from '../../../../../node/worker/handlers/process-pool.ts';
-import { EVICTED } from '../../../../../node/worker/process/faults.ts';
-import type { Dispatch } from '../../../../../protocols/schema/attempt.ts';
-import { DEFAULT_SCALING } from '../../../../../protocols/schema/function.ts';
-import { succeed } from '../../../../../protocols/schema/outcome.ts';
-import { SHARED_CACHE } from '../../../../support/builders/calls.ts';
-import { anInstance } from '../../../../support/builders/workloads.ts';
-import { FakeClock, settled } from '../../../../support/fake-clock.ts';
-import { FakeResident } from '../../../../support/fake-resident.ts';
-import { MIB, pagerOf } from './fixture.ts';
+import { pause } from '../../../../node/base/lib/pause.ts';
+import { systemRandom } from '../../../../node/base/os/adapters.ts';
+import { viewOf } from '../../../../node/calls/host/process-view.ts';
+import type { HandlerProcess } from '../../../../node/worker/handlers/handler-process.ts';
+import { ProcessPool } from '../../../../node/worker/handlers/process-pool.ts';
+import { EVICTED } from '../../../../node/worker/process/faults.ts';
+import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
+import { DEFAULT_SCALING } from '../../../../protocols/schema/function.ts';
+import { succeed } from '../../../../protocols/schema/outcome.ts';
+import { SHARED_CACHE } from '../../../support/builders/calls.ts';
+import { anInstance } from '../../../support/builders/workloads.ts';
+import { FakeClock, settled } from '../../../support/fake-clock.ts';
+import { FakeResident } from '../../../support/fake-resident.ts';
+import { MIB, pagerOf } from './fake-paging.ts';
 
 const USER = { user: { name: 'a', uid: 1, gid: 1 }, own: true };
 const OWNER = { onReady() {}, onOutput() {}, onTaken() {}, onEnd() {} };

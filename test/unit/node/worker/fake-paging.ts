@@ -1,6 +1,6 @@
 /** A real pager, whose cgroup and helpers are fakes. */
-import { Pager } from '../../../../../node/worker/exec/resident/pager.ts';
-import { type FakeClock, settled } from '../../../../support/fake-clock.ts';
+import { Pager } from '../../../../node/worker/exec/resident/pager.ts';
+import { type FakeClock, settled } from '../../../support/fake-clock.ts';
 
 export const MIB = 1024 ** 2;
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { FakeClock } from '../../../../support/fake-clock.ts';
-import { MIB, pagerOf } from './fixture.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { MIB, pagerOf } from './fake-paging.ts';
 
 test('swap is open only during a page-out, and the limit is watched from the first', async () => {
   const { pager, seen, requests, finish, use } = pagerOf(new FakeClock());

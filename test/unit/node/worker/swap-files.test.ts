@@ -2,16 +2,16 @@
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { describeState, describeWakes } from '../../../../../node/api/ui/shared/call-text.ts';
-import { readSwap } from '../../../../../node/base/os/swap.ts';
-import { describePaging } from '../../../../../node/daemon/doctor/check-limits.ts';
-import { CgroupMemory } from '../../../../../node/worker/isolation/cgroup-memory.ts';
-import { CgroupTree } from '../../../../../node/worker/isolation/cgroup-tree.ts';
-import { pagingStatus } from '../../../../../node/worker/isolation/limit-status.ts';
-import { MemoryWatch } from '../../../../../node/worker/isolation/memory-watch.ts';
-import { usedBytesOf } from '../../../../../node/worker/quota/memory-usage.ts';
-import { scratch } from '../../../../support/builders/directories.ts';
-import { FakeClock } from '../../../../support/fake-clock.ts';
+import { describeState, describeWakes } from '../../../../node/api/ui/shared/call-text.ts';
+import { readSwap } from '../../../../node/base/os/swap.ts';
+import { describePaging } from '../../../../node/daemon/doctor/check-limits.ts';
+import { CgroupMemory } from '../../../../node/worker/isolation/cgroup-memory.ts';
+import { CgroupTree } from '../../../../node/worker/isolation/cgroup-tree.ts';
+import { pagingStatus } from '../../../../node/worker/isolation/limit-status.ts';
+import { MemoryWatch } from '../../../../node/worker/isolation/memory-watch.ts';
+import { usedBytesOf } from '../../../../node/worker/quota/memory-usage.ts';
+import { scratch } from '../../../support/builders/directories.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 function swapWith(changes: Record<string, string | null>) {
   const files = {

@@ -5,11 +5,11 @@ import { statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { createInterface } from 'node:readline';
 import { type TestContext, test } from 'node:test';
-import { PageTools } from '../../../../../node/worker/exec/resident/page-tools.ts';
-import { directoryWith } from '../../../../support/builders/directories.ts';
-import { eventually } from '../../../../support/eventually.ts';
-import { IS_EMULATED, LAUNCHER_PATH } from '../../../../support/launcher.ts';
-import { silentLogger } from '../../../../support/silent-logger.ts';
+import { PageTools } from '../../../../node/worker/exec/resident/page-tools.ts';
+import { directoryWith } from '../../../support/builders/directories.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { IS_EMULATED, LAUNCHER_PATH } from '../../../support/launcher.ts';
+import { silentLogger } from '../../../support/silent-logger.ts';
 
 const skip = (LAUNCHER_PATH === null || IS_EMULATED) && 'it needs the native launcher';
 const TMPFS = 0x01021994;
