@@ -168,10 +168,14 @@ export class VolumeJobs {
   }
 
   /** A directory takes its space only as it fills, so the rest of its size still looks free. */
-  async #promisedBesides({ id }: Volume): Promise<number> {
-    const { store, stored } = this.#deps;
+  async #promisedBesides({ id, sizeBytes }: Volume): Promise<number> {
+    const { store, stored, spareBytes } = this.#deps;
+    const others = stored().filter((each) => each.id !== id && !store.isImage(each));
+    // Their usage takes a walk of all their files, and matters only if the disk lacks room for their whole sizes.
+    const mostBytes = others.reduce((sum, each) => sum + each.sizeBytes, 0);
+    if (sizeBytes + mostBytes <= (await spareBytes()) - this.#reservedBytes) return mostBytes;
     let bytes = 0;
-    for (const other of stored().filter((each) => each.id !== id && !store.isImage(each))) {
+    for (const other of others) {
       const usage = await this.#usage(other).catch(() => null);
       bytes += Math.max(0, other.sizeBytes - (usage?.usedBytes ?? 0));
     }

@@ -36,6 +36,7 @@ function setUp(t: TestContext) {
   const usage = { usedBytes: MIB, isFull: false, isExact: true };
   const node = {
     spare: SIZE,
+    counts: 0,
     isDeleted: true,
     wasUsed: true,
     awaitsSeed: (_volume: Volume): boolean => false,
@@ -43,7 +44,10 @@ function setUp(t: TestContext) {
   };
   const storage: VolumeStorage = {
     source: 'source',
-    usage: async () => usage,
+    usage: async () => {
+      node.counts++;
+      return usage;
+    },
     close: unexpected,
     watch: async () => ({
       access: 'write',
@@ -106,6 +110,18 @@ test('the unused size of a directory is not promised to another volume', async (
   assert.deepEqual(await ask({ type: 'create' }, 'l', 'v2'), DONE);
   usage.isExact = true;
   assert.deepEqual(await ask({ type: 'create' }, 'm', 'v3'), DONE);
+});
+
+test('the files of other volumes are counted only if the disk lacks room for their whole sizes', async (t) => {
+  const { ask, node, usage } = setUp(t);
+  usage.isExact = false;
+  node.spare = 2 * SIZE;
+  await ask({ type: 'create' });
+  assert.deepEqual(await ask({ type: 'create' }, 'k', 'v2'), DONE);
+  assert.equal(node.counts, 0);
+  node.spare = 3 * SIZE - 1;
+  assert.deepEqual(await ask({ type: 'create' }, 'l', 'v3'), DONE);
+  assert.equal(node.counts, 2);
 });
 
 test('the space for an archive is reserved while it is written', async (t) => {
