@@ -41,6 +41,8 @@ export interface ScarceResourceDependencies<Process> {
 
 /** If a retired process is still in its call after this time, another process may be retired too. */
 const RETIRING_MS = 1000;
+/** Each choice compares all processes, so shedding hundreds at once would block the event loop. */
+export const MAX_SHED = 50;
 
 export class ScarceResource<Process extends Stoppable = Stoppable> {
   /** When a request last found too little of the resource, and paging did not make up for that. */
@@ -117,7 +119,7 @@ export class ScarceResource<Process extends Stoppable = Stoppable> {
   }
 
   /**
-   * Frees `amount`, for no request of this node. Paged processes go last.
+   * Frees `amount`, for no request of this node. Paged processes go last. A large amount takes several calls.
    * @param includesBusy whether to retire busy processes once no idle one is left
    */
   shed(amount: number, includesBusy: boolean): void {
@@ -125,7 +127,7 @@ export class ScarceResource<Process extends Stoppable = Stoppable> {
     const paged = this.#shares('paged');
     let left = amount;
     for (const { paging, size } of this.#deps.holders()) if (paging === 'leaving') left -= size;
-    while (left > 0) {
+    for (let count = 0; left > 0 && count < MAX_SHED; count++) {
       const next = shares.takeIdle() ?? paged.takeIdle() ?? (includesBusy ? shares.takeBusy() : undefined);
       if (next === undefined) return;
       left -= next.size;

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { pathOf } from '../../../../node/worker/handlers/fair-share.ts';
 import type { HandlerProcess } from '../../../../node/worker/handlers/handler-process.ts';
 import { ProcessPool } from '../../../../node/worker/handlers/process-pool.ts';
-import { ScarceResource } from '../../../../node/worker/handlers/scarce-resource.ts';
+import { MAX_SHED, ScarceResource } from '../../../../node/worker/handlers/scarce-resource.ts';
 import { type Executor, NO_USERS } from '../../../../node/worker/process/executor.ts';
 import type { Workload } from '../../../../node/worker/workload.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
@@ -254,4 +254,25 @@ test('waiting requests each get a process retired, and reserve it against larger
   assert.deepEqual(reserved(), [1, 0, 0]);
   node.clock.advance(500);
   assert.deepEqual(reserved(), [0, 0, 0]);
+});
+
+test('one sweep stops a bounded number of processes, and the next ones stop the rest', () => {
+  const processes = Array.from({ length: 2 * MAX_SHED }, () => ({
+    state: 'serving' as const,
+    takesWork: true,
+    isIdle: true,
+    usedAtMs: 0,
+    finishingMs: 0,
+    stop(): void {
+      this.takesWork = false;
+    },
+    retire: () => assert.fail(),
+  }));
+  const holders = () => processes.map((process, at) => ({ process, path: pathOf(`f${at}`, {}), size: 1 }));
+  const resource = new ScarceResource({ holders, clock: new FakeClock() });
+  const countStopped = (): number => processes.filter(({ takesWork }) => !takesWork).length;
+  resource.shed(MAX_SHED + 1, false);
+  assert.equal(countStopped(), MAX_SHED);
+  resource.shed(1, false);
+  assert.equal(countStopped(), MAX_SHED + 1);
 });
