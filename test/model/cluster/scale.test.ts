@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import pMap from 'p-map';
-import { callsDuring } from '../../../support/work-counter.ts';
-import { SimulatedCluster } from '../cluster.ts';
+import { callsDuring } from '../../support/work-counter.ts';
+import { SimulatedCluster } from './cluster.ts';
 
 const HANDLER = 'exports.handler = () => 1';
-const FEW = 25;
-const MANY = 250;
+const FEW = 100;
+const MANY = 1000;
 /** A sort grows a little faster than its input, and a square grows ten times as fast. */
 const MOST_GROWTH = (4 * MANY) / FEW;
 /** Below this, the growth of a count says nothing. */
@@ -26,7 +26,7 @@ async function addOne({ first }: SimulatedCluster, at: number): Promise<void> {
   const tenant = at % 2 === 0 ? name : 'default';
   const owner = first.as({ actsFor: tenant });
   await first.api.ok('PUT', `/tenants/${name}`, {});
-  await owner.deploy(name, HANDLER, { url: 'public' });
+  await owner.deploy(name, HANDLER, { url: 'public', verify: false });
   // This one is not loaded, because the volumes in use are real directories, which the node polls.
   if (tenant === name)
     await owner.deploy('store', HANDLER, { volumes: ['a:/a:16M', 'b:/b:16M'], verify: false });
@@ -42,6 +42,8 @@ async function countWork({ first, time }: SimulatedCluster, size: number) {
   );
   assert.ok((await first.api.ok('GET', '/instances')).instances.length >= size, 'all functions are loaded');
   const lists = await callsDuring(() => pMap([...PAGED, ...LISTS], (path) => first.api.ok('GET', path)));
+  // A node stops the instances that exceed half of its memory, a few in each second.
+  await time.pass(10_000);
   return new Map([
     ['the lists', lists],
     ['an idle minute', await callsDuring(() => time.pass(61_000))],
