@@ -187,7 +187,7 @@ test('blob sync recovers after temporary disk errors', async () => {
   blobSync.stop();
 });
 
-test("a deploy checks only the new blobs, and the periodic sweep checks all", async () => {
+test('a deploy checks only the new blobs, and the periodic sweep checks all', async () => {
   const { blobSync, apply, clock, stored } = setUp({ holders: ['a'] });
   stored.set(TASK.sha256, 0);
   blobSync.start();
