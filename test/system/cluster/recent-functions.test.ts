@@ -3,6 +3,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { MAX_LOADS_PER_TENANT } from '../../../node/calls/routing/load-turns.ts';
 import { readAllowedCpus } from '../../../node/llc/cpu-list.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -53,9 +54,11 @@ test('a function is not loaded again until a worker stops computing on its reser
     'busy/Procfile': 'worker: python3 spin.py',
     'busy/spin.py': 'print("spinning", flush=True)\nwhile True: pass',
   });
-  // The first function holds up the second until the worker has started.
+  // These take all of the tenant's turns, and so hold up the last function until the worker has started.
+  const hung = Array.from({ length: MAX_LOADS_PER_TENANT }, (_, index) => `hung-${index}`);
   const recent = [];
-  for (const name of ['hung', 'used']) recent.push(await user.json('deploy', name, '--no-verify'));
+  for (const name of hung) recent.push(await user.json('deploy', 'hung', '--name', name, '--no-verify'));
+  recent.push(await user.json('deploy', 'used', '--no-verify'));
   await node.kill('SIGTERM');
   const atMs = Date.now();
   const list = recent.map(({ task_id }) => ({ id: task_id, atMs }));
@@ -65,7 +68,7 @@ test('a function is not loaded again until a worker stops computing on its reser
   await eventually('the worker', async () =>
     (await user.ok('logs', '--function', 'busy')).includes('spinning'),
   );
-  await user.ok('task', 'delete', 'hung', '--force');
+  for (const name of hung) await user.ok('task', 'delete', name, '--force');
   await sleep(3000);
   const instances = async () => (await node.get('/functions/used/stats')).json.instances;
   assert.deepEqual(await instances(), []);
