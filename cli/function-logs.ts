@@ -46,7 +46,7 @@ export async function printFunctionLogs(
   const isFiltered = Object.keys(filters).length > 0;
   let isForward = (options.since ?? options.search) !== undefined;
   let hasEntries = false;
-  for (let previous: FunctionLog | undefined; ; ) {
+  for (let previous: FunctionLog | undefined; ;) {
     // A node of an older release sends neither `more` nor `gaps`, and refuses `from` and the filters.
     const isPaged = isForward && (previous === undefined || 'more' in previous);
     const log = await client.get('/functions/{name}/logs', {

@@ -182,7 +182,7 @@ export async function firstOf<K extends string, P extends Page<K>>(
   fetchPage: (page: { readonly limit: number; readonly cursor: string | undefined }) => Promise<P>,
 ): Promise<P> {
   const items: unknown[] = [];
-  for (let cursor: string | undefined; ; ) {
+  for (let cursor: string | undefined; ;) {
     const page = await fetchPage({ limit: Math.min(limit - items.length, MAX_PAGE_SIZE), cursor });
     items.push(...page[key]);
     // Stop at an empty page even if it has a cursor, to avoid an endless loop.

@@ -45,7 +45,7 @@ export async function* arrayResults(
   id: string,
   { signal, state }: Options & { readonly state?: ArrayResult['state'] } = {},
 ): AsyncGenerator<ArrayResult> {
-  for (let offset: number | null = 0; offset !== null; ) {
+  for (let offset: number | null = 0; offset !== null;) {
     const params = { path: { array_id: id }, query: { offset, limit: 1000, state } };
     const page: ArrayResultPage = await read<ArrayResultPage>(() =>
       client.GET('/arrays/{array_id}/results', { params, signal: signal ?? null }),

@@ -183,7 +183,7 @@ function safeWays(prediction: PredictedCurve, maxSlowdown: number): number {
  * Adds cache ways to `needed` as long as the steepest remaining segment of the curve saves at least `price` per way.
  */
 function addSpareWays(slowdown: readonly number[], needed: number, price: number): number {
-  for (let ways = needed; ; ) {
+  for (let ways = needed; ;) {
     let steepest = { ways, slope: 0 };
     for (let more = ways + 1; more <= slowdown.length; more++) {
       const slope = ((slowdown[more - 1] ?? 1) - (slowdown[ways - 1] ?? 1)) / (more - ways);

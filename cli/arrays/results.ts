@@ -17,7 +17,7 @@ export async function printResults(wanted: string, flags: ResultFlags): Promise<
   const session = new Session(flags);
   const { array_id } = await findArray(session, wanted, 'read');
   const gaps = new Map<string, number>();
-  for (let offset: number | null = 0; offset !== null; ) {
+  for (let offset: number | null = 0; offset !== null;) {
     const query = { offset, limit: 1000, state: flags.state };
     const text: string = await session.ask((client) =>
       client.text('/arrays/{array_id}/results', { path: { array_id }, query }),

@@ -129,7 +129,7 @@ async function followRuns(
   report: (ids: readonly string[]) => void,
 ): Promise<void> {
   const withoutRun: number[] = [];
-  for (let offset = 0; offset < size && !session.isOutputClosed; ) {
+  for (let offset = 0; offset < size && !session.isOutputClosed;) {
     const { items } = await session
       .ask((client) =>
         client.get('/arrays/{array_id}/items', { path: { array_id: id }, query: { offset, limit: 1000 } }),

@@ -104,7 +104,7 @@ export async function pollCluster(
   limitMs: number,
   isDone: (cluster: Cluster) => boolean,
 ): Promise<Cluster> {
-  for (const startMs = performance.now(); ; ) {
+  for (const startMs = performance.now(); ;) {
     const isLast = performance.now() - startMs >= limitMs;
     try {
       const cluster = await client.get('/cluster');

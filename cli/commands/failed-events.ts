@@ -168,7 +168,7 @@ async function untilDone(ask: (until: string | undefined) => Promise<HandledEven
   let answer = await ask(undefined);
   let { done } = answer;
   let notedAtMs = -NOTE_MS;
-  for (let idleMs = 0; answer.remaining > 0 && idleMs < PATIENCE_MS; ) {
+  for (let idleMs = 0; answer.remaining > 0 && idleMs < PATIENCE_MS;) {
     if (performance.now() - notedAtMs >= NOTE_MS) {
       notedAtMs = performance.now();
       note([`${done.length} done, about ${answer.remaining} to go`, answer.obstacle ?? []].flat().join('; '));

@@ -126,7 +126,7 @@ export async function copyOutput(
   { to = process.stdout, signal, reader = new OutputReader(), idleMs = IDLE_TIMEOUT_MS }: CopyOptions = {},
 ): Promise<void> {
   const write = passOn(to);
-  for (let failures = 0; ; ) {
+  for (let failures = 0; ;) {
     try {
       const headers = { accept: `${FRAMES_TYPE}, */*;q=0.5` };
       const asked = { path: { run_id: id }, query, headers, ...(signal && { signal }) };

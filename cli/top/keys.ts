@@ -24,8 +24,7 @@ export const FIRST_VIEW: View = {
 
 /** A side effect that a key requests, beyond changing the view. */
 export type Action =
-  | { readonly type: 'quit' | 'interrupt' }
-  | { readonly type: 'cancel'; readonly run: string };
+  { readonly type: 'quit' | 'interrupt' } | { readonly type: 'cancel'; readonly run: string };
 
 interface Step {
   readonly view: View;

@@ -21,7 +21,7 @@ export function parseCpuList(text: string): number[] {
 /** Formats CPUs as the shortest list in the kernel's notation. `cpus` must be in ascending order. */
 export function formatCpuList(cpus: readonly number[]): string {
   const parts: string[] = [];
-  for (let start = 0; start < cpus.length; ) {
+  for (let start = 0; start < cpus.length;) {
     let end = start;
     while (cpus[end + 1] === (cpus[end] ?? Number.NaN) + 1) end++;
     parts.push(end === start ? `${cpus[start]}` : `${cpus[start]}-${cpus[end]}`);

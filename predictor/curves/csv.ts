@@ -13,8 +13,7 @@ import { parseFacts } from './sidecar.ts';
 import type { CurvePoint, CurveSet, FunctionCurve } from './types.ts';
 
 export type CsvOutcome =
-  | { readonly ok: true; readonly value: CurveSet }
-  | { readonly ok: false; readonly error: string };
+  { readonly ok: true; readonly value: CurveSet } | { readonly ok: false; readonly error: string };
 
 const COLUMNS = ['name', 'input_size', 'cos', 'exec_time'] as const;
 const HEADER = COLUMNS.join(',');

@@ -75,8 +75,7 @@ interface CurveFacts {
 }
 
 type FactsOutcome =
-  | { readonly ok: true; readonly value: CurveFacts }
-  | { readonly ok: false; readonly error: string };
+  { readonly ok: true; readonly value: CurveFacts } | { readonly ok: false; readonly error: string };
 
 /** Reads the parts of a sidecar that curves need: the cache geometry and any footprints. */
 export function parseFacts(sidecar: string | null): FactsOutcome {

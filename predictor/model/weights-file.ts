@@ -40,8 +40,7 @@ export interface ModelWeights {
 }
 
 type Parsed =
-  | { readonly ok: true; readonly value: ModelWeights }
-  | { readonly ok: false; readonly error: string };
+  { readonly ok: true; readonly value: ModelWeights } | { readonly ok: false; readonly error: string };
 
 interface Header {
   readonly featureVersion: number;

@@ -47,7 +47,7 @@ export function* readTextInSteps(
   const isUtf8 = encoding === 'utf-8';
   const decoder = new TextDecoder(encoding, { fatal: true, ignoreBOM: true });
   let hasNul = false;
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     if (at > 0) yield;
     // UTF-8 is decoded much faster in whole characters than as a stream.
     const end = isUtf8 ? characterStart(bytes, at + sliceBytes) : at + sliceBytes;

@@ -74,7 +74,7 @@ function* batchesOf(parts: readonly Uint8Array[]): Generator<Uint8Array> {
   const batch: Uint8Array[] = [];
   let room = BATCH_BYTES;
   for (const part of parts)
-    for (let at = 0; at < part.length; ) {
+    for (let at = 0; at < part.length;) {
       const piece = part.length <= room && at === 0 ? part : part.subarray(at, at + room);
       batch.push(piece);
       at += piece.length;

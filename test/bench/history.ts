@@ -65,7 +65,7 @@ await cluster.master();
 await report('restarted');
 
 const listed: string[] = [];
-for (let query: string | null = ''; query !== null; ) {
+for (let query: string | null = ''; query !== null;) {
   const page = await api.ok('GET', `/runs?limit=1000${query}`);
   for (const run of page.runs) listed.push(run.run_id);
   query = page.next && `&cursor=${page.next}`;

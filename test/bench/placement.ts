@@ -150,7 +150,7 @@ function measure(
   cluster.submit(cluster.plan());
   const decide = (count: number): number => {
     const from = cpuMs();
-    for (let placed = 0; placed < count; ) {
+    for (let placed = 0; placed < count;) {
       cluster.end();
       const started = cluster.plan();
       placed += started;

@@ -64,7 +64,7 @@ export class FakeClock implements Clock {
 
   /** Like `advance`, but in small steps between which promises settle. */
   async pass(byMs: number): Promise<void> {
-    for (const end = this.#nowMs + byMs; this.#nowMs < end; ) {
+    for (const end = this.#nowMs + byMs; this.#nowMs < end;) {
       this.advance(Math.min(STEP_MS, end - this.#nowMs));
       await settled();
     }
@@ -83,7 +83,7 @@ export class FakeClock implements Clock {
    * already under way, such as real disk I/O.
    */
   async until(condition: () => boolean, limitMs = 20_000): Promise<void> {
-    for (const end = this.#nowMs + limitMs; !condition() && this.#nowMs < end; ) await this.pass(STEP_MS);
+    for (const end = this.#nowMs + limitMs; !condition() && this.#nowMs < end;) await this.pass(STEP_MS);
     if (!condition()) await eventually(`${condition}, triggered within ${limitMs} virtual ms`, condition);
   }
 

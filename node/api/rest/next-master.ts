@@ -42,7 +42,7 @@ export class NextMaster {
    */
   async known(reply: FastifyReply): Promise<Authority> {
     const { backend, clock } = this.#deps;
-    for (let hungUp: AbortSignal | null = null; ; ) {
+    for (let hungUp: AbortSignal | null = null; ;) {
       const authority = backend.authority();
       if (authority.kind !== 'none') return authority;
       const leftMs = (this.#noneSinceMs ?? 0) + this.#options.electionGraceMs - clock.monotonicMs();

@@ -17,7 +17,7 @@ export async function* frameOutput(
   { heartbeatMs, isTruncated, clock }: FramingOptions,
 ): AsyncGenerator<string> {
   const chunks = content[Symbol.asyncIterator]();
-  for (let pending = chunks.next(); ; ) {
+  for (let pending = chunks.next(); ;) {
     const arrived = new AbortController();
     const next = await Promise.race([pending, pause(clock, heartbeatMs, arrived.signal)]).finally(() =>
       arrived.abort(),

@@ -20,7 +20,7 @@ import { ErrorText, Facts, formatCount, Loading, Pager, Section, Table } from '.
  */
 async function loadResults(array_id: string): Promise<Blob> {
   const pages: Blob[] = [];
-  for (let offset: number | null = 0; offset !== null; ) {
+  for (let offset: number | null = 0; offset !== null;) {
     const params = { path: { array_id }, query: { offset, limit: 1000 } };
     const text: string = await bodyOf(fsched.GET('/arrays/{array_id}/results', { params, parseAs: 'text' }));
     const results = elementSources(memberSource(text, 'results') ?? '[]');

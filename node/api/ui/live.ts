@@ -148,7 +148,7 @@ export function startLive(): void {
 
 async function follow(): Promise<never> {
   let lastId: string | null = null;
-  for (let breaks = 0; ; ) {
+  for (let breaks = 0; ;) {
     if (caller.value) {
       try {
         for await (const { id, data } of piecesAfter(lastId)) {

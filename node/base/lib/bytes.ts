@@ -10,7 +10,7 @@ export const asBuffer = (bytes: Uint8Array): Buffer =>
 
 /** Divides bytes into slices of at most `maxBytes`, which is at least 4. No slice ends inside a UTF-8 character. */
 export function* slicesOf(bytes: Buffer, maxBytes: number): Generator<Buffer, void, void> {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = characterStart(bytes, at + maxBytes);
     yield bytes.subarray(at, end);
     at = end;
@@ -23,7 +23,7 @@ export function* concat(parts: readonly Uint8Array[]): Steps<Buffer> {
   let filled = 0;
   let stepEnd = BULK_BYTES;
   for (const part of parts)
-    for (let at = 0; at < part.length; ) {
+    for (let at = 0; at < part.length;) {
       if (filled === stepEnd) {
         stepEnd += BULK_BYTES;
         yield;

@@ -84,7 +84,7 @@ export function* readJson(text: string, shape: Shape, { omitsNull = false } = {}
   const root: unknown[] = [];
   const outer: Container[] = [];
   let container = new Container(root, { items: shape });
-  for (let limit = CHARACTERS_PER_STEP; root.length === 0; ) {
+  for (let limit = CHARACTERS_PER_STEP; root.length === 0;) {
     if (scanner.at >= limit) limit = yield* nextStep(scanner);
     const start = scanner.at;
     const code = text.charCodeAt(start);

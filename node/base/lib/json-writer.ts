@@ -56,7 +56,7 @@ function* decodedSlices(bytes: Buffer, encoding: 'utf8' | 'base64'): Generator<s
 
 /** No slice ends inside a surrogate pair. */
 function* textSlices(text: string): Generator<string> {
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const last = at + PIECE_LENGTH - 1;
     const end = (text.codePointAt(last) ?? 0) > 0xffff ? last : last + 1;
     yield text.slice(at, end);

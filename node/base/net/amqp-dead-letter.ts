@@ -127,7 +127,7 @@ function joinProperties(properties: Properties): Buffer {
 
 function splitTable(table: Buffer = uint32(0)): Header[] {
   const headers: Header[] = [];
-  for (let at = 4; at < table.length; ) {
+  for (let at = 4; at < table.length;) {
     const tagAt = at + 1 + table.readUInt8(at);
     const size = VALUE_BYTES[table.toString('latin1', tagAt, tagAt + 1)] ?? 4 + table.readUInt32BE(tagAt + 1);
     const end = tagAt + 1 + size;

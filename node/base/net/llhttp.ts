@@ -97,7 +97,7 @@ export class MessageParser {
 
   /** Parses the next bytes. Returns what is wrong with them, or null. */
   read(bytes: Buffer): ParseError | null {
-    for (let rest = bytes; rest.length > 0; ) {
+    for (let rest = bytes; rest.length > 0;) {
       const parsed = this.state === 'body' ? this.#count(rest) : (this.#decode(rest) ?? this.#execute(rest));
       if (typeof parsed !== 'number') return parsed;
       if (this.state === 'body' && this.#missingBytes === 0) this.#complete();

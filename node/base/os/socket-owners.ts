@@ -131,7 +131,7 @@ export async function eachRow(path: string, visit: (row: string) => boolean): Pr
   await using file = await open(path, 'r');
   const buffer = Buffer.allocUnsafe(64 * 1024);
   let rest = '';
-  for (let seen = 0; seen < MAX_TABLE_BYTES; ) {
+  for (let seen = 0; seen < MAX_TABLE_BYTES;) {
     const { bytesRead } = await file.read(buffer, 0, buffer.length, null);
     if (bytesRead === 0) return;
     seen += bytesRead;

@@ -39,8 +39,7 @@ const NO_OUTPUT = new Uint8Array();
  * node.
  */
 export type StartFailure =
-  | { readonly fault: Fault; readonly output: Uint8Array }
-  | { readonly problem: string };
+  { readonly fault: Fault; readonly output: Uint8Array } | { readonly problem: string };
 
 export interface SiteProcessesDependencies {
   readonly pool: ProcessPool;

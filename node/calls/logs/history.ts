@@ -134,7 +134,7 @@ export class FunctionHistory implements CallHistory {
       if (files === undefined || files.isDeleted) files = this.#catalog.open(task.id);
       if (files === undefined) return;
       const atMs = clock.nowMs();
-      for (let rest = text; rest !== ''; ) {
+      for (let rest = text; rest !== '';) {
         const length = entryLength(rest);
         const entry = { atMs, version, requestId, stream, text: rest.slice(0, length).toWellFormed() };
         rest = rest.slice(length);

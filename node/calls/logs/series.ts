@@ -49,7 +49,7 @@ export const lineOf = ({ sequence, atMs }: Position, fields: readonly unknown[])
 
 /** Decodes one line at a time. */
 function* linesOf(content: Buffer, isForward: boolean): Generator<string> {
-  for (let from = 0, to = content.length; from < to; ) {
+  for (let from = 0, to = content.length; from < to;) {
     const start = isForward ? from : content.lastIndexOf(0x0a, to - 1) + 1;
     const end = isForward ? content.indexOf(0x0a, from) : to;
     yield content.toString('utf8', start, end === -1 ? to : end);
@@ -148,7 +148,7 @@ export class Series {
    * call or with `evict`.
    */
   async write(limits: SegmentLimits): Promise<void> {
-    for (let left = this.#queue.length; left > 0; ) left -= await this.#writeSome(limits);
+    for (let left = this.#queue.length; left > 0;) left -= await this.#writeSome(limits);
     this.#markDropped();
   }
 

@@ -49,8 +49,7 @@ export type SpawnHost = (
 
 /** The thread's reply to a request, or why there is none. */
 type Reply =
-  | Extract<FromHost, { type: 'checked' | 'sent' }>
-  | { readonly type: 'none'; readonly cause: string };
+  Extract<FromHost, { type: 'checked' | 'sent' }> | { readonly type: 'none'; readonly cause: string };
 
 export interface RunnerDependencies {
   readonly invoker: Pick<Invoker, 'resolve'>;

@@ -55,10 +55,7 @@ const MAX_REPORTERS = 64;
 const MAX_REPORTED_VOTERS = 16;
 
 type LeaderMessage =
-  | MessageOf<'append'>
-  | MessageOf<'heartbeat'>
-  | MessageOf<'install'>
-  | MessageOf<'timeout-now'>;
+  MessageOf<'append'> | MessageOf<'heartbeat'> | MessageOf<'install'> | MessageOf<'timeout-now'>;
 
 /**
  * Returns why `message` must be dropped, or null if it is admissible. The message's term must be at least this node's.

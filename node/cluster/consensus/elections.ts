@@ -67,8 +67,7 @@ export function startElection(s: CoreState, request: VoteRequest = 'vote-request
 
 type VoteRequest = 'vote-request' | 'transfer-vote-request';
 type VoteRequestKind =
-  | { readonly type: 'vote-request'; readonly pre: boolean }
-  | { readonly type: 'transfer-vote-request' };
+  { readonly type: 'vote-request'; readonly pre: boolean } | { readonly type: 'transfer-vote-request' };
 
 function requestVotes(s: CoreState, asked: VoteRequestKind, term: number): void {
   const { lastIndex, lastTerm } = s.log;

@@ -180,7 +180,7 @@ export class Snapshotter {
     let trial = machine.restore(after);
     let snapshot: SnapshotChunk | null = null;
     let tries = 0;
-    for (let number = 0; snapshot === null || number < snapshot.chunks; ) {
+    for (let number = 0; snapshot === null || number < snapshot.chunks;) {
       const part = await fetchChunk(leader, snapshot?.at.index ?? null, number);
       if (signal.aborted) return null;
       if (part === null || part.at.index < after) {

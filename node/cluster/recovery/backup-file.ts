@@ -331,7 +331,7 @@ class ByteSource implements AsyncDisposable {
   }
 
   async *pieces(count: number): AsyncGenerator<Uint8Array> {
-    for (let left = count; left > 0; ) {
+    for (let left = count; left > 0;) {
       if (await this.isAtEnd()) throw damaged('unexpected end of file');
       const piece = this.#rest.subarray(0, left);
       this.#rest = this.#rest.subarray(piece.length);

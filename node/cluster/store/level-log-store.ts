@@ -362,7 +362,7 @@ class LevelLogStore implements LogStore {
    * only during each batch.
    */
   async #deleteRange(gte: string, lt: string, isWanted = (): boolean => true): Promise<void> {
-    for (let from: string | undefined = gte; from !== undefined && isWanted(); ) {
+    for (let from: string | undefined = gte; from !== undefined && isWanted();) {
       const keys: string[] = await this.#database.keys({ gte: from, lt, limit: DELETED_AT_ONCE }).all();
       await this.#exclusively(async () => {
         if (isWanted())

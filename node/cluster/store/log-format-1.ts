@@ -43,7 +43,7 @@ interface Message {
 function readMessage(bytes: Uint8Array): Message {
   const integers = new Map<number, number>();
   const blocks = new Map<number, Uint8Array[]>();
-  for (const reader = new BinaryReader(bytes); reader.pos < reader.len; ) {
+  for (const reader = new BinaryReader(bytes); reader.pos < reader.len;) {
     const [field, type] = reader.tag();
     if (type === WireType.Varint) integers.set(field, Number(reader.uint64()));
     else if (type === WireType.LengthDelimited)

@@ -32,7 +32,7 @@ export class RegistryRetries {
   }
 
   async run<T>({ key, signal, send, progress = () => 0 }: RetriedRequest<T>): Promise<T> {
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       await this.#awaitHold(key, signal);
       const before = progress();
       try {

@@ -126,7 +126,7 @@ export class JsonChecker {
     this.#encoding.write(chunk);
     const { length } = chunk;
     let state = this.#state;
-    for (let at = 0; at < length && state !== INVALID; ) {
+    for (let at = 0; at < length && state !== INVALID;) {
       const row = 256 * state;
       let next = TRANSITIONS[row + (chunk[at++] as number)] as number;
       const runEnd = Math.min(length, at + SHORT_RUN_BYTES);

@@ -169,7 +169,7 @@ export class FrameReader {
    */
   read(chunk: Buffer): Outcome<Frame[], string> {
     const frames: Frame[] = [];
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       if (this.#frame === null) {
         const newline = chunk.indexOf(NEWLINE, at);
         this.#header += chunk.toString('latin1', at, newline < 0 ? chunk.length : newline);

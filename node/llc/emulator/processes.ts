@@ -116,7 +116,7 @@ export async function listFamilies(): Promise<(pid: number) => readonly number[]
   const zombies = new Set(processes.filter(({ alive }) => !alive).map(({ pid }) => pid));
   return (root) => {
     const family = new Set([root]);
-    for (let before = 0; before !== family.size; ) {
+    for (let before = 0; before !== family.size;) {
       before = family.size;
       for (const { pid, parent, group, session } of processes)
         if (family.has(parent) || family.has(group) || family.has(session)) family.add(pid);

@@ -16,7 +16,7 @@ export async function writeTasks(kernel: MountedKernel, group: Group, text: stri
     return moveTask(kernel, group, asked);
   }
   status.clear();
-  for (let rest = text; rest !== '' && !rest.startsWith('\n'); ) {
+  for (let rest = text; rest !== '' && !rest.startsWith('\n');) {
     const [part = ''] = rest.split(',', 1);
     rest = rest.slice(part.length + 1);
     const errno = moveListed(kernel, group, part.trim());

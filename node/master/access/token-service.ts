@@ -29,8 +29,7 @@ export type IssuedToken = TokenView & {
 };
 
 type StoredToken =
-  | { readonly kind: 'api'; readonly token: ApiToken }
-  | { readonly kind: 'join'; readonly token: JoinToken };
+  { readonly kind: 'api'; readonly token: ApiToken } | { readonly kind: 'join'; readonly token: JoinToken };
 
 const STATES: Readonly<Record<TokenFault, TokenState>> = {
   REVOKED: 'revoked',

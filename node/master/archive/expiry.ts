@@ -88,7 +88,7 @@ export async function* planExpiry(input: ExpiryInput): AsyncGenerator<Edit> {
     }
     ({ runs, bytes } = newer);
   }
-  for (const due = takeDue(recent); due.length > 0; ) {
+  for (const due = takeDue(recent); due.length > 0;) {
     const evict = due.splice(0, MAX_SEGMENT_RUNS);
     yield { tenant, evict, expired: hashIds(evict) };
   }

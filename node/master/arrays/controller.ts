@@ -54,7 +54,7 @@ export class ArrayController {
     if (this.#isBusy || stateStore.arrays.all().length === 0) return;
     this.#isBusy = true;
     try {
-      for (let waitMs = delayMs; this.#isDue && this.#stops.length > 0; ) {
+      for (let waitMs = delayMs; this.#isDue && this.#stops.length > 0;) {
         await pause(clock, waitMs);
         this.#isDue = false;
         let progressed = false;

@@ -33,8 +33,7 @@ export interface FailedEventDependencies {
 }
 
 export type Action =
-  | { readonly type: 'discard' }
-  | { readonly type: 'replay'; readonly to?: string | undefined };
+  { readonly type: 'discard' } | { readonly type: 'replay'; readonly to?: string | undefined };
 
 /** For a replay, the value is the id of the new run. */
 export type Handled = { readonly runId: string } & Answer<string | null>;

@@ -133,7 +133,7 @@ export class FunctionScaler {
     for (let count = budget.live().filter(isPreloaded).length; count < minimum; count++)
       this.#addPreloaded(policy);
     const add = (candidate: NodeCandidate, wanted: number): void => {
-      for (let left = wanted; left > 0; ) {
+      for (let left = wanted; left > 0;) {
         const need = budget.need();
         const processes = Math.min(left, blockSize(need, left));
         if (processes === 0) return;

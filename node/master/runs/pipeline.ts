@@ -123,7 +123,7 @@ export class Pipeline {
     this.#open = [...this.#lanes.values()].filter(({ openedAtMs }) => openedAtMs >= oldestMs);
     const entries = queue[Symbol.iterator]();
     try {
-      for (let isBlocked = false; this.#open.length > 0; ) {
+      for (let isBlocked = false; this.#open.length > 0;) {
         const next: IteratorResult<Run> = entries.next(isBlocked);
         if (next.done) return;
         const placement = this.find(next.value);

@@ -38,7 +38,7 @@ export function overcommit(
     );
   const exact = scores.filter(({ plugin }) => plugin.kind === 'exact');
   let best: DomainOffer | null = null;
-  for (let found = sample(() => true); found.length > 0; ) {
+  for (let found = sample(() => true); found.length > 0;) {
     best = found.reduce((a, b) =>
       (compare(b, scores, costsOn(a, scores)) || shareOn(a) * a.wayBytes - shareOn(b) * b.wayBytes) < 0
         ? b

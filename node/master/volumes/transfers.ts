@@ -26,7 +26,7 @@ async function* chunksOf(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uin
   let chunk = Buffer.alloc(ARCHIVE_CHUNK_BYTES);
   let filled = 0;
   for await (const part of content)
-    for (let at = 0; at < part.length; ) {
+    for (let at = 0; at < part.length;) {
       const piece = part.subarray(at, at + chunk.length - filled);
       chunk.set(piece, filled);
       at += piece.length;
@@ -50,7 +50,7 @@ async function send(content: AsyncIterable<Uint8Array>, job: VolumeJob): Promise
 }
 
 export async function* receive(job: Pick<VolumeJob, 'ask'>, size: number): AsyncGenerator<Uint8Array> {
-  for (let offset = 0; offset < size; ) {
+  for (let offset = 0; offset < size;) {
     // Before the first byte, the client still gets this failure as its response.
     const { chunk } = unwrap(await job.ask({ type: 'read', offset }));
     if (!chunk?.length) throw new Error('the archive ended early');

@@ -55,7 +55,7 @@ export async function killAttempt(marks: AttemptMarks, dependencies: ReaperDepen
   const deadline = clock.monotonicMs() + KILL_TIMEOUT_MS;
   const known = new Map<number, ProcessEntry>();
   const killAll = marks.user === null ? null : userKiller(marks.user);
-  for (let clean = false; ; ) {
+  for (let clean = false; ;) {
     const root = findRoot(marks);
     const list = await listProcesses(marks.root?.startTicks ?? 0);
     if (list === null) {
@@ -198,7 +198,7 @@ async function findMembers(
     else if (marks.user !== null && readOwner(entry.pid) === null) hasGone = true;
   }
   // A child may precede its parent in the list, so repeat until nothing changes.
-  for (let before = -1; before !== members.size; ) {
+  for (let before = -1; before !== members.size;) {
     before = members.size;
     for (const entry of processes) if (members.has(entry.parent)) members.add(entry.pid);
   }

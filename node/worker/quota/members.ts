@@ -60,7 +60,7 @@ export async function scanMembers(runs: readonly Program[]): Promise<ReadonlyMap
     const name = userOf.get(readOwner(pid) ?? -1);
     if (name !== undefined) nameOf.set(pid, name);
   }
-  for (let before = -1; before !== nameOf.size; ) {
+  for (let before = -1; before !== nameOf.size;) {
     before = nameOf.size;
     for (const { pid, parent, group, session } of processes) {
       const name = nameOf.get(pid) ?? nameOf.get(parent) ?? nameOf.get(group) ?? nameOf.get(session);

@@ -66,7 +66,7 @@ export class UntrustedEntry implements AsyncDisposable {
   /** Yields exactly `size` bytes, or throws. */
   async *read(signal: AbortSignal): AsyncGenerator<Uint8Array> {
     await using file = await open(this.path);
-    for (let left = this.size; left > 0; ) {
+    for (let left = this.size; left > 0;) {
       signal.throwIfAborted();
       const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(Math.min(left, CHUNK_BYTES)));
       if (bytesRead === 0) throw new Error('the file was truncated while it was read');

@@ -96,7 +96,7 @@ export function fitCosts(curves: readonly HardwareCurve[]): CostModel {
     loss: curves.reduce((sum, curve) => sum + lossOf(curve, costs), 0),
   });
   let best = scored(START);
-  for (let step = 0.5; step > 0.02; ) {
+  for (let step = 0.5; step > 0.02;) {
     const before = best;
     for (const key of Object.keys(START) as (keyof CostModel)[]) {
       for (const change of [step, -step]) {

@@ -75,7 +75,7 @@ function keptWithin(
   const waits = Float64Array.from(members, ({ waiting }) => waiting[0] ?? 0);
   const odds = most.map(oddsOfLoss);
   const end = oddsOfLoss(ways).length - 1;
-  for (let filled = 0, before = -1; filled < end && filled > before; ) {
+  for (let filled = 0, before = -1; filled < end && filled > before;) {
     let all = 0;
     for (let i = 0; i < count; i += 1) all += (waits[i] as number) / (slowdowns[i] as number);
     if (all === 0) break;

@@ -15,7 +15,7 @@ function tableOf(program: Program): readonly number[] {
   if (known !== undefined) return known;
   let low = 1e-9;
   const table = LIFETIMES.map((lifetime) => {
-    for (let high = lifetime; high > low * 1.0001; ) {
+    for (let high = lifetime; high > low * 1.0001;) {
       const middle = Math.sqrt(low * high);
       if (middle < program.missRate(middle) * lifetime) low = middle;
       else high = middle;

@@ -86,7 +86,7 @@ export class MemoryCosts {
     const peak =
       (memory.bytesPerSecondPerCore * domains * cores) / sockets / LINE_BYTES / (1000 * CYCLES_PER_MS);
     let low = 1;
-    for (let high = MAX_LATENCY; high > 1.001 * low; ) {
+    for (let high = MAX_LATENCY; high > 1.001 * low;) {
       const middle = Math.sqrt(low * high);
       const misses = missRates.reduce((sum, rate) => sum + rate / stallOf(rate, middle), 0);
       if (misses > peak * loadAt(memory, middle)) low = middle;

@@ -7,13 +7,7 @@ import { AS_SHIPPED, type DaemonProcess, TestCluster } from '../../support/daemo
 import type { Settings } from './scenario.ts';
 
 export type HandlerFile =
-  | 'work.py'
-  | 'work.mjs'
-  | 'relay.py'
-  | 'scan.py'
-  | 'sdk.py'
-  | 'print.py'
-  | 'print.mjs';
+  'work.py' | 'work.mjs' | 'relay.py' | 'scan.py' | 'sdk.py' | 'print.py' | 'print.mjs';
 
 export async function firstCpus(count: number): Promise<readonly number[]> {
   const allowed = (await readAllowedCpus()) ?? [];

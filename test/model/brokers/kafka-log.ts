@@ -16,6 +16,7 @@ export class Log {
 
   get stable(): bigint {
     const open = this.entries.find(({ state }) => state === 'open')?.offset ?? this.end;
+    // biome-ignore lint/complexity/useMathMinMax: Math.max refuses a bigint
     return open < this.first ? this.first : open;
   }
 

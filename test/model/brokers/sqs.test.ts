@@ -71,7 +71,7 @@ class Sequence {
       return {
         Failed: input.Entries.flatMap((entry: Input) => this.#change(entry, name.startsWith('Delete')) ?? []),
       };
-    for (const untilMs = this.world.nowMs + 1000 * input.WaitTimeSeconds; ; ) {
+    for (const untilMs = this.world.nowMs + 1000 * input.WaitTimeSeconds; ;) {
       const Messages = this.#receive(input.MaxNumberOfMessages, input.VisibilityTimeout);
       if (Messages.length > 0 || this.world.nowMs >= untilMs) return { Messages };
       await new Promise<void>((resolve) => clock.after(500, resolve));

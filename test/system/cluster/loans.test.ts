@@ -113,7 +113,7 @@ test('long calls in a gateway do not block the only instance of a handler', {
 test('single calls are lent too, also under a queue limit', { timeout: 300_000 }, async () => {
   await user.ok('tenants', 'set', 'default', '--queued', '100');
   await user.ok('deploy', 'f.js', '--name', 'rare');
-  for (const earlier = await borrowed(); (await borrowed()) === earlier; ) {
+  for (const earlier = await borrowed(); (await borrowed()) === earlier;) {
     assert.equal((await call(`${node.rest}/functions/rare/invoke`, {})).body, '"done"');
     await new Promise((resolve) => setTimeout(resolve, 20));
   }

@@ -12,8 +12,7 @@ export interface RemotePlacement {
 
 /** `unwatch` answers the last placement, once the gateway's calls of the version have ended. */
 export type FromRouter =
-  | { readonly type: 'watch'; readonly taskId: string }
-  | { readonly type: 'unwatch'; readonly taskId: string };
+  { readonly type: 'watch'; readonly taskId: string } | { readonly type: 'unwatch'; readonly taskId: string };
 
 /** With a null placement, the gateway must leave new calls to the daemon. */
 export interface ToRouter {

@@ -93,7 +93,7 @@ export class KafkaSource implements Source {
     const { clock } = this.#context;
     const group = this.#group;
     group.join();
-    for (const untilMs = clock.monotonicMs() + IDLE_MS; !signal.aborted; ) {
+    for (const untilMs = clock.monotonicMs() + IDLE_MS; !signal.aborted;) {
       if (group.error !== null) throw group.error;
       const { assignment } = group;
       const nowMs = clock.monotonicMs();

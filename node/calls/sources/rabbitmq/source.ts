@@ -72,7 +72,7 @@ export class RabbitSource implements Source {
     const { clock, settings } = this.#context;
     this.#consuming ??= this.#consume();
     await this.#consuming;
-    for (const untilMs = clock.monotonicMs() + IDLE_MS; !signal.aborted; ) {
+    for (const untilMs = clock.monotonicMs() + IDLE_MS; !signal.aborted;) {
       this.#link.closed.throwIfAborted();
       const nowMs = clock.monotonicMs();
       const isFull = this.#waiting.length >= settings.batchSize;

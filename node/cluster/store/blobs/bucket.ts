@@ -196,7 +196,7 @@ export class Bucket {
   /** Resumes a broken download where it stopped. Records in `transfer` why the content is incomplete. */
   async *#read(store: ObjectStore, { key, size }: { key: string; size: number }, transfer: Transfer) {
     const { clock, random } = this.#deps;
-    for (let offset = 0, failures = 0; offset < size; ) {
+    for (let offset = 0, failures = 0; offset < size;) {
       let hasResponse = false;
       try {
         const content = await store.get(key, offset);

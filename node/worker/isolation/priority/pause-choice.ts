@@ -64,7 +64,7 @@ class Ranking implements Demand {
 
   #rankOf({ pressure, cpus, arrival }: Entry): number {
     let low = 0;
-    for (let high = this.entries.length; low < high; ) {
+    for (let high = this.entries.length; low < high;) {
       const middle = (low + high) >> 1;
       const other = this.entries[middle] as Entry;
       if ((other.pressure - pressure || other.cpus - cpus || other.arrival - arrival) < 0) low = middle + 1;
@@ -134,7 +134,7 @@ export class PauseChoice {
       if (entry === undefined) break;
       this.#move(entry, moved);
     }
-    for (let rank = 0; moved.size < limit; ) {
+    for (let rank = 0; moved.size < limit;) {
       const entry = this.#paused.entries[rank];
       if (entry === undefined || this.#isHeavyWith(entry, room)) break;
       if (this.#isCrowdedWith(entry, room)) rank++;

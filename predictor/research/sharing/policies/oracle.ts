@@ -28,7 +28,7 @@ export function improve(mix: readonly Workload[], found: readonly Division[], { 
   };
   const sum = (division: Division): number => division.reduce((total, each) => total + worthOf(each), 0);
   let best = found.reduce((left, right) => (sum(right) > sum(left) + TIE ? right : left));
-  for (let changed = true; changed; ) {
+  for (let changed = true; changed;) {
     changed = false;
     for (const { before, after } of changes(best, classes)) {
       if (sum(after) <= sum(before) + TIE) continue;

@@ -92,7 +92,7 @@ export class Timeline implements Clock {
     limitMs = HANG_MS,
   ): Promise<T> {
     const beganMs = this.monotonicMs();
-    for (let cause: unknown; ; ) {
+    for (let cause: unknown; ;) {
       try {
         const value = await probe();
         if (value !== null && value !== undefined && value !== false) return value;

@@ -85,7 +85,7 @@ export class Stage extends SimulatedCluster {
 
   /** Crashes, pauses and partitions nodes at random. */
   async storm(): Promise<void> {
-    for (const endMs = this.time.monotonicMs() + STORM_MS; this.time.monotonicMs() < endMs; ) {
+    for (const endMs = this.time.monotonicMs() + STORM_MS; this.time.monotonicMs() < endMs;) {
       await this.calm();
       this.#injectFault();
     }

@@ -151,13 +151,13 @@ class Day {
     });
     if (faults.includes('vanishing')) this.#scheduleCrashes(this.#random.fork());
     if (faults.includes('flood')) this.#flood();
-    for (let ms = 0; ms < this.#endMs; ) {
+    for (let ms = 0; ms < this.#endMs;) {
       ms = Math.min(this.#endMs, ms + HOUR_MS / 60);
       await this.#clock.run(ms);
       this.#deps.progress?.(ms / HOUR_MS);
     }
     const gossip = { ...this.#cluster.gossip };
-    for (let ms = this.#endMs; this.#cluster.open > 0 && ms < this.#endMs + DRAIN_TIMEOUT_MS; ) {
+    for (let ms = this.#endMs; this.#cluster.open > 0 && ms < this.#endMs + DRAIN_TIMEOUT_MS;) {
       ms += 10 * SAMPLE_MS;
       await this.#clock.run(ms);
     }

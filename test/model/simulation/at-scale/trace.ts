@@ -114,7 +114,7 @@ export function* arrivals(
     total += runsPerSecond / burst;
     return total;
   });
-  for (let now = second, last = second; ; ) {
+  for (let now = second, last = second; ;) {
     // Draws at the peak rate and drops arrivals by the time of day (thinning; Lewis and Shedler, 1979).
     now -= Math.log(1 - random.next()) / total;
     if (!random.chance(shareOfPeak(now))) continue;

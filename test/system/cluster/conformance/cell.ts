@@ -51,7 +51,7 @@ export class Cell {
   /** Runs a check until its calls were served in the cell's place. */
   async inPlace(check: () => Promise<unknown>): Promise<void> {
     this.#proofs = [];
-    for (const untilMs = performance.now() + PATIENCE_MS; ; ) {
+    for (const untilMs = performance.now() + PATIENCE_MS; ;) {
       const served = (await this.site.metrics())(CALLS);
       this.#before = { served, untagged: this.untagged, granted: 0 };
       [this.#tags, this.#wasInPlace] = [[], null];

@@ -63,7 +63,7 @@ export const withLength = (random: Prng, body: string): Framed => ({
 /** Returns the chunks of a body, without the last chunk. */
 function chunksOf(random: Prng, body: string): string {
   let text = '';
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     const data = body.slice(at, at + random.between(1, random.pick([4, body.length, body.length])));
     const size = random.pick(['', '', '00']) + spell(random, data.length.toString(16));
     text += `${size}${random.pick(EXTENSIONS)}\r\n${data}\r\n`;

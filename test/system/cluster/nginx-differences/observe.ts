@@ -60,7 +60,7 @@ const nameOf = (line: string): string => line.slice(0, line.indexOf(':'));
 
 /** Returns the body, and then its trailers or the word "incomplete". */
 function readChunks(framed: string): string[] {
-  for (let body = '', rest = framed; ; ) {
+  for (let body = '', rest = framed; ;) {
     const [line, digits = ''] = /^([\da-f]+).*\r\n/i.exec(rest) ?? [];
     if (line === undefined) return [body, 'incomplete'];
     const size = Number.parseInt(digits, 16);

@@ -95,7 +95,7 @@ const digitsOf = (json: string): string =>
 
 async function* decodePieces(text: Buffer): AsyncGenerator<Uint8Array> {
   let pending = '';
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     // A piece must not end inside an escape.
     const tail = at + PIECE_BYTES - MAX_ESCAPE_BYTES;
     const escapeAt = text.subarray(tail, at + PIECE_BYTES).indexOf('\\');

@@ -91,7 +91,7 @@ function sendLargeForm(port: number, total: number) {
 /** Resolves when a counter has stopped growing, which shows back-pressure. */
 async function settles(count: () => number): Promise<number> {
   let last = -1;
-  for (let same = 0; same < 200; ) {
+  for (let same = 0; same < 200;) {
     await new Promise((resolve) => setImmediate(resolve));
     same = count() === last && last > 0 ? same + 1 : 0;
     last = count();

@@ -169,7 +169,7 @@ describe('the audit trail', () => {
     const select = (version: number) => rest.call('POST', '/predictor/model/select', { version });
     const seen: unknown[] = [];
     for (let version = 0; version < 5; version += 1) await select(version);
-    for (let query = ''; ; ) {
+    for (let query = ''; ;) {
       const { json } = await rest.call('GET', `/audit?limit=2${query}`);
       seen.push(...(json.entries as { subject: string }[]).map(({ subject }) => subject));
       if (json.next === null) break;

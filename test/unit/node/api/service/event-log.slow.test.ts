@@ -27,7 +27,7 @@ const M2 = peerId('m2');
 
 function allOf(log: EventLog, after = 0, filter = ALL): ClusterEvent[] {
   const events: ClusterEvent[] = [];
-  for (let at = after; ; ) {
+  for (let at = after; ;) {
     const read = log.read(at, filter);
     events.push(...read.events);
     if (read.upTo === at) return events;

@@ -9,7 +9,7 @@ function times(cron: string, after: string, count: number, timezone = 'Europe/Be
   const read = parseCron({ cron, timezone });
   assert.ok(read.ok, JSON.stringify(read));
   const found: string[] = [];
-  for (let at: number | null = Date.parse(after); found.length < count; ) {
+  for (let at: number | null = Date.parse(after); found.length < count;) {
     at = read.value.after(at);
     assert.ok(at !== null);
     assert.equal(read.value.until(at), at);

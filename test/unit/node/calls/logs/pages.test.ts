@@ -21,7 +21,7 @@ test('log pages contain every entry once and in order, even if nodes stop at dif
     { name: 'b', limit: 700, entries: all.filter(({ sequence }) => sequence % 3 === 0) },
   ];
   const seen: number[] = [];
-  for (let page = { cursor: '', more: true }; page.more; ) {
+  for (let page = { cursor: '', more: true }; page.more;) {
     const positions = parseCursor(page.cursor);
     const parts = nodes.map(({ name, limit, entries }) => {
       const left = entries.filter(({ sequence }) => sequence > (positions.get(name) ?? 0));

@@ -32,7 +32,7 @@ test('priorities are reviewed less often only while that is slow more than once'
   start('best-effort', 1);
   const waitAfterTick = async (tickMs: number) => {
     node.tickMs = tickMs;
-    for (const { changes } = node; node.changes === changes; ) await pass(10);
+    for (const { changes } = node; node.changes === changes;) await pass(10);
     return clock.pending();
   };
   const waits = [];
