@@ -40,7 +40,7 @@ const PLATFORMS: Readonly<Record<string, Platform>> = {
  */
 const FLAGS = [
   ...[
-    '-std=gnu11',
+    '-std=gnu2x',
     '-O2',
     '-s',
     '-fno-strict-aliasing',

@@ -28,14 +28,14 @@ export const SOURCES = [
   'paging.c',
 ];
 export const HEADERS = ['launcher.h', 'runs.h', 'dialer.h', 'supervisor.h'];
-/** Static linking is tried first. Without a static C library, the program is linked dynamically. */
-const FLAGS = ['-std=gnu11', '-O2', '-s'];
+/** `gnu2x` is C23, by the name that Debian's cross compiler knows too. */
+const FLAGS = ['-std=gnu2x', '-O2', '-s'];
 const LIBRARY_FLAGS = ['-shared', '-fPIC', '-nostdlib', '-fno-stack-protector'];
 export const CROSS_COMPILERS = { x64: 'x86_64-linux-gnu-gcc', arm64: 'aarch64-linux-gnu-gcc' };
 const LIMIT_MS = 60_000;
 
 /**
- * Compiles C files and replaces `output` atomically.
+ * Compiles C files and replaces `output` atomically. A program is linked statically if there is a static C library.
  * @param compiler a command such as `cc`
  * @param output ends with `.so` for a library, which is linked against nothing
  * @throws if the compiler is missing or fails

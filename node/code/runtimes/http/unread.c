@@ -45,7 +45,10 @@ static long read_aborts(void) {
 long count_aborts(void) {
   static atomic_long aborts = -1, due_at;
   long now = monotonic_seconds();
-  if (now >= due_at || aborts < 0) aborts = read_aborts(), due_at = now + RECOUNT_SECONDS;
+  if (now >= due_at || aborts < 0) {
+    aborts = read_aborts();
+    due_at = now + RECOUNT_SECONDS;
+  }
   return aborts;
 }
 
