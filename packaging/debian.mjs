@@ -43,12 +43,16 @@ const filesIn = (folder) =>
 /** Compresses a file without recording its name and time, so that equal contents give equal packages. */
 const compress = (path) => run('gzip', '-9n', path);
 
+/** See node/code/runtimes/javascript/included-node.ts. */
+const FUNCTIONS_NODE = `node_modules/node24-linux-${process.arch}/bin/node`;
+
 function layOutProgram() {
   const program = at('usr/lib/fsched/package.json');
   const folder = dirname(program);
   stage(folder);
   cpSync(findCarriedNode(packageRoot), at('usr/lib/fsched/bin/node'));
-  run('strip', join(folder, 'bin/node'));
+  cpSync(join(packageRoot, FUNCTIONS_NODE), at(`usr/lib/fsched/${FUNCTIONS_NODE}`));
+  run('strip', join(folder, 'bin/node'), join(folder, FUNCTIONS_NODE));
   dropForeign(folder);
   cpSync(join(here, 'debian/fsched'), at('usr/bin/fsched'));
 }
@@ -140,6 +144,7 @@ function setModes() {
   const programs = new Set([
     'usr/bin/fsched',
     'usr/lib/fsched/bin/node',
+    `usr/lib/fsched/${FUNCTIONS_NODE}`,
     'DEBIAN/postinst',
     'DEBIAN/prerm',
     'DEBIAN/postrm',

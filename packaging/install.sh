@@ -17,10 +17,13 @@ version.
 END
 }
 
-# The Node version that the npm package carries, and the SHA-512 of its archive for each architecture.
-node_version=24.21.0
-node_sha512_x64=de750bb336795f47dc898a46d2de93add029273027f3e16520d3fa3a2317ed5f07aefa404cf37ddfa5352e545e389ae22d16b87bcc84a900580a72f23cd02ced
-node_sha512_arm64=1692513c4cf63afbd32df8c83a5346158f492cf30a825e66f9de2819804b836e242759a6bcdd5997f1cf2601781c3689e752127afd65d5c459fc333e91e5d6e6
+# The Node versions that the npm package includes, for the daemon and for functions, and the SHA-512 of their archives.
+node_version=26.15.1
+node_sha512_x64=f367f060ddc2aad5737a425537d5f8da7bd4735e6ac11ee47e04f4fa78e6c47fde7546f0caa89c384fbca59d0233116a6f5959462ea4523a6837b250e5f9262d
+node_sha512_arm64=34aec468d2909a0a47188ddb938f1e66c5dd80b525839063de4170d3166a74370d9d9aa5219cdc994791f4d98c4c86a7152229573adc4e2f733b37dd168cb115
+node24_version=24.24.0
+node24_sha512_x64=c5837803b5c0718c66a8806db5293b7ea73e6c9cec668203eef3a446dd10d793f6d528dcf4d7683905a4f78618b3c2d035a09484decfd0acf4aae0bb43afbf4c
+node24_sha512_arm64=a71420e8d4b23526c391cfe4a7533e0225562f9a629a5f86c00eea565868fdcc1d27fec41dbc561a5c8ce2b9da0edb1237aa294484506f79add2dce8b250e8b5
 registry=${NPM_CONFIG_REGISTRY:-https://registry.npmjs.org}
 unit=/etc/systemd/system/fsched.service
 
@@ -46,7 +49,18 @@ fetch() {
 }
 
 is_new_enough() {
-  "$1" -e 'process.exit(Number(process.versions.node.split(".")[0]) >= 24 ? 0 : 1)' 2>/dev/null
+  "$1" -e 'process.exit(Number(process.versions.node.split(".")[0]) >= 26 ? 0 : 1)' 2>/dev/null
+}
+
+# Downloads bin/node into a directory. Arguments: VERSION SHA512 DIRECTORY
+fetch_node() {
+  name=node-linux-$architecture
+  printf 'fetching Node %s ...\n' "$1" >&2
+  fetch "${registry%/}/$name/-/$name-$1.tgz" "$scratch/node.tgz"
+  printf '%s  %s\n' "$2" "$scratch/node.tgz" | sha512sum -c - >/dev/null 2>&1 ||
+    fail "checksum mismatch for Node $1: nothing was installed"
+  mkdir -p "$3"
+  tar -xzf "$scratch/node.tgz" -C "$3" --strip-components=1 package/bin/node
 }
 
 # Installs Node into the new tree if the machine has no suitable one. Prints the path of the Node to use.
@@ -57,20 +71,14 @@ choose_node() {
     return
   fi
   case $(uname -m) in
-  x86_64) architecture=x64 sum=$node_sha512_x64 ;;
-  aarch64) architecture=arm64 sum=$node_sha512_arm64 ;;
-  *) fail "there is no Node $node_version to download for $(uname -m): install Node 24 or newer first" ;;
+  x86_64) architecture=x64 sum=$node_sha512_x64 sum24=$node24_sha512_x64 ;;
+  aarch64) architecture=arm64 sum=$node_sha512_arm64 sum24=$node24_sha512_arm64 ;;
+  *) fail "there is no Node $node_version to download for $(uname -m): install Node 26 or newer first" ;;
   esac
-  name=node-linux-$architecture
-  printf 'fetching Node %s ...\n' "$node_version" >&2
-  fetch "${registry%/}/$name/-/$name-$node_version.tgz" "$scratch/node.tgz"
-  printf '%s  %s\n' "$sum" "$scratch/node.tgz" | sha512sum -c - >/dev/null 2>&1 ||
-    fail "checksum mismatch for Node $node_version: nothing was installed"
-  mkdir -p "$scratch/new/bin"
-  tar -xzf "$scratch/node.tgz" -C "$scratch" package/bin/node
-  mv "$scratch/package/bin/node" "$scratch/new/bin/node"
+  fetch_node "$node_version" "$sum" "$scratch/new"
   is_new_enough "$scratch/new/bin/node" ||
-    fail "Node $node_version cannot run here: it needs glibc 2.28 or newer; install Node 24 or newer first"
+    fail "Node $node_version cannot run here: it needs glibc 2.28 or newer, and libatomic (libatomic1 on Debian)"
+  fetch_node "$node24_version" "$sum24" "$scratch/new/node_modules/node24-linux-$architecture"
   printf '%s\n' "$library/bin/node"
 }
 

@@ -1,6 +1,6 @@
 /**
  * Runs `npm test`, `npm run bench`, `npm run simulate` and `npm run research`, each with `-- NAME [OPTIONS]`.
- * It is plain JavaScript, because a fresh clone may have only Node 20.
+ * It is plain JavaScript, because a fresh clone may be started with an older Node.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { constants } from 'node:os';

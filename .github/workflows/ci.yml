@@ -5,7 +5,7 @@ on:
     branches: [main]
   pull_request:
   schedule:
-    - cron: '17 3 * * *'
+    - cron: "17 3 * * *"
   workflow_dispatch:
 
 permissions:
@@ -24,7 +24,7 @@ jobs:
       matrix:
         shard: ${{ fromJSON((github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '[1]' || '[1, 2, 3]') }}
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       # Tests create namespaces and mounts, and need an init process that reaps orphans.
       options: --privileged --init --shm-size 1g
     env:

@@ -31,6 +31,7 @@ async function bundle(source, directory) {
     bundle: true,
     write: false,
     platform: 'node',
+    // The functions' default Node runs these programs.
     target: 'node24',
     mainFields: ['module', 'main'],
     // Minify this program, because parsing the TypeScript compiler adds to every cold start.

@@ -108,7 +108,7 @@ const result = await build({
   write: false,
   format: 'esm',
   platform: 'node',
-  target: 'node24',
+  target: 'node26',
   // Prefer the ES module builds of packages, because they tree-shake better than CommonJS.
   // The Kafka client's compression library would otherwise read its WebAssembly from its own directory.
   alias: { '@platformatic/wasm-utils': join(root, 'node_modules/@platformatic/wasm-utils/dist/bundled.js') },

@@ -91,7 +91,7 @@ function missingInstall() {
       return `${path} is ${there.version}, not ${version}`;
     }
   }
-  return findCarriedNode(packageRoot) === null ? 'Node 24 is missing' : null;
+  return findCarriedNode(packageRoot) === null ? 'Node 26 is missing' : null;
 }
 
 function install() {

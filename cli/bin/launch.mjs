@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 /** The oldest major version of Node that can run the bundle. The `node` npm dependency has the same major version. */
-const NEEDED_MAJOR = 24;
+const NEEDED_MAJOR = 26;
 
 /** Signals that are forwarded to the program: the graceful exit signals, and SIGUSR2, which toggles debug logs. */
 const PASSED_ON = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'];
@@ -98,7 +98,7 @@ export function launch(args) {
   if (node === null) {
     complain(
       `found Node ${process.versions.node}, but Node ${NEEDED_MAJOR} or newer is required and the bundled ` +
-        'copy is missing; install Node 24, or reinstall fsched without --omit=optional ' +
+        'copy is missing; install Node 26, or reinstall fsched without --omit=optional ' +
         '(from Git, with --allow-scripts=node,classic-level).',
     );
     return;

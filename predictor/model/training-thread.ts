@@ -32,7 +32,9 @@ export async function trainInThread(
   const cancel = (): void => answered.resolve(CANCELLED);
   signal.addEventListener('abort', cancel, { once: true });
   worker.on('message', answered.resolve);
-  worker.on('error', (error) => answered.resolve(fail(`the training thread failed: ${error.message}`)));
+  worker.on('error', (error: Error) =>
+    answered.resolve(fail(`the training thread failed: ${error.message}`)),
+  );
   worker.on('exit', () => answered.resolve(fail('the training thread exited')));
   try {
     return await answered.promise;

@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { text } from 'node:stream/consumers';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import pMap, { pMapSkip } from 'p-map';
 import { ADDRESSES, installCaddy, NO_CADDY, startBehindCaddy } from '../support/behind-caddy.ts';
 import { testOnLoopback } from '../support/loopback-only.ts';
@@ -135,7 +135,9 @@ testOnLoopback(
     }
     const showingPrivate = (paths: readonly string[], read: (path: string) => Promise<string>) =>
       pMap(paths, async (path) => ((await read(path)).includes('private') ? path : pMapSkip), PARALLEL);
-    const spellings = [...new Set([...REPORTED, ...fc.sample(spelling, { seed: SEED, numRuns: 1500 })])];
+    const spellings = [
+      ...new Set([...REPORTED, ...(await fc.sample(spelling, { seed: SEED, numRuns: 1500 }))]),
+    ];
 
     for (const [name, server] of Object.entries(PAGE_SERVERS))
       await t.test(name, async (t) => {

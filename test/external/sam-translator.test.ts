@@ -8,7 +8,7 @@ import { mkdtempDisposableSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RESOURCES } from '../../cli/projects/cloudformation/verdicts.ts';
 import { verdictIn } from '../../cli/projects/reading/verdicts.ts';
 import { SAM_RESOURCES, SAM_SECTIONS } from '../../cli/projects/sam/verdicts.ts';
@@ -134,8 +134,8 @@ function python(program: string, input: unknown = null): Json {
   return JSON.parse(execFileSync('python3', ['-c', program], options));
 }
 
-test('a template, and the plain CloudFormation that SAM makes of it, give the plan that its resources describe', () => {
-  const random = fc.sample(samTemplates, { seed: SEED, numRuns: CASES });
+test('a template, and the plain CloudFormation that SAM makes of it, give the plan that its resources describe', async () => {
+  const random = await fc.sample(samTemplates, { seed: SEED, numRuns: CASES });
   const templates = [TEMPLATE, ...random.map((each) => JSON.stringify(each))];
   const translated = python(TRANSLATE, templates);
   assert.ok(

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { stringify } from 'yaml';
 import { serviceVerdicts } from '../../cli/projects/serverless/verdicts.ts';
 import { scratch } from '../support/builders/directories.ts';
@@ -126,9 +126,11 @@ async function compare(given: Case): Promise<void> {
   assert.deepEqual(repacked, expected, `.serverless of ${context}`);
 }
 
-describe('the plan and the bundles equal the output of "serverless package"', { concurrency: 2 }, () => {
+describe('the plan and the bundles equal the output of "serverless package"', {
+  concurrency: 2,
+}, async () => {
   for (const [name, each] of Object.entries(CASES)) test(name, () => compare(each));
   const seed = Number(process.env.TEST_SEED ?? 1);
-  for (const [index, each] of fc.sample(COMBINATIONS, { seed, numRuns: 16, unbiased: true }).entries())
+  for (const [index, each] of (await fc.sample(fc.noBias(COMBINATIONS), { seed, numRuns: 16 })).entries())
     test(`combination ${index} of seed ${seed}`, () => compare(each));
 });

@@ -1,5 +1,5 @@
 /** Generates arbitrary values of a schema, so that property tests cover everything that input validation accepts. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { TSchema } from 'typebox';
 import { isValid } from '../../protocols/schema/check.ts';
 import { PeerId, type Value } from '../../protocols/schema/fields.ts';

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { formatHostPort, hostOf, portOf } from '../../node/base/net/addresses.ts';
 import { removeTree } from '../../node/base/os/remove-tree.ts';
+import { defaultNode } from '../../node/code/runtimes/javascript/included-node.ts';
 import { FIXED_DEFAULTS } from '../../node/daemon/config/config.ts';
 import { tagOf } from '../../node/worker/isolation/work-directory.ts';
 import { DiskImage } from '../../node/worker/volumes/disk-image.ts';
@@ -125,7 +126,8 @@ export class DaemonProcess {
     const ports = [...mesh, '--rest', '127.0.0.1:0'];
     const [program = '', ...args] = [
       ...this.#command,
-      process.execPath,
+      // Releases up to 0.6.1 included Node 24.
+      this.bundle === BUNDLE ? process.execPath : defaultNode(),
       this.bundle,
       'start',
       '--name',

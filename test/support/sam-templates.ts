@@ -1,5 +1,5 @@
 /** Random SAM templates, and an independent reading of what SAM's translator makes of them. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 // biome-ignore lint/suspicious/noExplicitAny: CloudFormation resources have no types here.
 export type Json = any;

@@ -1,6 +1,6 @@
 /** Runs work that is done in steps, and generates the inputs that make it hard. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BULK_BYTES, SLICE_BYTES, type Steps } from '../../node/base/lib/steps.ts';
 import { cases } from './thorough.ts';
 

@@ -1,7 +1,7 @@
 /** Generates, builds and describes trees of files. Names and contents are bytes, written as Latin-1. */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 export interface TreeEntry {
   readonly path: readonly string[];

@@ -5,6 +5,7 @@ import { dirname, isAbsolute, join } from 'node:path';
 import type { Runtime } from '../../../protocols/schema/function.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { DependencyError } from '../manifests/inputs.ts';
+import { defaultNode } from '../runtimes/javascript/included-node.ts';
 import { programPath } from '../runtimes/programs.ts';
 import type { InstalledRuntime, InstalledRuntimes, SandboxCommand } from '../runtimes/types.ts';
 import { addToolchainSettings, missingToolchain } from './command/toolchains.ts';
@@ -51,7 +52,7 @@ const CONFIGURE: Readonly<Record<Runtime, Configure>> = {
 };
 
 export async function openBuilder({ searchPath, env, runtimes }: BuilderOptions): Promise<Builder> {
-  const tools = await findTools(searchPath, runtimes.node?.executable ?? process.execPath);
+  const tools = await findTools(searchPath, runtimes.node?.executable ?? defaultNode());
   return {
     command({ step, entry, codeDirectory, workDirectory, isProxied = false, command }) {
       const runtime = runtimes[step.runtime];
@@ -81,7 +82,7 @@ export async function openBuilder({ searchPath, env, runtimes }: BuilderOptions)
         };
         const program = programPath('build-program.mjs');
         const needed = [
-          process.execPath,
+          defaultNode(),
           program,
           job.relay ?? [],
           runtimes.node?.readOnly ?? [],
@@ -90,7 +91,7 @@ export async function openBuilder({ searchPath, env, runtimes }: BuilderOptions)
           command?.shell.readOnly ?? [],
         ].flat();
         return succeed({
-          words: [process.execPath, program, JSON.stringify(job)],
+          words: [defaultNode(), program, JSON.stringify(job)],
           variables: {
             [SETTINGS_VARIABLE]: JSON.stringify({
               variables: settings.variables,
@@ -111,7 +112,7 @@ export async function openBuilder({ searchPath, env, runtimes }: BuilderOptions)
 
 /** Passes on the settings of every installed tool, because a build command may start any of them. */
 function configureAll(
-  { python, node = { executable: process.execPath, platform: '' } }: InstalledRuntimes,
+  { python, node = { executable: defaultNode(), platform: '' } }: InstalledRuntimes,
   tools: Tools,
   settings: OperatorSettings,
 ): Pick<BuildJob, 'installer' | 'pythonInstaller'> {

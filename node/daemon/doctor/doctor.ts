@@ -38,7 +38,7 @@ import {
 import { checkLeftovers } from './cleanup.ts';
 import { type Finding, finding } from './finding.ts';
 
-const OLDEST_NODE = 20;
+const OLDEST_NODE = 26;
 
 /**
  * Runs all checks and returns their findings.

@@ -1,13 +1,11 @@
 /**
- * Checks out earlier commits from git history. The last release gets the libraries of its own lock file, because its
- * nodes meet this tree's in a rolling upgrade. The others use this tree's node_modules, which saves their downloads.
+ * Checks out earlier commits from git history. Each gets the libraries of its own lock file, because its nodes meet
+ * this tree's in a rolling upgrade.
  */
 import { execFile, execFileSync } from 'node:child_process';
-import { hash } from 'node:crypto';
-import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, symlinkSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, renameSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { LAST_RELEASE } from './releases.ts';
 
 export const ROOT = join(import.meta.dirname, '../../..');
 const CACHE = join(ROOT, 'node_modules/.cache/releases');
@@ -36,8 +34,7 @@ export function checkOut(commit: string, parent: string): string {
     });
   }
   execFileSync('tar', ['-xf', `${tree}.tar`, '-C', tree]);
-  const libraries = commit === LAST_RELEASE.commit ? installLibraries(tree, commit) : ROOT;
-  symlinkSync(join(libraries, 'node_modules'), join(tree, 'node_modules'));
+  symlinkSync(join(installLibraries(tree, commit), 'node_modules'), join(tree, 'node_modules'));
   return tree;
 }
 
@@ -47,11 +44,10 @@ export async function build(tree: string): Promise<string> {
   return join(tree, 'dist/fsched.js');
 }
 
-/** Checks out and builds a commit. The build is cached for as long as the libraries stay the same. */
+/** Checks out and builds a commit. The build is cached. */
 export async function buildRelease(commit: string, parent: string): Promise<string> {
   const tree = checkOut(commit, parent);
-  const libraries = hash('sha256', readFileSync(join(tree, 'node_modules/.package-lock.json'))).slice(0, 12);
-  const cached = join(CACHE, `${commit}-${libraries}.tar`);
+  const cached = join(CACHE, `${commit}.tar`);
   if (existsSync(cached)) execFileSync('tar', ['-xf', cached, '-C', tree]);
   else {
     await build(tree);

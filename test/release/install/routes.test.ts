@@ -161,7 +161,7 @@ describe('install routes', { concurrency: 2 }, () => {
   test('fsched installs with install.sh', async () => {
     const project = makeProject('script');
     const prefix = join(project, 'prefix');
-    // With Node 24 on PATH, the script downloads nothing.
+    // With Node 26 on PATH, the script downloads nothing.
     const PATH = `${dirname(process.execPath)}:${process.env.PATH}`;
     await run(project, ['sh', join(ROOT, 'packaging/install.sh'), '--prefix', prefix, tarball], { PATH });
     link(join(prefix, 'lib/fsched'), project);

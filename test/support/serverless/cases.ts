@@ -1,6 +1,6 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: the variables of serverless.yml look like templates
 /** The services that are compared with `serverless package`. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Files } from '../../unit/cli/projects/on-disk.ts';
 import type { Flags, Json } from './framework.ts';
 

@@ -4,7 +4,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { connect, type Socket } from 'node:net';
 import type { Connection } from '@libp2p/interface';
 import { encode as encodeCbor } from 'cborg';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { encodeMessage } from '../../../node/cluster/consensus/codec.ts';
 import type { Message } from '../../../node/cluster/consensus/messages.ts';
 import { BLOB_PROTOCOL } from '../../../protocols/blob/index.ts';
@@ -96,8 +96,8 @@ const garbage = (nodes: readonly DaemonProcess[], peer: HostilePeer): Promise<vo
   );
 
 /** Random valid requests, each with a few corrupted bytes. */
-function mutatedRequests(count: number): Uint8Array[] {
-  return fc.sample(arbitraryOf(ControlRequest), { numRuns: count, seed: 8 }).map((request, index) => {
+async function mutatedRequests(count: number): Promise<Uint8Array[]> {
+  return (await fc.sample(arbitraryOf(ControlRequest), { numRuns: count, seed: 8 })).map((request, index) => {
     const bytes = Uint8Array.from(encodeCbor(request));
     for (let change = 0; change < 1 + (index % 4); change += 1) {
       bytes[(index * 7919 + change * 104_729) % bytes.length] = (index * 31 + change) % 256;
@@ -353,8 +353,8 @@ export const ATTACKS: readonly Attack[] = [
   },
   {
     name: 'corrupted requests from a member',
-    run: ({ nodes, attacker }) => {
-      const requests = mutatedRequests(100);
+    run: async ({ nodes, attacker }) => {
+      const requests = await mutatedRequests(100);
       return everywhere(nodes, attacker, (connection) =>
         Promise.all(requests.map((bytes) => attacker.send(connection, CONTROL_PROTOCOL, bytes))),
       );

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type AdaptiveOptions, nextWays, type SampledPoint } from '../../../predictor/adaptive-ways.ts';
 
 type Curve = (ways: number) => number;
@@ -101,8 +101,8 @@ describe('the order of measurements', () => {
 });
 
 describe('properties of adaptive sampling', () => {
-  test('nextWays terminates, requests only valid way counts, and never repeats a deterministic measurement', () => {
-    fc.assert(
+  test('nextWays terminates, requests only valid way counts, and never repeats a deterministic measurement', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.double({ min: 1e-6, max: 1e6, noNaN: true }), { minLength: 1 }), (times) => {
         const { order } = explore((w) => times[w - 1] ?? 1, times.length, DETERMINISTIC);
         assert.equal(new Set(order).size, order.length);
@@ -111,8 +111,8 @@ describe('properties of adaptive sampling', () => {
     );
   });
 
-  test('adaptive sampling interpolates a non-increasing curve to within 6 times the tolerance', () => {
-    fc.assert(
+  test('adaptive sampling interpolates a non-increasing curve to within 6 times the tolerance', async () => {
+    await fc.assert(
       fc.property(falling, (times) => {
         const truth: Curve = (w) => times[w - 1] ?? 1;
         const { points } = explore(truth, times.length, DETERMINISTIC);
@@ -128,8 +128,8 @@ describe('properties of adaptive sampling', () => {
     assert.ok(errorOf(points, truth, 29) <= 6 * 0.03 + 1e-9);
   });
 
-  test('adaptive sampling meets its error bound even for the worst step-shaped curve through its points', () => {
-    fc.assert(
+  test('adaptive sampling meets its error bound even for the worst step-shaped curve through its points', async () => {
+    await fc.assert(
       fc.property(falling, (times) => {
         const { points } = explore((w) => times[w - 1] ?? 1, times.length, DETERMINISTIC);
         const known = points.toSorted((a, b) => a.ways - b.ways);
@@ -147,17 +147,21 @@ describe('properties of adaptive sampling', () => {
     assert.ok(errorOf(points, stairs, 32) <= 6 * 0.03);
   });
 
-  test('nextWays measures each point at least three times with a noisy profiler, within the execution limits', () => {
+  test('nextWays measures each point at least three times with a noisy profiler, within the execution limits', async () => {
     const options = { deterministic: false, maxSamples: 5, maxExecutions: 30 };
-    fc.assert(
-      fc.property(falling, fc.infiniteStream(fc.double({ min: -1, max: 1, noNaN: true })), (times, noise) => {
-        const measure: Curve = (w) => (times[w - 1] ?? 1) * (1 + 0.2 * (noise.next().value ?? 0));
-        const { points, order } = explore(measure, times.length, options);
-        assert.ok(order.length <= 30);
-        assert.ok(points.every((point) => point.seconds.length <= 5));
-        const done = order.length < 30;
-        assert.ok(!done || points.every((point) => point.seconds.length >= 3));
-      }),
+    await fc.assert(
+      fc.property(
+        falling,
+        fc.iterator(fc.double({ min: -1, max: 1, noNaN: true }), { minLength: Number.POSITIVE_INFINITY }),
+        (times, noise) => {
+          const measure: Curve = (w) => (times[w - 1] ?? 1) * (1 + 0.2 * (noise.next().value ?? 0));
+          const { points, order } = explore(measure, times.length, options);
+          assert.ok(order.length <= 30);
+          assert.ok(points.every((point) => point.seconds.length <= 5));
+          const done = order.length < 30;
+          assert.ok(!done || points.every((point) => point.seconds.length >= 3));
+        },
+      ),
     );
   });
 

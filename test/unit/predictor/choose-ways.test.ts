@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { chooseWays, generosity, quantileCurve } from '../../../predictor/choose-ways.ts';
 
 const sure = (slowdown: readonly number[]) => ({ slowdown, quantiles: [] });
@@ -94,11 +94,11 @@ describe('chooseWays', () => {
     assert.match(chooseWays(unsure(0.05, 0.05, 0.05, 0)).why, /\(5 % risk.*\)/);
   });
 
-  test('chooseWays picks at least the needed cache ways, and allowing spare ways never lowers the number', () => {
+  test('chooseWays picks at least the needed cache ways, and allowing spare ways never lowers the number', async () => {
     const curves = fc
       .array(fc.double({ min: 0, max: 3, noNaN: true }), { minLength: 1, maxLength: 20 })
       .map((falls) => falls.map((_, i) => 1 + falls.slice(i + 1).reduce((sum, fall) => sum + fall, 0)));
-    fc.assert(
+    await fc.assert(
       fc.property(
         curves,
         fc.double({ min: 1, max: 3, noNaN: true }),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { chooseWays } from '../../../predictor/choose-ways.ts';
 import { CurveFitPredictor } from '../../../predictor/research/eval/baselines/curve-fit.ts';
 import type { MeasuredCurve } from '../../../predictor/types.ts';
@@ -78,7 +78,7 @@ describe('the curve-fit baseline', () => {
     assert.ok(Math.abs((slowdown[1] ?? 0) - original(2) / original(16)) < 1e-9);
   });
 
-  test('the curve-fit baseline predicts a finite, non-increasing curve that ends at 1 for any measurements', () => {
+  test('the curve-fit baseline predicts a finite, non-increasing curve that ends at 1 for any measurements', async () => {
     const samples = fc.array(
       fc.record({
         ways: fc.integer({ min: 1, max: 32 }),
@@ -86,7 +86,7 @@ describe('the curve-fit baseline', () => {
       }),
       { minLength: 1, maxLength: 10 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(samples, (points) => {
         const { slowdown } = predictor.predict([{ inputSize: 1, wayBytes: MIB, points }], 1, geometry);
         for (const [i, value] of slowdown.entries()) {

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { formatCurves, parseCurves } from '../../../predictor/curves/csv.ts';
 import type { CurveSet } from '../../../predictor/curves/types.ts';
 import { readCatalogue, sourceName } from '../../../predictor/research/dataset/catalogue.ts';
@@ -140,7 +140,7 @@ describe('the CSV format of curves', () => {
     }
   });
 
-  test('parseCurves returns the same curves that formatCurves wrote', () => {
+  test('parseCurves returns the same curves that formatCurves wrote', async () => {
     const point = fc
       .tuple(fc.integer({ min: 1, max: 16 }), fc.integer({ min: 1, max: 1e13 }))
       .map(([ways, cycles]) => ({ ways, seconds: cycles / 1e9 }));
@@ -155,7 +155,7 @@ describe('the CSV format of curves', () => {
       minLength: 1,
       selector: ({ name, inputSize }) => `${name} ${inputSize}`,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(curves, (unsorted) => {
         const set: CurveSet = { geometry: { ways: 16, wayBytes: 131072 }, curves: unsorted };
         const text = formatCurves(set);

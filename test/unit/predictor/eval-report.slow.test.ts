@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { CurveSet, FunctionCurve } from '../../../predictor/curves/types.ts';
 import { shippedWeights } from '../../../predictor/model/shipped.ts';
 import { decodeWeights } from '../../../predictor/model/weights-file.ts';
@@ -216,7 +216,7 @@ describe('evaluate', () => {
         return { geometry: { ...GEOMETRY, ways }, curves: within };
       });
     await fc.assert(
-      fc.asyncProperty(sets, fc.option(sets, { nil: null }), async (test, train) => {
+      fc.property(sets, fc.option(sets, { nil: null }), async (test, train) => {
         const report = await evaluate({ train, test, methods: LIGHT, resamples: 3 });
         assertFinite(report);
         assert.ok(!/NaN|Infinity|undefined/.test(formatReport(report)));

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   describeDrift,
   type EvidenceProfile,
@@ -239,8 +239,8 @@ const anyProfiles = fc.array(
   { maxLength: 90 },
 );
 
-test('evidenceOf returns a bounded number of valid curves for any input, regardless of the input order', () => {
-  fc.assert(
+test('evidenceOf returns a bounded number of valid curves for any input, regardless of the input order', async () => {
+  await fc.assert(
     fc.property(anyProfiles, anyRuns, fc.nat(10 * DAY), (profiles, watched, nowMs) => {
       const evidence = evidenceOf(profiles, watched, nowMs);
       assert.ok(evidence.curves.length <= MAX_CURVES);

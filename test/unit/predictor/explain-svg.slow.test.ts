@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type ExplainedPicture, explainSvg } from '../../../predictor/explain-svg.ts';
 import { measuredDots } from '../../../predictor/measured-dots.ts';
 
@@ -94,7 +94,7 @@ describe('an explanation as SVG', () => {
     ]);
   });
 
-  test('explainSvg produces well-formed XML for any input', () => {
+  test('explainSvg produces well-formed XML for any input', async () => {
     const curve = fc.array(fc.double({ min: 1, max: 1e6, noNaN: true }), { maxLength: 40 });
     // User text may contain "null", which would trigger the check for invalid numbers.
     const text = (maxLength: number) =>
@@ -108,7 +108,7 @@ describe('an explanation as SVG', () => {
       seconds: fc.array(fc.double({ min: 0, max: 1e3, noNaN: true }), { maxLength: 5 }),
       maxSlowdown: fc.double({ min: 1, max: 100, noNaN: true }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(arbitrary, ({ ways, band, seconds, ...more }) => {
         const picture: ExplainedPicture = {
           ...PICTURE,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { guidedWays } from '../../../predictor/guided-ways.ts';
 
 const predictionOf = (risks: readonly number[]) => ({
@@ -22,12 +22,12 @@ describe('guidedWays', () => {
     assert.equal(guidedWays(predictionOf([0]), new Set(), { executionsLeft: 3 }), null);
   });
 
-  test('guidedWays finds a sharp drop in the curve for any prediction, if enough executions are left', () => {
+  test('guidedWays finds a sharp drop in the curve for any prediction, if enough executions are left', async () => {
     const model = fc.array(fc.double({ min: 0.001, max: 0.999, noNaN: true }), {
       minLength: 15,
       maxLength: 15,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(model, fc.integer({ min: 1, max: 16 }), (unsorted, edge) => {
         const prior = [...unsorted.toSorted((a, b) => b - a), 0];
         const measured = new Set([16]);

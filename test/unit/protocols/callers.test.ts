@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   acceptsCaller,
   CallChain,
@@ -54,14 +54,14 @@ test('consent is for one function or for all of one tenant, without its sub-tena
     );
 });
 
-test('a caller with any characters in its name fits into a chain, and keeps its tenant', () => {
+test('a caller with any characters in its name fits into a chain, and keeps its tenant', async () => {
   const names = fc.string({ unit: fc.constantFrom(...'a/"\\, %é😀', '\ud800'), minLength: 1 });
   const property = fc.property(names, (name) => {
     const caller = callerOf({ tenant: 'shop.web', name });
     assert.ok(isValid(CallChain, Array(MAX_CHAIN).fill(caller)));
     assert.equal(tenantOfCaller(caller), 'shop.web');
   });
-  fc.assert(property, { seed: 1, numRuns: cases(200) });
+  await fc.assert(property, { seed: 1, numRuns: cases(200) });
 });
 
 test('the occurrences of a flag are one list without repeats', () => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { encode as encodeCbor } from 'cborg';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { TSchema } from 'typebox';
 import { decodeCommand, encodeCommand } from '../../../node/cluster/state/commands.ts';
 import { MAX_MESSAGE_BYTES, validateDigest, validateNotice } from '../../../protocols/gossip/index.ts';
@@ -59,17 +59,19 @@ test('a message with too many values is refused, even under an unknown key', () 
 for (const [name, schema] of Object.entries(MESSAGES)) {
   const arbitrary = arbitraryOf(schema);
 
-  test(`encoding and decoding leaves a message unchanged: ${name}`, () => {
-    fc.assert(
+  test(`encoding and decoding leaves a message unchanged: ${name}`, async () => {
+    await fc.assert(
       fc.property(arbitrary, (message) => {
         assert.deepEqual(plain(decode(schema, encode(schema, message))), plain(message));
       }),
     );
   });
 
-  test(`each of ${MUTATIONS} damaged ${name} frames is either refused or decodes to a valid value`, () => {
-    const frames = fc.sample(arbitrary, { numRuns: 50, seed: 1 }).map((message) => encode(schema, message));
-    fc.assert(
+  test(`each of ${MUTATIONS} damaged ${name} frames is either refused or decodes to a valid value`, async () => {
+    const frames = (await fc.sample(arbitrary, { numRuns: 50, seed: 1 })).map((message) =>
+      encode(schema, message),
+    );
+    await fc.assert(
       fc.property(fc.constantFrom(...frames), mutation, (frame, mutate) => {
         const value = decoded(schema, mutate(frame));
         if (value !== undefined) assert.ok(isValid(schema, value));
@@ -78,8 +80,8 @@ for (const [name, schema] of Object.entries(MESSAGES)) {
     );
   });
 
-  test(`decoding drops unknown keys at any depth: ${name}`, () => {
-    fc.assert(
+  test(`decoding drops unknown keys at any depth: ${name}`, async () => {
+    await fc.assert(
       fc.property(arbitrary, (message) => {
         const bytes = encodeCbor(withMore(message));
         assert.deepEqual(plain(decode(schema, bytes)), plain(message));

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { Stream } from '@libp2p/interface';
 import { streamPair } from '@libp2p/utils';
 import { encode as encodeCbor } from 'cborg';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { requestJoin } from '../../../protocols/join/client.ts';
 import { serveJoin } from '../../../protocols/join/handler.ts';
 import { inviteAsDialler, proveAsDialler } from '../../../protocols/proof/client.ts';
@@ -247,7 +247,7 @@ test('neither the token nor its keys ever cross the wire', async () => {
     assert.equal(all.includes(Buffer.from(secret.subarray(0, 8))), false);
 });
 
-test('the signed transcript of a proof depends on every field, and its field boundaries are unambiguous', () => {
+test('the signed transcript of a proof depends on every field, and its field boundaries are unambiguous', async () => {
   const nonce = fc.uint8Array({ minLength: 1, maxLength: 8 });
   const fields = fc.record({
     role: fc.constantFrom('dialler' as const, 'responder' as const),
@@ -260,7 +260,7 @@ test('the signed transcript of a proof depends on every field, and its field bou
   });
   type Fields = typeof fields extends fc.Arbitrary<infer T> ? T : never;
   const transcript = (of: Fields) => transcriptOf(of.role, of, { dialler: of.ours, responder: of.theirs });
-  fc.assert(
+  await fc.assert(
     fc.property(fields, fields, (one, other) => {
       const same = JSON.stringify(one) === JSON.stringify(other);
       assert.equal(Buffer.compare(transcript(one), transcript(other)) === 0, same);

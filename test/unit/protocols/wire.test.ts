@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { streamPair } from '@libp2p/utils';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { systemClock } from '../../../node/base/os/adapters.ts';
 import { IdleLimit, within } from '../../../protocols/wire/deadline.ts';
 import type { WireError } from '../../../protocols/wire/error.ts';
@@ -30,7 +30,7 @@ test('StreamReader refuses a length prefix of more than five bytes as malformed'
 
 test('frames arrive intact however the bytes are chunked', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.uint8Array({ maxLength: 400 }), { maxLength: 8 }),
       fc.array(fc.integer({ min: 1, max: 50 }), { minLength: 1, maxLength: 8 }),
       async (frames, cuts) => {

@@ -1,4 +1,4 @@
-/** The Node runtime. The default interpreter is the daemon's own, and other versions come from PATH, nvm and fnm. */
+/** The Node runtime. The default interpreter is one of fsched's own, and others come from PATH, nvm and fnm. */
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
@@ -17,6 +17,7 @@ import {
 } from '../discovery.ts';
 import { programPath } from '../programs.ts';
 import type { Language, SearchPlaces } from '../types.ts';
+import { ownNodes } from './included-node.ts';
 import { outlineNode } from './outline.ts';
 
 const RELEASE = /^v(\d+)\.\d+\.\d+$/;
@@ -37,7 +38,7 @@ async function candidates(places: SearchPlaces): Promise<readonly string[]> {
     ...ofNvm.map((prefix) => join(prefix, 'bin/node')),
     ...ofFnm.map((prefix) => join(prefix, 'installation/bin/node')),
   ]);
-  return [process.execPath, ...others];
+  return [...ownNodes(), ...others];
 }
 
 /** The memory that a Node process needs besides its heap. */

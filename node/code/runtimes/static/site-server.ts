@@ -11,7 +11,7 @@ import {
   STATUS_CODES,
 } from 'node:http';
 import { basename, extname } from 'node:path';
-import fresh from 'fresh';
+import { fresh } from 'fresh';
 import { LRUCache } from 'lru-cache';
 import Negotiator from 'negotiator';
 import send from 'send';
@@ -149,7 +149,7 @@ export class Site {
     const etag = encoding === 'identity' ? file.etag : `W/${file.etag}`;
     const headers: Record<string, string | number> = { 'cache-control': 'no-cache', ...added, etag };
     if (file.isCompressible) headers.vary = [added.vary ?? [], 'Accept-Encoding'].flat().join(', ');
-    if (known !== undefined && required === undefined && fresh({ 'if-none-match': known }, { etag })) {
+    if (required === undefined && fresh({ 'if-none-match': known }, { getHeader: () => etag })) {
       response.writeHead(304, headers).end();
       return;
     }

@@ -38,7 +38,7 @@ class Installed implements AsyncDisposable {
   }
   static async create(
     carried: 'nested' | 'hoisted' | 'none',
-    { version = '24.1.0', name = 'node' } = {},
+    { version = '26.1.0', name = 'node' } = {},
   ): Promise<Installed> {
     const folder = await mkdtemp(join(tmpdir(), 'fsched-launcher-'));
     const own = join(folder, 'node_modules', 'fsched');
@@ -115,7 +115,7 @@ describe('launcher', () => {
       await using installed = await Installed.create(carried, { version });
       const { stdout, stderr, code } = await installed.run([]);
       assert.equal(stdout, '');
-      assert.match(stderr, /^fsched: .*Node 20\.1\.0.*install Node 24.*\.\n$/);
+      assert.match(stderr, /^fsched: .*Node 20\.1\.0.*install Node 26.*\.\n$/);
       assert.equal(code, 70);
     });
   }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import displayWidth from 'string-width';
 import { describeProgress } from '../../../../cli/benchmark-watch.ts';
 import { drawCurve, drawExplanation } from '../../../../cli/plot.ts';
@@ -42,12 +42,12 @@ describe('a curve', () => {
     assert.deepEqual(drawCurve([{ ways: 1, seconds: 0 }], 16), []);
   });
 
-  test('the plot of a curve fits 80 columns whatever was measured', () => {
+  test('the plot of a curve fits 80 columns whatever was measured', async () => {
     const point = fc.record({
       ways: fc.integer({ min: 1, max: 200 }),
       seconds: fc.double({ min: 1e-9, max: 1e6, noNaN: true }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(point, { minLength: 1, maxLength: 40 }), (points) => {
         const ways = Math.max(...points.map((each) => each.ways));
         for (const line of drawCurve(points, ways)) assert.ok(displayWidth(line) <= 80, line);
@@ -127,11 +127,11 @@ test("a prediction's plot shows its uncertainty, curve, measurements, needed way
   ]);
 });
 
-test('the drawing of any prediction fits 80 columns', () => {
+test('the drawing of any prediction fits 80 columns', async () => {
   const curve = fc
     .array(fc.double({ min: 1, max: 1e7, noNaN: true }), { minLength: 1, maxLength: 200 })
     .map((values) => values.toSorted((a, b) => b - a));
-  fc.assert(
+  await fc.assert(
     fc.property(
       curve,
       fc.boolean(),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import stringWidth from 'string-width';
 import { displayWidth } from '../../../../cli/display-width.ts';
 import { formatPairs, formatTable, truncate } from '../../../../cli/table.ts';
@@ -15,9 +15,9 @@ describe('display width', () => {
     assert.equal(displayWidth('ﾊﾝ'), 2);
   });
 
-  test("the display width of any text matches the library's, whether or not the library is loaded", () => {
+  test("the display width of any text matches the library's, whether or not the library is loaded", async () => {
     const texts = fc.oneof(fc.string(), fc.string({ unit: 'binary' }), fc.string({ unit: 'grapheme' }));
-    fc.assert(fc.property(texts, (text) => displayWidth(text) === stringWidth(text)));
+    await fc.assert(fc.property(texts, (text) => displayWidth(text) === stringWidth(text)));
     for (let code = 0; code < 0x3000; code++) {
       const text = `a${String.fromCharCode(code)}b`;
       assert.equal(displayWidth(text), stringWidth(text), `U+${code.toString(16)}`);
@@ -31,8 +31,8 @@ describe('display width', () => {
     assert.equal(truncate('abc', 3, 'end'), 'abc');
   });
 
-  test('truncated text never exceeds the given width', () => {
-    fc.assert(
+  test('truncated text never exceeds the given width', async () => {
+    await fc.assert(
       fc.property(
         fc.string({ unit: 'grapheme' }),
         fc.nat(20),
@@ -67,9 +67,9 @@ describe('table', () => {
     assert.equal(displayWidth(first ?? ''), displayWidth(second ?? ''));
   });
 
-  test('a table fits 80 columns whatever its cells contain', () => {
+  test('a table fits 80 columns whatever its cells contain', async () => {
     const cell = fc.string({ unit: 'grapheme', maxLength: 200 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(cell, { maxLength: 4 }), (rows) =>
         formatTable(rows, columns).every((line) => displayWidth(line) <= 80),
       ),

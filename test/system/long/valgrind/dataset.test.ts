@@ -140,7 +140,7 @@ describe('the committed numbers', { skip: await otherTools() }, () => {
       const tolerance = each.language === 'python' ? 1e-3 : 1e-9;
       assert.equal(again.points.length, curve.points.length);
       for (const [at, { seconds }] of again.points.entries()) {
-        const known = curve.points[at]?.seconds ?? 0;
+        const known: number = curve.points[at]?.seconds ?? 0;
         assert.ok(
           Math.abs(seconds / known - 1) <= tolerance,
           `with ${at + 1} ways: ${seconds}, not ${known}`,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   allocate,
   largestAllocation,
@@ -159,15 +159,15 @@ function play(
 }
 
 describe('way allocation', () => {
-  test('the allocator never allocates a cache way twice, loses a way or overlaps masks between writes', () => {
-    fc.assert(
+  test('the allocator never allocates a cache way twice, loses a way or overlaps masks between writes', async () => {
+    await fc.assert(
       fc.property(shapes(20, true), scripts(allocations(8)), (shape, actions) => void play(shape, actions)),
       { numRuns: cases(400) },
     );
   });
 
-  test('the allocator moves partitions off cache ways that other programs take, and never overlaps those ways', () => {
-    fc.assert(
+  test('the allocator moves partitions off cache ways that other programs take, and never overlaps those ways', async () => {
+    await fc.assert(
       fc.property(shapes(16, false), scripts(allocations(6), rebases), (shape, actions) => {
         const state = play({ ...shape, io: 0 }, actions);
         for (const { partitions, pool, foreignMask } of state.domains) {
@@ -182,10 +182,10 @@ describe('way allocation', () => {
     );
   });
 
-  test('the allocator grants any request that moving partitions can satisfy, and moves the fewest cache ways', () => {
+  test('the allocator grants any request that moving partitions can satisfy, and moves the fewest cache ways', async () => {
     let compacted = 0;
     let refused = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(crowded, fragmented, (shape, actions) => {
         play(shape, actions, (before, request, after) => {
           const domain = before.domains[0];
@@ -210,8 +210,8 @@ describe('way allocation', () => {
     assert.ok(compacted > 20 && refused > 20, `compacted ${compacted}, refused ${refused}`);
   });
 
-  test('the allocator gives a partition to every run that waits in the shared pool and fits', () => {
-    fc.assert(
+  test('the allocator gives a partition to every run that waits in the shared pool and fits', async () => {
+    await fc.assert(
       fc.property(shapes(16, false), scripts(allocations(4)), (shape, actions) => {
         const last = play({ ...shape, closids: 4 }, [...actions, { kind: 'give', which: 0 }]);
         for (const domain of last.domains.filter(({ id }) => partitionsLeft(last, id) > 0)) {
@@ -225,8 +225,8 @@ describe('way allocation', () => {
     );
   });
 
-  test('the allocator grants the ways that largestAllocation reports, and more only by reclaiming', () => {
-    fc.assert(
+  test('the allocator grants the ways that largestAllocation reports, and more only by reclaiming', async () => {
+    await fc.assert(
       fc.property(shapes(16, true), scripts(allocations(4)), (shape, actions) => {
         const state = play({ ...shape, closids: 40 }, actions);
         const domain = state.domains[0];
@@ -242,8 +242,8 @@ describe('way allocation', () => {
     );
   });
 
-  test('the allocator is deterministic', () => {
-    fc.assert(
+  test('the allocator is deterministic', async () => {
+    await fc.assert(
       fc.property(shapes(16, true), scripts(allocations(5)), (shape, actions) => {
         assert.deepEqual(play(shape, actions), play(shape, actions));
       }),

@@ -1,7 +1,7 @@
 /** Runs random functions, runs and calls, and checks the `tasks` and `schemata` files of the emulated kernel. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { CallSpan, ClassRequest } from '../../../../node/llc/classes/types.ts';
 import { popCount } from '../../../../node/llc/masks.ts';
 import type { PartitionLease } from '../../../../node/llc/partitions/types.ts';
@@ -47,7 +47,7 @@ interface Called {
 
 test('cache classes never share exclusive ways or get only reserved ways, and calls report their ways', async () => {
   const seen = new Set<string>();
-  const property = fc.asyncProperty(
+  const property = fc.property(
     machine,
     fc.array(step, { minLength: 20, maxLength: 50 }),
     async (machine, steps) => {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { EmulatedResctrl, EmulatorOptions } from '../../../../node/llc/emulator/emulator.ts';
 import { machineLike } from '../../../../node/llc/emulator/machine.ts';
 import { fileMemory } from '../../../../node/llc/emulator/memory.ts';
@@ -365,8 +365,8 @@ describe('the emulated resctrl: CPUs and counters', () => {
 });
 
 describe('masks', () => {
-  test('mask operations agree with a reference implementation on bit strings', () => {
-    fc.assert(
+  test('mask operations agree with a reference implementation on bit strings', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 0xffff_ffff }), (mask) => {
         const bits = mask.toString(2);
         const run = /1+(?=0*$)/.exec(bits)?.[0] ?? '';

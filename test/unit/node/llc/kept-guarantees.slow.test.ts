@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { CallSpan } from '../../../../node/llc/classes/types.ts';
 import { cases } from '../../../support/thorough.ts';
 import { guaranteed, type Hosted, host, observed } from './classes-rig.ts';
@@ -16,7 +16,7 @@ const step = fc.record({
 });
 
 test('while all needs fit, no tenant costs the call of another its guarantee', async () => {
-  const property = fc.asyncProperty(fc.array(step, { size: 'max', maxLength: 40 }), async (steps) => {
+  const property = fc.property(fc.array(step, { size: 'max', maxLength: 40 }), async (steps) => {
     await using rig = new Rig();
     const node = await rig.node(
       'node-a',

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { popCount } from '../../../../node/llc/masks.ts';
 import type { PartitionLease } from '../../../../node/llc/partitions/types.ts';
 import { freeWaysOf, inGroupOf, Rig, take } from './partitions-rig.ts';
@@ -67,7 +67,7 @@ describe('more best-effort runs than ways', () => {
       ends: fc.option(fc.nat(), { freq: 2 }),
     });
     const steps = fc.array(step, { minLength: 15, maxLength: 30 });
-    const property = fc.asyncProperty(steps, fc.constantFrom(3, 4, 8), async (all, closids) => {
+    const property = fc.property(steps, fc.constantFrom(3, 4, 8), async (all, closids) => {
       await using rig = new Rig({ machine: { closids } });
       const node = await rig.node('node-a', rig.fs);
       const live: { lease: PartitionLease; isGuaranteed: boolean }[] = [];

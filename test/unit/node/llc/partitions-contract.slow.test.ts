@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { PartitionLease, PartitionRequest, Partitions } from '../../../../node/llc/partitions/types.ts';
 import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced.ts';
 import { ResctrlError, type ResctrlFs } from '../../../../node/llc/resctrl/port.ts';
@@ -271,7 +271,7 @@ describe('PartitionManager', () => {
       { weight: 1, arbitrary: fc.record({ cpus: fc.constantFrom('on', 'off') }) },
       { weight: 1, arbitrary: fc.constant({ maintain: true as const }) },
     );
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(action, { maxLength: 30, size: 'max' }),
       fc.constantFrom(3, 5, 16),
       async (actions, closids) => {

@@ -1,7 +1,7 @@
 /** Tests the reading of schemata, topology and counters from a mounted resctrl. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { readOccupancy } from '../../../../node/llc/resctrl/occupancy.ts';
 import { readResctrlTopology } from '../../../../node/llc/resctrl/resctrl-topology.ts';
 import { formatSchemata, parseSchemata, parseSizes } from '../../../../node/llc/resctrl/schemata.ts';
@@ -46,13 +46,13 @@ describe('schemata', () => {
     assert.deepEqual(parseSchemata('L3:uninitialized\nnonsense\n'), [{ resource: 'L3', values: new Map() }]);
   });
 
-  test('schemata are unchanged after formatting and parsing', () => {
+  test('schemata are unchanged after formatting and parsing', async () => {
     const values = fc.uniqueArray(fc.tuple(fc.nat(300), fc.integer({ min: 0, max: 0xffff_ffff })), {
       selector: ([id]) => id,
       minLength: 1,
     });
     const line = fc.record({ resource: fc.constantFrom('L3', 'L3CODE', 'L3DATA', 'MB'), values });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(line), (lines) => {
         const given = lines.map(({ resource, values: entries }) => ({ resource, values: new Map(entries) }));
         assert.deepEqual(parseSchemata(formatSchemata(given)), given);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { allocate, openWays } from '../../../../node/llc/allocation/allocator.ts';
 import { openDomain } from '../../../../node/llc/allocation/domain.ts';
 import { mayKeepSpare, spareSpans } from '../../../../node/llc/allocation/spare.ts';
@@ -149,7 +149,7 @@ describe('a partition', () => {
       foreign: fc.constantFrom(null, null, null, '0f0', '003', '300'),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 25 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 25 }), async (steps) => {
         // The rig checks all masks after each write, and again when the rig is disposed of.
         await using rig = new Rig();
         const node = await rig.node();

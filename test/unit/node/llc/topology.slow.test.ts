@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { hasInclusiveL3, parseCpuInfo } from '../../../../node/llc/cpu-info.ts';
 import { formatCpuList, parseCpuList } from '../../../../node/llc/cpu-list.ts';
 import { parseGeometry } from '../../../../node/llc/geometry.ts';
@@ -361,8 +361,8 @@ describe('parseGeometry', () => {
 });
 
 describe('CPU lists', () => {
-  test('CPU lists are unchanged after formatting and parsing', () => {
-    fc.assert(
+  test('CPU lists are unchanged after formatting and parsing', async () => {
+    await fc.assert(
       fc.property(fc.uniqueArray(fc.nat(300)), (cpus) => {
         const sorted = cpus.sort((a, b) => a - b);
         assert.deepEqual(parseCpuList(formatCpuList(sorted)), sorted);

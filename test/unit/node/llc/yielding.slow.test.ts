@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { allocate, openWays, release } from '../../../../node/llc/allocation/allocator.ts';
 import { openDomain, unreservedWays } from '../../../../node/llc/allocation/domain.ts';
 import { rebase } from '../../../../node/llc/allocation/rebase.ts';
@@ -44,8 +44,8 @@ describe('a best-effort run', () => {
     isPooled: fc.constantFrom(false, false, true),
   });
 
-  test('only other guaranteed runs can keep a guaranteed run from its ways', () => {
-    fc.assert(
+  test('only other guaranteed runs can keep a guaranteed run from its ways', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), fc.constantFrom(1, 2), (steps, minBits) => {
         let state = opened(minBits);
         const asked = new Map<string, WayRequest>();
@@ -74,8 +74,8 @@ describe('a best-effort run', () => {
     );
   });
 
-  test('a best-effort run keeps all of its cache ways while there are enough ways for every run', () => {
-    fc.assert(
+  test('a best-effort run keeps all of its cache ways while there are enough ways for every run', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 8 }), (steps) => {
         let state = opened();
         for (const [index, { ways, yields: does }] of steps.entries()) {
@@ -252,7 +252,7 @@ describe('best-effort runs with too few ways', () => {
       foreign: fc.constantFrom(null, null, null, null, '0f0', '003'),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 20 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 20 }), async (steps) => {
         // The rig checks all masks after each write, and again when the rig is disposed of.
         await using rig = new Rig();
         const node = await rig.node();

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { AllocatedWays, type Holder, holderOf } from '../../../../node/cluster/state/allocated-ways.ts';
 import type { PartitionLease, Partitions } from '../../../../node/llc/partitions/types.ts';
 import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced.ts';
@@ -22,8 +22,7 @@ interface Held {
 }
 
 type Step =
-  | { readonly ways: number; readonly sensitive?: boolean; readonly yields?: true }
-  | { readonly end: number };
+  { readonly ways: number; readonly sensitive?: boolean; readonly yields?: true } | { readonly end: number };
 const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 3, arbitrary: fc.record({ ways: fc.integer({ min: 1, max: 6 }) }) },
   {
@@ -80,7 +79,7 @@ const NODES: readonly [string, (rig: Rig) => Promise<Partitions>][] = [
 for (const [name, make] of NODES) {
   describe(`a node ${name}`, () => {
     test('a node accepts exactly the runs that the master places on it', async () => {
-      const property = fc.asyncProperty(
+      const property = fc.property(
         fc.array(step, { maxLength: 40, size: 'max' }),
         fc.constantFrom(3, 5, 16),
         fc.constantFrom(1, 2),

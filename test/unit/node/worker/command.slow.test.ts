@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { quote } from 'shell-quote';
 import { resolveProgram, splitCommand } from '../../../../node/worker/command.ts';
 import { directoryWith } from '../../../support/builders/directories.ts';
@@ -21,9 +21,9 @@ describe('splitCommand', () => {
     for (const [text, words] of cases) assert.deepEqual(splitCommand(text), { ok: true, value: words }, text);
   });
 
-  test('splitCommand returns every quoted word unchanged', () => {
+  test('splitCommand returns every quoted word unchanged', async () => {
     const word = fc.string({ unit: 'binary' }).filter((text) => !/\p{Cc}/u.test(text) && text.isWellFormed());
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(word, { minLength: 1, maxLength: 4 }), (args) => {
         assert.deepEqual(splitCommand(quote(['run', ...args])), { ok: true, value: ['run', ...args] });
       }),

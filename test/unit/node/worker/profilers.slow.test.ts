@@ -4,7 +4,7 @@ import { appendFile, link, mkdir, mkdtemp, rm, symlink, truncate, writeFile } fr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { measuredGeometry } from '../../../../node/llc/profiler-traits.ts';
 import { CachegrindProfiler } from '../../../../node/worker/profilers/cachegrind.ts';
 import {
@@ -27,7 +27,7 @@ describe('the measured cache geometry', () => {
     assert.deepEqual(measuredGeometry('resctrl', odd), odd);
   });
 
-  test('cachegrind simulates a cache of about the real size, with a power-of-two number of sets', () => {
+  test('cachegrind simulates a cache of about the real size, with a power-of-two number of sets', async () => {
     const cases = [
       [
         { ways: 16, wayBytes: 128 * KIB },
@@ -52,7 +52,7 @@ describe('the measured cache geometry', () => {
     ] as const;
     for (const [domain, measured] of cases)
       assert.deepEqual(measuredGeometry('cachegrind', domain), measured);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 32 }),
         fc.integer({ min: 4 * KIB, max: 1024 * MIB }),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { chooseWays, exceedProbabilities } from '../../../../predictor/choose-ways.ts';
 import { featuresOf } from '../../../../predictor/model/features.ts';
 import { ModelPredictor } from '../../../../predictor/model/model-predictor.ts';
@@ -124,7 +124,7 @@ describe('the shipped model', () => {
     assert.equal(predictor.predict([once], 50_000, GEOMETRY).mode, 'INOP');
   });
 
-  test('the bundled model returns a valid prediction, or no prediction (INOP), for any input', () => {
+  test('the bundled model returns a valid prediction, or no prediction (INOP), for any input', async () => {
     const anyNumber = fc.oneof(
       fc.double(),
       fc.double({ min: 1e-9, max: 1e3, noNaN: true }),
@@ -145,7 +145,7 @@ describe('the shipped model', () => {
       ),
     });
     const size = fc.oneof(fc.nat(1e6), fc.constantFrom(0, 1, Number.MAX_SAFE_INTEGER));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(curve, { maxLength: 4 }),
         size,
@@ -200,10 +200,10 @@ test('PlainNetworks gives the same result when it folds the shared input columns
     assert.ok(Math.abs(value - (apart[i] ?? 0)) < 1e-5);
 });
 
-test('PlainNetworks is correct for any layer widths and any sequence of row counts', () => {
+test('PlainNetworks is correct for any layer widths and any sequence of row counts', async () => {
   const network = (sizes: readonly number[], seed: number): Network => randomNetwork(sizes, randomFrom(seed));
   const width = fc.integer({ min: 1, max: 9 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(width, { minLength: 2, maxLength: 4 }),
       fc.array(fc.integer({ min: 0, max: 5 }), { minLength: 1, maxLength: 4 }),

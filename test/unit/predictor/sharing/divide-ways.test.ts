@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { bestShares } from '../../../../predictor/sharing/best-shares.ts';
 import { type Demand, divideWays } from '../../../../predictor/sharing/divide-ways.ts';
 
@@ -29,8 +29,8 @@ const demands = fc.array(
 );
 
 describe('dividing scarce ways', () => {
-  test('divideWays puts each function in exactly one class of service, and the classes fit in the cache', () => {
-    fc.assert(
+  test('divideWays puts each function in exactly one class of service, and the classes fit in the cache', async () => {
+    await fc.assert(
       fc.property(demands, fc.integer({ min: 1, max: 10 }), (all, classes) => {
         const found = divideWays(
           all.map(({ slowdown, waiting }) => demand(slowdown, { waiting })),
@@ -45,8 +45,8 @@ describe('dividing scarce ways', () => {
     );
   });
 
-  test('divideWays gives each function with guaranteed cache ways its own partition, if all of them fit', () => {
-    fc.assert(
+  test('divideWays gives each function with guaranteed cache ways its own partition, if all of them fit', async () => {
+    await fc.assert(
       fc.property(demands, (all) => {
         const found = divideWays(
           all.map(({ slowdown, ...rest }) => demand(slowdown, rest)),
@@ -101,12 +101,12 @@ describe('dividing scarce ways', () => {
 });
 
 describe('bestShares', () => {
-  test('bestShares finds the same cost as an exhaustive search', () => {
+  test('bestShares finds the same cost as an exhaustive search', async () => {
     const curves = fc.array(fc.array(fc.nat(9), { minLength: 6, maxLength: 6 }), {
       minLength: 1,
       maxLength: 3,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(curves, (all) => {
         const costs = (left: number, [curve, ...others]: readonly (readonly number[])[]): number[] =>
           curve === undefined

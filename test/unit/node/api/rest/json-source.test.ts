@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { elementSources, memberSource } from '../../../../../node/base/lib/json-source.ts';
 
 /** Arbitrary JSON text with optional white space. */
@@ -9,10 +9,10 @@ const json = fc
   .map(([value, space]) => JSON.stringify(value, null, space));
 const space = fc.constantFrom('', ' ', '\r\n', '\t ');
 
-test('the JSON source scanner finds the same object member as JSON.parse, so the last duplicate key wins', () => {
+test('the JSON source scanner finds the same object member as JSON.parse, so the last duplicate key wins', async () => {
   const key = fc.oneof(fc.constantFrom('a', '__proto__', 'b"', '\\'), fc.string());
   const members = fc.array(fc.tuple(key, json, space), { maxLength: 6 });
-  fc.assert(
+  await fc.assert(
     fc.property(members, key, (parts, asked) => {
       const text = `{${parts.map(([name, value, gap]) => `${gap}${JSON.stringify(name)}${gap}:${gap}${value}${gap}`).join(',')}}`;
       const expected = parts.findLast(([name]) => name === asked)?.[1] ?? null;
@@ -23,8 +23,8 @@ test('the JSON source scanner finds the same object member as JSON.parse, so the
   );
 });
 
-test('an array is split into the source text of its elements', () => {
-  fc.assert(
+test('an array is split into the source text of its elements', async () => {
+  await fc.assert(
     fc.property(fc.array(json, { maxLength: 6 }), space, (values, gap) => {
       const text = `${gap}[${gap}${values.join(`${gap},${gap}`)}${gap}]${gap}`;
       assert.deepEqual(elementSources(text), values);

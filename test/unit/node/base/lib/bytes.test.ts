@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { isUtf8 } from 'node:buffer';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   asBuffer,
   checkUtf8,
@@ -29,8 +29,8 @@ const nearlyUtf8 = fc
   .oneof(piecesOf(...CHARACTERS), piecesOf(...CHARACTERS, ...CHARACTERS, '80', 'c3', 'f09f', 'eda080', 'ff'))
   .map((hex) => Buffer.from(hex, 'hex'));
 
-test('UTF-8 is checked correctly wherever a chunk or a slice ends', () => {
-  fc.assert(
+test('UTF-8 is checked correctly wherever a chunk or a slice ends', async () => {
+  await fc.assert(
     fc.property(
       nearlyUtf8,
       fc.integer({ min: 1, max: 6 }),
@@ -50,9 +50,9 @@ test('UTF-8 is checked correctly wherever a chunk or a slice ends', () => {
   );
 });
 
-test('base64 is decoded as by atob wherever a slice ends', () => {
+test('base64 is decoded as by atob wherever a slice ends', async () => {
   const base64 = piecesOf('QUJD', 'QUJD', 'QQ', 'Q', '=', '==', ' ', '\r\n', '\t\f', '+/', '-');
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom('A', ' '),
       nearBorder(),

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Heap } from '../../../../../node/base/lib/heap.ts';
 
-test('a heap always has its smallest element first, after any additions and removals', () => {
+test('a heap always has its smallest element first, after any additions and removals', async () => {
   const step = fc.record({ value: fc.integer({ min: 0, max: 50 }), leaves: fc.option(fc.nat(60)) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
       const heap = new Heap<{ value: number; place: number }>((left, right) => left.value < right.value);
       const there: { value: number; place: number }[] = [];

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   decodeUtf8,
   MAX_UNKNOWN_KEYS,
@@ -12,8 +12,8 @@ import { finish } from '../../../../../node/base/lib/steps.ts';
 const verbatim = { [VERBATIM]: true } as const;
 const LONG = 200_000;
 
-test('the value is that of JSON.parse', () => {
-  fc.assert(
+test('the value is that of JSON.parse', async () => {
+  await fc.assert(
     fc.property(
       fc.jsonValue({ stringUnit: 'binary' }),
       fc.constantFrom('', '\t', ' \r\n'),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { countElements, joinElements, membersOf, trimJson } from '../../../../../node/base/lib/json-parts.ts';
 import { memberSource } from '../../../../../node/base/lib/json-source.ts';
 import { escapeString, parseString, unescapeString } from '../../../../../node/base/lib/json-strings.ts';
@@ -24,8 +24,8 @@ const value = fc.oneof(
 );
 const spaced = (json: fc.Arbitrary<string>) => fc.tuple(space, json, space).map((parts) => parts.join(''));
 
-test('a string is unescaped as by JSON.parse wherever a slice ends', () => {
-  fc.assert(
+test('a string is unescaped as by JSON.parse wherever a slice ends', async () => {
+  await fc.assert(
     fc.property(fc.constantFrom('xx', '\\\\'), nearBorder(), escapedText, (filler, padding, text) => {
       const source = `"${filler.repeat(padding / 2)}${text}${text}"`;
       assert.equal(finish(parseString(Buffer.from(source))), JSON.parse(source));
@@ -35,11 +35,11 @@ test('a string is unescaped as by JSON.parse wherever a slice ends', () => {
   );
 });
 
-test('the members of an object are found verbatim wherever a step ends', () => {
+test('the members of an object are found verbatim wherever a step ends', async () => {
   const keys = ['a', 'ab', 'é'];
   const key = fc.constantFrom('"a"', '"\\u0061"', '"ab"', '"ac"', '"é"', '"\\""', '""');
   const member = fc.tuple(spaced(key), spaced(value)).map((parts) => parts.join(':'));
-  fc.assert(
+  await fc.assert(
     fc.property(nearBorder(), fc.array(member, { maxLength: 4 }), space, (padding, members, around) => {
       const text = `${around}{${' '.repeat(padding)}${members}}${around}`;
       const found = finish(membersOf(finish(trimJson(Buffer.from(text))), keys));
@@ -51,10 +51,10 @@ test('the members of an object are found verbatim wherever a step ends', () => {
   assert.equal(finish(membersOf(Buffer.from('["a",1]'), keys)).size, 0);
 });
 
-test('the elements of an array are counted and joined wherever a step ends', () => {
+test('the elements of an array are counted and joined wherever a step ends', async () => {
   const read = (element: Buffer): Steps<string> =>
     parseString(Buffer.from(JSON.stringify(element.toString())));
-  fc.assert(
+  await fc.assert(
     fc.property(nearBorder(), fc.array(spaced(value), { maxLength: 4 }), (padding, elements) => {
       const array = Buffer.from(`[${' '.repeat(padding)}${elements}]`);
       assert.equal(finish(countElements(array)), elements.length);

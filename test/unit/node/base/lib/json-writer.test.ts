@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   deferredList,
   deferredText,
@@ -14,8 +14,8 @@ const written = (value: unknown): string => finish(writeJson(value)).toString();
 const stepsOf = (value: unknown): number => [...writeJson(value)].length;
 const long = `a${'😀'.repeat(6 * PIECE_LENGTH)}\n\ud800`;
 
-test('the text is that of JSON.stringify', () => {
-  fc.assert(
+test('the text is that of JSON.stringify', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const large = { absent: undefined, value, list: [undefined, value, long] };
       assert.equal(written(large), JSON.stringify(large));

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PAUSE_BYTES, PacedReader } from '../../../../../node/base/lib/paced-reader.ts';
 import type { Pace } from '../../../../../node/base/lib/turns.ts';
 import { settled } from '../../../../support/fake-clock.ts';
@@ -74,7 +74,7 @@ test('the end is reported after the last slice, also if the consumer holds the r
   assert.deepEqual(events, ['abc', 'def', 'end', 'at once']);
 });
 
-test('bytes pass once and in order, and never while held, although their buffer is reused', () => {
+test('bytes pass once and in order, and never while held, although their buffer is reused', async () => {
   const step = fc.constantFrom('push', 'hold', 'release', 'turn', 'toggle');
   const property = fc.property(
     fc.array(fc.tuple(step, fc.string({ minLength: 1 })), { size: 'medium' }),
@@ -102,5 +102,5 @@ test('bytes pass once and in order, and never while held, although their buffer 
       assert.equal(events.join(''), sent);
     },
   );
-  fc.assert(property, { seed: 1, numRuns: 100 });
+  await fc.assert(property, { seed: 1, numRuns: 100 });
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   covering,
   isMachineRange,
@@ -42,12 +42,12 @@ test('only the closest neighbours are joined, and only as many as the limit need
   assert.deepEqual(covering(addresses, 1), ['192.0.2.0/29', '198.51.100.1', '2001:db8::1']);
 });
 
-test('a covering has every address, and keeps to its limit within one block of each version', () => {
+test('a covering has every address, and keeps to its limit within one block of each version', async () => {
   const v4 = fc.nat(65_535).map((host) => `203.0.${host >> 8}.${host & 255}`);
   const v6 = fc
     .array(fc.nat(65_535), { minLength: 6, maxLength: 6 })
     .map((groups) => `2001:db8:${groups.map((each) => each.toString(16)).join(':')}`);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.oneof(v4, v6), { maxLength: 40, size: 'max' }),
       fc.integer({ min: 2, max: 20 }),

@@ -37,7 +37,7 @@ async function serve(socket: Socket): Promise<void> {
   await once(socket, 'data');
   reply(0, CONNECTION_START);
   let unread = Buffer.alloc(0);
-  socket.on('data', (bytes) => {
+  socket.on('data', (bytes: Buffer) => {
     unread = Buffer.concat([unread, bytes]);
     while (unread.length >= 8 && unread.length >= 8 + unread.readUInt32BE(3)) {
       const frame = unread.subarray(0, 8 + unread.readUInt32BE(3));

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { canonicalAddress } from '../../../../../node/base/net/address-ranges.ts';
 import { parseNetworkRule } from '../../../../../node/base/net/network-rules.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
@@ -48,22 +48,22 @@ test('a refusal quotes the rule and says what to write instead', () => {
     }
 });
 
-test('an IPv4 range is accepted only if it has no bits beyond its prefix', () => {
+test('an IPv4 range is accepted only if it has no bits beyond its prefix', async () => {
   const bits = fc.tuple(fc.nat(2 ** 32 - 1), fc.nat(31)).map(([all, shift]) => (all << shift) >>> 0);
   const property = fc.property(bits, fc.integer({ min: 1, max: 32 }), (number, prefix) => {
     const address = [24, 16, 8, 0].map((shift) => (number >>> shift) & 255).join('.');
     assert.equal(parseNetworkRule(`${address}/${prefix}`).ok, number % 2 ** (32 - prefix) === 0);
   });
-  fc.assert(property, { seed: 1, numRuns: cases(800) });
+  await fc.assert(property, { seed: 1, numRuns: cases(800) });
 });
 
-test('no text throws, and a range has only the characters of an address', () => {
+test('no text throws, and a range has only the characters of an address', async () => {
   const parts = ['::', ':', '.', '/', '[', ']', '%', '\n', ';', '0', '8', 'ffff', '10.0.0.0', 'fd00'];
   const property = fc.property(fc.string({ unit: fc.constantFrom(...parts), maxLength: 6 }), (text) => {
     const parsed = parseNetworkRule(text);
     if (parsed.ok && parsed.value.kind === 'range') assert.match(parsed.value.range, /^[\da-f:.]+(\/\d+)?$/);
   });
-  fc.assert(property, { seed: 1, numRuns: cases(4000) });
+  await fc.assert(property, { seed: 1, numRuns: cases(4000) });
 });
 
 test('an address has one spelling, without a zone, and a mapped one is IPv4', () => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createServer, METHODS } from 'node:http';
 import { Duplex } from 'node:stream';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { FIRST_SLICE_BYTES, MAX_SLICE_BYTES } from '../../../../../node/base/lib/paced-reader.ts';
 import { type ParsedRequest, RequestParser } from '../../../../../node/base/net/request-parser.ts';
 
@@ -68,7 +68,7 @@ test("a head has the fields of Node's server, also if it is long or repeats head
   }
 });
 
-test('requests are the same wherever their bytes are split, and trailers reach no head', () => {
+test('requests are the same wherever their bytes are split, and trailers reach no head', async () => {
   const text = [
     `${head('POST /p', 'Content-Length: 3')}abc`,
     `${CHUNKED}1;x=y\r\nd\r\n2\r\nef\r\n0\r\nTrailer: t\r\n\r\n`,
@@ -84,7 +84,7 @@ test('requests are the same wherever their bytes are split, and trailers reach n
     const { heads, transcript, error } = parse(parts);
     assert.deepEqual([heads, transcript, error], [whole.heads, whole.transcript, undefined]);
   });
-  fc.assert(property, { seed: 1, numRuns: 200 });
+  await fc.assert(property, { seed: 1, numRuns: 200 });
 });
 
 test('after an accepted upgrade, all bytes are data', () => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { IncomingMessage, ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { fastify } from 'fastify';
 import { ROUTER_OPTIONS } from '../../../../../node/api/rest/app.ts';
 import { apiEntry } from '../../../../../node/calls/entries/api-entries.ts';
@@ -93,6 +93,6 @@ test("a path is a call exactly if the daemon's router would take it for one", as
       assert.equal(isCall(url), routes(url), url);
     },
   );
-  fc.assert(property, { seed: 1, numRuns: 3000 });
+  await fc.assert(property, { seed: 1, numRuns: 3000 });
   assert.ok(calls > 500, `${calls} calls`);
 });

@@ -17,10 +17,8 @@ import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 const NOW = 1_700_000_000;
 const ISSUER = 'https://login.test';
 const RSA = generateKeyPairSync('rsa', { modulusLength: 2048 });
-const [EC, OTHER_EC] = [1, 2].map(() => generateKeyPairSync('ec', { namedCurve: 'P-256' })) as [
-  typeof RSA,
-  typeof RSA,
-];
+const EC = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+const OTHER_EC = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 const KEYS = [
   { ...RSA.publicKey.export({ format: 'jwk' }), kid: 'rsa' },
   { ...RSA.publicKey.export({ format: 'jwk' }), kid: 'enc', use: 'enc' },

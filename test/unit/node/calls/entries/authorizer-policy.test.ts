@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   allows,
   policyProblem,
@@ -57,13 +57,13 @@ test('a request needs an Allow and no Deny', () => {
     );
 });
 
-test('wildcards match as the corresponding regular expression does', () => {
+test('wildcards match as the corresponding regular expression does', async () => {
   const text = (letters: string) => fc.string({ unit: fc.constantFrom(...letters), maxLength: 6 });
   const property = fc.property(text('ab*?'), text('ab'), (Resource, arn) => {
     const expected = new RegExp(`^${Resource.replaceAll('?', '.').replaceAll('*', '.*')}$`).test(arn);
     return allows([allow({ Resource })], { arn, readingArns: [arn], looseArns: [] }) === expected;
   });
-  fc.assert(property, { seed: 45, numRuns: 3000 });
+  await fc.assert(property, { seed: 45, numRuns: 3000 });
 });
 
 test('an incomplete, ambiguous or slow policy is invalid', () => {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { isUtf8 } from 'node:buffer';
 import { hash } from 'node:crypto';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { finish, SLICE_BYTES } from '../../../../../node/base/lib/steps.ts';
 import { eventOf } from '../../../../../node/calls/entries/invoke/entry.ts';
 import { parseInvoke } from '../../../../../node/calls/entries/lambda/invoke-request.ts';
@@ -60,10 +60,10 @@ function eventAtOnce(body: Buffer): string {
   }
 }
 
-test('an event has the bytes that JSON.stringify writes, wherever a slice of its body ends', () => {
+test('an event has the bytes that JSON.stringify writes, wherever a slice of its body ends', async () => {
   const tail = piecesOf('61', '22', '5c', '0a', '01', '7f', 'c3a9', 'e280a8', 'f09f9880', 'ff');
   const formats = fc.constantFrom('1.0', '2.0');
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(nearBorder(), nearBorder(3 * SLICE_BYTES)),
       tail,
@@ -84,8 +84,8 @@ test('an event has the bytes that JSON.stringify writes, wherever a slice of its
   );
 });
 
-test('a response has the body that JSON.parse reads, wherever a slice ends', () => {
-  fc.assert(
+test('a response has the body that JSON.parse reads, wherever a slice ends', async () => {
+  await fc.assert(
     fc.property(nearBorder(), escapedText, fc.boolean(), (padding, text, isBase64) => {
       const source = `"${'x'.repeat(padding)}${text}"`;
       const body = Buffer.from(JSON.parse(source));
@@ -97,7 +97,7 @@ test('a response has the body that JSON.parse reads, wherever a slice ends', () 
   );
 });
 
-test("an invocation's event or error is that of parsing the whole body, in any encoding", () => {
+test("an invocation's event or error is that of parsing the whole body, in any encoding", async () => {
   const outcomeOf = (read: () => Buffer | string): string => {
     try {
       return read().toString();
@@ -111,7 +111,7 @@ test("an invocation's event or error is that of parsing the whole body, in any e
   );
   const encodings = fc.constantFrom('utf8', 'utf16le', 'utf16be');
   const stray = fc.constantFrom('', '', '', 'ff', '00d8');
-  fc.assert(
+  await fc.assert(
     fc.property(
       nearBorder(),
       text,
@@ -136,9 +136,9 @@ test("an invocation's event or error is that of parsing the whole body, in any e
   );
 });
 
-test('the hint for invalid JSON is the same wherever a slice ends', () => {
+test('the hint for invalid JSON is the same wherever a slice ends', async () => {
   const text = piecesOf(...'""\\\\\'{},:a\n\u00a0', 'True', '//', ' '.repeat(20));
-  fc.assert(
+  await fc.assert(
     fc.property(text, fc.integer({ min: 1, max: 30 }), (json, sliceLength) => {
       assert.equal(finish(jsonMistakeInSteps(json, sliceLength)), jsonMistake(json));
     }),

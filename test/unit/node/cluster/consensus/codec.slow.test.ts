@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   decodeEntry,
   decodeHardState,
@@ -97,8 +97,8 @@ const plain = (value: unknown): unknown =>
     ),
   );
 
-test('messages, entries and hard states round-trip through the codec', () => {
-  fc.assert(
+test('messages, entries and hard states round-trip through the codec', async () => {
+  await fc.assert(
     fc.property(message, entry, hardState, (aMessage, anEntry, aState) => {
       const decoded = decodeMessage(encodeMessage(aMessage));
       assert.ok(decoded.ok);
@@ -137,9 +137,9 @@ for (const [name, arbitrary, encode, decode] of [
   ['an entry', entry, encodeEntry, decodeEntry],
   ['a hard state', hardState, encodeHardState, decodeHardState],
 ] as const) {
-  test(`each of ${MUTATIONS} corrupted encodings of ${name} is rejected or round-trips`, () => {
-    const frames = fc.sample(arbitrary as fc.Arbitrary<never>, { numRuns: 50, seed: 1 }).map(encode);
-    fc.assert(
+  test(`each of ${MUTATIONS} corrupted encodings of ${name} is rejected or round-trips`, async () => {
+    const frames = (await fc.sample(arbitrary as fc.Arbitrary<never>, { numRuns: 50, seed: 1 })).map(encode);
+    await fc.assert(
       fc.property(fc.constantFrom(...frames), mutation, (frame, mutate) => {
         const decoded = decode(mutate(frame));
         if (!decoded.ok) return assert.equal(decoded.error.code, 'MALFORMED');

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeEntry, encodeEntry } from '../../../../../node/cluster/consensus/codec.ts';
 import { applyChange, quorum } from '../../../../../node/cluster/consensus/configuration.ts';
 import {
@@ -148,8 +148,8 @@ const anyView: fc.Arbitrary<MembershipView> = fc
     };
   });
 
-test('with all nodes up, the planner adds every member and reaches the largest allowed odd voter count', () => {
-  fc.assert(
+test('with all nodes up, the planner adds every member and reaches the largest allowed odd voter count', async () => {
+  await fc.assert(
     fc.property(anyView, (view) => {
       const { at, steps } = settle(view);
       assert.equal(at.voters.length % 2, 1);
@@ -165,8 +165,8 @@ test('with all nodes up, the planner adds every member and reaches the largest a
   );
 });
 
-test('with a minority of voters down, the planner terminates and keeps a live majority after every change', () => {
-  fc.assert(
+test('with a minority of voters down, the planner terminates and keeps a live majority after every change', async () => {
+  await fc.assert(
     fc.property(anyView, fc.array(fc.boolean(), { minLength: 8, maxLength: 8 }), (view, downs) => {
       const isDown = (id: string): boolean => id !== 'a' && downs[id.charCodeAt(0) - 97] === true;
       const responsive = (view.responsive ?? []).filter((id) => !isDown(id));

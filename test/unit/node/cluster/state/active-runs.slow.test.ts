@@ -1,7 +1,7 @@
 /** The indexes of unfinished runs must always equal a full scan of the runs. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { isPlaced, isTerminal, type Run, type RunSpec } from '../../../../../protocols/schema/run.ts';
@@ -88,9 +88,9 @@ function checkIndexes(stateStore: StateStore): void {
   }
 }
 
-test('the indexes of active runs equal a full scan, after any commands and after a restore', () => {
+test('the indexes of active runs equal a full scan, after any commands and after a restore', async () => {
   const waiting = fc.array(demand, { minLength: 5, maxLength: 10 });
-  fc.assert(
+  await fc.assert(
     fc.property(waiting, fc.array(anyStep, { maxLength: 80, size: 'max' }), (demands, steps) => {
       const { stateStore, apply } = stateWithTask();
       demands.forEach((wanted, index) => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { isPlaced, isTerminal, type RunSpec } from '../../../../../protocols/schema/run.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
@@ -156,7 +156,7 @@ test('a speculative attempt adds its cache usage to the tenant, but no second ru
   assert.deepEqual(pending, ['r']);
 });
 
-test('a speculative attempt ends with its run in any order of commands, also after a snapshot', () => {
+test('a speculative attempt ends with its run in any order of commands, also after a snapshot', async () => {
   const steps: readonly Command[] = [
     ...[bySecond, secondFails, byFirst(), byFirst('failed'), cancel('r'), cancel('s')],
     ...[requeue('r'), requeue('s'), enter],
@@ -164,7 +164,7 @@ test('a speculative attempt ends with its run in any order of commands, also aft
     { type: 'run-assign', runId: 'r', assignment: assignment({ attempt: 2, atMs: 67_000 }) },
     { ...finish('r', 2), atMs: 71_000 },
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.constantFrom(...steps), { maxLength: 8 }), (chosen) => {
       const { stateStore, apply } = race();
       let outcome: string | null = null;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { encodeCommand } from '../../../../../node/cluster/state/commands.ts';
 import { hasParameters } from '../../../../../node/cluster/state/inputs.ts';
 import { MAX_EXCUSED } from '../../../../../node/cluster/state/run-lifecycle.ts';
@@ -391,8 +391,8 @@ const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   small.map((version): Command => ({ type: 'model-select', version: version - 1 })),
 );
 
-test("under any commands, a run's result is recorded at most once and never replaced", () => {
-  fc.assert(
+test("under any commands, a run's result is recorded at most once and never replaced", async () => {
+  await fc.assert(
     fc.property(fc.array(anyCommand, { maxLength: 60 }), (commands) => {
       const { stateStore, apply } = stateWithTask();
       const over = new Map<string, string>();
@@ -408,8 +408,8 @@ test("under any commands, a run's result is recorded at most once and never repl
   );
 });
 
-test('applying the same log to two state stores gives the same state', () => {
-  fc.assert(
+test('applying the same log to two state stores gives the same state', async () => {
+  await fc.assert(
     fc.property(fc.array(anyCommand, { maxLength: 40 }), (commands) => {
       const left = new StateStore();
       const right = new StateStore();

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { finish, SLICE_BYTES } from '../../../../../node/base/lib/steps.ts';
 import {
   mayHaveSize,
@@ -26,7 +26,7 @@ const { event } = fc.letrec<{ event: unknown; value: unknown }>((tie) => ({
   ),
 }));
 
-test('a direct call has the size that a run with its event would have', () => {
+test('a direct call has the size that a run with its event would have', async () => {
   const kinds = fc.constantFrom<SizedTask>(
     {},
     { deployment },
@@ -34,7 +34,7 @@ test('a direct call has the size that a run with its event would have', () => {
   );
   const sources = fc.constantFrom(undefined, 'n', 'n.n', 'input.n', 'input_size');
   const events = fc.oneof({ arbitrary: event, weight: 9 }, fc.constantFrom([], 1, 'a', null));
-  fc.assert(
+  await fc.assert(
     fc.property(kinds, sources, events, (kind, sizeFrom, value) => {
       const task = sizeFrom === undefined ? kind : { ...kind, settings: { sizeFrom } };
       const parameters = JSON.stringify(value, null, 1);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { isUtf8 } from 'node:buffer';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { orNull } from '../../../../../node/base/lib/or-null.ts';
 import { finish } from '../../../../../node/base/lib/steps.ts';
 import { checkJson, isJson, JsonChecker } from '../../../../../node/code/runtimes/json-syntax.ts';
@@ -37,8 +37,8 @@ const damaged = fc
     ]);
   });
 
-test('the JSON syntax check accepts the same texts as JSON.parse, wherever a chunk or a slice ends', () => {
-  fc.assert(
+test('the JSON syntax check accepts the same texts as JSON.parse, wherever a chunk or a slice ends', async () => {
+  await fc.assert(
     fc.property(damaged, fc.integer({ min: 1, max: 9 }), nearBorder(), (bytes, size, padding) => {
       const checker = new JsonChecker();
       for (let at = 0; at < bytes.length; at += size) checker.write(bytes.subarray(at, at + size));

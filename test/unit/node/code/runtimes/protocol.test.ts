@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   callVariables,
   encodeCall,
@@ -125,8 +125,8 @@ describe('runtime protocol', () => {
     assert.deepEqual(lost, ['read', 'unread']);
   });
 
-  test('a value is checked as it arrives, wherever a chunk ends', () => {
-    fc.assert(
+  test('a value is checked as it arrives, wherever a chunk ends', async () => {
+    await fc.assert(
       fc.property(nearBorder(), escapedText, fc.boolean(), fc.nat(30), (padding, text, isValid, rest) => {
         const json = `["${'x'.repeat(padding)}${text}"${isValid ? ']' : '}'}`;
         const frame = frameOf('value', json);
@@ -137,8 +137,8 @@ describe('runtime protocol', () => {
     );
   });
 
-  test('an error document is read wherever a slice ends, even if it is not JSON or not UTF-8', () => {
-    fc.assert(
+  test('an error document is read wherever a slice ends, even if it is not JSON or not UTF-8', async () => {
+    await fc.assert(
       fc.property(nearBorder(), escapedText, (padding, text) => {
         const trace = '["a \\n", {"path": "p", "line": 1, "more": {}}, null]';
         const document = `${' '.repeat(padding)}{"errorMessage":"${text}","errorType":"T","trace":${trace}}`;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { formatHostPort, parseHostPort } from '../../../../../node/base/net/addresses.ts';
 import {
   formatDuration,
@@ -10,25 +10,25 @@ import {
 } from '../../../../../node/daemon/config/values.ts';
 
 describe('option values', () => {
-  test('every formatted size parses back to its value', () => {
-    fc.assert(
+  test('every formatted size parses back to its value', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 2 ** 40 }), (bytes) => {
         assert.deepEqual(parseSize(0, 2 ** 40)(formatSize(bytes)), { ok: true, value: bytes });
       }),
     );
   });
 
-  test('every formatted duration parses back to its value', () => {
-    fc.assert(
+  test('every formatted duration parses back to its value', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 10 ** 8 }), (ms) => {
         assert.deepEqual(parseDuration(0, 10 ** 8)(formatDuration(ms)), { ok: true, value: ms });
       }),
     );
   });
 
-  test('every formatted address parses back to its value', () => {
+  test('every formatted address parses back to its value', async () => {
     const host = fc.oneof(fc.ipV4(), fc.constantFrom('::1', 'fe80::1', '::'), fc.domain());
-    fc.assert(
+    await fc.assert(
       fc.property(host, fc.integer({ min: 0, max: 65_535 }), (name, port) => {
         assert.deepEqual(parseHostPort(formatHostPort({ host: name, port })), {
           ok: true,

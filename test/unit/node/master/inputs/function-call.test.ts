@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expandTemplate, parseTemplate } from '../../../../../node/master/inputs/argument-template.ts';
 import { readField, setField } from '../../../../../node/master/inputs/event-fields.ts';
 import { type CallRequest, prepareCall } from '../../../../../node/master/inputs/function-call.ts';
@@ -98,7 +98,7 @@ test('run times at a guessed size are hidden from the model, but are used for sp
   assert.equal(stateStore.runTimes(TASK.id, { withGuessed: true }).length, 2);
 });
 
-test('setting a field leaves the rest of the event unchanged', () => {
+test('setting a field leaves the rest of the event unchanged', async () => {
   assert.equal(
     setField('{"id": 9007199254740993, "n": 8, "x": 1.0}', 'n', 4),
     '{"id": 9007199254740993, "n": 4, "x": 1.0}',
@@ -114,7 +114,7 @@ test('setting a field leaves the rest of the event unchanged', () => {
       assert.equal(readField(changed, 'c.d'), String(size));
     },
   );
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });
 
 test("a benchmark measures half the size only if halving it changes the function's input", () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { NODE_LOST_MS } from '../../../../../node/master/runs/reconciler.ts';
 import { offersOf } from '../../../../../node/master/scheduler/capacity/offers.ts';
 import type { HeldAttempt } from '../../../../../protocols/schema/attempt.ts';
@@ -123,7 +123,7 @@ test('the incrementally counted free cache ways always equal a full recount', as
     sensitive: fc.boolean(),
   });
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 40, size: 'max' }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 40, size: 'max' }), async (steps) => {
       const { scheduler, stateStore, apply, clock, reportAll } = setUp({ queueLimit: 100, nodes });
       for (const [index, { what, which, ways, sensitive }] of steps.entries()) {
         const active = stateStore.activeRuns();

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { WayPlacement } from '../../../../../node/cluster/state/allocated-ways.ts';
 import { Offers } from '../../../../../node/master/scheduler/capacity/offer-index.ts';
 import {
@@ -52,9 +52,9 @@ const unique = (offers: readonly DomainOffer[]): DomainOffer[] => [
   ...new Map(offers.map((each) => [`${each.node} ${each.domain}`, each])).values(),
 ];
 
-test('the offer index finds the same best fit as a linear scan, also after allocations, changes and removals', () => {
+test('the offer index finds the same best fit as a linear scan, also after allocations, changes and removals', async () => {
   const changes = fc.array(fc.tuple(fc.constantFrom(...NODES), fc.array(offer, { maxLength: 2 })));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(offer), fc.array(demand), changes, (first, demands, later) => {
       let all = unique(first);
       const index = new Offers(all);
@@ -83,7 +83,7 @@ test('the offer index finds the same best fit as a linear scan, also after alloc
   );
 });
 
-test("releasing all runs, in any order, restores a domain's original free capacity", () => {
+test("releasing all runs, in any order, restores a domain's original free capacity", async () => {
   const quiet: DomainOffer = {
     node: 'a',
     domain: 0,
@@ -100,7 +100,7 @@ test("releasing all runs, in any order, restores a domain's original free capaci
     openWays: 12,
     isBusy: false,
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(demand, fc.nat(5)), { maxLength: 30, size: 'max' }), (runs) => {
       const index = new Offers([quiet]);
       const there: { readonly wanted: WayDemand; readonly placement: WayPlacement }[] = [];

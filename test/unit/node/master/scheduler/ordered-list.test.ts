@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type ListItem, OrderedList } from '../../../../../node/master/scheduler/queue/ordered-list.ts';
 
 interface Item extends ListItem<Item> {
@@ -9,9 +9,9 @@ interface Item extends ListItem<Item> {
 
 const ITEMS = 12;
 
-test('an ordered list has its smallest item first after any sequence of additions and repeated removals', () => {
+test('an ordered list has its smallest item first after any sequence of additions and repeated removals', async () => {
   const step = fc.record({ value: fc.nat(ITEMS - 1), comes: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 120, size: 'max' }), (steps) => {
       const line = new OrderedList<Item>((left, right) => left.value < right.value);
       const items = Array.from(

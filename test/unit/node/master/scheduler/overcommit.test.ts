@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { AllocatedWays, type Holder, holderOf } from '../../../../../node/cluster/state/allocated-ways.ts';
 import { createRun } from '../../../../../node/cluster/state/run-lifecycle.ts';
 import { Offers } from '../../../../../node/master/scheduler/capacity/offer-index.ts';
@@ -127,8 +127,8 @@ describe('for any sequence of runs', () => {
     yields: fc.boolean(),
   });
 
-  test('guaranteed runs get all of their cache ways, and their total never exceeds the cache', () => {
-    fc.assert(
+  test('guaranteed runs get all of their cache ways, and their total never exceeds the cache', async () => {
+    await fc.assert(
       fc.property(fc.array(asked, { maxLength: 20 }), (all) => {
         const domain = new Domain();
         for (const [index, { task, ways, yields }] of all.entries()) {
@@ -145,8 +145,8 @@ describe('for any sequence of runs', () => {
     );
   });
 
-  test('every run eventually starts when cache ways are overcommitted', () => {
-    fc.assert(
+  test('every run eventually starts when cache ways are overcommitted', async () => {
+    await fc.assert(
       fc.property(fc.array(asked, { minLength: 1, maxLength: 12 }), (all) => {
         const domain = new Domain();
         let waiting = all.map(({ task, ways, yields }, index) => {
@@ -163,8 +163,8 @@ describe('for any sequence of runs', () => {
     );
   });
 
-  test('with enough cache ways for all runs, best-effort runs get as many ways as guaranteed runs', () => {
-    fc.assert(
+  test('with enough cache ways for all runs, best-effort runs get as many ways as guaranteed runs', async () => {
+    await fc.assert(
       fc.property(fc.array(asked, { maxLength: 8 }), (all) => {
         const sum = all.reduce((total, { ways }) => total + ways, 0);
         fc.pre(sum <= WAYS);

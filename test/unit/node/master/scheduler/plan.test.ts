@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { AllocatedWays, type Holder, holderOf } from '../../../../../node/cluster/state/allocated-ways.ts';
 import { createRun } from '../../../../../node/cluster/state/run-lifecycle.ts';
 import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
@@ -259,7 +259,7 @@ test('a node that accepts no runs is skipped, but its cache geometry is still kn
   assert.equal(offersOf(offers, [])[0]?.ways, 16);
 });
 
-test('the plan is the same whether or not the queue skips runs that are known not to fit', () => {
+test('the plan is the same whether or not the queue skips runs that are known not to fit', async () => {
   const demand = fc.record({
     ways: fc.integer({ min: 1, max: 9 }),
     sensitive: fc.boolean(),
@@ -270,7 +270,7 @@ test('the plan is the same whether or not the queue skips runs that are known no
     [0, 1].map((id) => domain(node, 8, { domain: id, ways: 12, freeCpus: 3, cpus: 3 })),
   );
   let left = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(demand, { maxLength: 40, size: 'max' }), fc.nat(40), (demands, starving) => {
       const runs = demands.map((changes, i) =>
         createRun(spec(`r${i}`, { ...changes, createdAtMs: i < starving ? i : 100 + i }), null),
@@ -287,7 +287,7 @@ test('the plan is the same whether or not the queue skips runs that are known no
   assert.ok(left > 10, `at most ${left} runs found no place`);
 });
 
-test('no plan allocates a cache way or a CPU twice', () => {
+test('no plan allocates a cache way or a CPU twice', async () => {
   const demands = fc.array(fc.integer({ min: 1, max: 20 }), { maxLength: 30 });
   const held = fc.array(
     fc.record({
@@ -297,7 +297,7 @@ test('no plan allocates a cache way or a CPU twice', () => {
     }),
     { maxLength: 4 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(demands, held, (ways, lent) => {
       const geometry = [0, 1].map((id) =>
         domainOf({ id, ways: 12, freeWays: 12, wayBytes: 1, cpus: [0, 1, 2] }),

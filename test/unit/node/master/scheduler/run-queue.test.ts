@@ -1,7 +1,7 @@
 /** Checks the run queue against a linear scan of all queued runs. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { createRun } from '../../../../../node/cluster/state/run-lifecycle.ts';
 import { type FunctionKey, keyOfFunction } from '../../../../../node/cluster/state/task-versions.ts';
 import { minimumWays } from '../../../../../node/master/scheduler/capacity/offers.ts';
@@ -37,10 +37,10 @@ const answer = fc.record({
 });
 const asksMore = ({ pinnedTo, sensitive }: RunSpec): boolean => pinnedTo !== null || !sensitive;
 
-test('the run queue yields the same next run as a linear scan, whatever happened to earlier runs', () => {
+test('the run queue yields the same next run as a linear scan, whatever happened to earlier runs', async () => {
   let shown = 0;
   const held = fc.array(fc.constantFrom(...TENANTS), { maxLength: 6 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(run, { maxLength: 40, size: 'max' }),
       held,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MessageReader } from '../../../../../node/worker/launcher/frames.ts';
 
 /** A frame as the launcher writes it. */
@@ -12,17 +12,17 @@ function frameOf(id: number, kind: string, body: Uint8Array): Buffer {
   return Buffer.concat([head, body]);
 }
 
-test('launcher messages are parsed identically however the stream is split into chunks', () => {
+test('launcher messages are parsed identically however the stream is split into chunks', async () => {
   const output = fc.record({ id: fc.nat(), bytes: fc.uint8Array({ maxLength: 40 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(output, { maxLength: 20 }),
-      fc.infiniteStream(fc.integer({ min: 1, max: 60 })),
+      fc.iterator(fc.integer({ min: 1, max: 60 }), { minLength: Number.POSITIVE_INFINITY }),
       (sent, cuts) => {
         const stream = Buffer.concat(sent.map(({ id, bytes }) => frameOf(id, 'o', bytes)));
         const reader = new MessageReader();
         const received = [];
-        for (let at = 0; at < stream.length; ) {
+        for (let at = 0; at < stream.length;) {
           const end = at + (cuts.next().value as number);
           received.push(...reader.read(stream.subarray(at, end)));
           at = end;

@@ -4,7 +4,7 @@ import { lstatSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { hasSeedMarker } from '../../../../../node/worker/volumes/seed-marker.ts';
 import { ARCHIVE, MIRRORED } from '../../../../../node/worker/volumes/tool-scripts.ts';
 import { NO_SERVER_SANDBOX } from '../../../../support/server-sandbox.ts';
@@ -82,9 +82,9 @@ describe('the tools of volumes', { skip: NO_SERVER_SANDBOX }, () => {
   });
   after(() => bench[Symbol.asyncDispose]());
 
-  test('an import, a larger copy and a backup equal the tree', () =>
-    fc.assert(
-      fc.asyncProperty(anyCase, (each) => assertInverses(bench, each)),
+  test('an import, a larger copy and a backup equal the tree', async () =>
+    await fc.assert(
+      fc.property(anyCase, (each) => assertInverses(bench, each)),
       { ...seeded(20), endOnFailure: true },
     ));
 
@@ -178,7 +178,7 @@ describe('the tools of volumes', { skip: NO_SERVER_SANDBOX }, () => {
         ]),
       );
     await fc.assert(
-      fc.asyncProperty(anyCase, (each) => assertInverses(restricted, each, withoutIds)),
+      fc.property(anyCase, (each) => assertInverses(restricted, each, withoutIds)),
       { ...seeded(12), endOnFailure: true },
     );
   });
