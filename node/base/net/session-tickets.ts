@@ -1,6 +1,6 @@
 /**
- * TLS session tickets (RFC 5077) for a server with one context per host name. OpenSSL decrypts a ticket with the keys of
- * a connection's first context, but encrypts it with those of the name's context. Keys that all contexts share would
+ * TLS session tickets (RFC 5077) for a server with one context per host name. Node encrypts and decrypts tickets with
+ * the keys of a connection's first context, which is chosen before the name is known. Keys that all names share would
  * let a session continue under any name, also one without a certificate. Node does not document the callback used here.
  */
 import { randomBytes } from 'node:crypto';
@@ -20,7 +20,7 @@ interface ContextHandle {
 }
 
 /**
- * Sets a context's ticket keys. Call it for all contexts of a server, including the first.
+ * Sets a context's ticket keys. Call it for the context of each name.
  * @param keys if absent, none of the context's tickets can be used
  */
 export function setTicketKeys(context: SecureContext, keys?: Uint8Array): void {
@@ -33,14 +33,31 @@ export function setTicketKeys(context: SecureContext, keys?: Uint8Array): void {
   };
 }
 
-/** Makes the first context accept the tickets of a name's context, while `readHello` processes one ClientHello. */
-export function withTicketKeysOf(named: SecureContext, first: SecureContext, readHello: () => void): void {
+/** Makes a handshake's own first context use the ticket keys of a name's context. */
+export function adoptTicketKeys(first: SecureContext, named: SecureContext): void {
   const handle: ContextHandle = first.context;
-  const own = handle.onticketkeycallback;
   handle.onticketkeycallback = named.context.onticketkeycallback;
-  try {
-    readHello();
-  } finally {
-    handle.onticketkeycallback = own;
+}
+
+export const MAX_SPARE_CONTEXTS = 256;
+
+/** Lends each handshake a first context of its own. They are reused, because a new one takes a fifth of a handshake. */
+export class FirstContexts {
+  readonly #create: () => SecureContext;
+  readonly #spare: SecureContext[] = [];
+
+  constructor(create: () => SecureContext) {
+    this.#create = create;
+  }
+
+  /** The context has no ticket keys. */
+  take(): SecureContext {
+    const context = this.#spare.pop() ?? this.#create();
+    setTicketKeys(context);
+    return context;
+  }
+
+  putBack(context: SecureContext): void {
+    if (this.#spare.length < MAX_SPARE_CONTEXTS) this.#spare.push(context);
   }
 }

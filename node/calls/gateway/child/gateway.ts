@@ -307,7 +307,7 @@ export class Gateway {
       buffers: this.#buffers,
       clock: this.#deps.clock,
       secureContext: (socket) =>
-        socket === 'https' ? publicPorts.initialContext : socket === 'http' ? null : this.#secureContext,
+        socket === 'https' ? publicPorts.firstContexts : socket === 'http' ? null : this.#secureContext,
       newPace: () => accounts.newPace(accounts.arrivals),
       async prepareHandshake(socket, serverName) {
         const context = socket === 'https' ? await publicPorts.contextFor(serverName) : undefined;

@@ -4,7 +4,7 @@ import { LRUCache } from 'lru-cache';
 import { hostNameOf } from '../../../../protocols/schema/function-url.ts';
 import { parseDomainName } from '../../../base/net/domain-names.ts';
 import { selfSigned } from '../../../base/net/self-signed.ts';
-import { setTicketKeys } from '../../../base/net/session-tickets.ts';
+import { FirstContexts, setTicketKeys } from '../../../base/net/session-tickets.ts';
 import type { KeyPair, LookUp } from '../../entries/lookups.ts';
 import { type Exchange, sendBody } from '../../http/exchange.ts';
 import { MIN_VERSION } from '../../http/tls.ts';
@@ -23,20 +23,15 @@ function contextOf(pair?: Pick<KeyPair, 'cert' | 'key'>): SecureContext {
 export const isChallenge = (exchange: Exchange): boolean => CHALLENGE.test(exchange.head.url);
 
 export class PublicPorts {
+  /** These have no certificate, so the handshake fails for a name without a context of its own. */
+  readonly firstContexts = new FirstContexts(contextOf);
   readonly #lookUp: LookUp;
   /** By certificate. */
   readonly #contexts = new LRUCache<string, SecureContext>({ max: MAX_CONTEXTS });
-  #withoutCertificate: SecureContext | undefined;
   #placeholder: SecureContext | undefined;
 
   constructor(dependencies: { readonly lookUp: LookUp }) {
     this.#lookUp = dependencies.lookUp;
-  }
-
-  /** Every connection starts with this context, so the handshake fails for a name that has no other. */
-  get initialContext(): SecureContext {
-    this.#withoutCertificate ??= contextOf();
-    return this.#withoutCertificate;
   }
 
   /**

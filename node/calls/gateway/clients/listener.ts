@@ -10,6 +10,7 @@ import type { Steps } from '../../../base/lib/steps.ts';
 import { inTurns } from '../../../base/lib/turns.ts';
 import { acceptFrom } from '../../../base/net/accept.ts';
 import { type Handshake, secured } from '../../../base/net/paced-tls.ts';
+import type { FirstContexts } from '../../../base/net/session-tickets.ts';
 import { readSendQueues } from '../../../base/os/send-queues.ts';
 import type { Endpoints } from '../../http/client.ts';
 import type { ConnectionLimits } from '../../http/connections.ts';
@@ -32,7 +33,7 @@ const SWEPT_PER_STEP = 500;
 export interface ListenerDependencies extends ConnectionDependencies {
   readonly limits: ConnectionLimits;
   /** Null for plain HTTP. */
-  readonly secureContext: (socket: SocketName) => SecureContext | null;
+  readonly secureContext: (socket: SocketName) => SecureContext | FirstContexts | null;
   /** See `secured`. Never rejects. */
   readonly prepareHandshake: (socket: SocketName, serverName: string) => Promise<Handshake>;
   readonly isTrusted: (socket: Endpoints) => Promise<boolean>;

@@ -123,7 +123,7 @@ async function openGateways(t: TestContext) {
   const server = createServer((raw) => {
     const ports = gateways.reverse()[0] ?? assert.fail();
     const prepare = async (name: string) => ({ pace, context: await ports.contextFor(name) });
-    const socket = secured(raw, ports.initialContext, prepare);
+    const socket = secured(raw, ports.firstContexts, prepare);
     socket.on('data', () => socket.write(String(socket.servername))).on('error', () => undefined);
   });
   const port = await listenOnFreePort(server);
@@ -151,6 +151,16 @@ for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
     }
     replace('a.test');
     assert.equal((await visit('a.test', { maxVersion, session })).isResumed, false);
+  });
+
+  test(`${maxVersion} handshakes that overlap get the tickets of their own names`, async (t) => {
+    const { visit } = await openGateways(t);
+    const names = ['a.test', 'a.test', 'b.test', 'b.test'];
+    for (const _contexts of ['new', 'reused']) {
+      const visits = await Promise.all(names.map((name) => visit(name, { maxVersion })));
+      for (const { served, ticket } of visits)
+        assert.equal((await visit(served, { maxVersion, session: await ticket })).isResumed, true, served);
+    }
   });
 
   test(`new ticket keys for the same certificate end a ${maxVersion} session`, async (t) => {
