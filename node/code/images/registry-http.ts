@@ -120,7 +120,7 @@ export async function* bodyOf({ url, message }: RegistryResponse, maxBytes: numb
     }
   } catch (error) {
     // The iterator drops what had arrived before the connection broke, which a resumed download would request again.
-    const rest: Buffer | null = message.read();
+    const rest: Buffer | null = message.read(message.readableLength);
     if (rest !== null && bytes + rest.length <= maxBytes) yield rest;
     throw unreachable(url, error as Error);
   }

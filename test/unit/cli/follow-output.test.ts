@@ -23,5 +23,5 @@ test('output that stops without a heartbeat is requested again, and nothing is p
   const client = new ApiClient({ ...unset, api, token: async () => null, timeoutMs: 10_000 });
   const to = new PassThrough();
   await copyOutput(client, 'run', { follow: true }, { to, idleMs: 100 });
-  assert.equal(String(to.read()), 'one two');
+  assert.equal(String(to.read(to.readableLength)), 'one two');
 });

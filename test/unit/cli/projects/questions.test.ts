@@ -25,7 +25,7 @@ async function typing<T>(t: TestContext, lines: readonly string[], ask: () => Pr
     }
     return {
       result: await result,
-      shown: String(output.read()),
+      shown: String(output.read(output.readableLength)),
       isListening: input.listenerCount('keypress') > 0,
     };
   } finally {

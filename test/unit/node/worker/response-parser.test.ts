@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { maxHeaderSize } from 'node:http';
 import { test } from 'node:test';
+import { FIRST_SLICE_BYTES, MAX_SLICE_BYTES } from '../../../../node/base/lib/paced-reader.ts';
 import { ResponseParser } from '../../../../node/base/net/response-parser.ts';
 
 function parse(text: string | string[], expects: ResponseParser['expects'] = 'body') {
@@ -114,4 +115,23 @@ test('chunks are decoded however the list of codings is written', () => {
       'a',
       'end',
     ]);
+});
+
+test('the finer the chunks of a slice were, the smaller is the next slice', () => {
+  /** Each slice has 4,096 bytes. */
+  const next = (count: number) => {
+    const parser = new ResponseParser({ onHead() {}, onData() {}, onComplete() {} });
+    parser.expects = 'body';
+    parser.read(Buffer.from('HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n'));
+    parser.read(Buffer.from(`${'1\r\na\r\n'.repeat(count)}1;`.padEnd(4096, 'x')));
+    parser.close();
+    return parser.sliceBytes;
+  };
+  assert.deepEqual([680, 256, 64, 1, 0].map(next), [
+    1024,
+    2048,
+    8192,
+    MAX_SLICE_BYTES / 2,
+    FIRST_SLICE_BYTES,
+  ]);
 });

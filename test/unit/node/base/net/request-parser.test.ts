@@ -128,15 +128,6 @@ test('the chunks of one slice are joined, and only a plain body is read in the l
   );
 });
 
-test('the finer the chunks of a slice were, the smaller is the next slice', () => {
-  /** Each slice has 4,096 bytes. */
-  const next = (count: number) =>
-    parse([CHUNKED, `${'1\r\na\r\n'.repeat(count)}1;`.padEnd(4096, 'x')]).sliceBytes;
-  assert.deepEqual([680, 256, 64, 1, 0].map(next), [
-    1024,
-    2048,
-    8192,
-    MAX_SLICE_BYTES / 2,
-    FIRST_SLICE_BYTES,
-  ]);
+test("Node joins a slice's chunks itself, so fine ones do not shrink the next slice", () => {
+  assert.equal(parse([CHUNKED, '1\r\na\r\n'.repeat(680)]).sliceBytes, MAX_SLICE_BYTES / 2);
 });
