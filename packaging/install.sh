@@ -48,38 +48,41 @@ fetch() {
   esac
 }
 
-is_new_enough() {
-  "$1" -e 'process.exit(Number(process.versions.node.split(".")[0]) >= 26 ? 0 : 1)' 2>/dev/null
+# Arguments: NODE CONDITION, which is JavaScript about the numbers `major` and `minor` of the Node's version.
+has_version() {
+  "$1" -e "const [major, minor] = process.versions.node.split('.').map(Number); process.exit($2 ? 0 : 1)" 2>/dev/null
 }
 
-# Downloads bin/node into a directory. Arguments: VERSION SHA512 DIRECTORY
+# Downloads a Node into the new tree, where npm would put it. Arguments: PACKAGE VERSION SHA512
 fetch_node() {
   name=node-linux-$architecture
-  printf 'fetching Node %s ...\n' "$1" >&2
-  fetch "${registry%/}/$name/-/$name-$1.tgz" "$scratch/node.tgz"
-  printf '%s  %s\n' "$2" "$scratch/node.tgz" | sha512sum -c - >/dev/null 2>&1 ||
-    fail "checksum mismatch for Node $1: nothing was installed"
-  mkdir -p "$3"
-  tar -xzf "$scratch/node.tgz" -C "$3" --strip-components=1 package/bin/node
+  target=$scratch/new/node_modules/$1-linux-$architecture
+  printf 'fetching Node %s ...\n' "$2" >&2
+  fetch "${registry%/}/$name/-/$name-$2.tgz" "$scratch/node.tgz"
+  printf '%s  %s\n' "$3" "$scratch/node.tgz" | sha512sum -c - >/dev/null 2>&1 ||
+    fail "checksum mismatch for Node $2: nothing was installed"
+  mkdir -p "$target"
+  tar -xzf "$scratch/node.tgz" -C "$target" --strip-components=1 package/bin/node package/package.json
+  has_version "$target/bin/node" true ||
+    fail "Node $2 cannot run here: it needs glibc 2.28 or newer, and libatomic (libatomic1 on Debian)"
 }
 
-# Installs Node into the new tree if the machine has no suitable one. Prints the path of the Node to use.
+# Installs the Nodes that the machine lacks, by the rules of cli/bin/launch.mjs. Prints the one that starts fsched.
 choose_node() {
-  found=$(command -v node || true)
-  if [ -n "$found" ] && is_new_enough "$found"; then
-    printf '%s\n' "$found"
-    return
+  found=$(command -v node || echo false)
+  if ! has_version "$found" 'major === 26 && minor >= 15'; then
+    case $(uname -m) in
+    x86_64) architecture=x64 sum=$node_sha512_x64 sum24=$node24_sha512_x64 ;;
+    aarch64) architecture=arm64 sum=$node_sha512_arm64 sum24=$node24_sha512_arm64 ;;
+    *) fail "there is no Node $node_version to download for $(uname -m): install it first" ;;
+    esac
+    fetch_node node "$node_version" "$sum"
+    if ! has_version "$found" 'major >= 24'; then
+      fetch_node node24 "$node24_version" "$sum24"
+      found=$library/node_modules/node-linux-$architecture/bin/node
+    fi
   fi
-  case $(uname -m) in
-  x86_64) architecture=x64 sum=$node_sha512_x64 sum24=$node24_sha512_x64 ;;
-  aarch64) architecture=arm64 sum=$node_sha512_arm64 sum24=$node24_sha512_arm64 ;;
-  *) fail "there is no Node $node_version to download for $(uname -m): install Node 26 or newer first" ;;
-  esac
-  fetch_node "$node_version" "$sum" "$scratch/new"
-  is_new_enough "$scratch/new/bin/node" ||
-    fail "Node $node_version cannot run here: it needs glibc 2.28 or newer, and libatomic (libatomic1 on Debian)"
-  fetch_node "$node24_version" "$sum24" "$scratch/new/node_modules/node24-linux-$architecture"
-  printf '%s\n' "$library/bin/node"
+  printf '%s\n' "$found"
 }
 
 remove() {

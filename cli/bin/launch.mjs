@@ -1,5 +1,5 @@
 /**
- * Starts the bundle with a Node that is new enough. Any installed Node may parse this file, so it uses only the syntax
+ * Starts the bundle with a Node that fits. Any installed Node may parse this file, so it uses only the syntax
  * of Node 12.20: no optional chaining, `??` or top-level await.
  */
 import { spawn } from 'node:child_process';
@@ -8,8 +8,13 @@ import { constants } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
-/** The oldest major version of Node that can run the bundle. The `node` npm dependency has the same major version. */
-const NEEDED_MAJOR = 26;
+/**
+ * The bundle runs on this version of Node and on later ones of the same major version, such as the `node` npm
+ * dependency. HTTP and TLS use internals of Node, which other versions lack or may change.
+ */
+const NEEDED = { major: 26, minor: 15 };
+/** The oldest machine's Node that is the default of functions. See node/code/runtimes/javascript/included-node.ts. */
+const OLDEST_DEFAULT = 24;
 
 /** Signals that are forwarded to the program: the graceful exit signals, and SIGUSR2, which toggles debug logs. */
 const PASSED_ON = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'];
@@ -21,6 +26,7 @@ export const bundle = join(packageRoot, 'dist', 'fsched.js');
 const withLauncher = join(here, 'with-launcher.mjs');
 
 const major = (version) => Number(String(version).split('.')[0]);
+const fits = (version) => major(version) === NEEDED.major && Number(version.split('.')[1]) >= NEEDED.minor;
 
 /**
  * The names of the npm package that contains the Node executable. A clone of fsched has the first name, and an
@@ -36,7 +42,7 @@ export function findCarriedNode(from) {
       const binary = join(candidate, 'bin', 'node');
       if (existsSync(binary)) {
         const manifest = JSON.parse(readFileSync(join(candidate, 'package.json'), 'utf8'));
-        if (major(manifest.version) >= NEEDED_MAJOR) return binary;
+        if (fits(manifest.version)) return binary;
       }
     }
     if (folder === dirname(folder)) return null;
@@ -75,13 +81,13 @@ export function standInFor(file, args, options) {
   });
 }
 
-/** Runs the bundle with `args`: in this process if its Node is new enough, otherwise with the packaged Node. */
+/** Runs the bundle with `args`: in this process if its Node fits, otherwise with the packaged Node. */
 export function launch(args) {
   if (!existsSync(bundle)) {
     complain(`${bundle} is missing; in a clone run "npm run build", elsewhere install the package again.`);
     return;
   }
-  if (major(process.versions.node) >= NEEDED_MAJOR) {
+  if (fits(process.versions.node)) {
     const isLean = process.env.MALLOC_ARENA_MAX !== undefined || process.execve === undefined;
     if (args[0] === 'start' && !isLean) {
       const words = [process.execPath].concat(process.execArgv, bundle, args);
@@ -97,11 +103,16 @@ export function launch(args) {
   const node = findCarriedNode(here);
   if (node === null) {
     complain(
-      `found Node ${process.versions.node}, but Node ${NEEDED_MAJOR} or newer is required and the bundled ` +
+      `found Node ${process.versions.node}, but Node ^${NEEDED.major}.${NEEDED.minor} is required and the bundled ` +
         'copy is missing; install Node 26, or reinstall fsched without --omit=optional ' +
         '(from Git, with --allow-scripts=node,classic-level).',
     );
     return;
+  }
+  if (major(process.versions.node) >= OLDEST_DEFAULT) {
+    // A service's main process must be the daemon itself.
+    const env = Object.assign(lean(process.env), { _FSCHED_MACHINE_NODE: process.execPath });
+    process.execve(node, [node, bundle].concat(args), env);
   }
   const options = { stdio: ['inherit', 'inherit', 'inherit', 'ipc'], env: lean(process.env) };
   standInFor(node, ['--import', withLauncher, bundle].concat(args), options);

@@ -75,7 +75,11 @@ describe('install.sh', () => {
   });
 
   test('install.sh downloads the same Node version that the npm package carries', () => {
-    const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+    const { dependencies, optionalDependencies } = JSON.parse(
+      readFileSync(join(root, 'package.json'), 'utf8'),
+    );
+    const [, ofFunctions] = optionalDependencies['node24-linux-x64'].split('@');
+    assert.ok(readFileSync(SCRIPT, 'utf8').includes(`\nnode24_version=${ofFunctions}\n`));
     assert.ok(readFileSync(SCRIPT, 'utf8').includes(`\nnode_version=${dependencies.node}\n`));
   });
 });

@@ -20,7 +20,7 @@ const directoryOf = (files: FileContents): string =>
 function atTerminal(args: string, failing = 'tfjs-node'): string {
   const clone = directoryOf({
     'tools/npm': `#!/bin/sh\necho chatter\ncase "$*" in *${failing}*) echo npm error >&2; exit 1;; esac`,
-    'node_modules/node/package.json': '{"version": "24.0.0"}',
+    'node_modules/node/package.json': '{"version": "26.15.0"}',
     'node_modules/node/bin/node': `#!/bin/sh
 echo "quiet=$FSCHED_QUIET_BUILD" >&2
 echo 'console.log("args:", ...process.argv.slice(2))' > dist/fsched.js`,

@@ -11,9 +11,10 @@ import { fileURLToPath } from 'node:url';
 const bin = fileURLToPath(new URL('../../../../cli/bin/', import.meta.url));
 
 /**
- * Preloading this module makes the launcher see an old Node version. The launcher's child does not inherit the module.
+ * Preloading this module makes the launcher see another Node version. The launcher's child does not inherit the module.
  */
-const LOOK_OLD = `data:text/javascript,Object.defineProperty(process.versions,'node',{value:'20.1.0'})`;
+const looking = (version: string) =>
+  `data:text/javascript,Object.defineProperty(process.versions,'node',{value:'${version}'})`;
 
 const PROGRAM = `
 if (process.argv[2] === 'wait') {
@@ -27,6 +28,7 @@ if (process.argv[2] === 'wait') {
 // Printed after the handlers are installed, so the test may send signals once it has read this.
 console.log(JSON.stringify({ version: process.versions.node, args: process.argv.slice(2) }));
 if (process.argv[2] === 'start') console.log(JSON.stringify([process.pid, process.env.MALLOC_ARENA_MAX]));
+if (process.argv[2] === 'who') console.log(JSON.stringify([process.pid, process.env._FSCHED_MACHINE_NODE]));
 if (process.argv[2] === 'exit') process.exit(Number(process.argv[3]));
 if (process.argv[2] === 'die') process.kill(process.pid, 'SIGKILL');`;
 
@@ -38,7 +40,7 @@ class Installed implements AsyncDisposable {
   }
   static async create(
     carried: 'nested' | 'hoisted' | 'none',
-    { version = '26.1.0', name = 'node' } = {},
+    { version = '26.15.0', name = 'node' } = {},
   ): Promise<Installed> {
     const folder = await mkdtemp(join(tmpdir(), 'fsched-launcher-'));
     const own = join(folder, 'node_modules', 'fsched');
@@ -59,7 +61,7 @@ class Installed implements AsyncDisposable {
     return join(this.#folder, 'node_modules', 'fsched', 'cli', 'bin', 'fsched.mjs');
   }
   spawn(args: readonly string[], old = true) {
-    return spawn(process.execPath, [...(old ? ['--import', LOOK_OLD] : []), this.launcher, ...args]);
+    return spawn(process.execPath, [...(old ? ['--import', looking('20.1.0')] : []), this.launcher, ...args]);
   }
   async run(args: readonly string[], old = true) {
     const child = this.spawn(args, old);
@@ -96,6 +98,23 @@ describe('launcher', () => {
     assert.deepEqual(JSON.parse(stdout).args, ['exit', '3']);
     assert.equal(code, 3);
   });
+
+  for (const [version, switches, isNamed] of [
+    ['22.20.0', true, false],
+    ['24.0.0', true, true],
+    ['26.14.9', true, true],
+    ['26.15.0', false, false],
+    ['27.15.0', true, true],
+  ] as const)
+    test(`Node ${version} runs the program only if it fits, and stays that of functions from 24 on`, async () => {
+      await using installed = await Installed.create('nested');
+      const child = spawn(process.execPath, ['--import', looking(version), installed.launcher, 'who']);
+      const [first = '', second = ''] = (await text(child.stdout)).split('\n');
+      const [pid, named] = JSON.parse(second);
+      assert.equal(JSON.parse(first).version, switches ? process.versions.node : version);
+      assert.equal(named, isNamed ? process.execPath : null);
+      assert.equal(pid === child.pid, version >= '24', 'whether it runs in the same process');
+    });
 
   test('the launcher gives a daemon two malloc arenas, and execs it in place if Node is new enough', async () => {
     await using installed = await Installed.create('nested');

@@ -13,16 +13,23 @@ for (const [route, own, from] of [
 ] as const)
   test(`the included Node 24 is the default in ${route}`, (t) => {
     const root = directoryWith(t, { [INCLUDED]: '' });
-    assert.deepEqual(ownNodes(join(root, own), join(root, from)), [join(root, INCLUDED), join(root, own)]);
+    assert.deepEqual(ownNodes(join(root, from), join(root, own)), [join(root, INCLUDED), process.execPath]);
   });
 
-test("a machine's own Node that runs the daemon is the default, and Node 24 can be chosen", (t) => {
+test("a machine's own Node that has started fsched is the default, and both included ones can be chosen", (t) => {
   const home = directoryWith(t, { [INCLUDED]: '' });
-  const own = join(home, '.nvm/versions/node/v26.0.0/bin/node');
-  assert.deepEqual(ownNodes(own, join(home, 'node_modules/fsched/dist')), [own, join(home, INCLUDED)]);
+  const own = join(home, '.nvm/versions/node/v25.0.0/bin/node');
+  assert.deepEqual(ownNodes(join(home, 'node_modules/fsched/dist'), own), [
+    own,
+    process.execPath,
+    join(home, INCLUDED),
+  ]);
 });
 
-test("without the included Node, the daemon's is the only one", (t) => {
+test('without the included Node, the one that has started fsched is the default', (t) => {
   const root = directoryWith(t);
-  assert.deepEqual(ownNodes(join(root, 'bin/node'), join(root, 'dist')), [join(root, 'bin/node')]);
+  assert.deepEqual(ownNodes(join(root, 'dist'), join(root, 'bin/node')), [
+    join(root, 'bin/node'),
+    process.execPath,
+  ]);
 });

@@ -29,7 +29,7 @@ test('a node finds interpreters in PATH and version managers, and a rescan chang
 
   assert.deepEqual(await scan('python'), ['3.11.2', '3.9.1', '3.13.1']);
   const own = ownNodes().map((node) => execFileSync(node, ['-p', 'process.versions.node']).toString().trim());
-  assert.deepEqual(await scan('node'), [...own, '22.99.0']);
+  assert.deepEqual(await scan('node'), [...new Set(own), '22.99.0']);
   assert.equal((await scan('java'))[0], '99.0.1');
   python('first/python3', '3.14.0');
   rmSync(join(HOME, 'second/python3.9'));
