@@ -1,4 +1,4 @@
-/** The time for which the node has paused a process, and time limits that exclude it. */
+/** The time for which the node has paused a process or made it wait for swap, and time limits that exclude it. */
 import type { Cancel, Clock } from './ports.ts';
 
 /** The longest delay that Node's timers support, about 24 days. */
@@ -7,6 +7,8 @@ export const LONGEST_TIMER_MS = 2 ** 31 - 1;
 export class PausedTime {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #listeners = new Set<(isPaused: boolean) => void>();
+  #isPaused = false;
+  #isWaking = false;
   #earlierMs = 0;
   #sinceMs: number | null = null;
 
@@ -15,7 +17,7 @@ export class PausedTime {
   }
 
   get isPaused(): boolean {
-    return this.#sinceMs !== null;
+    return this.#isPaused;
   }
 
   /** The total of all pauses, including the current one. */
@@ -24,16 +26,29 @@ export class PausedTime {
   }
 
   record(isPaused: boolean): void {
-    this.#earlierMs = this.pausedMs;
-    this.#sinceMs = isPaused ? this.#clock.monotonicMs() : null;
-    for (const listener of this.#listeners) listener(isPaused);
+    this.#isPaused = isPaused;
+    this.#update();
+  }
+
+  /** A process that gets its memory back from swap is not paused, but that time counts as a pause. */
+  recordWaking(isWaking: boolean): void {
+    this.#isWaking = isWaking;
+    this.#update();
   }
 
   /** Calls the listener at each change, and at once during a pause. */
   watchPauses(listener: (isPaused: boolean) => void): Cancel {
     this.#listeners.add(listener);
-    if (this.isPaused) listener(true);
+    if (this.#sinceMs !== null) listener(true);
     return () => void this.#listeners.delete(listener);
+  }
+
+  #update(): void {
+    const counts = this.#isPaused || this.#isWaking;
+    if (counts === (this.#sinceMs !== null)) return;
+    this.#earlierMs = this.pausedMs;
+    this.#sinceMs = counts ? this.#clock.monotonicMs() : null;
+    for (const listener of this.#listeners) listener(counts);
   }
 }
 

@@ -100,7 +100,13 @@ export async function launchResident(
   const { pageTools: tools } = services;
   const pager =
     state.group && tools
-      ? new Pager({ memory: state.group.memory, tools, onSwap: state.watchMemory, clock })
+      ? new Pager({
+          memory: state.group.memory,
+          tools,
+          onSwap: state.watchMemory,
+          onWaking: (isWaking) => launched.value.priority?.recordWaking(isWaking),
+          clock,
+        })
       : undefined;
   return succeed({
     ...launched.value,

@@ -10,6 +10,10 @@ import type { PageTools } from './page-tools.ts';
 
 /** The waits of a wake are counted until the process is frozen again, but no longer than this. */
 const WAKE_WINDOW_MS = 5000;
+/** A woken process is checked for page-ins this often, until it is frozen again or this long has passed. */
+export const PAGE_IN_CHECKS = { everyMs: 100, forMs: 30_000 };
+/** It is still waking if it has waited for this share of an interval, or got more than negligible memory back. */
+const WAITING_SHARE = 0.2;
 /** The last pages that a page-out leaves. */
 const NEGLIGIBLE_BYTES = 1024 ** 2;
 
@@ -18,6 +22,8 @@ interface PagerDependencies {
   readonly tools: Pick<PageTools, 'pageOut' | 'prefetch'>;
   /** Called before the first page goes to swap. */
   readonly onSwap: () => void;
+  /** Reports whether the process is getting its pages back. Like a start, that must not use up a call's time limit. */
+  readonly onWaking: (isWaking: boolean) => void;
   readonly clock: Pick<Clock, 'after'>;
 }
 
@@ -34,6 +40,7 @@ export class Pager implements Paging {
   #hasWorkingSet = false;
   #workingSet: Buffer | null = null;
   #endWake: Cancel | null = null;
+  #cancelCheck: Cancel | null = null;
 
   constructor(dependencies: PagerDependencies) {
     this.#deps = dependencies;
@@ -79,6 +86,7 @@ export class Pager implements Paging {
     this.#isThawed = true;
     if (state === 'resident') return;
     this.state = 'resident';
+    this.#watchPageIns(true, PAGE_IN_CHECKS.forMs);
     if (this.#workingSet?.length) tools.prefetch(this.#workingSet);
     if (state === 'leaving') {
       this.#leaving?.abort();
@@ -98,6 +106,7 @@ export class Pager implements Paging {
   /** Call this when the process is frozen. */
   rest(): void {
     this.#isThawed = false;
+    this.#endPageIns();
     this.#endWake?.();
     if (this.#memory !== null && this.state === 'resident') this.#memory = this.#deps.memory.read();
   }
@@ -105,6 +114,31 @@ export class Pager implements Paging {
   /** Call this when the process has ended. */
   end(): void {
     this.#leaving?.abort();
+    this.#endPageIns();
     this.#endWake?.();
+  }
+
+  #watchPageIns(isWaking: boolean, leftMs: number): void {
+    const { memory, onWaking, clock } = this.#deps;
+    const { everyMs } = PAGE_IN_CHECKS;
+    const { swappedBytes } = memory.read();
+    if (leftMs <= 0 || swappedBytes <= NEGLIGIBLE_BYTES) {
+      this.#endPageIns();
+      return;
+    }
+    const stalledMs = memory.stalledMs();
+    onWaking(isWaking);
+    this.#cancelCheck = clock.after(everyMs, () => {
+      const hasWaited = memory.stalledMs() - stalledMs >= WAITING_SHARE * everyMs;
+      const hasPagedIn = swappedBytes - memory.read().swappedBytes > NEGLIGIBLE_BYTES;
+      this.#watchPageIns(hasWaited || hasPagedIn, leftMs - everyMs);
+    });
+  }
+
+  #endPageIns(): void {
+    if (this.#cancelCheck === null) return;
+    this.#cancelCheck();
+    this.#cancelCheck = null;
+    this.#deps.onWaking(false);
   }
 }

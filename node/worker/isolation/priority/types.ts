@@ -21,7 +21,7 @@ export type PriorityPolicy = Pick<
 >;
 
 /** The CPU priority of one process and its descendants, which is derived from the work in that process. */
-export interface ProcessPriority extends Pick<PausedTime, 'pausedMs' | 'watchPauses'> {
+export interface ProcessPriority extends Pick<PausedTime, 'pausedMs' | 'watchPauses' | 'recordWaking'> {
   /** Sets the weights, target and predictions of the work that begins from now on. */
   follow(policy: PriorityPolicy): void;
   /** Registers work until the returned function is called. A process is paused only while it has work. */

@@ -6,11 +6,12 @@ export const MIB = 1024 ** 2;
 
 export function pagerOf(clock: FakeClock, mib = 100) {
   const group = { residentBytes: mib * MIB, swappedBytes: 0, kernelBytes: MIB };
-  const seen = { stalledMs: 0, isSwapOpen: false, watches: 0, prefetched: [] as string[] };
+  const seen = { stalledMs: 0, isSwapOpen: false, isWaking: false, watches: 0, prefetched: [] as string[] };
   const requests: { lists: boolean; cancel: AbortSignal; end(list: Buffer | null): void }[] = [];
   const pager = new Pager({
     clock,
     onSwap: () => void seen.watches++,
+    onWaking: (isWaking) => void Object.assign(seen, { isWaking }),
     memory: {
       directory: '/group',
       read: () => ({ ...group }),

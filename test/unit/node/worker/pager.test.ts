@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { PAGE_IN_CHECKS } from '../../../../node/worker/exec/resident/pager.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { MIB, pagerOf } from './fake-paging.ts';
 
@@ -108,4 +109,44 @@ test('a woken process counts with the memory that it has now, before it is froze
   pager.wake();
   touch(60);
   assert.equal(pager.residentBytes, 61 * MIB);
+});
+
+async function woken() {
+  const clock = new FakeClock();
+  const all = pagerOf(clock);
+  void all.pager.pageOut();
+  await all.finish();
+  all.pager.wake();
+  /** Returns whether the process is waking after an interval with these waits and this much memory in the end. */
+  const after = (stalledMs: number, usedMib: number): boolean => {
+    all.seen.stalledMs += stalledMs;
+    all.touch(usedMib);
+    clock.advance(PAGE_IN_CHECKS.everyMs);
+    return all.seen.isWaking;
+  };
+  return { ...all, after };
+}
+
+test('a process is waking while it waits for its pages or gets them back', async () => {
+  const { seen, after } = await woken();
+  assert.equal(seen.isWaking, true, 'from the thaw on');
+  assert.equal(after(0, 2), true, 'pages from zram');
+  assert.equal(after(20, 2), true, 'a slow disk');
+  assert.equal(after(19, 3), false, 'a handler that hangs');
+  assert.equal(after(0, 50), true, 'a later use of its memory');
+  assert.equal(after(50, 99), false, 'nothing is left in swap');
+  assert.equal(after(50, 99), false, 'its own reads of files');
+});
+
+test('waking ends at a freeze, with the process, and after a bounded time', async () => {
+  for (const end of ['rest', 'end'] as const) {
+    const { pager, after } = await woken();
+    pager[end]();
+    assert.equal(after(100, 50), false, end);
+  }
+  const { after } = await woken();
+  const count = PAGE_IN_CHECKS.forMs / PAGE_IN_CHECKS.everyMs;
+  const states = Array.from({ length: count + 1 }, () => after(100, 1));
+  assert.equal(states.indexOf(false), count - 1);
+  assert.equal(states.at(-1), false);
 });
