@@ -24,6 +24,7 @@ const LISTS = new Map([
   ['NODE_PATH', delimiter],
   ['LD_LIBRARY_PATH', delimiter],
   ['NODE_OPTIONS', ' '],
+  ['GUNICORN_CMD_ARGS', ' '],
 ]);
 
 export const variablesStep: StepFactory = (

@@ -167,7 +167,10 @@ test('each kind of workload gets its recorded launch plan in each runtime revisi
             function: { name: 'f', version: 2 },
             qualifier: 'live',
             parameters: '{"a":1}',
-            environment: [{ name: 'A', value: 'task' }],
+            environment: [
+              { name: 'A', value: 'task' },
+              ...(name === 'server' ? [{ name: 'GUNICORN_CMD_ARGS', value: '-w 2' }] : []),
+            ],
             secrets: [{ name: 'key', value: Buffer.from('secret') }],
             memoryBytes: 256 * 1024 ** 2,
             graceMs: 7000,

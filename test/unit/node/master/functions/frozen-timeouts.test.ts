@@ -65,3 +65,16 @@ test("an image's command counts only if the image is a web server", () => {
   assert.deepEqual(namedOptions(imageWith(SERVER)), ['--timeout 10']);
   assert.deepEqual(namedOptions(imageWith(null)), []);
 });
+
+test('a timeout in GUNICORN_CMD_ARGS is named, unless the command disables it', () => {
+  const environment = [{ name: 'GUNICORN_CMD_ARGS', value: '--workers=2 --timeout 10' }];
+  for (const [command, options] of [
+    ['gunicorn shop.wsgi', ['--timeout 10']],
+    ['gunicorn -t 0 shop.wsgi', []],
+    ['GUNICORN_CMD_ARGS="-w 2 -t 5" gunicorn shop.wsgi', ['-t 5']],
+    ["export GUNICORN_CMD_ARGS='-t 6'; gunicorn shop.wsgi", ['-t 6']],
+    ['GUNICORN_CMD_ARGS=-t7 gunicorn shop.wsgi', ['-t7']],
+    ['uvicorn shop:app', []],
+  ] as const)
+    assert.deepEqual(namedOptions({ ...serverOf(command), environment }), options, command);
+});
