@@ -11,7 +11,7 @@ const COMMENT = /^[ \t]*(?:#|\/\/|\/?\*).*/gm;
 const LITERAL = /["'`]([\w.@/ -]{1,255})["'`]/g;
 const IMPORT = /(?:\bfrom|\bimport|\b(?:require|import)\()\s*["'](\.\.?\/[^"'\n]+)["']/g;
 /** An indented import may be optional. */
-const PYTHON_IMPORT = /^(?:import ([\w.]+)|from (\.*)([\w.]*) import (\w*))/gm;
+const PYTHON_IMPORT = /^(?:lazy )?(?:import ([\w.]+)|from (\.*)([\w.]*) import (\w*))/gm;
 const MODULE_ENDINGS = ['', '.js', '.mjs', '.cjs', '.ts', '.json', '/index.js', '/index.ts'];
 
 export const isAuxiliary = (path: string): boolean => AUXILIARY.test(path);

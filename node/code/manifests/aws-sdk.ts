@@ -13,7 +13,7 @@ const NOT_DEPLOYED =
  * dependency.
  */
 const PYTHON_IMPORT =
-  /^[ \t]{0,80}(?:from[ \t]+|import[ \t]+(?:[\w. ]{1,80},[ \t]?){0,20})(boto3|botocore|aws_lambda_powertools)\b/gm;
+  /^[ \t]{0,80}(?:lazy[ \t]+)?(?:from[ \t]+|import[ \t]+(?:[\w. ]{1,80},[ \t]?){0,20})(boto3|botocore|aws_lambda_powertools)\b/gm;
 const NODE_IMPORT = /\b(?:from|import|require)\s{0,4}\(?\s{0,40}["'](@aws-sdk\/[a-z0-9-]{1,80})["'/]/g;
 /** Matches optional native packages that are not real imports. A bundled SDK only mentions them in error messages. */
 const NOT_PROVIDED = /crt$|signature-v4a$/;

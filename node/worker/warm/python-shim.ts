@@ -17,7 +17,8 @@ def serve() -> None:
     if sys.path[:1] == ['']: sys.path[0] = os.path.dirname(os.path.realpath(file))
     scope = sys.modules['__main__'].__dict__
     del scope['serve']
-    scope.update(__file__=file, __cached__=None, __loader__=machinery.SourceFileLoader('__main__', file))
+    scope.update(__file__=file, __loader__=machinery.SourceFileLoader('__main__', file))
+    if sys.version_info < (3, 15): scope['__cached__'] = None
 
     def read(path: 'str | int') -> bytes:
         with open(path, 'rb') as stream: return stream.read()
@@ -32,6 +33,7 @@ def serve() -> None:
     def leading_imports(path: str) -> 'Iterator[tuple[str, list[str]]]':
         for node in compile(read(path), path, 'exec', _ast.PyCF_ONLY_AST, True).body:
             if isinstance(node, _ast.Expr) and isinstance(node.value, _ast.Constant): continue
+            if getattr(node, 'is_lazy', False): continue
             if isinstance(node, _ast.Import): imports = [(alias.name, []) for alias in node.names]
             elif isinstance(node, _ast.ImportFrom) and not node.level:
                 imports = [(node.module, [alias.name for alias in node.names])]
@@ -77,7 +79,9 @@ def serve() -> None:
             if path is None and is_own(machinery.PathFinder.find_spec(name)): restart()
 
     # Any read or write of a standard stream moves the offset of this file.
-    probe = os.memfd_create('probe')
+    # Portable builds of Python lack memfd_create.
+    if hasattr(os, 'memfd_create'): probe = os.memfd_create('probe')
+    else: probe = os.open(os.environ.get('TMPDIR', '/tmp'), os.O_TMPFILE | os.O_RDWR, 0o600)
     os.pwrite(probe, b'\n', 0)
     for fd in range(3): os.dup2(probe, fd)
     sys.argv = arguments = Arguments([file, '0'])

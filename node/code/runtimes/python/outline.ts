@@ -10,8 +10,8 @@ const NOT_CODE = new RegExp(String.raw`#.*|("""|''')(?:\\[^]|(?!\1)[^\\])*\1?|${
 export function importsOf(text: string): Set<string> {
   const code = codeOf(text, NOT_CODE);
   const names = [
-    ...captures(code, /(?:^|[;:])[ \t]{0,200}from ([\w.]{1,255})[ \t]{0,4}import\b/gm),
-    ...captures(code, /(?:^|[;:])[ \t]{0,200}import ([\w., \t]{1,1000})/gm).flatMap((list) =>
+    ...captures(code, /(?:^|[;:])[ \t]{0,200}(?:lazy )?from ([\w.]{1,255})[ \t]{0,4}import\b/gm),
+    ...captures(code, /(?:^|[;:])[ \t]{0,200}(?:lazy )?import ([\w., \t]{1,1000})/gm).flatMap((list) =>
       list.split(','),
     ),
   ];

@@ -52,6 +52,12 @@ const CASES: readonly (readonly [string, Files, string, string?])[] = [
     'import json, sys\nv = json.loads(sys.stdin.read().strip() or "0")',
   ],
   ['a library prints, then reads a variable', MAIN, '1\n17', `print(1, flush=True)\n${SIZE}`],
+  [
+    'a lazy import is never used',
+    { 'a.py': 'import sys\nlazy import m\nprint("m" in sys.modules)' },
+    'False',
+    'v = 1',
+  ],
   ['a library prints', MAIN, '1\n2', 'print(1)\nv = 2'],
   [
     'a Node module reads a variable',

@@ -116,6 +116,11 @@ test("a layer's bootstrap starts only if the code has none", async () => {
   assert.equal(await fileOf({ ...layered, bootstrap: '\x7fELF' }), 'bootstrap');
 });
 
+test('a lazy import of the AWS SDK counts', async () => {
+  for (const line of ['lazy import boto3', 'lazy from boto3 import client'])
+    assert.equal((await detect({ 'src/app.py': line }))?.isOnlySdk, true, line);
+});
+
 test("the AWS SDK is provided for a layer's code, and never hides the one in a layer", async () => {
   const python = { 'src/app.py': '', '.fsched-layers/python/shared.py': 'import boto3' };
   assert.equal((await detect(python))?.isOnlySdk, true);
