@@ -8,7 +8,7 @@ import type { CgroupMemory, GroupMemory } from '../../isolation/cgroup-memory.ts
 import type { Paging } from '../../process/process-port.ts';
 import type { PageTools } from './page-tools.ts';
 
-/** The waits of a wake are counted until the process is frozen again, but no longer than this. */
+/** A wake's waits are counted until the next freeze. After this time, they are counted only while it is still waking. */
 const WAKE_WINDOW_MS = 5000;
 /** A woken process is checked for page-ins this often, until it is frozen again or this long has passed. */
 export const PAGE_IN_CHECKS = { everyMs: 100, forMs: 30_000 };
@@ -41,6 +41,7 @@ export class Pager implements Paging {
   #workingSet: Buffer | null = null;
   #endWake: Cancel | null = null;
   #cancelCheck: Cancel | null = null;
+  #isWaking = false;
 
   constructor(dependencies: PagerDependencies) {
     this.#deps = dependencies;
@@ -95,7 +96,11 @@ export class Pager implements Paging {
     }
     this.wakes++;
     const stalledMs = memory.stalledMs();
-    const cancel = clock.after(WAKE_WINDOW_MS, () => this.#endWake?.());
+    const endUnlessWaking = (): void => {
+      if (this.#isWaking) cancel = clock.after(PAGE_IN_CHECKS.everyMs, endUnlessWaking);
+      else this.#endWake?.();
+    };
+    let cancel = clock.after(WAKE_WINDOW_MS, endUnlessWaking);
     this.#endWake = () => {
       cancel();
       this.#endWake = null;
@@ -127,6 +132,7 @@ export class Pager implements Paging {
       return;
     }
     const stalledMs = memory.stalledMs();
+    this.#isWaking = isWaking;
     onWaking(isWaking);
     this.#cancelCheck = clock.after(everyMs, () => {
       const hasWaited = memory.stalledMs() - stalledMs >= WAITING_SHARE * everyMs;
@@ -139,6 +145,7 @@ export class Pager implements Paging {
     if (this.#cancelCheck === null) return;
     this.#cancelCheck();
     this.#cancelCheck = null;
+    this.#isWaking = false;
     this.#deps.onWaking(false);
   }
 }

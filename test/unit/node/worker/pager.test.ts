@@ -150,3 +150,10 @@ test('waking ends at a freeze, with the process, and after a bounded time', asyn
   assert.equal(states.indexOf(false), count - 1);
   assert.equal(states.at(-1), false);
 });
+
+test('a slow wake is measured to its end', async () => {
+  const { pager, after } = await woken();
+  for (let count = 0; count < 200; count++) after(90, 1);
+  for (let count = 0; count < 2; count++) after(0, 1);
+  assert.deepEqual(pager.recentWakesMs, [18_000]);
+});
