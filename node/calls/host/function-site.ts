@@ -55,6 +55,9 @@ export interface SiteDependencies extends SiteDomainsDependencies {
   readonly clock: Clock;
 }
 
+/** Without this delay, minimums that together exceed the node's memory would evict each other without a pause. */
+export const REPLACE_MINIMUM_MS = 60_000;
+
 export class FunctionSite {
   readonly #listener: SiteListener;
   readonly #deps: SiteDependencies;
@@ -63,6 +66,8 @@ export class FunctionSite {
   readonly #queue: SiteQueue;
   readonly #health: SiteHealth;
   #needsPreload = false;
+  /** When to replace a process of the minimum that was evicted, or taken by a durable run. */
+  #replaceAtMs = Number.POSITIVE_INFINITY;
   #isShrinking = false;
   /** Since when the site has held more of a scarce budget than it has. */
   #overdrawnAtMs: number | null = null;
@@ -307,13 +312,16 @@ export class FunctionSite {
 
   #onChange(event: 'ready' | 'lost' | 'crashed' | StartFailure): void {
     if (this.#state.running === null || this.#closed !== null) return;
-    const { processes } = this.#state.running;
+    const { workload, processes } = this.#state.running;
     if (event === 'ready') {
       this.#queue.noteReady();
       this.#health.noteLoaded();
     } else if (event === 'crashed') this.#needsPreload ||= processes.restarts.isEager;
-    else if (event === 'lost') this.#needsPreload ||= this.workload?.process.volumes !== undefined;
-    else if (typeof event === 'object' && !processes.all.some(({ takesWork }) => takesWork))
+    else if (event === 'lost') {
+      this.#needsPreload ||= workload.process.volumes !== undefined;
+      if (workload.policy.scaling.minInstances > 0)
+        this.#replaceAtMs = Math.min(this.#replaceAtMs, this.#deps.clock.monotonicMs() + REPLACE_MINIMUM_MS);
+    } else if (typeof event === 'object' && !processes.all.some(({ takesWork }) => takesWork))
       void this.#queue.failStart(event);
     this.#queue.pump();
     this.#loadMinimum();
@@ -340,6 +348,10 @@ export class FunctionSite {
     const { running, budget } = this.#state;
     if (running === null) return;
     const { workload, processes, scaler } = running;
+    if (this.#deps.clock.monotonicMs() >= this.#replaceAtMs) {
+      this.#replaceAtMs = Number.POSITIVE_INFINITY;
+      this.#needsPreload = true;
+    }
     // Do not replace an always-on instance that a durable run has borrowed: it keeps running, and returns afterwards.
     this.#needsPreload ||=
       workload.policy.alwaysOn === true &&

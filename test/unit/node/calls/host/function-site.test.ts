@@ -2,7 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { REPLACE_MINIMUM_MS } from '../../../../../node/calls/host/function-site.ts';
+import { EVICTED } from '../../../../../node/worker/process/faults.ts';
 import { instanceWorkload } from '../../../../../node/worker/workload.ts';
+import { DEFAULT_SCALING } from '../../../../../protocols/schema/function.ts';
 import { BUDGET, createSite, ORDER } from './site-fixture.ts';
 
 /** A site with two loaded processes. */
@@ -108,4 +111,21 @@ test('a site that closes while it shrinks reports only that, once its processes 
   const left = site.close().then(() => site.excess.processes);
   await after(left);
   assert.deepEqual([await left, seen.shrunk, seen.closed], [0, 0, 1]);
+});
+
+test('an evicted process comes back after a minute, but only if it belongs to a minimum', async () => {
+  for (const [minInstances, expected] of [
+    [2, 'idle idle'],
+    [0, 'idle'],
+  ] as const) {
+    const { site, pool, clock, after } = createSite();
+    const workload = instanceWorkload({ ...ORDER, scaling: { ...DEFAULT_SCALING, minInstances } });
+    site.setBudget(BUDGET);
+    await after(site.setWorkload(workload));
+    await after(pool.find(workload, () => true)?.stop(EVICTED));
+    clock.advance(REPLACE_MINIMUM_MS - 1000);
+    assert.equal(await after(site.review()), 'idle');
+    clock.advance(1000);
+    assert.equal(await after(site.review()), expected);
+  }
 });
