@@ -47,7 +47,7 @@ async function drain(wanted: string, flags: ApiFlags): Promise<void> {
   await setDrained(client, id, true);
   await noteVolumes(
     client,
-    (each) => each.node_id === id,
+    (each) => each.node_id === id && each.function_name !== null,
     (names) =>
       `these volumes stay on ${name}, so their functions are down until you undrain it or move them (see "fsched volume import --help"): ${names}`,
   );

@@ -472,8 +472,10 @@ describe('other commands', () => {
           name: `on-${name}`,
           tenant: 'default',
           node_id: id,
+          function_name: 'f',
         }));
-        response.end(JSON.stringify({ volumes }));
+        const unused = { ...volumes[0], name: 'unused', function_name: null };
+        response.end(JSON.stringify({ volumes: [...volumes, unused] }));
       } else response.end(JSON.stringify(views[Math.min(asked++, views.length - 1)]));
     });
     const drained = await bundle.run(['drain', 'alpha', '--api', node.url]);
