@@ -101,6 +101,7 @@ export async function openInvocations(
         callCpus: invocations.callCpus,
         processes: parts.topology.domains.flatMap((domain) => parts.executor.processesOn(domain.cpus)),
       }),
+    hasBeenFull: () => parts.attempts.hasBeenFull,
     callMaster: invocations.callMaster,
   });
   reloader.start();

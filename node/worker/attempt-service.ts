@@ -107,6 +107,10 @@ export class AttemptService implements AsyncDisposable {
     this.#waits = new WaitMeter(dependencies);
   }
 
+  get hasBeenFull(): boolean {
+    return this.#pool.hasBeenFull;
+  }
+
   get healthWarning(): string | null {
     return this.#pool.healthWarning;
   }

@@ -10,7 +10,7 @@ export interface Swap {
 }
 
 const ADD_SWAP =
-  'add it with "apt install zram-tools", or on an encrypted disk with "fallocate -l 8G /swapfile && chmod 600 /swapfile && mkswap /swapfile && swapon /swapfile"';
+  'add it with "apt install zram-tools" and PERCENT=50 in /etc/default/zramswap, or on an encrypted disk with "fallocate -l 8G /swapfile && chmod 600 /swapfile && mkswap /swapfile && swapon /swapfile"';
 
 /** A failure says why memory cannot be paged out on request, and what would allow it. */
 export function readSwap(cgroup: string, proc = '/proc'): Outcome<Swap, string> {

@@ -35,6 +35,8 @@ export interface ReloaderDependencies {
   /** Whether the node has caught up with a master. */
   readonly isCurrent: () => boolean;
   readonly hasRoom: () => boolean;
+  /** Once the node has stopped an instance for memory, a further reload would only displace a more recent one. */
+  readonly hasBeenFull: () => boolean;
   readonly callMaster: CallMaster;
   readonly clock: Clock;
 }
@@ -113,9 +115,10 @@ export class Reloader {
   }
 
   async #load(task: Task): Promise<void> {
-    const { isCurrent, hasRoom, callMaster, clock } = this.#deps;
+    const { isCurrent, hasRoom, hasBeenFull, callMaster, clock } = this.#deps;
     for (let tries = 0; tries < MAX_TRIES; tries++) {
-      if (!(await this.#until(() => isCurrent() && hasRoom())) || !this.#wouldBeLoaded(task)) return;
+      if (!(await this.#until(() => isCurrent() && hasRoom()))) return;
+      if (hasBeenFull() || !this.#wouldBeLoaded(task)) return;
       if ((await callMaster({ type: 'version-reload', taskId: task.id }))?.type === 'ok') return;
       await pause(clock, RETRY_MS, this.#stop.signal);
     }

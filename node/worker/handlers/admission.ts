@@ -96,6 +96,11 @@ export class Admission {
     this.#users = new ScarceResource({ holders, clock });
   }
 
+  /** Whether memory has ever been too short to keep all idle processes, even in swap. */
+  get hasBeenFull(): boolean {
+    return this.#memory.hasStopped || this.#swap.hasBeenFull;
+  }
+
   get healthWarning(): string | null {
     const remedies = [
       [this.#memory, 'memory (add memory or nodes)'],

@@ -57,6 +57,10 @@ export class ProcessPool {
   }
 
   /** Names the resources that have run short in the last minute, or is null. */
+  get hasBeenFull(): boolean {
+    return this.#admission.hasBeenFull;
+  }
+
   get healthWarning(): string | null {
     return this.#admission.healthWarning;
   }

@@ -26,7 +26,7 @@ type Stoppable = Pick<
 
 interface Holding<Process> extends Pick<Holder, 'path' | 'size' | 'isSpared'> {
   readonly process: Process;
-  /** A paged process holds little, so it is stopped only when no other process can give way. */
+  /** A paged process holds little, so it is stopped only when no other process can give way, and only if that helps. */
   readonly paging?: Paging['state'] | undefined;
 }
 type Held<Process> = Holder & Holding<Process>;
@@ -47,6 +47,8 @@ export const MAX_SHED = 50;
 export class ScarceResource<Process extends Stoppable = Stoppable> {
   /** When a request last found too little of the resource, and paging did not make up for that. */
   shortAtMs = Number.NEGATIVE_INFINITY;
+  /** Whether an idle process has ever been stopped for the resource. */
+  hasStopped = false;
   readonly #deps: ScarceResourceDependencies<Process>;
   /** The claims for which processes are ending, oldest first. */
   readonly #waiting = new Map<string, Claim & { readonly untilMs: number }>();
@@ -93,7 +95,7 @@ export class ScarceResource<Process extends Stoppable = Stoppable> {
     while (left > 0) {
       let next = shares.take(claim, takesTurns);
       if (next === undefined) {
-        last ??= this.#shares('paged');
+        last ??= this.#pagedCovering(left);
         next = last.take(claim, false);
       }
       if (next === undefined) break;
@@ -124,11 +126,15 @@ export class ScarceResource<Process extends Stoppable = Stoppable> {
    */
   shed(amount: number, includesBusy: boolean): void {
     const shares = this.#shares();
-    const paged = this.#shares('paged');
+    let paged: Shares<Held<Process>> | undefined;
     let left = amount;
     for (const { paging, size } of this.#deps.holders()) if (paging === 'leaving') left -= size;
     for (let count = 0; left > 0 && count < MAX_SHED; count++) {
-      const next = shares.takeIdle() ?? paged.takeIdle() ?? (includesBusy ? shares.takeBusy() : undefined);
+      let next = shares.takeIdle();
+      if (next === undefined) {
+        paged ??= this.#pagedCovering(left);
+        next = paged.takeIdle() ?? (includesBusy ? shares.takeBusy() : undefined);
+      }
       if (next === undefined) return;
       left -= next.size;
       if (next.idleMs === null) next.process.retire();
@@ -139,8 +145,17 @@ export class ScarceResource<Process extends Stoppable = Stoppable> {
   /** Returns whether the process is paged out, and not stopped. */
   #evict({ process }: Held<Process>): boolean {
     if (this.#deps.pageOut?.(process)) return true;
+    this.hasStopped = true;
     process.stop(EVICTED);
     return false;
+  }
+
+  /** Returns the paged processes, or none if all of them together hold less than `amount`. */
+  #pagedCovering(amount: number): Shares<Held<Process>> {
+    const paged = this.#deps
+      .holders()
+      .filter(({ process, paging }) => process.takesWork && paging === 'paged');
+    return paged.reduce((sum, { size }) => sum + size, 0) < amount ? new Shares([]) : this.#shares('paged');
   }
 
   #sumWaiting(request: Request, counts: (order: number, isOlder: boolean) => boolean): number {

@@ -42,6 +42,10 @@ export class SwapSpace {
     this.#swap = new ScarceResource({ holders, clock });
   }
 
+  get hasBeenFull(): boolean {
+    return this.#swap.hasStopped;
+  }
+
   /** Whether the process gives way after its tenant's others, because its owner has asked for prompt calls. */
   spares({ workload: { policy } }: HandlerProcess): boolean {
     const hasTarget = (policy.maxSlowdown ?? policy.guaranteedWays) !== undefined;

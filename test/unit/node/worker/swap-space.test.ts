@@ -167,6 +167,34 @@ test('a paged process is stopped for memory only when no other is left', async (
   assert.match(node.those('stopped') + node.pool.healthWarning, /lack of memory/);
 });
 
+test('paged processes are not stopped for a shortage that their memory cannot cover', async () => {
+  const node = nodeWith();
+  await node.start('abcdef');
+  await node.sweep();
+  await node.pagerOf('a').finish();
+  for (const name of 'bcdef') node.processOf(name).acquire('call');
+  node.machine.availableMib = 98;
+  await node.sweep();
+  node.machine.availableMib = 10;
+  node.begin('g');
+  await settled();
+  assert.equal(node.those('paged'), 'a');
+  assert.equal(node.pool.hasBeenFull, false);
+  node.machine.freeSwapMib = 0;
+  await node.sweep();
+  assert.equal(node.pool.hasBeenFull, true, 'a process was stopped for swap');
+});
+
+test('a node without swap is full once it has evicted a process', async () => {
+  const node = nodeWith(null);
+  await node.start('abcde');
+  await node.sweep();
+  assert.equal(node.pool.hasBeenFull, false);
+  await node.start('f');
+  await node.sweep();
+  assert.equal(node.pool.hasBeenFull, true);
+});
+
 test('a page-out that fails stops its process, unless that has a call by then', async () => {
   const node = nodeWith();
   await node.start('abcdefg');

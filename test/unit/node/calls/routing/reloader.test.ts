@@ -17,7 +17,16 @@ const idOf = (name: string) => TASKS.find((each) => each.name === name)?.id ?? a
 
 function setUp(text = '') {
   const clock = new FakeClock();
-  const world = { text, writes: 0, isFull: false, isCurrent: true, hasRoom: true, stuck: '', level: 7 };
+  const world = {
+    text,
+    writes: 0,
+    isFull: false,
+    isCurrent: true,
+    hasRoom: true,
+    hasBeenFull: false,
+    stuck: '',
+    level: 7,
+  };
   const asked: unknown[] = [];
   let reloader: Reloader | undefined;
   const restart = async (downMs = 0) => {
@@ -40,6 +49,7 @@ function setUp(text = '') {
       },
       isCurrent: () => world.isCurrent,
       hasRoom: () => world.hasRoom,
+      hasBeenFull: () => world.hasBeenFull,
       async callMaster(request) {
         asked.push(request.type === 'version-reload' && taskOf(request.taskId)?.name);
         return asked.at(-1) === world.stuck ? null : { type: 'ok' };
@@ -179,4 +189,12 @@ test('a reload yields to calls and to reserved work that computes, and leaves a 
     ['a call counts once', { callCpus: 3, processes: [{ ...busy, work: 'call' }] }, true],
   ] as const)
     assert.equal(hasRoomToReload({ ...idle, ...use }), expected, name);
+});
+
+test('nothing more is loaded once the node has stopped an instance for memory', async () => {
+  const { world, restart, use } = setUp();
+  await restart();
+  use('a', 'b');
+  world.hasBeenFull = true;
+  assert.deepEqual(await restart(), []);
 });
