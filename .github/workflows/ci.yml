@@ -37,10 +37,10 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: '3.15'
+          python-version: "3.15"
       - uses: actions/setup-go@v6
         with:
-          go-version: '1.27'
+          go-version: "1.27"
       - name: Trust the checkout, which belongs to the runner's user
         run: |
           git config --system --add safe.directory "$GITHUB_WORKSPACE"

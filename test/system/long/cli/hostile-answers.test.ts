@@ -191,8 +191,8 @@ describe('a hostile server', () => {
   test('a hostile server cannot keep the CLI reading an endless response', async () => {
     await using endless = await serving((_request, response) => {
       const piece = Buffer.alloc(1024 ** 2, 0x20);
-      const more = (): void => {
-        if (!response.destroyed) response.write(piece, more);
+      const more = (error?: Error | null): void => {
+        if (!error) response.write(piece, more);
       };
       response.writeHead(500);
       more();

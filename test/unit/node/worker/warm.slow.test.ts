@@ -14,7 +14,7 @@ const PYTHON = `import json, logging, os, sys
 print(json.dumps({
   "file": __file__, "name": __name__, "args": sys.argv[1:], "input": sys.stdin.read(), "cwd": os.getcwd(),
   "again": open("/dev/stdin").read(), "own": sorted(set(globals()) - set(dir(__builtins__))),
-  "env": dict(os.environ), "files": os.listdir("."), "path": sys.path[0], "loadedAt": float(logging._startTime) }))`;
+  "env": dict(os.environ), "files": os.listdir("."), "path": sys.path[0], "loadedAt": logging._startTime / 1e9 }))`;
 
 const NODE = `const fs = require('node:fs'), os = require('node:os');
 console.log(JSON.stringify({
