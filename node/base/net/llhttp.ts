@@ -188,7 +188,7 @@ export class MessageParser {
     const continues = isChunked && !this.#readsResponses;
     if (isChunked && this.#readsResponses) this.#responseChunks = new ResponseChunks();
     // llhttp cannot be stopped at the end of a chunked body.
-    this.#parser[HTTPParser.kOnMessageComplete] = continues ? this.#complete : null;
+    this.#parser[HTTPParser.kOnMessageComplete] = continues ? this.#onMessageComplete : null;
     this.#parser[HTTPParser.kOnMessageBegin] = continues ? this.#begin : null;
     this.state = isChunked ? 'chunks' : 'body';
     this.#missingBytes = isChunked ? 0 : framing;
@@ -202,6 +202,11 @@ export class MessageParser {
 
   readonly #begin = (): void => {
     this.state = 'head';
+  };
+
+  /** Node may retain this callback after a chunked request, and call it at the head of the next one. */
+  readonly #onMessageComplete = (): void => {
+    if (this.state === 'chunks') this.#complete();
   };
 
   readonly #complete = (): void => {

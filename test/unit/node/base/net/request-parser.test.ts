@@ -87,6 +87,17 @@ test('requests are the same wherever their bytes are split, and trailers reach n
   await fc.assert(property, { seed: 1, numRuns: 200 });
 });
 
+test('a body after a chunked request is never taken for a request', () => {
+  const body = head('GET /smuggled');
+  const text = `${CHUNKED}0\r\n\r\n${head('POST /p', `Content-Length: ${body.length}`)}${body}`;
+  for (let cut = 0; cut < text.length; cut++)
+    assert.equal(
+      parse([text.slice(0, cut), text.slice(cut)].filter(Boolean)).transcript,
+      `/c ;/p ${body};`,
+      `${cut}`,
+    );
+});
+
 test('after an accepted upgrade, all bytes are data', () => {
   const { transcript, isUpgraded } = parse([`${head('GET /', ...UPGRADE)}early`, '\0late'], true);
   assert.deepEqual([transcript, isUpgraded], ['/ early\0late', true]);
