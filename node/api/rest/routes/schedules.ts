@@ -1,13 +1,13 @@
 /** Routes for cron schedules. */
 import type { FastifyRequest } from 'fastify';
 import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
-import { orNull } from '../../../base/lib/or-null.ts';
-import { ApiError, unwrap } from '../../../calls/http/errors.ts';
+import { unwrap } from '../../../calls/http/errors.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { describeCommand } from '../../../master/functions/command-service.ts';
 import { authorizerOf } from '../audit.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
+  checkNesting,
   PauseBody,
   presentSchedule,
   ScheduleAnswer,
@@ -19,12 +19,6 @@ import {
 import { callerName, visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
-
-/** Rejects parameters that cannot be serialized again, because responses include them with the schedule. */
-function checkShowable(parameters: unknown): void {
-  if (orNull(() => JSON.stringify(parameters)) === null)
-    throw new ApiError('BAD_REQUEST', '"parameters" is nested too deeply');
-}
 
 export function scheduleRoutes(app: App, context: RouteContext): void {
   const { backend } = context;
@@ -72,7 +66,7 @@ export function scheduleRoutes(app: App, context: RouteContext): void {
     handler: async (request, reply) => {
       const { body, bodyText } = request;
       await authorize(request, 'add', body.name, body.command);
-      checkShowable(body.parameters);
+      checkNesting(body.parameters, '"parameters"');
       const wanted = toScheduleRequest(body, bodyText ?? '', tenantAccessOf(request).own);
       const made = await backend.createSchedule(wanted, callerName(request));
       return reply.code(201).send(presentSchedule(unwrap(made)));

@@ -11,7 +11,6 @@ import {
 } from '../../../../protocols/schema/project.ts';
 import { Schedule } from '../../../../protocols/schema/schedule.ts';
 import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
-import { ApiError } from '../../../calls/http/errors.ts';
 import type { ProjectRequest, ProjectView } from '../../../master/projects/types.ts';
 import { timestamp } from '../json.ts';
 import { DeployBody, toDeployRequest } from './deploy-requests.ts';
@@ -19,6 +18,7 @@ import { DeployAnswer, deploymentExample } from './deployments.ts';
 import { ProjectSourceBody, settingsOf } from './event-sources.ts';
 import { documented, integer, named, Timestamp, text } from './fields.ts';
 import { RouteSetBody, toRouteSet } from './route-sets.ts';
+import { checkNesting } from './schedules.ts';
 
 const { name, tenant } = Project.properties;
 const { upgrade, verify, keep_settings: _keepSettings, ...functionFields } = DeployBody.properties;
@@ -138,11 +138,8 @@ export function toProjectRequest(
 }
 
 function eventText(event: unknown): string {
-  try {
-    return JSON.stringify(event);
-  } catch {
-    throw new ApiError('BAD_REQUEST', 'the event of a schedule is nested too deeply');
-  }
+  checkNesting(event, 'the event of a schedule');
+  return JSON.stringify(event);
 }
 
 export const presentProject = (

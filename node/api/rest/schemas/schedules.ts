@@ -6,6 +6,7 @@ import { RunState } from '../../../../protocols/schema/run.ts';
 import { Schedule, ScheduleName } from '../../../../protocols/schema/schedule.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { memberSource } from '../../../base/lib/json-source.ts';
+import { ApiError } from '../../../calls/http/errors.ts';
 import type { ScheduleRequest } from '../../../master/requests.ts';
 import type { ScheduleView } from '../../../master/triggers/schedule-service.ts';
 import { jsonOf, jsonProperties, toJson } from '../json.ts';
@@ -160,3 +161,16 @@ export const toScheduleRequest = (
   overlap: body.overlap ?? DEFAULTS.overlap,
   ...(tenant !== DEFAULT_TENANT && { tenant }),
 });
+
+const MAX_NESTING = 5000;
+
+/** Responses include a schedule's parameters, and printing a deeper value would overflow a client's stack. */
+export function checkNesting(value: unknown, what: string): void {
+  const isNested = (each: unknown): each is object => typeof each === 'object' && each !== null;
+  let level = [value].filter(isNested);
+  for (let depth = 1; level.length > 0; depth++) {
+    if (depth > MAX_NESTING)
+      throw new ApiError('BAD_REQUEST', `${what} is nested too deeply: the limit is ${MAX_NESTING} levels`);
+    level = level.flatMap((each) => Object.values(each).filter(isNested));
+  }
+}

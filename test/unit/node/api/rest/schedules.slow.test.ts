@@ -72,9 +72,12 @@ test('a malformed schedule is refused and never reaches the backend', async () =
     const refused = await rest.call('POST', '/schedules', { ...BODY, ...changes });
     assert.equal(refused.status, 400, `${JSON.stringify(changes)}: ${refused.text}`);
   }
-  const deep = `{"name":"a","function_name":"f","cron":"@daily","parameters":${'['.repeat(20_000)}${']'.repeat(20_000)}}`;
-  assert.equal((await rest.call('POST', '/schedules', deep)).status, 400);
+  const nested = (depth: number) =>
+    `{"name":"a","function_name":"f","cron":"@daily","parameters":${'['.repeat(depth)}${']'.repeat(depth)}}`;
+  for (const depth of [5001, 20_000])
+    assert.equal((await rest.call('POST', '/schedules', nested(depth))).status, 400);
   assert.deepEqual(rest.backend.scheduleRequests, []);
+  assert.equal((await rest.call('POST', '/schedules', nested(5000))).status, 201);
 });
 
 test('a schedule can be paused, resumed and deleted by name', async () => {
