@@ -15,7 +15,7 @@ if IS_LEGACY:
 try:
     from _json import encode_basestring, make_encoder, make_scanner
 
-    HOOKS = {"object_hook": None, "object_pairs_hook": None, "parse_constant": float}
+    HOOKS = {"array_hook": None, "object_hook": None, "object_pairs_hook": None, "parse_constant": float}
     scan = make_scanner(Namespace(strict=True, parse_float=float, parse_int=int, **HOOKS))
 except Exception:
     # Another interpreter: calling these raises TypeError, which selects the public module.
