@@ -88,7 +88,7 @@ test('each direction of an HTTP stream over the mesh can be closed independently
   const there = fleet.at(1);
   there.recorder.http = async (_from, stream) => {
     const chunks: Buffer[] = [];
-    for await (const chunk of stream) chunks.push(chunk as Buffer);
+    for await (const chunk of stream.iterator({ destroyOnReturn: false })) chunks.push(chunk as Buffer);
     // Respond only after the request has ended.
     stream.end(`got ${Buffer.concat(chunks)}`);
   };
