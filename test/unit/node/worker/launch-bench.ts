@@ -129,8 +129,10 @@ export class LaunchBench implements AsyncDisposable {
   /** Dispatches a task whose file holds `source`, and returns the run id. */
   async start(source: string | Uint8Array, changes: Partial<Dispatch> = {}): Promise<string> {
     const runId = changes.runId ?? `test${randomBytes(6).toString('hex')}`;
-    this.#source = join(this.directory, `${runId}.source`);
-    await writeFile(this.#source, source);
+    const path = join(this.directory, `${runId}.source`);
+    await writeFile(path, source);
+    // A simultaneous run may read this field, so the file must be complete by now.
+    this.#source = path;
     const dispatch = dispatchOf({
       runId,
       domain: this.domain.id,

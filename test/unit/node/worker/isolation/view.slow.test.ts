@@ -24,7 +24,7 @@ print(os.listdir(parent) == [own], os.listdir('.').count('here'))
 print(os.listdir('/run/secrets'), [name for name in os.listdir('/proc') if name.isdigit()] < ['3'])
 time.sleep(0.3)`;
       const reports = await Promise.all([worker.run(source, python), worker.run(source, python)]);
-      for (const { stdout, stderr } of reports) assert.equal(stdout, 'True 1\n[] True\n', stderr);
+      for (const report of reports) assert.equal(report.stdout, 'True 1\n[] True\n', JSON.stringify(report));
     });
 
     test('a run gets a network namespace that has never carried traffic', async () => {
