@@ -8,7 +8,7 @@ import { DependencyError } from '../manifests/inputs.ts';
 import { defaultNode } from '../runtimes/javascript/included-node.ts';
 import { programPath } from '../runtimes/programs.ts';
 import type { InstalledRuntime, InstalledRuntimes, SandboxCommand } from '../runtimes/types.ts';
-import { addToolchainSettings, missingToolchain } from './command/toolchains.ts';
+import { addToolchainSettings, findCompiler, missingToolchain } from './command/toolchains.ts';
 import { addMavenSettings } from './java/settings.ts';
 import { type BuildJob, type BuildRequest, homeOf, SETTINGS_VARIABLE } from './job.ts';
 import { addNpmSettings } from './npm/settings.ts';
@@ -53,6 +53,7 @@ const CONFIGURE: Readonly<Record<Runtime, Configure>> = {
 
 export async function openBuilder({ searchPath, env, runtimes }: BuilderOptions): Promise<Builder> {
   const tools = await findTools(searchPath, runtimes.node?.executable ?? defaultNode());
+  const compiler = await findCompiler(searchPath, env.HOME);
   return {
     command({ step, entry, codeDirectory, workDirectory, isProxied = false, command }) {
       const runtime = runtimes[step.runtime];
@@ -84,6 +85,7 @@ export async function openBuilder({ searchPath, env, runtimes }: BuilderOptions)
         const needed = [
           defaultNode(),
           program,
+          compiler,
           job.relay ?? [],
           runtimes.node?.readOnly ?? [],
           runtime.readOnly ?? [],

@@ -3,9 +3,12 @@
  * shows the installations on the search path; this module adds what they keep in the daemon's home directory.
  */
 import { existsSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
+import { realpath } from 'node:fs/promises';
+import { delimiter, join, normalize } from 'node:path';
 import { parse, stringify } from 'smol-toml';
+import { installationOf } from '../../../base/os/installation.ts';
 import { parseTable, pick, tableAt } from '../../manifests/inputs.ts';
+import { lastLineOf } from '../../runtimes/discovery.ts';
 import type { OperatorSettings } from '../settings.ts';
 
 /** Programs that no project installs for itself, so that a node without them cannot run the build. */
@@ -47,6 +50,17 @@ export function missingToolchain(command: string, searchPath: string): string | 
   const [, assignments = '', program = ''] = /^\s*((?:\w+=\S*\s+)*)(\S+)/.exec(command) ?? [];
   if (!TOOLCHAINS.includes(program) || /\bPATH=/.test(assignments)) return null;
   return isMissing(program) ? program : null;
+}
+
+/**
+ * Returns the directories of GCC, if it is installed outside the system's. `cc` may be a script that starts it, as with
+ * conda's compilers, and the sandbox cannot tell that from the search path.
+ */
+export async function findCompiler(searchPath: string, home = '/'): Promise<string[]> {
+  const library = await lastLineOf('cc', ['-print-libgcc-file-name'], searchPath);
+  const [, prefix] = /^(\/.+)\/lib(?:64)?\/gcc\//.exec(normalize(library ?? '')) ?? [];
+  const programs = prefix && (await realpath(join(prefix, 'bin')).catch(() => null));
+  return programs ? installationOf(programs, { homes: [home], hidden: [] }).filter(existsSync) : [];
 }
 
 export function addToolchainSettings(settings: OperatorSettings): void {

@@ -6,7 +6,7 @@ import { parse } from 'smol-toml';
 import { openBuilder } from '../../../../../node/code/environments/builder.ts';
 import { type InstallerSettings, SETTINGS_VARIABLE } from '../../../../../node/code/environments/job.ts';
 import type { Runtime } from '../../../../../protocols/schema/function.ts';
-import { directoryWith, type FileContents } from '../../../../support/builders/directories.ts';
+import { directoryWith, type FileContents, writeFiles } from '../../../../support/builders/directories.ts';
 
 async function commandFor(
   t: TestContext,
@@ -144,4 +144,24 @@ describe('a proxied build', () => {
     assert.deepEqual([hosts, https], [['a.test:81'], 'http://u:a%26b@maven.upstream:8080']);
     assert.match(files['.m2/settings.xml'] ?? '', /a\.test:81.*<port>3128</s);
   });
+});
+
+test('a build sees the GCC that a script starts, but never a home directory or its settings', async (t) => {
+  for (const [prefix, expected] of [
+    ['opt/gcc', ['opt/gcc']],
+    ['.local', ['.local/bin', '.local/lib']],
+    ['.', ['bin', 'lib']],
+  ] as const) {
+    const HOME = directoryWith(t, { [`${prefix}/bin/gcc`]: '', [`${prefix}/lib/gcc/a`]: '', 'path/uv': '' });
+    writeFiles(HOME, { 'path/cc': `#!/bin/sh\necho ${HOME}/${prefix}/bin/../lib/gcc/x/16/libgcc.a` }, 0o755);
+    const runtimes = { python: { executable: '/usr/bin/python3', platform: 'here' } };
+    const builder = await openBuilder({ searchPath: join(HOME, 'path'), env: { HOME }, runtimes });
+    const step = { stage: 'resolve', runtime: 'python', platform: 'here' } as const;
+    const command = builder.command({ step, entry: 'app', codeDirectory: '/code', workDirectory: '/run' });
+    assert.ok(command.ok);
+    assert.deepEqual(
+      command.value.readOnly.filter((path) => path.startsWith(HOME)),
+      expected.map((path) => join(HOME, path)),
+    );
+  }
 });
