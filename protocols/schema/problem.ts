@@ -103,6 +103,8 @@ export interface Problem {
   readonly isOutage?: boolean;
   /** The evidence is too thin to report the problem, and too thin to end it. */
   readonly isTentative?: boolean;
+  /** It is tentative only because its failures are no longer on record. No call has succeeded since. */
+  readonly isWithoutSuccess?: boolean;
   /** Only a success from this time on ends it. */
   readonly failedAtMs?: number;
 }

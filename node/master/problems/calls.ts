@@ -163,7 +163,12 @@ function examine(
     );
     return hasWorked
       ? null
-      : { ...ofFunction('calls-failing', newest, ''), ...UNPROVEN, failedAtMs: openAtMs };
+      : {
+          ...ofFunction('calls-failing', newest, ''),
+          ...UNPROVEN,
+          isWithoutSuccess: true,
+          failedAtMs: openAtMs,
+        };
   }
   const failedAtMs = (each: (typeof parts)[number]): number =>
     each.samples.findLast(({ failures }) => failures > 0)?.atMs ?? 0;

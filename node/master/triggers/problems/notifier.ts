@@ -71,7 +71,7 @@ function nextStep(
     const limit = MAX_REPORTED_PROBLEMS - (subject.tenant === null ? 0 : RESERVED_SUBJECTS);
     const hasRoom = causes.length > 0 ? causes.length < MAX_CAUSES : known.size < limit;
     // The next success may end a problem that the webhook has missed so far.
-    if (hasRoom && !causes.includes(code) && !problem.isTentative)
+    if (hasRoom && !causes.includes(code) && (!problem.isTentative || problem.isWithoutSuccess))
       return {
         notification: { type: 'problem.started', problem },
         problem: { subject, causes: [...causes, code] },

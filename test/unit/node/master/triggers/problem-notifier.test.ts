@@ -162,6 +162,19 @@ test('a problem does not end while nothing shows that its subject works', async 
   assert.deepEqual(await pass(QUIET.firstMs), ['problem.ended shop']);
 });
 
+test('a webhook that has missed a problem is told later, unless calls have succeeded since', async () => {
+  const { world, pass } = setUp({});
+  world.problems = [SHOP];
+  world.isDown = true;
+  await pass(CONFIRMED_MS);
+  world.problems = [{ ...SHOP, isTentative: true }];
+  await pass(PERIOD_MS);
+  world.isDown = false;
+  assert.deepEqual(await pass(QUIET.longestMs), []);
+  world.problems = [{ ...SHOP, isTentative: true, isWithoutSuccess: true }];
+  assert.deepEqual(await pass(QUIET.firstMs), ['problem.started shop']);
+});
+
 test('a tentative problem lasts, but does not start', async () => {
   const { world, pass } = setUp({});
   world.problems = [SHOP];
