@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process';
 
 export const ROLE = 'arn:aws:iam::123456789012:role/unused';
 
-/** The Lambda runtime name for the installed Python version. */
-export const RUNTIME = execFileSync('python3', ['--version'], { encoding: 'utf8' }).replace(
+/** The Lambda runtime name for the system's Python. Terraform's provider refuses versions that Lambda lacks yet. */
+export const RUNTIME = execFileSync('/usr/bin/python3', ['--version'], { encoding: 'utf8' }).replace(
   /^Python (\d+\.\d+).*/s,
   'python$1',
 );
