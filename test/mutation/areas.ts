@@ -526,6 +526,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'node/code/manifests/in-layers.ts',
       'node/code/runtimes/javascript/layer-packages.ts',
+      'node/code/runtimes/javascript/included-node.ts',
       'node/code/runtimes/{layer-copies,layers}.ts',
       'node/worker/isolation/opt-view.ts',
       'node/worker/workspace/{lambda-layers,layer-copies}.ts',
