@@ -9,6 +9,8 @@ import type { Clock } from '../../base/lib/ports.ts';
 export const LOAD_TURN_MS = 250;
 /** Keeps the loads from piling up on a node that completes them more slowly than they start. */
 export const MAX_LOADS_PER_TENANT = 4;
+/** A load counts against that maximum only for this long, because several may hang, as when their database is down. */
+export const LOAD_COUNTED_MS = 10_000;
 
 export interface LoadTurnsDependencies {
   /** While this returns false, no load starts. @default always true */
@@ -24,7 +26,7 @@ export class LoadTurns {
   readonly #deps: LoadTurnsDependencies;
   /** By top-level tenant, in the order of their turns. No list is empty. */
   readonly #waiting = new Map<string, Load[]>();
-  readonly #loading = new Set<{ readonly tenant: string }>();
+  readonly #loading = new Set<{ readonly tenant: string; readonly sinceMs: number }>();
   #isRunning = false;
 
   constructor(dependencies: LoadTurnsDependencies) {
@@ -53,13 +55,16 @@ export class LoadTurns {
   }
 
   #startNext(): Promise<void> | undefined {
+    const nowMs = this.#deps.clock.monotonicMs();
+    for (const entry of this.#loading)
+      if (nowMs - entry.sinceMs >= LOAD_COUNTED_MS) this.#loading.delete(entry);
     const loading = Map.groupBy(this.#loading, ({ tenant }) => tenant);
     for (const [tenant, loads] of this.#waiting) {
       if ((loading.get(tenant)?.length ?? 0) >= MAX_LOADS_PER_TENANT) continue;
       const load = loads.shift();
       this.#waiting.delete(tenant);
       if (loads.length > 0) this.#waiting.set(tenant, loads);
-      const entry = { tenant };
+      const entry = { tenant, sinceMs: nowMs };
       this.#loading.add(entry);
       return load?.().finally(() => this.#loading.delete(entry));
     }

@@ -54,8 +54,8 @@ test('a function is not loaded again until a worker stops computing on its reser
     'busy/Procfile': 'worker: python3 spin.py',
     'busy/spin.py': 'print("spinning", flush=True)\nwhile True: pass',
   });
-  // These take all of the tenant's turns, and so hold up the last function until the worker has started.
-  const hung = Array.from({ length: MAX_LOADS_PER_TENANT }, (_, index) => `hung-${index}`);
+  // These take three rounds of the tenant's turns, and so hold up the last function until the worker has started.
+  const hung = Array.from({ length: 3 * MAX_LOADS_PER_TENANT }, (_, index) => `hung-${index}`);
   const recent = [];
   for (const name of hung) recent.push(await user.json('deploy', 'hung', '--name', name, '--no-verify'));
   recent.push(await user.json('deploy', 'used', '--no-verify'));

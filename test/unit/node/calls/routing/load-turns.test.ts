@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
+  LOAD_COUNTED_MS,
   LOAD_TURN_MS,
   LoadTurns,
   MAX_LOADS_PER_TENANT,
@@ -58,8 +59,19 @@ test("a tenant's slow loads hold up only its own further ones", async () => {
   await clock.pass(LOAD_TURN_MS);
   assert.deepEqual(started, [...Array(MAX_LOADS_PER_TENANT).fill('slow'), 'other']);
   await endOldest();
-  await clock.pass(20 * LOAD_TURN_MS);
+  await clock.pass(10 * LOAD_TURN_MS);
   assert.deepEqual(started.slice(MAX_LOADS_PER_TENANT), ['other', 'slow']);
+});
+
+test("loads that hang hold up their tenant's others only for a limited time", async () => {
+  const { clock, started, add } = setUp();
+  await add(...Array(20).fill('hung'));
+  await clock.pass(LOAD_COUNTED_MS - 1);
+  assert.equal(started.length, MAX_LOADS_PER_TENANT);
+  await clock.pass(1);
+  assert.equal(started.length, MAX_LOADS_PER_TENANT + 1);
+  await clock.pass(LOAD_COUNTED_MS - 1);
+  assert.equal(started.length, 2 * MAX_LOADS_PER_TENANT);
 });
 
 test('no load starts while there is no room, or after a stop', async () => {
