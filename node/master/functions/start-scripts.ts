@@ -1,4 +1,4 @@
-/** Finds what keeps the scripts and programs of a function's commands from running. */
+/** Finds what keeps the scripts and programs of a function's commands from running well. */
 import { stat } from 'node:fs/promises';
 import { join, normalize } from 'node:path';
 import { MAX_NAMED, shown } from '../../code/bundle/misnamed.ts';
@@ -7,23 +7,44 @@ import { developmentNotes } from '../../code/plans/node-notes.ts';
 import type { Project } from '../../code/plans/project.ts';
 import { namedWords, programsOf, scriptOf } from '../../code/plans/scripts.ts';
 import { encodingProblem } from '../inputs/submission.ts';
+import { timeoutWarning } from './frozen-timeouts.ts';
 
 const MAX_WORDS = 128;
 const HEAD_BYTES = 512;
+const SCRIPT_BYTES = 32 * 1024;
 const SHELL_SCRIPT = /^.{0,3}#!\S{0,64}(?:\/|env )(?:ba|da|k|z)?sh\b/s;
 /** A path that stands where the shell expects a program. */
 const PROGRAM_PATH = /(?<=^|[;&|] ?|\bexec )[\w.-]{1,64}\/[\w./-]{1,255}/g;
 
+/** Yields the path and the first bytes of each shell script that the commands name. */
+async function* shellScripts(
+  project: Project,
+  commands: readonly string[],
+): AsyncGenerator<[path: string, head: Uint8Array]> {
+  for (const path of namedWords(await project.table('package.json'), commands).slice(0, MAX_WORDS)) {
+    const head = await project.files.read(path, HEAD_BYTES);
+    if (head !== null && (path.endsWith('.sh') || SHELL_SCRIPT.test(Buffer.from(head).toString())))
+      yield [path, head];
+  }
+}
+
 /** A shell fails on such a script with "not found", or keeps a carriage return in each of its values. */
 export async function unreadableScripts(project: Project, commands: readonly string[]): Promise<string[]> {
   const lines: string[] = [];
-  for (const path of namedWords(await project.table('package.json'), commands).slice(0, MAX_WORDS)) {
-    const head = await project.files.read(path, HEAD_BYTES);
-    if (head === null || !(path.endsWith('.sh') || SHELL_SCRIPT.test(Buffer.from(head).toString()))) continue;
+  for await (const [path, head] of shellScripts(project, commands)) {
     const problem = encodingProblem(shown(path), head, 'sh');
     if (problem !== null) lines.push(problem);
   }
   return lines.slice(0, MAX_NAMED);
+}
+
+/** Returns a warning if a script of the server's command turns gunicorn's timeout on. */
+export async function scriptTimeouts(project: Project, serve: string): Promise<string[]> {
+  for await (const [path] of shellScripts(project, [serve])) {
+    const warning = timeoutWarning(await project.text(path, SCRIPT_BYTES));
+    if (warning !== null) return [`${shown(path)}: ${warning}`];
+  }
+  return [];
 }
 
 /** Returns the likely causes if a server does not start. A build command may still remove each of them. */

@@ -74,7 +74,25 @@ test('a timeout in GUNICORN_CMD_ARGS is named, unless the command disables it', 
     ['GUNICORN_CMD_ARGS="-w 2 -t 5" gunicorn shop.wsgi', ['-t 5']],
     ["export GUNICORN_CMD_ARGS='-t 6'; gunicorn shop.wsgi", ['-t 6']],
     ['GUNICORN_CMD_ARGS=-t7 gunicorn shop.wsgi', ['-t7']],
+    ['GUNICORN_CMD_ARGS="$GUNICORN_CMD_ARGS -w 2" gunicorn shop.wsgi', ['--timeout 10']],
     ['uvicorn shop:app', []],
   ] as const)
     assert.deepEqual(namedOptions({ ...serverOf(command), environment }), options, command);
+});
+
+test('an assignment that drops the "--timeout 0" of the runtime is named', () => {
+  for (const [command, options] of [
+    ['GUNICORN_CMD_ARGS="-w 2" gunicorn shop.wsgi', ['--timeout 0']],
+    ['GUNICORN_CMD_ARGS= gunicorn shop.wsgi', ['--timeout 0']],
+    ['GUNICORN_CMD_ARGS="-w 2 -t 0" gunicorn shop.wsgi', []],
+    ['GUNICORN_CMD_ARGS="-w 2" gunicorn -t 0 shop.wsgi', []],
+    ['GUNICORN_CMD_ARGS="$GUNICORN_CMD_ARGS -w 2" gunicorn shop.wsgi', []],
+    ['GUNICORN_CMD_ARGS="-w 2" uvicorn shop:app', []],
+  ] as const)
+    assert.deepEqual(namedOptions(serverOf(command)), options, command);
+});
+
+test('a long option is shortened', () => {
+  const [option] = namedOptions(serverOf(`gunicorn -t ${'9'.repeat(4000)} shop.wsgi`));
+  assert.equal(option, `-t ${'9'.repeat(77)}`);
 });
