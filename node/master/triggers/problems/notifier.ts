@@ -28,7 +28,10 @@ import { ProblemTracker } from './tracker.ts';
 
 export const PERIOD_MS = 10_000;
 export const HEARTBEAT_MS = 60_000;
-const RETRY: BackOffRange = { firstMs: PERIOD_MS / 2, longestMs: 300_000 };
+/** The next request goes with the tick that is nearest to a minute later. */
+const MINUTE_PAUSE_MS = HEARTBEAT_MS - PERIOD_MS / 2;
+/** With longer pauses, a receiver that has just come back would not hear of an outage within two minutes. */
+const RETRY: BackOffRange = { firstMs: PERIOD_MS / 2, longestMs: MINUTE_PAUSE_MS };
 export const WARNED_FAILURES = 3;
 /** The tenants' problems leave room for this many of the cluster and its nodes. */
 export const RESERVED_SUBJECTS = 100;
@@ -180,11 +183,9 @@ export class ProblemNotifier {
     const isDone = await (isHeartbeat
       ? this.#send(id, { notification: { type: 'heartbeat' }, problem: null })
       : this.#catchUp(id));
-    // The next heartbeat goes with the tick that is nearest to its time.
-    const pauseMs = isHeartbeat ? HEARTBEAT_MS - PERIOD_MS / 2 : 0;
-    const retryMs = Math.min(backOff(RETRY, failures), pauseMs || Number.POSITIVE_INFINITY);
+    const pauseMs = isHeartbeat ? MINUTE_PAUSE_MS : 0;
     this.#turns.set(id, {
-      atMs: startedAtMs + (isDone ? pauseMs : retryMs),
+      atMs: startedAtMs + (isDone ? pauseMs : backOff(RETRY, failures)),
       failures: isDone ? 0 : failures + 1,
     });
   }

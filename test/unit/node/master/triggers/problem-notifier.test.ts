@@ -263,13 +263,14 @@ test('a tenant hears only of itself and its sub-tenants, and a function only of 
   assert.deepEqual(namesOf('w2'), ['shop']);
 });
 
-test('a failed message is repeated with the same id, at growing intervals', async () => {
+test('a failed message is repeated with the same id, at intervals that grow to a minute', async () => {
   const { world, pass, sent } = setUp({});
   await pass(PERIOD_MS);
   Object.assign(world, { problems: [SHOP], isDown: true });
-  assert.equal((await pass(60 * PERIOD_MS)).length, 7);
+  assert.equal((await pass(12 * PERIOD_MS)).length, 5);
+  assert.equal((await pass(30 * HEARTBEAT_MS)).length, 30);
   world.isDown = false;
-  assert.deepEqual(await pass(60 * PERIOD_MS), ['problem.started shop']);
+  assert.deepEqual(await pass(HEARTBEAT_MS), ['problem.started shop']);
   assert.equal(new Set(sent.map(({ id }) => id)).size, 2);
 });
 
