@@ -1,11 +1,12 @@
 /** Ends all faults, and checks what must hold in a cluster that has recovered. */
+import type { Problem } from '../../../../protocols/schema/problem.ts';
 import type { WebhookState } from '../../../../protocols/schema/webhook.ts';
 import { CALM } from '../ports/network.ts';
 import { checkNoOrphans } from './deletions.ts';
 import { expect } from './expect.ts';
 import { fieldsOf, rowsOf } from './rows.ts';
 import type { Session } from './session.ts';
-import { call, callables, checkTraffic } from './traffic.ts';
+import { type Callable, call, callables, checkTraffic } from './traffic.ts';
 
 export const MONITOR = 'https://hooks.test/monitor';
 const TOLD = 'webhooks are told the problems';
@@ -110,6 +111,7 @@ async function checkFunctions(session: Session): Promise<void> {
 const isMonitor = ({ state }: { state: WebhookState }): boolean => state.webhook.url === MONITOR;
 const keyOf = ({ code, kind, tenant, name, id }: Record<string, string>): string =>
   `${code} ${kind} ${tenant}/${name} ${id}`;
+const keyOfProblem = ({ code, subject }: Problem): string => keyOf({ code, ...(subject as object) });
 
 /** The problems that have started at the monitor, and not ended. A restored cluster knows those of its backup. */
 function openAtMonitor({ cluster, restored }: Session): Set<string> {
@@ -131,9 +133,7 @@ async function checkMonitor(session: Session): Promise<true> {
   const open = openAtMonitor(session);
   const shown: string[] = (await first.api.ok('GET', '/cluster')).health.problems.map(keyOf);
   for (const key of shown) expect(open.has(key), TOLD, key);
-  const known = (await cluster.master()).parts.backend
-    .allProblems()
-    .map(({ code, subject }) => keyOf({ code, ...(subject as object) }));
+  const known = (await cluster.master()).parts.backend.allProblems().map(keyOfProblem);
   for (const key of open) expect(known.includes(key), TOLD, `${key} has no end`);
   return true;
 }
@@ -149,8 +149,14 @@ export async function checkSettled(session: Session, withHealth: boolean): Promi
   const { rows } = session.state;
   const isSilent = rowsOf(rows, 'restoration').some(({ restoration }) => restoration.role === 'copy');
   if (!isSilent && rowsOf(rows, 'webhook').some(isMonitor)) {
-    await checkTraffic(session, ({ tenant, name }) =>
-      openAtMonitor(session).has(keyOf({ code: 'calls-failing', kind: 'function', tenant, name })),
+    const failing = ({ tenant, name }: Callable): string =>
+      keyOf({ code: 'calls-failing', kind: 'function', tenant, name });
+    const confirmed = (): string[] =>
+      session.cluster.up.flatMap(({ parts }) => parts.backend.problems()).map(keyOfProblem);
+    await checkTraffic(
+      session,
+      (callable) => openAtMonitor(session).has(failing(callable)),
+      (callable) => confirmed().includes(failing(callable)),
     );
     await recovers(session, 'the notifications', () => checkMonitor(session));
   }

@@ -48,10 +48,14 @@ export async function visit(session: Session, random: Prng): Promise<void> {
   }
 }
 
-/** Breaks some functions and calls all of them, until `isReported` agrees with each function's latest calls. */
+/**
+ * Breaks some functions and calls all of them, until `isReported` agrees with each function's latest calls. Calls also
+ * go on while `isShown`, because only they can end a problem that the webhook has missed.
+ */
 export async function checkTraffic(
   session: Session,
   isReported: (callable: Callable) => boolean,
+  isShown: (callable: Callable) => boolean,
 ): Promise<void> {
   const { time, world } = session.cluster;
   const visitor = async (callable: Callable): Promise<void> => {
@@ -68,7 +72,8 @@ export async function checkTraffic(
       expect(!works || !reported || since.wasReported, 'no problem starts while calls succeed', what);
       expect(lastedMs < LONGEST_MS, 'a problem ends after the repair', what);
       if (lastedMs > SEARCH_MS) since.wasReported = reported;
-      if (works === reported || lastedMs <= SEARCH_MS) unsettled.add(callable);
+      if (works === reported || (works && isShown(callable)) || lastedMs <= SEARCH_MS)
+        unsettled.add(callable);
       else unsettled.delete(callable);
       if (unsettled.size === 0) return;
       await time.pass(ROUND_MS);
