@@ -2,11 +2,12 @@
  * How each table relates to secrets, tenants and functions. Key rotation, the deletion of a tenant or a function, and
  * the check for an unused cluster loop over these declarations. A new table does not compile without one.
  */
+import { fenceOf } from '../../../protocols/schema/budget.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { calleesOf } from '../../../protocols/schema/route-set.ts';
 import type { SealedSecret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
+import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import {
   BACKUP_OWNER,
   type Owner,
@@ -130,7 +131,14 @@ const DECLARATIONS: {
   profiles: over(nothing, OF_TASK),
   runTimes: over(nothing, OF_TASK),
   observations: over(nothing, OF_TASK),
-  blocks: over(nothing, OF_TASK),
+  // A worker's block outlasts its version by the grace period, and would count against the next tenant of the name.
+  blocks: over(
+    ({ blocks }) => blocks.all().map((each) => ({ ...fenceOf(each), tenant: tenantOf(each.spec) })),
+    {
+      ...OF_TASK,
+      ofTenant: ({ id, generation }, atMs) => ({ type: 'instance-remove', id, generation, atMs }),
+    },
+  ),
   aliases: over(nothing, OF_TASK),
   endedReferences: over(nothing, OF_TASK),
   networkExceptions: over(nothing, { ...SYSTEM, ofTenant: 'emptied' }),

@@ -123,9 +123,9 @@ export class TenantService {
   }
 
   /**
-   * Removes a tenant's tokens, webhooks and schedules, so that a later tenant with the same name does not inherit
-   * them. The removals are separate log entries, which a change of master can lose. This method is therefore called
-   * again when the deletion is retried, and before the name is reused.
+   * Removes a tenant's tokens, webhooks, schedules and blocks, so that a later tenant with the same name does not
+   * inherit them. The removals are separate log entries, which a change of master can lose. This method is therefore
+   * called again when the deletion is retried, and before the name is reused.
    */
   async #removeDependents(name: string): Promise<Answer<void>> {
     if (name === DEFAULT_TENANT) return succeed(undefined);
@@ -134,7 +134,12 @@ export class TenantService {
       stateStore.removalsOf(name, clock.nowMs()).map((each) => propose(each)),
     );
     const failed = outcomes.find((outcome) => !outcome.ok);
-    return failed === undefined ? succeed(undefined) : unavailable(failed.error);
+    if (failed !== undefined) return unavailable(failed.error);
+    // A block can change while its removal is in the log.
+    const isStale = outcomes.some(
+      (outcome) => outcome.ok && !outcome.value.ok && outcome.value.code === 'STALE',
+    );
+    return isStale && !isTenant(stateStore, name) ? this.#removeDependents(name) : succeed(undefined);
   }
 
   #view(tenant: Tenant, bytes: number): TenantView {

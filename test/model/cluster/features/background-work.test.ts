@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { WORKER_GRACE_MS } from '../../../../protocols/schema/process-types.ts';
 import { SimulatedCluster } from '../cluster.ts';
 
 const SERVER = 'exports.handler = () => null; setTimeout(() => {}, 1e9);';
@@ -78,3 +79,27 @@ test('workers follow deploys, rollbacks, the loss of their node and the deletion
   await api.ok('POST', '/runs/cancel', { run_ids: [release.run_id] });
   await deploying;
 });
+
+for (const isChanged of [false, true])
+  test(`a deleted tenant leaves no worker's block to its namesake${isChanged ? ', although the block changes meanwhile' : ''}`, async (t) => {
+    using cluster = await SimulatedCluster.of(1);
+    const { api, time, parts, processes, faults } = cluster.first;
+    const { stateStore } = parts;
+    faults.intercept = (process, { job }) => {
+      if (job.kind === 'worker') t.mock.method(process, 'terminate', () => true);
+      return false;
+    };
+    await api.ok('PUT', '/tenants/acme', {});
+    const acme = cluster.first.as({ actsFor: 'acme' });
+    await acme.deploy('shop', SERVER, { ...SHOP, scale: { worker: 1 } });
+    const workers = () => stateStore.blocks.all().filter(({ processType }) => processType === 'worker');
+    await time.pass(3000);
+    await acme.ok('DELETE', '/functions/shop');
+    await time.pass(1000);
+    assert.equal(workers().length, 1, 'the worker ignores SIGTERM');
+    const outdated = stateStore.removalsOf('acme', 0).map((each) => ({ ...each, generation: 1000 }));
+    if (isChanged) t.mock.method(stateStore, 'removalsOf', () => outdated, { times: 1 });
+    await api.ok('DELETE', '/tenants/acme');
+    assert.deepEqual(stateStore.blocks.all(), []);
+    await time.until('the end of the worker', () => processes.size === 0, WORKER_GRACE_MS);
+  });

@@ -55,7 +55,7 @@ test('a join may discard only what the cluster fills by itself, or what ends wit
   );
   assert.equal(
     discarded.map(({ table }) => table).join(' '),
-    'versions clusterKeys models audit blobStorage restoration networkExceptions acmeAccounts certificates',
+    'versions clusterKeys models audit blobStorage restoration blocks networkExceptions acmeAccounts certificates',
   );
 });
 
