@@ -1,5 +1,6 @@
 /** Checks which backups are removed, and what a restore gives. */
 
+import { hash } from 'node:crypto';
 import { globSync, readFileSync } from 'node:fs';
 import { catalogOf, MIN_KEPT } from '../../../../node/cluster/recovery/repository/catalog.ts';
 import { DEFAULT_KEEP_SECONDS } from '../../../../protocols/schema/backup-plan.ts';
@@ -122,6 +123,12 @@ export class BackupChecks {
       )
       .map((state) => JSON.parse(state?.schedule.parameters ?? 'null')?.write);
     for (const [key, value] of content) if (written.includes(value)) keys.delete(key);
+    // So may the runs that were unfinished in the backup. A finished run has only the hash of its event.
+    const events = [...stateStore.finishedRuns(), ...stateStore.activeRuns()]
+      .filter(({ finishedAtMs }) => (finishedAtMs ?? lostAtMs) >= lostAtMs)
+      .map(({ spec }) => spec.droppedParameters?.sha256 ?? hash('sha256', spec.parameters ?? ''));
+    for (const [key, write] of content)
+      if (events.includes(hash('sha256', JSON.stringify({ write })))) keys.delete(key);
     for (const key of keys)
       expect(
         during.some((each) => each.content.get(key) === content.get(key)),
