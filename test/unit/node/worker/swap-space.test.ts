@@ -341,3 +341,13 @@ test('no memory is set aside for a paged process that has never had a call', asy
   assert.notEqual(next.resident, null);
   assert.equal(node.those('paged'), 'abc');
 });
+
+test('when swap runs short, a woken process that has a call stays', async () => {
+  const node = nodeWith(1000);
+  await node.start('a');
+  await fillSwap(node, 'a');
+  node.processOf('a').acquire('call');
+  node.pagerOf('a').pager.wake();
+  await node.sweep();
+  assert.equal(node.those('stopped'), '');
+});
