@@ -36,7 +36,9 @@ class Service(unittest.TestCase):
     def test_cgroups_hold_a_deployed_handler(self) -> None:
         self.assertIn("nsdelegate", shell("findmnt /sys/fs/cgroup"))
         limits = ("memory", "cpus", "processes", "priority", "shares")
-        self.assertEqual(request("/healthz")["limits"], {**dict.fromkeys(limits, "cgroup"), "cache_time_sharing": True})
+        reported = request("/healthz")["limits"]
+        self.assertRegex(reported.pop("no_paging"), "^the machine has no swap")
+        self.assertEqual(reported, {**dict.fromkeys(limits, "cgroup"), "cache_time_sharing": True})
         self.assertEqual(self.value_of("workload", {})["cgroup"], "0::/\n")
 
     def test_cpu_limit(self) -> None:
