@@ -12,6 +12,7 @@ import { text } from 'node:stream/consumers';
 import { eventually } from '../../support/eventually.ts';
 import type { FunctionUser } from '../../support/function-user.ts';
 import { DIRECTORY } from '../../support/pebble.ts';
+import { assertLevel10, deployLevel10 } from './level-10.ts';
 
 export const PRODUCTION_FLAGS = ['--https', 'accept-terms', '--acme-directory', DIRECTORY];
 export const DOMAIN = 'shop.example.com';
@@ -88,13 +89,15 @@ export async function deployProduction(user: FunctionUser, root: string) {
   await ok('schedule add clean checkout --tenant shop --cron @yearly -- echo größe');
   await ok('schedule pause clean --tenant shop');
   await ok(`webhook add team http://127.0.0.1:${ALLOWED}/ --events problems --format ntfy`);
+  const hasLevel10 = (await user.node.get('/cluster')).json.feature_level >= 10;
+  if (hasLevel10) await deployLevel10(user);
   const tokens = {
     invoke: await token('--scope invoke --calls checkout'),
     deploy: await token('--scope deploy'),
   };
   const first = await send(user, tokens.invoke, 'POST', '/functions/checkout/invoke', { text: 'old' });
   assert.deepEqual(first.json, [[ALLOWED], 'shop/checkout', ['old']]);
-  return { root, tokens, settings: await readSettings(user) };
+  return { root, tokens, hasLevel10, settings: await readSettings(user) };
 }
 
 export type RecordedProduction = Awaited<ReturnType<typeof deployProduction>>;
@@ -102,6 +105,7 @@ export type RecordedProduction = Awaited<ReturnType<typeof deployProduction>>;
 export async function assertProduction(user: FunctionUser, recorded: RecordedProduction): Promise<void> {
   const { root, tokens, settings } = recorded;
   assert.deepEqual(await readSettings(user), settings);
+  if (recorded.hasLevel10) await assertLevel10(user);
 
   // No authority is running, so this is the stored certificate.
   const page = await eventually('the certificate to be served', () =>

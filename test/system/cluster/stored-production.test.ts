@@ -1,8 +1,9 @@
-/** Tests that this build serves the level 8 data and backups of each release (see compat/record-production.ts). */
+/** Tests that this build serves the production data and backups of each release (see compat/record-production.ts). */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { startAny } from '../../release/compat/any-daemon.ts';
 import { unpack } from '../../release/compat/fixture.ts';
+import { assertChatIsTold } from '../../release/compat/level-10.ts';
 import { assertProduction, backupsIn, openPorts, PRODUCTION_FLAGS } from '../../release/compat/production.ts';
 import { BUNDLE, DaemonProcess } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -28,7 +29,7 @@ testOnLoopback('the production settings of earlier releases', options, async (t)
   for (const commit of RELEASES) {
     using fixture = unpack(`${commit}-production`);
     const recorded = fixture.production ?? assert.fail();
-    const flags = ['--listen', fixture.listen, ...PRODUCTION_FLAGS];
+    const flags = ['--listen', fixture.listen, '--allow-dial', '127.0.0.1', ...PRODUCTION_FLAGS];
     const restored = `${fixture.dataDir}-restored`;
 
     await t.test(`work with a data directory of ${commit}`, async () => {
@@ -36,6 +37,7 @@ testOnLoopback('the production settings of earlier releases', options, async (t)
       using user = new FunctionUser(node);
       await assertProduction(user, recorded);
       assert.match(JSON.stringify((await node.get('/backups/plan')).json), /fsched-record-\w+\/repository/);
+      if (recorded.hasLevel10) await assertChatIsTold();
     });
 
     await t.test(`work after a scheduled backup of ${commit} is restored`, async () => {
