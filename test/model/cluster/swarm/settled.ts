@@ -41,7 +41,9 @@ export async function settle(session: Session): Promise<void> {
     if (!node.isUp) await node.start();
   }
   await recovers(session, 'a master', () => cluster.up.some(({ parts }) => parts.master()));
-  await Promise.all(session.overlapping.splice(0));
+  // Requests still race with each other while they are awaited.
+  await Promise.all(session.overlapping);
+  session.overlapping.length = 0;
   if (session.isUnsettled) await cluster.time.pass(SETTLE_MS);
   const members = rowsOf(session.state.rows, 'member').map(({ member }) => member.id);
   for (const node of cluster.nodes.filter(({ id }) => !members.includes(id)))
