@@ -63,7 +63,10 @@ export interface InvocationsDependencies
   /** Called for each version whose processes have worked in a period. */
   readonly onUse?: (taskId: string) => void;
   /** Absent in unit tests. */
-  readonly usage?: NodeActivityDependencies['usage'] & { takeCharges(): CallUsage[] };
+  readonly usage?: NodeActivityDependencies['usage'] & {
+    takeCharges(): CallUsage[];
+    disown(tenant: string): void;
+  };
   readonly tracing?: Tracing | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -216,7 +219,8 @@ export class Invocations implements DirectInvocations {
       sites.holdAwake(versionsInRelease(stateStore.tasks()));
     };
     this.#stops = [
-      stateStore.onApplied((command) => {
+      stateStore.onApplied((command, result) => {
+        if (command.type === 'tenant-delete' && result.ok) this.#deps.usage?.disown(command.name);
         if (changesFunctions(command.type)) followFunctions();
         if (command.type === 'task-delete' && !stateStore.task(command.taskId))
           this.outcomes.forget(command.taskId);

@@ -1,5 +1,6 @@
 /** Measures each tenant's CPU time and memory on this node. A frozen process is read once more, and then left alone. */
 import type { CallUsage } from '../../../protocols/schema/budget.ts';
+import { lineageOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { ProcessSample } from '../process/process-port.ts';
 
@@ -16,6 +17,8 @@ export interface MeteredProcess {
 }
 
 interface Reading {
+  /** Null once the process's tenant and all its parents have been deleted. */
+  payer: string | null;
   dueAtMs: number;
   cpuMs: number;
   memoryBytes: number;
@@ -40,17 +43,26 @@ export class UsageMeter {
   }
 
   watch(process: MeteredProcess): Meter {
-    const reading = { dueAtMs: this.#clock.monotonicMs() + FIRST_READ_MS, cpuMs: 0, memoryBytes: 0 };
+    const dueAtMs = this.#clock.monotonicMs() + FIRST_READ_MS;
+    const reading: Reading = { payer: process.tenant, dueAtMs, cpuMs: 0, memoryBytes: 0 };
     this.#readings.set(process, reading);
     this.#outdated.add(process);
     return {
       wake: () => void (this.#readings.has(process) && this.#outdated.add(process)),
       end: (cpuMs) => {
-        this.#charge(process, reading, cpuMs);
+        this.#charge(reading, cpuMs);
         this.#readings.delete(process);
         this.#outdated.delete(process);
       },
     };
+  }
+
+  /** A deleted tenant's processes can outlast it. They count for its parent, and not for a later tenant of its name. */
+  disown(tenant: string): void {
+    const parent = lineageOf(tenant).at(-2) ?? null;
+    for (const reading of this.#readings.values()) if (reading.payer === tenant) reading.payer = parent;
+    this.#add(parent, this.#unreportedMs.get(tenant) ?? 0);
+    this.#unreportedMs.delete(tenant);
   }
 
   /** Reads the processes that are due, and returns the CPU time since the previous call. Call this regularly. */
@@ -71,10 +83,9 @@ export class UsageMeter {
 
   /** The memory of each tenant's own processes, as last read. */
   memory(): { readonly tenant: string; readonly bytes: number }[] {
-    return [...Map.groupBy(this.#readings, ([{ tenant }]) => tenant)].map(([tenant, own]) => ({
-      tenant,
-      bytes: own.reduce((sum, [, { memoryBytes }]) => sum + memoryBytes, 0),
-    }));
+    return [...Map.groupBy(this.#readings.values(), ({ payer }) => payer)].flatMap(([tenant, own]) =>
+      tenant === null ? [] : { tenant, bytes: own.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0) },
+    );
   }
 
   #read(process: MeteredProcess, nowMs: number): void {
@@ -84,15 +95,20 @@ export class UsageMeter {
     this.#outdated.delete(process);
     if (reading === undefined || sample === null) return;
     if (!process.isFrozen()) this.#outdated.add(process);
-    this.#charge(process, reading, sample.cpuMs);
+    this.#charge(reading, sample.cpuMs);
     reading.memoryBytes = sample.memoryBytes;
     reading.dueAtMs = nowMs + READ_PERIOD_MS;
   }
 
-  #charge({ tenant }: MeteredProcess, reading: Reading, totalMs: number): void {
+  #charge(reading: Reading, totalMs: number): void {
     const addedMs = Math.floor(totalMs - reading.cpuMs);
     if (addedMs <= 0) return;
     reading.cpuMs += addedMs;
-    this.#unreportedMs.set(tenant, (this.#unreportedMs.get(tenant) ?? 0) + addedMs);
+    this.#add(reading.payer, addedMs);
+  }
+
+  #add(payer: string | null, cpuMs: number): void {
+    if (payer !== null && cpuMs > 0)
+      this.#unreportedMs.set(payer, (this.#unreportedMs.get(payer) ?? 0) + cpuMs);
   }
 }

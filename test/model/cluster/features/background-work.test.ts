@@ -103,3 +103,24 @@ for (const isChanged of [false, true])
     assert.deepEqual(stateStore.blocks.all(), []);
     await time.until('the end of the worker', () => processes.size === 0, WORKER_GRACE_MS);
   });
+
+test("a process that outlasts its tenant adds nothing to the namesake's usage", async () => {
+  using cluster = await SimulatedCluster.of(1);
+  const { api, time, parts } = cluster.first;
+  const cpuSeconds = async () =>
+    (await api.ok('GET', '/tenants')).tenants.find(({ name }: { name: string }) => name === 'acme')
+      .cpu_seconds;
+  await api.ok('PUT', '/tenants/acme', {});
+  await api.ok('PUT', '/tenants/acme.sub', {});
+  const sample = { cpuMs: 2000, memoryBytes: 1 };
+  parts.executor.usage.watch({ tenant: 'acme', sample: () => sample, isFrozen: () => false });
+  assert.equal((await api.request('DELETE', '/tenants/acme')).status, 409);
+  await time.pass(30_000);
+  assert.equal(await cpuSeconds(), 2, 'a refused deletion changes nothing');
+  await api.ok('DELETE', '/tenants/acme.sub');
+  await api.ok('DELETE', '/tenants/acme');
+  await api.ok('PUT', '/tenants/acme', {});
+  sample.cpuMs = 5000;
+  await time.pass(30_000);
+  assert.equal(await cpuSeconds(), undefined);
+});

@@ -89,3 +89,20 @@ test('one call reads only a few processes, and the next begins with those that i
   assert.deepEqual(chargedAfter(FIRST_READ_MS), { early: MAX_READS });
   assert.deepEqual(chargedAfter(READ_PERIOD_MS), { late: 1 });
 });
+
+test("a deleted tenant's processes count for its parent, or for nobody", () => {
+  const { usage, watch, chargedAfter } = setUp();
+  const old = watch('a.b', 10, 100);
+  watch('a.b').end(5);
+  usage.disown('a.b');
+  watch('a.b', 1, 2);
+  assert.deepEqual(chargedAfter(FIRST_READ_MS), { a: 15, 'a.b': 1 });
+  assert.deepEqual(usage.memory(), [
+    { tenant: 'a', bytes: 100 },
+    { tenant: 'a.b', bytes: 2 },
+  ]);
+  usage.disown('a');
+  assert.deepEqual(usage.memory(), [{ tenant: 'a.b', bytes: 2 }]);
+  old.end(50);
+  assert.deepEqual(chargedAfter(0), {});
+});
