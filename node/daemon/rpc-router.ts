@@ -17,6 +17,7 @@ import type { Master } from '../master/master.ts';
 import type { DispatchRefusal } from '../worker/attempt.ts';
 import type { AttemptService } from '../worker/attempt-service.ts';
 import type { EphemeralTracker } from '../worker/exec/ephemeral/tracker.ts';
+import { gunicornTimeout } from '../worker/exec/gunicorn-timeout.ts';
 import { serverPorts } from '../worker/exec/server-ports.ts';
 import type { Delivery } from '../worker/outbox.ts';
 import type { VolumeChecks } from '../worker/volumes/volume-checks.ts';
@@ -130,6 +131,11 @@ export class RpcRouter {
         return {
           type: request.type,
           ports: await serverPorts(this.#deps.ephemeral?.instanceOf(request.taskId)),
+        };
+      case 'gunicorn-timeout':
+        return {
+          type: request.type,
+          timeout: await gunicornTimeout(this.#deps.ephemeral?.instanceOf(request.taskId)),
         };
       case 'await-applied':
         await awaitApplied(request.index, this.#deps);

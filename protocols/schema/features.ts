@@ -100,6 +100,7 @@ export const FEATURES = {
   wildcardRules: { level: 10, title: 'wildcards in network rules' },
   daemonRules: { level: 10, title: "network rules for the daemon's connections" },
   fetchHandlers: { level: 10, title: 'Fetch handlers' },
+  gunicornTimeouts: { level: 10, title: "warnings of a running gunicorn's timeout" },
   sealedAddresses: { level: 10, title: 'encrypted addresses of chat webhooks' },
 } as const;
 export type Feature = keyof typeof FEATURES;

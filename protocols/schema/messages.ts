@@ -53,7 +53,7 @@ import { KnownPeer, MachineAddresses, NewMember } from './member.ts';
 import { ReportedSample } from './observation.ts';
 import { PreloadRequest, PreloadStatus } from './preload.ts';
 import { ClusterKey, KeyId } from './secret.ts';
-import { MAX_SERVER_PORTS, ServerPort } from './server-ports.ts';
+import { GunicornTimeout, MAX_SERVER_PORTS, ServerPort } from './server-ports.ts';
 import { TenantName } from './tenant.ts';
 import { TokenId } from './token.ts';
 import { MAX_CHECKED_VOLUMES, VolumeCheck, VolumeReport, VolumeRequest, VolumeResult } from './volume.ts';
@@ -166,6 +166,8 @@ export const ControlRequest = Type.Union([
   variant('ephemeral-files', { taskIds: listOf(TaskId, EPHEMERAL_LIMITS.versions) }),
   /** To any member. Needs the feature `serverPorts`. */
   variant('server-ports', { taskId: TaskId }),
+  /** To any member. Needs the feature `gunicornTimeouts`. */
+  variant('gunicorn-timeout', { taskId: TaskId }),
   /** Needs the feature `observations`. */
   variant('footprint-sample', ReportedSample.properties),
   /**
@@ -218,6 +220,7 @@ export const ControlResponse = Type.Union([
     files: listOf(EphemeralFile, EPHEMERAL_LIMITS.versions * EPHEMERAL_LIMITS.filesPerVersion),
   }),
   variant('server-ports', { ports: listOf(ServerPort, MAX_SERVER_PORTS) }),
+  variant('gunicorn-timeout', { timeout: nullable(GunicornTimeout) }),
   variant('not-master', { master: nullable(NodeId) }),
   /** An expected refusal. The module that handles the request defines the possible codes. */
   Refused,

@@ -116,6 +116,18 @@ test('Django runs under gunicorn', async (t) => {
     await delay(AFTER_RESPONSE_MS + 33_000);
     assert.equal((await invoke('shop', {})).pid, pid);
   });
+  await t.test("a deploy names gunicorn's timeout however it was set", async () => {
+    for (const [script, warning] of [
+      ['OPTIONS="-w 1 --timeout 10"; exec gunicorn $OPTIONS site_wsgi', '"--timeout 10"'],
+      ['python -m gunicorn -t$((3 + 4)) site_wsgi', '"--timeout 7"'],
+      ['GUNICORN_CMD_ARGS="-w 1" gunicorn site_wsgi', '"--timeout 0"'],
+      ['echo gunicorn --timeout 10; LIMIT=0; gunicorn --timeout $LIMIT site_wsgi', undefined],
+    ] as const) {
+      user.write({ 'shop/start.sh': script });
+      const { warnings = [] } = await user.json('deploy', 'shop', '--serve', 'sh start.sh');
+      assert.equal(/"--timeout \d+"/.exec(warnings.join())?.[0], warning, script);
+    }
+  });
   await t.test('an import error fails the deployment, although the port was open', async () => {
     user.write({ 'shop/site_wsgi.py': 'import nosuchmodule' });
     assert.match(

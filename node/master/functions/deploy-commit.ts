@@ -24,7 +24,6 @@ import { dropProducts } from './build-products.ts';
 import { lacksRevision } from './deploy-revision.ts';
 import type { Deployed, Pending, Prepared, WriteVersions } from './deploy-types.ts';
 import { endedWarnings, renewReferences } from './ended-references.ts';
-import { frozenTimeoutWarnings } from './frozen-timeouts.ts';
 import { requireOwnHost } from './host-names.ts';
 import { aliasesOfOriginal, pinnedAliases } from './pinned-aliases.ts';
 import { sandboxWarnings } from './sandbox-warnings.ts';
@@ -234,7 +233,6 @@ export class VersionCommitter {
       ...missing,
       ...endedWarnings(task, (caller) => stateStore.endedReferences.of(caller)),
       ...sandboxWarnings(task, nodes(), stateStore.tenants),
-      ...frozenTimeoutWarnings(task),
       ...(await this.#deps.excluded.warningsOf(task)),
     ];
     // A project's aliases were committed with its versions, so they exist by now.

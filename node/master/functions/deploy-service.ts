@@ -71,7 +71,7 @@ type Dependencies = CodeBuildDependencies &
   Pick<ReleaseServiceDependencies, 'finished'> & {
     readonly releases: Pick<ReleaseService, 'release'>;
     readonly attachVolumes?: AttachVolumes;
-    readonly ephemeral?: Pick<SandboxSurvey, 'warnings' | 'portWarnings'>;
+    readonly ephemeral?: Pick<SandboxSurvey, 'warnings' | 'portWarnings' | 'timeoutWarnings'>;
   };
 export type DeployServiceDependencies = Omit<Dependencies, 'stopped'>;
 
@@ -252,6 +252,7 @@ export class DeployService {
       return withHeadline({ code: 'UNPROCESSABLE', message: verdict.value.warnings.join('\n') }, [stalePin]);
     if (verdict.value.verification === 'loaded')
       hints.push(...((await this.#deps.ephemeral?.portWarnings(task)) ?? []));
+    hints.push(...((await this.#deps.ephemeral?.timeoutWarnings(task)) ?? []));
     if (standing === 'temporary' && previous?.startStatus !== standing) hints.push(TEMPORARY_START);
     const kept = cleanup.move();
     return succeed({

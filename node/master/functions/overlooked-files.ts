@@ -17,7 +17,7 @@ import { serverNotes } from '../../code/plans/server-notes.ts';
 import { brokenLinks } from '../../code/runtimes/static/broken-links.ts';
 import { prefixOf } from '../../code/runtimes/static/public-paths.ts';
 import type { Inspection } from './inspect-bundle.ts';
-import { scriptTimeouts, startObstacles, unreadableScripts } from './start-scripts.ts';
+import { startObstacles, unreadableScripts } from './start-scripts.ts';
 import { withAdvice } from './unused-builds.ts';
 
 interface Inspected extends Pick<Inspection, 'fields' | 'handler'> {
@@ -160,12 +160,10 @@ export async function withOverlooked<T extends Inspected>(
       ? []
       : await serverNotes(project, { ...config, serve: use.serve, ...(release && { release }) });
   const obstacles = use?.serve === undefined ? [] : await startObstacles(directory, project, use.serve);
-  const timeouts =
-    use?.serve === undefined || config.always_on ? [] : await scriptTimeouts(project, use.serve);
   const links = use?.site === undefined ? [] : await brokenLinks(directory, use.site, files);
   return succeed({
     ...inspected.value,
-    hints: [...lines, ...links, ...hints, ...data, ...timeouts],
+    hints: [...lines, ...links, ...hints, ...data],
     advice: [...lines, ...obstacles, ...advice],
   });
 }

@@ -1,6 +1,6 @@
 /**
- * Asks the nodes what stays inside a function's sandbox: ephemeral files and further ports. The result is only advice,
- * so a node that fails is left out.
+ * Asks the nodes what stays inside a function's sandbox: ephemeral files, further ports and gunicorn's timeout. The
+ * result is only advice, so a node that fails is left out.
  */
 import {
   EPHEMERAL_LIMITS,
@@ -17,6 +17,7 @@ import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { PRIVATE_PORT, PRIVATE_PORT_ON_NODE } from '../../code/runtimes/http/runtime.ts';
 import { type EphemeralWarning, warnOfFiles } from './ephemeral-advice.ts';
+import { frozenTimeoutWarnings, isFrozenServer } from './frozen-timeouts.ts';
 
 const TIMEOUT_MS = EPHEMERAL_REFRESH_MS + 1_000;
 /** A node that has failed is not asked for this long, so that the steps of a deploy do not each wait for it. */
@@ -74,6 +75,16 @@ export class SandboxSurvey {
       : [
           `the server also listens on ${[...new Set(others)].join(', ')}, which no client can reach: a function gets only HTTP, on one port`,
         ];
+  }
+
+  async timeoutWarnings(task: Task): Promise<string[]> {
+    if (!isFrozenServer(task)) return [];
+    const canAsk = supports(this.#deps.stateStore.featureLevel, 'gunicornTimeouts');
+    const answers = canAsk ? await this.#ask({ type: 'gunicorn-timeout', taskId: task.id }) : [];
+    const [observed] = answers.flatMap((each) =>
+      each.type === 'gunicorn-timeout' ? (each.timeout ?? []) : [],
+    );
+    return frozenTimeoutWarnings(task, observed);
   }
 
   async #ask(request: ControlRequest): Promise<ControlResponse[]> {

@@ -7,11 +7,9 @@ import { developmentNotes } from '../../code/plans/node-notes.ts';
 import type { Project } from '../../code/plans/project.ts';
 import { namedWords, programsOf, scriptOf } from '../../code/plans/scripts.ts';
 import { encodingProblem } from '../inputs/submission.ts';
-import { timeoutWarning } from './frozen-timeouts.ts';
 
 const MAX_WORDS = 128;
 const HEAD_BYTES = 512;
-const SCRIPT_BYTES = 32 * 1024;
 const SHELL_SCRIPT = /^.{0,3}#!\S{0,64}(?:\/|env )(?:ba|da|k|z)?sh\b/s;
 /** A path that stands where the shell expects a program. */
 const PROGRAM_PATH = /(?<=^|[;&|] ?|\bexec )[\w.-]{1,64}\/[\w./-]{1,255}/g;
@@ -36,15 +34,6 @@ export async function unreadableScripts(project: Project, commands: readonly str
     if (problem !== null) lines.push(problem);
   }
   return lines.slice(0, MAX_NAMED);
-}
-
-/** Returns a warning if a script of the server's command turns gunicorn's timeout on. */
-export async function scriptTimeouts(project: Project, serve: string): Promise<string[]> {
-  for await (const [path] of shellScripts(project, [serve])) {
-    const warning = timeoutWarning(await project.text(path, SCRIPT_BYTES));
-    if (warning !== null) return [`${shown(path)}: ${warning}`];
-  }
-  return [];
 }
 
 /** Returns the likely causes if a server does not start. A build command may still remove each of them. */

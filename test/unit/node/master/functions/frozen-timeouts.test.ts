@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { frozenTimeoutWarnings } from '../../../../../node/master/functions/frozen-timeouts.ts';
+import {
+  frozenTimeoutWarnings,
+  isFrozenServer,
+} from '../../../../../node/master/functions/frozen-timeouts.ts';
 import type { Handler } from '../../../../../protocols/schema/function.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
@@ -16,18 +19,17 @@ const namedOptions = (task: Task): unknown[] => frozenTimeoutWarnings(task).map(
 test("each spelling of gunicorn's timeout is named", () => {
   for (const [command, option] of [
     ['gunicorn --timeout 10 shop.wsgi', '--timeout 10'],
-    ['gunicorn shop.wsgi --timeout=10', '--timeout=10'],
-    ['gunicorn -t 10 shop.wsgi', '-t 10'],
-    ['gunicorn -t10 shop.wsgi', '-t10'],
-    ['gunicorn --timeout "$LIMIT" shop.wsgi', '--timeout $LIMIT'],
-    ['gunicorn --timeout 0 -t 5 shop.wsgi', '-t 5'],
-    ['pip install gunicorn && exec .venv/bin/gunicorn shop.wsgi \\\n -t 10', '-t 10'],
-    ["sh -c 'python -m gunicorn shop.wsgi -t 10'", '-t 10'],
+    ['gunicorn shop.wsgi --timeout=10', '--timeout 10'],
+    ['gunicorn -t 10 shop.wsgi', '--timeout 10'],
+    ['gunicorn -t10 shop.wsgi', '--timeout 10'],
+    ['gunicorn --timeout 0 -t 5 shop.wsgi', '--timeout 5'],
+    ['pip install gunicorn && exec .venv/bin/gunicorn shop.wsgi \\\n -t 10', '--timeout 10'],
+    ["sh -c 'python -m gunicorn shop.wsgi -t 10'", '--timeout 10'],
   ] as const)
     assert.deepEqual(namedOptions(serverOf(command)), [option], command);
 });
 
-test('a disabled timeout, other options and the options of other programs are not named', () => {
+test('a disabled or unknown timeout, other options and the options of other programs are not named', () => {
   for (const command of [
     'gunicorn shop.wsgi',
     'gunicorn --timeout 0 shop.wsgi',
@@ -38,13 +40,18 @@ test('a disabled timeout, other options and the options of other programs are no
     'gunicorn shop.wsgi & celery worker --timeout 10',
     'start-gunicorn --timeout 10',
     'gunicorn.sh -t 10',
+    'gunicorn --timeout "$LIMIT" shop.wsgi',
+    `gunicorn -t ${'9'.repeat(4000)} shop.wsgi`,
   ])
     assert.deepEqual(namedOptions(serverOf(command)), [], command);
 });
 
 test('always-on instances and workers are never frozen, so their timeouts are not named', () => {
   const command = 'gunicorn -t 10 shop.wsgi';
-  assert.deepEqual(namedOptions(serverOf(command, { alwaysOn: true })), []);
+  assert.deepEqual([serverOf(command), serverOf(command, { alwaysOn: true })].map(isFrozenServer), [
+    true,
+    false,
+  ]);
   assert.deepEqual(namedOptions(serverOf('node .', { processes: [{ type: 'admin', value: command }] })), []);
 });
 
@@ -63,7 +70,7 @@ test("an image's command counts only if the image is a web server", () => {
     deployment: { handler, dependencies: null, image: { sha256: 'a'.repeat(64), variants: [variant] } },
   });
   assert.deepEqual(namedOptions(imageWith(SERVER)), ['--timeout 10']);
-  assert.deepEqual(namedOptions(imageWith(null)), []);
+  assert.equal(isFrozenServer(imageWith(null)), false);
 });
 
 test('a timeout in GUNICORN_CMD_ARGS is named, unless the command disables it', () => {
@@ -71,28 +78,14 @@ test('a timeout in GUNICORN_CMD_ARGS is named, unless the command disables it', 
   for (const [command, options] of [
     ['gunicorn shop.wsgi', ['--timeout 10']],
     ['gunicorn -t 0 shop.wsgi', []],
-    ['GUNICORN_CMD_ARGS="-w 2 -t 5" gunicorn shop.wsgi', ['-t 5']],
-    ["export GUNICORN_CMD_ARGS='-t 6'; gunicorn shop.wsgi", ['-t 6']],
-    ['GUNICORN_CMD_ARGS=-t7 gunicorn shop.wsgi', ['-t7']],
-    ['GUNICORN_CMD_ARGS="$GUNICORN_CMD_ARGS -w 2" gunicorn shop.wsgi', ['--timeout 10']],
     ['uvicorn shop:app', []],
   ] as const)
     assert.deepEqual(namedOptions({ ...serverOf(command), environment }), options, command);
 });
 
-test('an assignment that drops the "--timeout 0" of the runtime is named', () => {
-  for (const [command, options] of [
-    ['GUNICORN_CMD_ARGS="-w 2" gunicorn shop.wsgi', ['--timeout 0']],
-    ['GUNICORN_CMD_ARGS= gunicorn shop.wsgi', ['--timeout 0']],
-    ['GUNICORN_CMD_ARGS="-w 2 -t 0" gunicorn shop.wsgi', []],
-    ['GUNICORN_CMD_ARGS="-w 2" gunicorn -t 0 shop.wsgi', []],
-    ['GUNICORN_CMD_ARGS="$GUNICORN_CMD_ARGS -w 2" gunicorn shop.wsgi', []],
-    ['GUNICORN_CMD_ARGS="-w 2" uvicorn shop:app', []],
-  ] as const)
-    assert.deepEqual(namedOptions(serverOf(command)), options, command);
-});
-
-test('a long option is shortened', () => {
-  const [option] = namedOptions(serverOf(`gunicorn -t ${'9'.repeat(4000)} shop.wsgi`));
-  assert.equal(option, `-t ${'9'.repeat(77)}`);
+test('the timeout of a loaded instance takes precedence over the command', () => {
+  const task = serverOf('gunicorn -t 10 shop.wsgi');
+  assert.deepEqual(frozenTimeoutWarnings(task, 0), []);
+  assert.match(frozenTimeoutWarnings(task, 5).join(), /"--timeout 5" counts/);
+  assert.match(frozenTimeoutWarnings(task, 'default').join(), /has lost "--timeout 0"/);
 });

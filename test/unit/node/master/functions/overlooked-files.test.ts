@@ -199,18 +199,3 @@ test('the advice to run Cargo with --release does not hide that migrations are n
   assert.match(said(), /cargo build --release/);
   assert.match(said(), /no command runs the migrations of alembic\.ini/);
 });
-
-test("gunicorn's timeout is named in the server's start script, unless the server is never frozen", async (t) => {
-  const { deploy, said } = setUp(t);
-  const script = '#!/bin/sh\npython manage.py migrate\nexec gunicorn shop.wsgi \\\n  --timeout 120\n';
-  const cases = [
-    { script, config: {}, named: ['bin/start: gunicorn\'s "--timeout 120"'] },
-    { script, config: { always_on: true }, named: [] },
-    { script, config: { serve: 'node a.js', release: './bin/start' }, named: [] },
-    { script: '#!/bin/sh\n  # gunicorn -t 5 shop.wsgi\ngunicorn shop.wsgi\n', config: {}, named: [] },
-  ];
-  for (const [at, { script, config, named }] of cases.entries()) {
-    await deploy({ ...SERVER, 'bin/start': script }, { name: `f${at}`, serve: './bin/start', ...config });
-    assert.deepEqual(said().match(/^.*gunicorn's "[^"]*"/gm) ?? [], named, `case ${at}`);
-  }
-});

@@ -46,6 +46,7 @@ function surveyOf(featureLevel: number, files: EphemeralFile[]) {
     clock,
     async call(node, { type }) {
       asked.push(node);
+      if (type === 'gunicorn-timeout') return succeed({ type, timeout: node === 'down' ? 7 : null });
       return node === 'up'
         ? succeed(type === 'server-ports' ? { type, ports: PORTS } : { type: 'ephemeral-files', files })
         : fail({ code: 'TIMEOUT', message: '' });
@@ -118,4 +119,17 @@ test('the further ports of a server without network access are named, from featu
   assert.equal(await named(8, {}, { network: true }), null);
   assert.equal(await named(8, { runtime: 'python' }), null);
   assert.equal(await named(7), null);
+});
+
+test("the nodes are asked for a frozen server's timeout, from feature level 10", async () => {
+  const task = versionOf(1);
+  const { deployment = assert.fail() } = task;
+  const named = async (level: number, settings = {}) => {
+    const handler = { runtime: 'http', file: 'app.py', name: 'web', command: 'gunicorn -t 5 app' } as const;
+    const server = { ...task, settings, deployment: { ...deployment, handler } };
+    return (await surveyOf(level, []).survey.timeoutWarnings(server)).join().match(/\d+/g);
+  };
+  assert.deepEqual(await named(10), ['7']);
+  assert.deepEqual(await named(9), ['5']);
+  assert.equal(await named(10, { alwaysOn: true }), null);
 });
