@@ -1,6 +1,7 @@
 /** Finds the worker timeout in gunicorn's options. Pure. */
 
-const TIMEOUT = /\s(?:--timeout[\s=]+|-t[\s=]*)(\S+)/g;
+/** gunicorn also accepts abbreviations, such as --time. */
+const TIMEOUT = /\s(?:--ti[meout]*[\s=]+|-t[\s=]*)(\S+)/g;
 
 /** Returns the seconds of the last option, which is the one that counts. Null if it is absent, or no number. */
 export function timeoutIn(options: string): number | null {

@@ -22,6 +22,7 @@ test("each spelling of gunicorn's timeout is named", () => {
     ['gunicorn shop.wsgi --timeout=10', '--timeout 10'],
     ['gunicorn -t 10 shop.wsgi', '--timeout 10'],
     ['gunicorn -t10 shop.wsgi', '--timeout 10'],
+    ['gunicorn --time 10 shop.wsgi', '--timeout 10'],
     ['gunicorn --timeout 0 -t 5 shop.wsgi', '--timeout 5'],
     ['pip install gunicorn && exec .venv/bin/gunicorn shop.wsgi \\\n -t 10', '--timeout 10'],
     ["sh -c 'python -m gunicorn shop.wsgi -t 10'", '--timeout 10'],
