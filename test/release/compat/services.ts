@@ -65,14 +65,18 @@ class Handler(http.server.BaseHTTPRequestHandler):
 http.server.HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_forever()
 `;
 
-/** Prints the file `data`. Without the C library's startup code, the program has only a few kilobytes. */
+/** Prints the file `data`, on x86-64. Without the C library, the program has only a few kilobytes. */
 const PROGRAM = `#include <fcntl.h>
 #include <sys/syscall.h>
-#include <unistd.h>
 static char data[64];
+static long syscall(long number, long a, long b, long c) {
+  __asm__ volatile("syscall" : "+a"(number) : "D"(a), "S"(b), "d"(c) : "rcx", "r11", "memory");
+  return number;
+}
 void _start(void) {
-  syscall(SYS_write, 1, data, syscall(SYS_read, syscall(SYS_openat, AT_FDCWD, "data", O_RDONLY), data, sizeof data));
-  syscall(SYS_exit, 0);
+  long file = syscall(SYS_openat, AT_FDCWD, (long)"data", O_RDONLY);
+  syscall(SYS_write, 1, (long)data, syscall(SYS_read, file, (long)data, sizeof data));
+  syscall(SYS_exit, 0, 0, 0);
 }
 `;
 
@@ -110,7 +114,7 @@ export async function deployServices(node: DaemonProcess, bucket: MockS3): Promi
   }
   await cli('alias', 'set', 'items@old', '1');
 
-  const flags = ['-static', '-nostartfiles', '-fno-stack-protector', '-s', '-xc'];
+  const flags = ['-static', '-nostdlib', '-fno-stack-protector', '-s', '-xc'];
   execFileSync('cc', [...flags, '-o', join(user.directory, 'print'), '-'], { input: PROGRAM });
   const content = new ImageContent();
   const layers = [{ print: executable(user.read('print')), 'app/data': 'lower' }, { 'app/data': 'upper' }];
