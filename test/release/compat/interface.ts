@@ -46,7 +46,7 @@ function* routes(document: Json): Generator<string> {
  * Matches the paths of lists that may or may not be empty at a given moment. Their items are not part of the recorded
  * interface.
  */
-const TRANSIENT = /\.(runs|instances|troubles|reasons)$/;
+const TRANSIENT = /\.(runs|instances|troubles|troubleCodes|problems|reasons)$/;
 
 /** Paths of all keys of a value that has no published schema. */
 function* keys(value: unknown, path: string): Generator<string> {

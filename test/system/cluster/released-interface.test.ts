@@ -48,6 +48,7 @@ test('every route, field, flag, config key, metric and client export of earlier 
     '580e13bd',
     '92d7a418',
     'b9bed238',
+    '529fe7c9',
   ];
   const missing = releases.flatMap((release) =>
     readFileSync(join(ROOT, `test/release/compat/fixtures/${release}.txt`), 'utf8')

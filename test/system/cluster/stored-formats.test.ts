@@ -64,7 +64,16 @@ for (const [commit, formats] of Object.entries(FORMATS)) {
   });
 }
 
-for (const commit of ['52570b05', '617ceed5', '4082e716', '98d3eb2c', '580e13bd', '92d7a418', 'b9bed238'])
+for (const commit of [
+  '52570b05',
+  '617ceed5',
+  '4082e716',
+  '98d3eb2c',
+  '580e13bd',
+  '92d7a418',
+  'b9bed238',
+  '529fe7c9',
+])
   test(`the functions that ${commit} has stored in an S3 store return what they returned in that version`, async (t) => {
     using fixture = unpack(commit);
     const recorded = fixture.services ?? assert.fail();
