@@ -10,7 +10,7 @@ import { whole } from './fields.ts';
  */
 export const BASE_LEVEL = 1;
 /** The highest level that this build supports. */
-export const SUPPORTED_LEVEL = 10;
+export const SUPPORTED_LEVEL = 11;
 
 export const FeatureLevel = whole({ minimum: BASE_LEVEL, maximum: 0xffff });
 
@@ -102,6 +102,10 @@ export const FEATURES = {
   fetchHandlers: { level: 10, title: 'Fetch handlers' },
   gunicornTimeouts: { level: 10, title: "warnings of a running gunicorn's timeout" },
   sealedAddresses: { level: 10, title: 'encrypted addresses of chat webhooks' },
+  keptSettings: { level: 11, title: 'records of the settings that a deploy keeps' },
+  privateVersions: { level: 11, title: 'records of versions that must not be public' },
+  trustedCode: { level: 11, title: 'records of the code that an administrator deployed' },
+  namesakes: { level: 11, title: 'deletions that leave nothing to a later function of the same name' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 
