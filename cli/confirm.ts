@@ -6,9 +6,13 @@ import { note } from './output.ts';
 
 export const canAsk = (): boolean => process.stdin.isTTY === true && process.stderr.isTTY === true;
 
-/** Throws an error with the message `refusal` unless the answer is yes. Without a terminal, it asks nothing. */
+/**
+ * Throws an error with the message `refusal` unless a person at a terminal answers yes. Without a terminal, it always
+ * throws. The caller's command must have `--yes`, and skips this call if it is given.
+ */
 export async function confirm(question: string, refusal: string): Promise<void> {
-  if (!canAsk()) return;
+  if (!canAsk())
+    throw new CliError(EXIT.USAGE, `${refusal}: no terminal can answer "${question}"; add --yes to confirm`);
   const terminal = createInterface({ input: process.stdin, output: process.stderr, terminal: false });
   const closed = new Promise<string>((resolve) => terminal.once('close', () => resolve('')));
   note('--yes skips this question');
