@@ -1,8 +1,12 @@
 /** Questions to a person at a terminal: a confirmation before a change that cannot be undone, or a secret. */
 import { createInterface } from 'node:readline/promises';
+import { Option } from 'commander';
 import { printable } from '../protocols/schema/text.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { note } from './output.ts';
+
+/** Scripts pass `--yes` to every command that removes something, also if it has no question. */
+export const needlessYes = (): Option => new Option('--yes').hideHelp();
 
 export const canAsk = (): boolean => process.stdin.isTTY === true && process.stderr.isTTY === true;
 

@@ -22,7 +22,7 @@ export const UPLOAD_SETTINGS: Entries = SETTINGS.filter(([, { uploads }]) => upl
 /** The headings in the help of `deploy` and `update`. */
 export const FUNCTION_OPTION_GROUPS: OptionGroups = {
   'Common options': `--name --url --env --secret-env --secret --memory --time-limit --dry-run --watch --yes
-    --keep-settings --unset --unset-env --unset-secret`,
+    --reset --keep-settings --unset --unset-env --unset-secret`,
   'What to run': '--handler --runtime --runtime-revision --image --image-mode --dockerfile --no-dockerfile',
   'Web servers and background workers': `--serve --fetch --port --health-path --event-path --always-on --no-always-on
     --process --scale --require-workers`,
@@ -51,6 +51,38 @@ export function withSettingsOptions(command: Command, entries: Entries = SETTING
   }
   return command;
 }
+
+export interface UnsetFlags {
+  readonly unset?: readonly string[];
+  readonly unsetEnv?: readonly string[];
+  readonly unsetSecret?: readonly string[];
+}
+
+export const withUnsetOptions = (command: Command): Command =>
+  command
+    .option(
+      '--unset <setting>',
+      'return a setting, such as url or memory, to its default; repeatable',
+      collect,
+    )
+    .option('--unset-env <name>', 'remove a plain or secret variable; repeatable', collect)
+    .option('--unset-secret <name>', 'remove a secret; repeatable', collect);
+
+/** Returns the key of a setting, which the user may name by its flag or by its key in fsched.json. */
+export function settingKeyOf(written: string): string {
+  const name = written.replace(/^--/, '');
+  const found = SETTINGS.find(([key, setting]) => key === name || flagNameOf(setting) === `--${name}`);
+  if (found !== undefined) return found[0];
+  const names = SETTINGS.map(([, setting]) => flagNameOf(setting).slice(2)).join(', ');
+  throw usage('--unset', `${JSON.stringify(written)} is not a setting; choose from ${names}`);
+}
+
+/** Returns the parts that a deploy must not keep. */
+export const unsetParts = ({ unset = [], unsetEnv = [], unsetSecret = [] }: UnsetFlags): string[] => [
+  ...unset.map(settingKeyOf),
+  ...unsetEnv.flatMap((name) => [`environment.${name}`, `secret_environment.${name}`]),
+  ...unsetSecret.map((name) => `secrets.${name}`),
+];
 
 /** The REST fields of the flags that were given. Throws a usage error that names the flag. */
 export function settingsOf(flags: object, entries: Entries = SETTINGS): SettingValues {

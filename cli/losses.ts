@@ -1,24 +1,10 @@
-/** Warns of a change after which a function would not find its data or a domain has no site, before it is made. */
-import type { DeployPlan, DomainPlanRequest, VolumePlanRequest } from '../client/index.ts';
+/** Asks before a change after which a function would not find its data. */
+import type { Deployment, DeployPlan, VolumePlanRequest } from '../client/index.ts';
 import type { ApiClient } from './api-client.ts';
-import type { ApiFlags } from './api-command.ts';
 import type { Headers } from './api-request.ts';
-import { confirm } from './confirm.ts';
-import { note } from './output.ts';
 import { throughElections } from './upload.ts';
 
-export type Losses = Pick<DeployPlan, 'lost_volumes' | 'lost_domains'>;
-
-export interface LossFlags extends ApiFlags {
-  readonly yes?: true;
-}
-
-export const YES_TO_DOMAINS = ['--yes', 'do not ask before a domain loses its site'] as const;
-
-export const lossesIn = (plan: Losses): string[] => [
-  ...(plan.lost_volumes ?? []),
-  ...(plan.lost_domains ?? []),
-];
+export type Losses = Pick<DeployPlan, 'lost_volumes' | 'ephemeral_files'>;
 
 /** An older cluster lacks the route. The request that follows reports a conflict or a missing function itself. */
 const unlessOlder = (plan: () => Promise<Losses>): Promise<Losses> =>
@@ -28,7 +14,7 @@ const unlessOlder = (plan: () => Promise<Losses>): Promise<Losses> =>
     throw error;
   });
 
-export const fetchLosses = (
+export const fetchLostVolumes = (
   client: ApiClient,
   name: string,
   body: VolumePlanRequest,
@@ -36,22 +22,34 @@ export const fetchLosses = (
 ): Promise<Losses> =>
   unlessOlder(() => client.post('/functions/{name}/volume-plan', { path: { name }, body, headers }));
 
-export const fetchLostDomains = (client: ApiClient, body: DomainPlanRequest): Promise<Losses> =>
-  unlessOlder(() => client.post('/domain-plan', { body }));
+/** Finds the data that the newest version has written outside its volumes, and that any new version deletes. */
+export const fetchEphemeral = (client: ApiClient, name: string): Promise<Losses> =>
+  unlessOlder(() => client.get('/functions/{name}/ephemeral-files', { path: { name } }));
 
-/** Prints the warnings, and returns whether there are any. */
-export function reportLosses(lost: readonly string[], report: (line: string) => void): boolean {
-  for (const each of lost) report(`warning: ${each}`);
-  return lost.length > 0;
+/** Prints the warnings, and returns whether data that still exists would be lost. */
+export function reportLosses(
+  { lost_volumes: volumes = [], ephemeral_files: files = [] }: Losses,
+  report: (line: string) => void,
+): boolean {
+  for (const each of volumes) report(`warning: ${each}`);
+  for (const { message, remedy } of files)
+    report(`warning: ${message}${remedy === null ? '' : `; ${remedy}`}`);
+  return volumes.length > 0 || files.some(({ exists }) => exists);
 }
 
-/** Names the domains that the change leaves without a site, and asks a person at a terminal to agree. */
-export async function confirmDomains(
-  client: ApiClient,
-  change: DomainPlanRequest,
-  flags: LossFlags,
-): Promise<void> {
-  const lost = lossesIn(await fetchLostDomains(client, change));
-  if (reportLosses(lost, note) && !flags.yes && !flags.json)
-    await confirm('continue anyway?', 'nothing was changed');
-}
+const subjectOf = (warning: string): string | undefined => warning.split('; ', 1)[0];
+
+/** Drops the warnings that were printed before the deploy, unless they now add a remedy or name other files. */
+export const withoutReported = <T extends Pick<Deployment, 'warnings'>>(
+  deployed: T,
+  { lost_volumes: volumes = [], ephemeral_files: files = [] }: Losses,
+): T => ({
+  ...deployed,
+  warnings: deployed.warnings.filter(
+    (each) =>
+      !volumes.includes(each) &&
+      !files.some(({ message, remedy }) =>
+        remedy === null ? message === each : subjectOf(message) === subjectOf(each),
+      ),
+  ),
+});

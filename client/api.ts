@@ -636,6 +636,10 @@ export type DeployPlan = {
   replaces: number | null;
   /** The settings of the replaced version that the new one lacks, such as `variable A` or `time-limit`. */
   dropped: Array<string>;
+  /** The settings and secrets that the new version keeps, such as `url` or `environment.LEVEL`. */
+  kept?: Array<string> | undefined;
+  /** Who may call a URL that is kept. */
+  kept_url?: "token" | "public" | undefined;
   warnings: Array<string>;
   /** Warnings about data that the newest version wrote outside its volumes. */
   ephemeral_files?: Array<{
@@ -647,8 +651,6 @@ export type DeployPlan = {
   }> | undefined;
   /** Warnings that the function would not find its data: a volume leaves its path, or a variable no longer leads into it. */
   lost_volumes?: Array<string> | undefined;
-  /** A warning for each domain that would lose its site, and respond with 404. */
-  lost_domains?: Array<string> | undefined;
   /** The commands that the project's own files give, in place of settings. */
   derived?: Array<{
     setting: "build" | "serve" | "release" | "static" | "static_fallback" | "fetch";
@@ -807,8 +809,12 @@ export type DeployRequest = {
   verify?: boolean | undefined;
   /** Resolve the dependencies again, even if their declaration is unchanged. */
   upgrade?: boolean | undefined;
-  /** Keep the previous version's settings, variables and secrets, unless this request or fsched.json gives them. Keeping a secret needs the scope `deploy`. Default: false. */
+  /** By default, a deploy keeps the secrets and settings that requests gave, unless it or fsched.json mentions them. Keeping a secret needs the scope `deploy`. True also keeps a start that a request chose. False keeps only volumes, max_running and the runtime revision. */
   keep_settings?: boolean | undefined;
+  /** What not to keep, such as `url`, `environment.LEVEL` or `secrets.key`. */
+  unset?: Array<string> | undefined;
+  /** The parts of this request that the client has read from a file, named as in `unset`. The next deploy does not keep them. Default: none, or in a project all except secrets. */
+  declared?: Array<string> | undefined;
 };
 
 export type Deployment = Task & {
@@ -850,6 +856,8 @@ export type Deployment = Task & {
   } | undefined;
   /** The settings of the replaced version that the new one lacks, such as `variable A` or `time-limit`. */
   dropped: Array<string>;
+  /** The settings and secrets that the new version keeps, such as `url` or `environment.LEVEL`. */
+  kept?: Array<string> | undefined;
   warnings: Array<string>;
 };
 
@@ -927,28 +935,6 @@ export type DomainGrant = {
 export type DomainGrantRequest = {
   /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
   tenant: string;
-};
-
-export type DomainPlan = {
-  /** A warning for each domain that would lose its site, and respond with 404. */
-  lost_domains: Array<string>;
-};
-
-export type DomainPlanRequest = {
-  /** The target to delete: FUNCTION, FUNCTION@ALIAS or routes:NAME. */
-  delete?: string | undefined;
-  /** The project to delete, or to deploy without routes. */
-  project?: string | undefined;
-  /** The alias to move or change. Omitted fields keep their values. */
-  alias?: {
-    /** Function name, without a version or alias. */
-    function_name: string;
-    /** Name of the alias, as used in NAME@ALIAS. */
-    name: string;
-    /** The main version; required for a new alias. `latest` follows every deploy. */
-    version?: number | "latest" | undefined;
-    url?: "token" | "public" | "none" | null | undefined;
-  } | undefined;
 };
 
 export type DomainWithdrawal = {
@@ -2573,6 +2559,8 @@ export type ProjectDeployment = {
     } | undefined;
     /** The settings of the replaced version that the new one lacks, such as `variable A` or `time-limit`. */
     dropped: Array<string>;
+    /** The settings and secrets that the new version keeps, such as `url` or `environment.LEVEL`. */
+    kept?: Array<string> | undefined;
     warnings: Array<string>;
   }>;
   warnings: Array<string>;
@@ -2702,6 +2690,12 @@ export type ProjectRequest = {
     secrets?: { [key: string]: string } | undefined;
     /** Environment variables whose values are stored encrypted and never returned. The values are plain text. */
     secret_environment?: { [key: string]: string } | undefined;
+    /** By default, a deploy keeps the secrets and settings that requests gave, unless it or fsched.json mentions them. Keeping a secret needs the scope `deploy`. True also keeps a start that a request chose. False keeps only volumes, max_running and the runtime revision. */
+    keep_settings?: boolean | undefined;
+    /** What not to keep, such as `url`, `environment.LEVEL` or `secrets.key`. */
+    unset?: Array<string> | undefined;
+    /** The parts of this request that the client has read from a file, named as in `unset`. The next deploy does not keep them. Default: none, or in a project all except secrets. */
+    declared?: Array<string> | undefined;
     /** An alias to create, or to move to the deployed version. */
     alias?: string | undefined;
   }>;
@@ -4163,8 +4157,6 @@ export type VolumeList = {
 export type VolumePlan = {
   /** Warnings that the function would not find its data: a volume leaves its path, or a variable no longer leads into it. */
   lost_volumes: Array<string>;
-  /** A warning for each domain that would lose its site, and respond with 404. */
-  lost_domains?: Array<string> | undefined;
 };
 
 export type VolumePlanRequest = {
@@ -4454,7 +4446,7 @@ export type Paths = {
         200: JsonBody<FunctionList>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
-    /** Deploy a function. Deploys code that was uploaded with POST /files: runs the build command, detects the handler, installs the dependencies, runs the release command, loads the handler and commits a new version. Fields override fsched.json. A failed build, release or load returns 422 with its output and leaves the previous version live. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow deployment returns 202; repeat the request to poll it. */
+    /** Deploy a function. Deploys code that was uploaded with POST /files: runs the build command, detects the handler, installs the dependencies, runs the release command, loads the handler and commits a new version. Fields override fsched.json. Changing max_running needs the scope `operate`. A failed build, release or load returns 422 with its output and leaves the previous version live. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow deployment returns 202; repeat the request to poll it. */
     post: {
       parameters: {
         header?: {
@@ -4494,7 +4486,7 @@ export type Paths = {
         200: JsonBody<FunctionResources>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
-    /** Change settings of a function. Creates a version from the stored code, dependencies, secrets and settings of the newest one. An absent field stays, and null removes it. Concurrent updates apply one after the other. Keeping a secret needs the scope `deploy`. It is verified and polled like POST /functions. */
+    /** Change settings of a function. Creates a version from the stored code, dependencies, secrets and settings of the newest one. An absent field stays, and null removes it. Concurrent updates apply one after the other. Keeping a secret needs the scope `deploy`, and changing max_running `operate`. It is verified and polled like POST /functions. */
     patch: {
       parameters: {
         path: {
@@ -4724,14 +4716,9 @@ export type Paths = {
     };
   };
   "/deployments/plan": {
-    /** Preview a deployment. Validates the body of POST /functions, and returns the settings that it would drop. It builds, loads and changes nothing. */
+    /** Preview a deployment. Validates the body of POST /functions, and returns the settings that it would keep or drop. It builds, loads and changes nothing. */
     post: {
-      parameters: {
-        query?: {
-          /** An alias that a project would move to the new version. */
-          alias?: string | undefined;
-        } | undefined;
-      };
+      parameters: {};
       requestBody: JsonBody<DeployRequest>;
       responses: {
         200: JsonBody<DeployPlan>;
@@ -4753,7 +4740,7 @@ export type Paths = {
     };
   };
   "/functions/{name}/volume-plan": {
-    /** Preview what a change means for volumes and domains. Covers an update, a rollback or the deletion of a version. It changes nothing. */
+    /** Preview what a change means for volumes. Covers an update, a rollback or the deletion of a version. It changes nothing. */
     post: {
       parameters: {
         path: {
@@ -4768,7 +4755,7 @@ export type Paths = {
     };
   };
   "/functions/{name}/rollback": {
-    /** Roll a function back. Creates a version with the code, dependencies, secrets, settings and profiles of an earlier one. It deletes nothing. If the earlier version has a volume, its aliases move to the copy, which needs the scope `operate`. It is verified and polled like POST /functions. */
+    /** Roll a function back. Creates a version with the code, dependencies, settings and profiles of an earlier one, and the current secrets. If these have changed since, it needs the scope `deploy`. It deletes nothing. If the earlier version has a volume, its aliases move to the copy, which needs the scope `operate`. It is verified and polled like POST /functions. */
     post: {
       parameters: {
         path: {
@@ -5549,16 +5536,6 @@ export type Paths = {
       parameters: {};
       responses: {
         200: JsonBody<CustomDomainList>;
-      } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
-    };
-  };
-  "/domain-plan": {
-    /** Preview what a change means for domains. Covers aliases, route sets and projects. It changes nothing. */
-    post: {
-      parameters: {};
-      requestBody: JsonBody<DomainPlanRequest>;
-      responses: {
-        200: JsonBody<DomainPlan>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };

@@ -4,9 +4,9 @@ import { describeSplit } from '../../node/api/ui/shared/alias-text.ts';
 import { type AliasPath, parseCanary, parseReference, parseTarget } from '../alias-arguments.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
+import { needlessYes } from '../confirm.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatAge } from '../format.ts';
-import { confirmDomains, type LossFlags, YES_TO_DOMAINS } from '../losses.ts';
 import { note, show } from '../output.ts';
 import { type Column, formatPairs, formatTable, withTenantColumn } from '../table.ts';
 
@@ -23,7 +23,7 @@ Examples:
 
 const URL_ENDPOINT = '/functions/{name}/aliases/{alias}';
 
-interface ChangeFlags extends LossFlags {
+interface ChangeFlags extends ApiFlags {
   readonly ifRevision?: string;
 }
 
@@ -40,7 +40,7 @@ export function registerAlias(program: Command): void {
   const changing = (usage: string): Command =>
     withApiOptions(alias.command(usage))
       .option('--if-revision <id>', 'fail unless the alias has this revision')
-      .option(...YES_TO_DOMAINS);
+      .addOption(needlessYes());
   changing('set <function@alias> [version]')
     .description('create, move or change an alias')
     .option('--canary <version=percent>', 'send a share of the traffic to a second version, such as 4=10%')
@@ -97,12 +97,6 @@ async function change(
   body: AliasRequest,
   flags: ChangeFlags,
 ): Promise<void> {
-  const { version, url } = body;
-  await confirmDomains(
-    client,
-    { alias: { function_name: path.name, name: path.alias, version, url } },
-    flags,
-  );
   show(flags, await client.put(URL_ENDPOINT, { path, body }), announce);
 }
 
@@ -167,7 +161,6 @@ async function showOne(path: AliasPath, flags: ApiFlags): Promise<void> {
 async function remove(path: AliasPath, flags: ChangeFlags): Promise<void> {
   const query = { if_revision: flags.ifRevision };
   const client = makeClient(flags);
-  await confirmDomains(client, { delete: `${path.name}@${path.alias}` }, flags);
   const removed = await client.delete(URL_ENDPOINT, { path, query });
   show(flags, removed, ({ reference }) => [`alias ${reference} was removed`]);
   for (const warning of removed.warnings ?? []) note(`warning: ${warning}`);

@@ -7,6 +7,7 @@ import {
   describeCandidates,
   describeDerived,
   describeDropped,
+  describeKept,
   planDeployment,
 } from '../deploy/deploy-code.ts';
 import { uploadImage } from '../deploy/image.ts';
@@ -19,7 +20,14 @@ import {
   withoutRepeats,
 } from '../deploy/upload-source.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
-import { FUNCTION_OPTION_GROUPS, settingsOf, withSettingsOptions } from '../function-settings.ts';
+import {
+  FUNCTION_OPTION_GROUPS,
+  settingsOf,
+  type UnsetFlags,
+  unsetParts,
+  withSettingsOptions,
+  withUnsetOptions,
+} from '../function-settings.ts';
 import { withLongHelp } from '../long-help.ts';
 import { note, show } from '../output.ts';
 import type { ProjectFlags } from '../projects/deploy/deploy-project.ts';
@@ -47,6 +55,9 @@ If the build or the release fails, or the handler does not load, the previous
 version stays live. A new function is built from its Dockerfile if nothing else
 is detected, or if the derived commands fail.
 
+Secrets, and settings from earlier options or updates, stay unless this deploy
+mentions them. A setting that a file declared goes when the file drops it.
+
 PATH may also be a project: a SAM or CloudFormation template, a serverless.yml,
 cdk.out, .serverless, or an fsched.json with "functions". All of its functions,
 routes and schedules are deployed, or none. Options then apply to every
@@ -66,27 +77,33 @@ export function registerDeploy(program: Command): void {
     .option('--upgrade', 'resolve the dependencies and build again, to get newer versions')
     .option('--no-verify', 'do not load the handler before the version goes live, or wait for workers')
     .addOption(new Option(...REQUIRE_WORKERS).conflicts('watch'))
-    .option('--dry-run', 'show the ways to start PATH and what would be dropped; deploy nothing')
+    .option('--dry-run', 'show the ways to start PATH and what would be kept; deploy nothing')
     .addOption(new Option('--watch', 'deploy again on every save, and follow the logs').conflicts('dryRun'))
-    .option('--keep-settings', "keep the previous version's other settings, variables and secrets")
-    .option('--yes', "do not ask before dropping settings, data or a domain's site")
+    .addOption(
+      new Option('--reset', 'keep no earlier settings or secrets; volumes stay').conflicts('keepSettings'),
+    )
+    .option('--keep-settings', 'also keep a start that a flag chose, such as --static maintenance')
+    .option('--yes', 'do not ask before the function loses data')
     .option('--param <key=value>', 'a parameter, or a value that only AWS knows; repeatable', collect)
     .option('--secret-param <key=file>', 'a parameter from a file; variables that use it are sealed', collect)
     .option('--stage <name>', 'the stage of serverless.yml, or the environment of samconfig.toml')
     .option('--region <name>', 'the AWS region for references and AWS_REGION')
     .addOption(secretOption())
     .addOption(secretEnvOption());
-  withApiOptions(withSettingsOptions(command), { patient: true }).addHelpText('after', MORE).action(deploy);
+  withApiOptions(withUnsetOptions(withSettingsOptions(command)), { patient: true })
+    .addHelpText('after', MORE)
+    .action(deploy);
   withLongHelp(command, EXAMPLES, FUNCTION_OPTION_GROUPS);
 }
 
-interface DeployFlags extends ProjectFlags, SecretFlags {
+interface DeployFlags extends ProjectFlags, SecretFlags, UnsetFlags {
   readonly name?: string;
   readonly upgrade?: true;
   readonly verify: boolean;
   readonly watch?: true;
   readonly dockerfile?: string | false;
   readonly keepSettings?: true;
+  readonly reset?: true;
 }
 
 async function deploy(given: string | undefined, flags: DeployFlags): Promise<void> {
@@ -109,16 +126,16 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
     );
   if (project !== null && flags.watch)
     throw new CliError(EXIT.USAGE, `--watch deploys one function, but ${project} is a project`);
-  if (project !== null && flags.keepSettings)
-    throw new CliError(EXIT.USAGE, `--keep-settings is for one function, but ${project} is a project`);
   if (project !== null && typeof flags.dockerfile === 'string')
     throw new CliError(EXIT.USAGE, `--dockerfile is for one function, but ${project} is a project`);
+  const unset = unsetParts(flags);
   const fields: DeployFields = {
     name: flags.name,
     upgrade: flags.upgrade,
     // Send `verify` only when it is false, because a master of an earlier release rejects the field.
     ...(!flags.verify && { verify: false }),
-    keep_settings: flags.keepSettings,
+    keep_settings: flags.reset ? false : flags.keepSettings,
+    ...(unset.length > 0 && { unset }),
     ...settings,
     ...(await readFunctionSecrets(flags)),
   };
@@ -139,7 +156,7 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
       return await deployProject(project, fields, flags, onStart);
     }
     const client = makeClient(flags);
-    const options = { report, asks: !(flags.yes ?? flags.json), onStart, dockerfile: flags.dockerfile };
+    const options = { report, asks: !flags.yes, onStart, dockerfile: flags.dockerfile };
     if (flags.watch) {
       state = 'the last deployed version stays live';
       const { watchAndDeploy } = await import('../deploy/watch.ts');
@@ -167,6 +184,7 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
             : `would replace ${plan.name}@${plan.replaces}`,
           ...describeDerived(plan),
           ...describeCandidates(plan),
+          ...describeKept(plan),
           ...(plan.dropped.length === 0 ? [] : [describeDropped(plan)]),
           ...plan.warnings.map((warning) => `warning: ${warning}`),
         ],

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import type { Project } from '../../client/index.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
+import { needlessYes } from '../confirm.ts';
 import { formatAge } from '../format.ts';
-import { confirmDomains, type LossFlags, YES_TO_DOMAINS } from '../losses.ts';
 import { show } from '../output.ts';
 import { type Column, formatPairs, formatTable, withTenantColumn } from '../table.ts';
 
@@ -18,7 +18,7 @@ export function registerProject(program: Command): void {
     .action(showOne);
   withApiOptions(project.command('delete <name>'))
     .description("remove a project's routes and schedules; its functions stay")
-    .option(...YES_TO_DOMAINS)
+    .addOption(needlessYes())
     .action(remove);
 }
 
@@ -54,9 +54,8 @@ async function showOne(name: string, flags: ApiFlags): Promise<void> {
   );
 }
 
-async function remove(name: string, flags: LossFlags): Promise<void> {
+async function remove(name: string, flags: ApiFlags): Promise<void> {
   const client = makeClient(flags);
-  await confirmDomains(client, { project: name }, flags);
   show(flags, await client.delete('/projects/{name}', { path: { name } }), ({ functions }) => [
     `deleted the project ${name} with its routes and schedules; these functions stay:`,
     ...functions.map((each) => `  ${each.name}`),

@@ -5,8 +5,8 @@ import type { RouteSet, RouteSetRequest } from '../../client/index.ts';
 import { describeAccess, describeAuthorizer } from '../../node/api/ui/shared/routes.ts';
 import { readJson } from '../../protocols/input/text.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
+import { needlessYes } from '../confirm.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
-import { confirmDomains, type LossFlags, YES_TO_DOMAINS } from '../losses.ts';
 import { note, show } from '../output.ts';
 import { type Column, formatTable, wrap } from '../table.ts';
 
@@ -32,7 +32,7 @@ export function registerRoutes(program: Command): void {
     .action(set);
   withApiOptions(routes.command('delete <name>'))
     .description('delete the routes of a host name; its functions remain')
-    .option(...YES_TO_DOMAINS)
+    .addOption(needlessYes())
     .action(remove);
 }
 
@@ -86,9 +86,8 @@ async function set(name: string, file: string, flags: ApiFlags): Promise<void> {
   show(flags, stored, describe);
 }
 
-async function remove(name: string, flags: LossFlags): Promise<void> {
+async function remove(name: string, flags: ApiFlags): Promise<void> {
   const client = makeClient(flags);
-  await confirmDomains(client, { delete: `routes:${name}` }, flags);
   show(flags, await client.delete('/routes/{name}', { path: { name } }), () => [
     `the routes of ${name} were deleted`,
   ]);

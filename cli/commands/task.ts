@@ -25,7 +25,7 @@ import { formatAge, formatBytes } from '../format.ts';
 import { describeFunction, settingsOf, UPLOAD_SETTINGS, withSettingsOptions } from '../function-settings.ts';
 import { type Purpose, SHORTEST_ID } from '../ids.ts';
 import { findTask, firstTasks, refuseOlderMaster, truncationNote } from '../lookup.ts';
-import { fetchLosses, lossesIn, reportLosses } from '../losses.ts';
+import { fetchLostVolumes, reportLosses } from '../losses.ts';
 import { note, show, showProgress } from '../output.ts';
 import { describeProfile } from '../profile-table.ts';
 import { readSecrets, type SecretFlags, secretOption } from '../secrets.ts';
@@ -151,11 +151,13 @@ async function deleteTask(
       EXIT.USAGE,
       `${wanted} is an alias: "fsched alias remove ${wanted}" deletes it, and NAME@VERSION selects a version`,
     );
-  const lost = flags.json
-    ? {}
-    : await fetchLosses(client, name, { delete: version }, tenant ? { 'fsched-tenant': tenant } : {});
-  if (reportLosses(lossesIn(lost), note) && !flags.yes)
-    await confirm('delete anyway?', 'nothing was deleted');
+  const lost = await fetchLostVolumes(
+    client,
+    name,
+    { delete: version },
+    tenant ? { 'fsched-tenant': tenant } : {},
+  );
+  if (reportLosses(lost, note) && !flags.yes) await confirm('delete anyway?', 'nothing was deleted');
   const answer = await client.delete('/tasks/{task_id}', {
     path: { task_id },
     query: { force: flags.force },

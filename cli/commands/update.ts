@@ -1,29 +1,29 @@
 import type { Command } from 'commander';
 import type { Deployment, FunctionUpdate, VolumePlanRequest } from '../../client/index.ts';
-import { SETTINGS } from '../../protocols/schema/function-config.ts';
-import { flagNameOf } from '../../protocols/schema/setting-kinds.ts';
-import type { ApiClient } from '../api-client.ts';
-import { collect, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
+import { type ApiClient, ifFound } from '../api-client.ts';
+import { makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
 import { confirm } from '../confirm.ts';
 import { awaitDeployment, reportFor, summarize } from '../deploy/await-deployment.ts';
 import { awaitWorkers, REQUIRE_WORKERS, type WorkerFlags } from '../deploy/await-workers.ts';
 import { isImageFile } from '../deploy/image.ts';
-import { fetchEphemeral, type Reported, reportEphemeral, withoutReported } from '../ephemeral-files.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import {
   FUNCTION_OPTION_GROUPS,
   refuseEmptySettings,
+  settingKeyOf,
   settingsOf,
+  type UnsetFlags,
   withSettingsOptions,
+  withUnsetOptions,
 } from '../function-settings.ts';
 import { withLongHelp } from '../long-help.ts';
 import { firstTasks } from '../lookup.ts';
-import { fetchLosses, lossesIn, reportLosses } from '../losses.ts';
-import { show } from '../output.ts';
+import { fetchEphemeral, fetchLostVolumes, type Losses, reportLosses, withoutReported } from '../losses.ts';
+import { note, show } from '../output.ts';
 import { readFunctionSecrets, type SecretFlags, secretEnvOption, secretOption } from '../secrets.ts';
 
 const SKIP_RELEASE = ['--skip-release', 'do not run the release command'] as const;
-const YES = ['--yes', 'do not ask before the function loses data, a volume or a domain'] as const;
+const YES = ['--yes', 'do not ask before the function loses data, or a rollback makes it public'] as const;
 const NO_VERIFY = [
   '--no-verify',
   'do not load the handler before the version goes live, or wait for workers',
@@ -42,16 +42,9 @@ export function registerUpdate(program: Command): void {
   const command = program
     .command('update <function>')
     .description('change settings of a function and keep the rest; prints NAME@VERSION');
-  withSettingsOptions(command)
+  withUnsetOptions(withSettingsOptions(command))
     .addOption(secretOption())
     .addOption(secretEnvOption())
-    .option(
-      '--unset <setting>',
-      'return a setting, such as url or memory, to its default; repeatable',
-      collect,
-    )
-    .option('--unset-env <name>', 'remove a plain or secret variable; repeatable', collect)
-    .option('--unset-secret <name>', 'remove a secret; repeatable', collect)
     .option(...YES)
     .option(...NO_VERIFY)
     .option(...REQUIRE_WORKERS)
@@ -69,20 +62,20 @@ export function registerRollback(program: Command): void {
     .option(...REQUIRE_WORKERS)
     .option(...SKIP_RELEASE);
   withApiOptions(command, { patient: true })
-    .addHelpText('after', '\nVERSION defaults to the one before the newest. No version is deleted.')
+    .addHelpText(
+      'after',
+      '\nVERSION defaults to the one before the newest. Secrets keep their current\nvalues, and no version is deleted.',
+    )
     .action(rollBack);
 }
 
 interface RollbackFlags extends WorkerFlags {
   readonly verify: boolean;
   readonly skipRelease?: true;
+  readonly yes?: true;
 }
 
-interface UpdateFlags extends RollbackFlags, SecretFlags {
-  readonly unset?: readonly string[];
-  readonly unsetEnv?: readonly string[];
-  readonly unsetSecret?: readonly string[];
-}
+interface UpdateFlags extends RollbackFlags, SecretFlags, UnsetFlags {}
 
 /**
  * Returns `given` plus a null value for each name to remove. Returns undefined if there is nothing to set or remove.
@@ -91,18 +84,6 @@ function withRemovals<T extends object>(flag: string, given: T | undefined, name
   const clash = names.find((name) => Object.hasOwn(given ?? {}, name));
   if (clash !== undefined) throw new CliError(EXIT.USAGE, `${flag}: ${clash} is both set and removed`);
   return names.length === 0 ? given : { ...given, ...Object.fromEntries(names.map((name) => [name, null])) };
-}
-
-/** Returns the key of a setting, which the user may name by its flag or by its key in fsched.json. */
-function keyOf(written: string): string {
-  const name = written.replace(/^--/, '');
-  const found = SETTINGS.find(([key, setting]) => key === name || flagNameOf(setting) === `--${name}`);
-  if (found !== undefined) return found[0];
-  const names = SETTINGS.map(([, setting]) => flagNameOf(setting).slice(2)).join(', ');
-  throw new CliError(
-    EXIT.USAGE,
-    `--unset: ${JSON.stringify(written)} is not a setting; choose from ${names}`,
-  );
 }
 
 async function update(name: string, flags: UpdateFlags): Promise<void> {
@@ -117,7 +98,11 @@ async function update(name: string, flags: UpdateFlags): Promise<void> {
   const { secrets, secret_environment } = await readFunctionSecrets(flags);
   const environment = withRemovals('--unset-env', settings.environment, flags.unsetEnv);
   const changes: FunctionUpdate = {
-    ...withRemovals('--unset', { ...settings, ...(environment && { environment }) }, flags.unset?.map(keyOf)),
+    ...withRemovals(
+      '--unset',
+      { ...settings, ...(environment && { environment }) },
+      flags.unset?.map(settingKeyOf),
+    ),
     secrets: withRemovals('--unset-secret', secrets, flags.unsetSecret),
     secret_environment,
   };
@@ -143,6 +128,7 @@ async function rollBack(name: string, written: string | undefined, flags: Rollba
   };
   const send = (headers: Record<string, string>) =>
     client.post('/functions/{name}/rollback', { ...request, headers });
+  if (!flags.yes) await confirmAccess(client, name, version);
   const reported = await confirmLoss(client, name, flags, { rollback: version });
   const deployed = await awaitDeployment(send, reportFor(flags), client);
   if (deployed.created) reportFor(flags)(`${name}@${deployed.version} is a copy of version ${version}`);
@@ -164,31 +150,36 @@ async function versionBefore(client: ApiClient, name: string): Promise<number> {
   return earlier.version;
 }
 
-/** Warns of the data and the domains that the new version loses, and returns the warnings that need no repeat. */
+/** Asks before the new version loses data, and returns the warnings that need no repeat. */
 async function confirmLoss(
   client: ApiClient,
   name: string,
-  flags: WorkerFlags & { readonly yes?: true },
+  flags: RollbackFlags,
   change: VolumePlanRequest,
-): Promise<Reported> {
-  if (flags.json) return {};
-  const lost = await fetchLosses(client, name, change);
-  const found = await fetchEphemeral(client, name);
+): Promise<Losses> {
+  const lost = await fetchLostVolumes(client, name, change);
+  const { ephemeral_files: found = [] } = await fetchEphemeral(client, name);
   // The remedy is for the present volumes.
-  const warnings = change.update?.volumes ? found.map((each) => ({ ...each, remedy: null })) : found;
-  const losses = [
-    reportLosses(lossesIn(lost), reportFor(flags)),
-    reportEphemeral(warnings, reportFor(flags)),
-  ];
-  if (losses.includes(true) && !flags.yes) await confirm('continue anyway?', 'nothing was changed');
-  return { ephemeral_files: warnings, ...lost };
+  const files = change.update?.volumes ? found.map((each) => ({ ...each, remedy: null })) : found;
+  const losses = { ...lost, ephemeral_files: files };
+  if (reportLosses(losses, note) && !flags.yes)
+    await confirm(`${name} would lose data. Continue anyway?`, 'nothing was changed');
+  return losses;
+}
+
+/** Asks before a rollback opens a function that has been closed since that version. */
+async function confirmAccess(client: ApiClient, name: string, version: number): Promise<void> {
+  const urlOf = async (wanted: string): Promise<unknown> =>
+    (await ifFound(client.get('/functions/{name}', { path: { name: wanted } })))?.settings?.url;
+  if ((await urlOf(`${name}@${version}`)) === 'public' && (await urlOf(name)) !== 'public')
+    await confirm(`${name}@${version} had a public URL. Make ${name} public again?`, 'nothing was changed');
 }
 
 async function finish(
   client: ApiClient,
   flags: WorkerFlags,
   deployed: Deployment,
-  reported: Reported,
+  reported: Losses,
 ): Promise<void> {
   for (const line of summarize(withoutReported(deployed, reported))) reportFor(flags)(line);
   const warnings = [...deployed.warnings, ...(await awaitWorkers(client, [deployed], flags))];

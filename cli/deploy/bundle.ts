@@ -17,11 +17,14 @@ interface UploadedCode extends LeftOut {
   readonly file: Pick<DeployRequest, 'sha256' | 'file_name'>;
 }
 
-/** Uploads `path` itself, or a temporary archive of the directory. */
+/**
+ * Uploads `path` itself, or a temporary archive of the directory.
+ * @param settings with `isKept`, the previous version adds its own
+ */
 export async function uploadCode(
   client: ApiClient,
   path: string,
-  settings: FunctionConfig & Pick<DeployRequest, 'secret_environment' | 'keep_settings'>,
+  settings: FunctionConfig & Pick<DeployRequest, 'secret_environment'> & { readonly isKept?: boolean },
   report: Report,
   alsoExcludes: (path: string) => boolean,
 ): Promise<UploadedCode> {
@@ -51,7 +54,7 @@ export async function uploadCode(
     !alsoExcludes(directory) && !ignored.some((each) => `${directory}/`.startsWith(`${each}/`));
   const { sampleWarnings } = await import('./sample-variables.ts');
   const given = Object.keys({ ...settings.environment, ...settings.secret_environment });
-  const unset = settings.keep_settings ? [] : await sampleWarnings(path, packed.value, given);
+  const unset = settings.isKept ? [] : await sampleWarnings(path, packed.value, given);
   return {
     file: await upload(archive),
     warnings: [...warnings, ...unfetchedWarnings(path, paths, isDeployed), ...unset],

@@ -1,23 +1,43 @@
 /** Deploys a path once: uploads it, requests a plan, asks for confirmation and reports the result. */
 
 import type { Deployment, DeployPlan, DeployRequest } from '../../client/index.ts';
+import { BASE_LEVEL, supports } from '../../protocols/schema/features.ts';
+import { isPart, partsIn } from '../../protocols/schema/setting-parts.ts';
 import type { ApiClient } from '../api-client.ts';
 import { confirm } from '../confirm.ts';
-import { reportEphemeral, withoutReported } from '../ephemeral-files.ts';
-import { EXIT } from '../exit-codes.ts';
-import { lossesIn, reportLosses } from '../losses.ts';
+import { CliError, EXIT } from '../exit-codes.ts';
+import { reportLosses, withoutReported } from '../losses.ts';
 import { showProgress } from '../output.ts';
 import { throughElections } from '../upload.ts';
 import { awaitDeployment, type Report, summarize } from './await-deployment.ts';
 
 export type DeployFields = Omit<DeployRequest, 'sha256' | 'file_name'>;
 
-/** @param alias the alias that a project moves to the new version */
-export const planDeployment = (client: ApiClient, body: DeployRequest, alias?: string): Promise<DeployPlan> =>
-  throughElections(() => client.post('/deployments/plan', { body, query: { alias } }));
+export const planDeployment = (client: ApiClient, body: DeployRequest): Promise<DeployPlan> =>
+  throughElections(() => client.post('/deployments/plan', { body }));
+
+/** Marks the settings that the CLI has read from a file, so that the next deploy does not keep them. */
+export async function withDeclared<T extends DeployRequest>(
+  client: ApiClient,
+  bodies: readonly T[],
+  flags: DeployFields,
+): Promise<T[]> {
+  const { feature_level: level = BASE_LEVEL } = await client.get('/cluster');
+  if (!supports(level, 'keptSettings')) return [...bodies];
+  const given = partsIn(flags);
+  return bodies.map((body) => ({
+    ...body,
+    declared: partsIn(body).filter((part) => isPart(part) && !given.includes(part)),
+  }));
+}
 
 export const describeDropped = ({ name, replaces, dropped }: DeployPlan): string =>
   `this deploy drops settings of ${name}@${replaces}: ${dropped.join(', ')}`;
+
+export function describeKept({ name, replaces, kept = [], kept_url: url }: DeployPlan): string[] {
+  const parts = kept.map((part) => (part === 'url' ? `the ${url} URL` : part));
+  return kept.length === 0 ? [] : [`keeps from ${name}@${replaces}: ${parts.join(', ')}`];
+}
 
 export const describeDerived = ({ derived = [] }: DeployPlan): string[] =>
   derived.map(({ setting, value, source }) => `${setting}: ${value}    (from ${source})`);
@@ -30,24 +50,31 @@ export const describeCandidates = ({ candidates = [] }: DeployPlan): string[] =>
   ]);
 
 /**
- * Requests a deployment plan. Returns null if the contacted node or the master is too old to make plans, or if a proxy
- * timed out. If the same error code had a different cause, the deployment request that follows reports that cause.
+ * Requests a deployment plan. Returns null if the contacted node or the master is too old to make plans. If the same
+ * error code had a different cause, the deployment request that follows reports that cause.
  */
-export const tryPlan = (client: ApiClient, body: DeployRequest): Promise<DeployPlan | null> =>
+const planUnlessOlder = (client: ApiClient, body: DeployRequest): Promise<DeployPlan | null> =>
   planDeployment(client, body)
     .catch((error: unknown) => {
-      const { code, exitCode } = error as { readonly code?: unknown; readonly exitCode?: unknown };
-      if (code === 'NOT_FOUND' || code === 'CONFLICT' || exitCode === EXIT.TIMED_OUT) return null;
+      const { code } = error as { readonly code?: unknown };
+      if (code === 'NOT_FOUND' || code === 'CONFLICT') return null;
       throw error;
     })
     .finally(showProgress(() => 'unpacking'));
 
+/** Also returns null if a proxy timed out while the master unpacked the upload. */
+export const tryPlan = (client: ApiClient, body: DeployRequest): Promise<DeployPlan | null> =>
+  planUnlessOlder(client, body).catch((error: unknown) => {
+    if (error instanceof CliError && error.exitCode === EXIT.TIMED_OUT) return null;
+    throw error;
+  });
+
 export interface DeployOptions {
   readonly report: Report;
-  /** Whether a person at a terminal must agree to dropping settings, data or a domain's site. */
+  /** Whether a loss of data needs a confirmation. */
   readonly asks: boolean;
-  /** Asks only about volumes and domains. */
-  readonly isRepeat?: boolean;
+  /** Called when the user has agreed to a loss of data. */
+  readonly onAgreed?: () => void;
   /** Called when the deployment request is about to be sent. */
   readonly onStart?: () => void;
 }
@@ -57,39 +84,38 @@ export async function deployCode(
   body: DeployRequest,
   options: DeployOptions,
 ): Promise<Deployment> {
-  const { report, onStart } = options;
-  const plan = await tryPlan(client, body);
-  for (const line of plan === null ? [] : describeDerived(plan)) report(line);
-  const remedy = body.keep_settings
-    ? 'they were derived from the old code, or do not fit the new code'
-    : 'to keep them, add --keep-settings';
-  if (plan !== null) await confirmDrops([plan], options, remedy);
+  const { report, asks, onStart } = options;
+  // Only a plan shows a loss of data, so the first request of a large upload gets a second chance.
+  const plan = (await tryPlan(client, body)) ?? (asks ? await planUnlessOlder(client, body) : null);
+  if (plan !== null) {
+    for (const line of describeDerived(plan)) report(line);
+    await confirmPlans([{ plan, body }], options);
+  }
   onStart?.();
   const deployed = await awaitDeployment(
     (headers) => client.post('/functions', { body, headers }),
     report,
     client,
   );
-  // The plan's warning about dropped settings has already been shown, so do not repeat it.
-  const shown = plan?.dropped.join(', ');
-  // biome-ignore lint/plugin: The master may run an earlier release, whose warnings are only text.
-  const warnings = deployed.warnings.filter((warning) => !shown || !warning.endsWith(`: ${shown}`));
-  for (const line of summarize(withoutReported({ ...deployed, warnings }, plan ?? {}))) report(line);
+  for (const line of summarize(withoutReported(deployed, plan ?? {}))) report(line);
   return deployed;
 }
 
-export async function confirmDrops(
-  plans: readonly DeployPlan[],
-  { report, asks, isRepeat, otherLosses = [] }: DeployOptions & { readonly otherLosses?: readonly string[] },
-  remedy = '"fsched update" changes a setting and keeps the others',
+/** Shows what the deploy keeps, and asks before it loses data. */
+export async function confirmPlans(
+  planned: readonly { readonly plan: DeployPlan; readonly body: DeployRequest }[],
+  { report, asks, onAgreed }: DeployOptions,
 ): Promise<void> {
-  const dropping = plans.filter(({ dropped }) => dropped.length > 0);
-  for (const plan of dropping) report(`warning: ${describeDropped(plan)}; ${remedy}`);
-  const losesData = reportEphemeral(
-    plans.flatMap((plan) => plan.ephemeral_files ?? []),
-    report,
-  );
-  const hasLosses = reportLosses([...plans.flatMap(lossesIn), ...otherLosses], report);
-  if (asks && (hasLosses || (!isRepeat && (losesData || dropping.length > 0))))
-    await confirm(losesData || hasLosses ? 'deploy anyway?' : 'deploy without them?', 'nothing was deployed');
+  for (const { plan, body } of planned) {
+    if (plan.kept === undefined && plan.dropped.length > 0 && body.keep_settings === undefined)
+      throw new CliError(
+        EXIT.FAILED,
+        `${describeDropped(plan)}, because the master runs an earlier release: upgrade it, or add --keep-settings or --reset`,
+      );
+    for (const line of describeKept(plan)) report(line);
+  }
+  const losing = planned.flatMap(({ plan }) => (reportLosses(plan, report) ? plan.name : []));
+  if (!asks || losing.length === 0) return;
+  await confirm(`${losing.join(', ')} would lose data. Deploy anyway?`, 'nothing was deployed');
+  onAgreed?.();
 }

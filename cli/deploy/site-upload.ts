@@ -8,17 +8,14 @@ import {
   prefixOf,
   rulesDirectoryOf,
 } from '../../node/code/runtimes/static/public-paths.ts';
-import { CONFIG_FILE, PROCFILE } from '../../protocols/schema/function-config.ts';
-import type { DeployFields } from './deploy-code.ts';
+import { CONFIG_FILE, type FunctionConfig, PROCFILE } from '../../protocols/schema/function-config.ts';
 
 const SETTINGS = [CONFIG_FILE, PROCFILE];
 
 /** Returns a test for the paths to leave out, or null if the deploy may need all of them. */
-export function outsideSite(root: string, settings: DeployFields): ((path: string) => boolean) | null {
+export function outsideSite(root: string, settings: FunctionConfig): ((path: string) => boolean) | null {
   const prefix = prefixOf(settings.static ?? '');
-  // Only the master knows whether a kept setting is a command.
-  if (prefix === '' || (settings.build ?? settings.release ?? settings.keep_settings) !== undefined)
-    return null;
+  if (prefix === '' || (settings.build ?? settings.release) !== undefined) return null;
   const needed = [prefix.slice(0, -1), ...rulesAbove(root, prefix)];
   // A link needs its target, and the master explains a missing directory.
   const isPlain = (path: string) =>

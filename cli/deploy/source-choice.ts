@@ -19,6 +19,8 @@ export interface Previous {
   readonly isImage: boolean;
   readonly fileName: string;
   readonly mode?: string | null | undefined;
+  /** Whether the newest version has a build or release command. */
+  readonly hasCommands?: boolean;
 }
 
 export const sourceSettingOf = (settings: FunctionConfig): string | undefined =>

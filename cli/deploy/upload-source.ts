@@ -14,7 +14,7 @@ import { neededPlatform } from '../released-texts.ts';
 import { throughElections, uploadFile } from '../upload.ts';
 import type { Report } from './await-deployment.ts';
 import { uploadCode } from './bundle.ts';
-import { type DeployFields, type DeployOptions, deployCode, tryPlan } from './deploy-code.ts';
+import { type DeployFields, type DeployOptions, deployCode, tryPlan, withDeclared } from './deploy-code.ts';
 import { buildImage, findBuilder, hasBuilder } from './image-builder.ts';
 import { isOfSource, withoutFlags } from './probe-report.ts';
 import { scratchDirectory } from './scratch.ts';
@@ -67,10 +67,19 @@ export async function uploadSource(
   // The master judges an invalid file, because it may know more settings.
   const read = await readSettings(path, fields);
   const settings = read.ok ? read.value : (fields as FunctionConfig);
-  const isOutside = outsideSite(path, read.ok ? (settings as DeployFields) : {});
+  const previous = await findPrevious(client, nameOf(path, settings), fields.keep_settings);
+  const isKept = previous !== null && fields.keep_settings !== false;
+  // A build or release command that is kept may need the files beside a site.
+  const isOutside = read.ok && !(isKept && previous.hasCommands) ? outsideSite(path, settings) : null;
   const excludes = (each: string): boolean => Boolean(alsoExcludes?.(each) || isOutside?.(each));
   const asCode = async (): Promise<Uploaded> => {
-    const { file, warnings, explain } = await uploadCode(client, path, settings, report, excludes);
+    const { file, warnings, explain } = await uploadCode(
+      client,
+      path,
+      { ...settings, isKept },
+      report,
+      excludes,
+    );
     return { body: { ...fields, ...file }, warnings, explain };
   };
   const name = dockerfile ?? DOCKERFILES.find((each) => isFile(join(path, each)));
@@ -89,7 +98,6 @@ export async function uploadSource(
       throw error;
     });
   if (dockerfile !== undefined) return asImage();
-  const previous = await findPrevious(client, nameOf(path, settings), fields.keep_settings);
   const why = whyDockerfile(name, settings, previous);
   if (why !== null) return asImage(why);
   const installation = hasBuilder(process.env.PATH) ? '' : 'install docker, podman or buildah, and ';
@@ -174,6 +182,7 @@ async function findPrevious(
       isImage: Boolean(task.deployment?.image),
       fileName: task.file_name,
       mode: task.settings?.image_mode,
+      hasCommands: (newest.settings?.build ?? newest.settings?.release) !== undefined,
     };
   } catch (error) {
     // The deploy itself reports a bad name or a missing permission.
@@ -215,7 +224,7 @@ async function readSettings(path: string, fields: DeployFields): Promise<Outcome
 }
 
 /** The master reads no `fsched.json` from an image, so its settings go into the request. */
-async function withConfigFile(path: string, fields: DeployFields): Promise<DeployFields> {
+async function withConfigFile(client: ApiClient, path: string, fields: DeployFields): Promise<DeployFields> {
   const read = await readSettings(path, fields);
   if (!read.ok) throw new CliError(EXIT.USAGE, read.error);
   const refused = sourceSettingOf(read.value);
@@ -228,10 +237,12 @@ async function withConfigFile(path: string, fields: DeployFields): Promise<Deplo
   const plain = Object.entries(read.value.environment ?? {}).filter(
     ([name]) => !Object.hasOwn(fields.secret_environment ?? {}, name),
   );
-  return {
-    ...(read.value as DeployFields),
-    environment: { ...Object.fromEntries(plain), ...fields.environment },
-  };
+  const environment = { ...Object.fromEntries(plain), ...fields.environment };
+  const settings = { ...(read.value as DeployFields), environment };
+  const [marked = settings] = isFile(join(path, CONFIG_FILE))
+    ? await withDeclared(client, [settings], fields)
+    : [];
+  return marked;
 }
 
 async function uploadBuild(
@@ -240,13 +251,13 @@ async function uploadBuild(
   fields: DeployFields,
   report: Report,
 ): Promise<Uploaded> {
-  const settings = await withConfigFile(path, fields);
+  const settings = await withConfigFile(client, path, fields);
   const builder = await findBuilder();
   const { checkContext } = await import('./build-context.ts');
   const warnings = await checkContext(path, file, builder);
   const fileName = archiveNameOf(relative(path, file));
   const name = nameOf(path, settings);
-  const previous = fields.keep_settings ? await findPrevious(client, name, true) : null;
+  const previous = fields.keep_settings === false ? null : await findPrevious(client, name, true);
   const keepsMode = previous?.isImage && previous.mode !== 'server';
   const build = async (platform?: string): Promise<DeployRequest> => {
     report(`building ${basename(file)} with ${builder}${platform ? ` for ${platform}` : ''}`);

@@ -42,6 +42,7 @@ export async function watchAndDeploy(
   const versions = new OwnVersions(client);
   const logs = new LogFollower(client, options.json);
   let hasDeployed = false;
+  let { asks } = options;
   for (let isFirst = true; ; isFirst = false) {
     let sha256: string | undefined;
     try {
@@ -56,7 +57,10 @@ export async function watchAndDeploy(
       for (const warning of uploaded.warnings) report(`warning: ${warning}`);
       const { deployed } = await deployUpload(client, uploaded, {
         ...options,
-        isRepeat: hasDeployed,
+        asks,
+        onAgreed: () => {
+          asks = false;
+        },
       });
       hasDeployed = true;
       if (options.json) process.stdout.write(`${printableJson(JSON.stringify(withCommands(deployed)))}\n`);

@@ -32,6 +32,8 @@ export interface UploadFields {
   readonly settings?: FunctionSettings;
 }
 
+import type { Authorize } from './access/effects.ts';
+
 export interface Upload {
   readonly fileName: string;
   /** The owner. If absent, it is the default tenant. */
@@ -43,6 +45,8 @@ export interface Upload {
    */
   readonly fields: () => UploadFields;
   readonly onWarning?: (message: string) => void;
+  /** Allows a change of the function's concurrency limit. */
+  readonly authorize?: Authorize;
 }
 
 export interface ExecuteRequest extends Omit<CallRequest, 'after'> {

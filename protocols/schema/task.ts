@@ -73,6 +73,9 @@ export const MaxRunning = whole({
   description: 'Cluster-wide limit on concurrent runs of the function.',
 });
 
+/** The names that `setting-parts.ts` gives to settings, variables and secrets. */
+export const SettingParts = listOf(name(160), 512);
+
 const TaskVersion = whole({
   minimum: 1,
   description: 'Version of the function, as used in NAME@VERSION.',
@@ -111,6 +114,11 @@ export const Task = Type.Object(
     version: Type.Optional(TaskVersion),
     deployment: Type.Optional(Deployment),
     settings: Type.Optional(FunctionSettings),
+    /**
+     * The settings and secrets that a flag or an update gave, and that the next deploy therefore keeps. Needs the
+     * feature `keptSettings`.
+     */
+    given: Type.Optional(SettingParts),
     /** Needs the feature `answeredStarts`. */
     startStatus: Type.Optional(
       oneOf(['answered', 'temporary'], {

@@ -16,17 +16,17 @@ import { type ApiFlags, makeClient } from '../../api-command.ts';
 import { awaitDeployment, type Report, reportFor, summarize } from '../../deploy/await-deployment.ts';
 import { awaitWorkers, type WorkerFlags } from '../../deploy/await-workers.ts';
 import {
-  confirmDrops,
+  confirmPlans,
   type DeployFields,
   type DeployOptions,
   planDeployment,
+  withDeclared,
 } from '../../deploy/deploy-code.ts';
 import { uploadImage } from '../../deploy/image.ts';
 import { scratchDirectory } from '../../deploy/scratch.ts';
-import { withoutReported } from '../../ephemeral-files.ts';
 import { CliError, EXIT } from '../../exit-codes.ts';
 import { plural } from '../../format.ts';
-import { fetchLostDomains, lossesIn } from '../../losses.ts';
+import { withoutReported } from '../../losses.ts';
 import { note, show } from '../../output.ts';
 import { refusedFunction, refusesCalls } from '../../released-texts.ts';
 import { wrap } from '../../table.ts';
@@ -97,7 +97,16 @@ async function run(
   onStart: () => void,
   attempt: Attempt,
 ): Promise<Attempt | undefined> {
-  const { name, upgrade, verify, secrets, secret_environment: sealed, ...settings } = fields;
+  const {
+    name,
+    upgrade,
+    verify,
+    secrets,
+    secret_environment: sealed,
+    keep_settings,
+    unset,
+    ...settings
+  } = fields;
   const { stage, region } = flags;
   const overridden = new Set(Object.keys({ ...settings.environment, ...sealed }));
   const asks = !flags.json && process.stdin.isTTY === true && process.stderr.isTTY === true;
@@ -140,14 +149,15 @@ async function run(
   const removed = removedTriggers(plan, project.parameters, triggers);
   if (attempt.noCalls) warn(`the permissions to invoke functions are left out: ${attempt.noCalls}`);
   const wanted = attempt.noCalls ? withoutInferredCalls(plan) : plan;
-  const functions = (
-    await upload(client, await withSupportedSettings(client, wanted, warn), project, { report, warn })
-  ).map((body) => ({
-    ...body,
-    secrets,
-  }));
+  const supported = await withSupportedSettings(client, wanted, warn);
+  const bodies = await upload(client, supported, project, { report, warn });
+  const functions = await withDeclared(
+    client,
+    bodies.map((body) => ({ ...body, secrets, keep_settings, unset })),
+    fields,
+  );
   try {
-    const options = { report, warn, asks: asks && !flags.yes, onStart };
+    const options = { report, warn, asks: !flags.yes, onStart };
     const deployed = await send(client, plan, { functions, upgrade, verify }, options).catch(
       async (error) => {
         if (stored === null || error.code !== 'FORBIDDEN') throw error;
@@ -199,19 +209,13 @@ async function send(
   client: ApiClient,
   plan: ProjectPlan,
   request: ProjectRequest,
-  { report, warn, asks, onStart }: Required<Omit<DeployOptions, 'isRepeat'>> & Output,
+  { report, warn, asks, onStart }: Required<Omit<DeployOptions, 'onAgreed'>> & Output,
 ): Promise<ProjectDeployment> {
-  const plans = [];
-  for (const { alias, ...body } of request.functions) {
-    // An older master refuses the alias in a plan. It also lacks the route that finds the alias's domains.
-    const domains = alias
-      ? lossesIn(await fetchLostDomains(client, { delete: `${body.name}@${alias}` }))
-      : [];
-    plans.push(await planFunction(client, body, alias && domains.length > 0 ? alias : undefined));
-  }
-  const otherLosses =
-    plan.http === null ? lossesIn(await fetchLostDomains(client, { project: plan.name })) : [];
-  await confirmDrops(plans, { report, asks, otherLosses });
+  const planned = [];
+  for (const { alias: _, ...body } of request.functions)
+    planned.push({ body, plan: await planFunction(client, body) });
+  const plans = planned.map((each) => each.plan);
+  await confirmPlans(planned, { report, asks });
   const supported = await withSupportedSources(
     client,
     await withSupportedAuthorizers(client, plan, warn),
@@ -227,7 +231,6 @@ async function send(
   const reported = {
     ephemeral_files: plans.flatMap((each) => each.ephemeral_files ?? []),
     lost_volumes: plans.flatMap((each) => each.lost_volumes ?? []),
-    lost_domains: [...plans.flatMap((each) => each.lost_domains ?? []), ...otherLosses],
   };
   for (const each of deployed.functions)
     for (const line of summarize(withoutReported(each, reported))) report(`${each.name}: ${line}`);
@@ -380,9 +383,9 @@ async function withSupportedSources(
   return rest;
 }
 
-async function planFunction(client: ApiClient, body: DeployRequest, alias?: string) {
+async function planFunction(client: ApiClient, body: DeployRequest) {
   try {
-    return await planDeployment(client, body, alias);
+    return await planDeployment(client, body);
   } catch (error) {
     if (error instanceof ApiFailure) error.functionName = body.name;
     if (error instanceof CliError)

@@ -54,7 +54,6 @@ import type { DomainView } from '../../master/functions/domain-targets.ts';
 import type { EphemeralWarning } from '../../master/functions/ephemeral-advice.ts';
 import type { FailedDeploy } from '../../master/functions/failed-deploys.ts';
 import type { FunctionResources } from '../../master/functions/function-resources.ts';
-import type { SiteChange } from '../../master/functions/lost-domains.ts';
 import type { RouteService } from '../../master/functions/route-service.ts';
 import type { LambdaService } from '../../master/lambda/service.ts';
 import type { Master } from '../../master/master.ts';
@@ -342,8 +341,6 @@ export interface FunctionsBackend {
   /** Applies a change to route sets. On success, resolves once all reachable nodes have applied the change. */
   changeRoutes<T>(change: (service: RouteService) => Promise<Answer<T>>): Promise<Answer<T>>;
   domains(): { readonly domains: readonly DomainView[]; readonly grants: readonly DomainGrant[] };
-  /** Returns a warning for each domain that the change would leave without a site. */
-  domainsLostBy(change: SiteChange): string[];
   /** Empty except on the master. */
   certificates(): readonly CertificateView[];
   /** Looks up a custom domain by its normalised name, in this node's own copy of the state. */

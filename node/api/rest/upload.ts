@@ -15,7 +15,7 @@ import { hasControlCharacters } from '../../../protocols/schema/text.ts';
 import { orNull } from '../../base/lib/or-null.ts';
 import { ApiError, toApiError, unwrap } from '../../calls/http/errors.ts';
 import { tenantAccessOf } from '../../calls/http/tenancy.ts';
-import type { UploadFields } from '../../master/requests.ts';
+import type { Upload, UploadFields } from '../../master/requests.ts';
 import type { RestBackend } from './backend.ts';
 import { uploadTooLarge } from './body-limits.ts';
 import { needsFields, toNeeds } from './schemas/fields.ts';
@@ -45,7 +45,7 @@ export async function receiveUpload(
   request: FastifyRequest,
   backend: RestBackend,
   maxUploadBytes: number,
-  onWarning: (message: string) => void,
+  hooks: Required<Pick<Upload, 'onWarning' | 'authorize'>>,
 ): Promise<Task> {
   if (!request.isMultipart()) throw new ApiError('BAD_REQUEST', NO_FILE);
   const { own: tenant } = tenantAccessOf(request);
@@ -56,7 +56,7 @@ export async function receiveUpload(
     for await (const part of request.parts(busboyOptions(maxUploadBytes))) {
       if (part.type === 'field') {
         if (!FORM_FIELDS.includes(part.fieldname))
-          onWarning(`ignored unknown key ${JSON.stringify(part.fieldname.slice(0, 64))} in the form`);
+          hooks.onWarning(`ignored unknown key ${JSON.stringify(part.fieldname.slice(0, 64))} in the form`);
         fields = withField(fields, part);
         continue;
       }
@@ -71,7 +71,7 @@ export async function receiveUpload(
         fileName,
         tenant,
         content,
-        onWarning,
+        ...hooks,
         fields() {
           if (content.readableEnded) return fields;
           throw new Error('the fields of an upload are known only once its content has ended');

@@ -4,6 +4,7 @@ import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Deployment, DeployProgress, DeployRequest } from '../../../client/index.ts';
 import { bodyOf, type Call, fsched } from './api.ts';
+import { lossesIn, requireConsent } from './data-loss.ts';
 import { Action } from './forms.tsx';
 import { headersFor, ownTenant, versionedName } from './function-names.ts';
 import { Output } from './output.tsx';
@@ -85,6 +86,8 @@ async function upload(form: FormData, signal: AbortSignal): Promise<Send> {
     handler: field('handler'),
     size_from: field('size_from'),
   };
+  const plan = await bodyOf(fsched.POST('/deployments/plan', { body, headers: tenant, signal }));
+  requireConsent(lossesIn(plan));
   return (headers) => fsched.POST('/functions', { body, headers: { ...tenant, ...headers }, signal });
 }
 
@@ -95,7 +98,7 @@ export function DeployForm() {
       <p class="soft wide">
         Choose a source file, or a .zip or .tar.gz with the code and its <code>requirements.txt</code> or{' '}
         <code>package.json</code>. Other settings come from <code>fsched.json</code> in the archive. An
-        existing name gets a new version.
+        existing name gets a new version, which keeps its secrets and settings.
       </p>
       <label class="wide">
         Code

@@ -5,6 +5,7 @@ import { useState } from 'preact/hooks';
 import type { Task, TaskDetail } from '../../../client/index.ts';
 import { functionKey, refersTo } from '../../base/lib/function-reference.ts';
 import { fsched } from './api.ts';
+import { fetchLosses, requireConsent } from './data-loss.ts';
 import { DeployAction } from './deploy-form.tsx';
 import { configOf, patchOf } from './function-config.ts';
 import { useRouteSets } from './function-data.ts';
@@ -15,9 +16,11 @@ import { ExternalLink, type Fact, Facts, Section, Table } from './widgets.tsx';
 
 const names = (list: readonly string[] = []): string | null => (list.length === 0 ? null : list.join(', '));
 
+const newestOf = (task: Task): Task | undefined => versions.value.get(functionKey(task))?.[0];
+
 export function Settings({ task }: { readonly task: TaskDetail }) {
   const [isOpen, setOpen] = useState(false);
-  const isNewest = (versions.value.get(functionKey(task))?.[0]?.version ?? 0) <= task.version;
+  const isNewest = (newestOf(task)?.version ?? 0) <= task.version;
   const { environment: _, ...config } = configOf(task);
   const variables = Object.entries(task.environment).map(([name, value]) => (
     <div key={name}>
@@ -72,6 +75,7 @@ function UpdateForm({ task }: { readonly task: Task }) {
       begin={async (form) => {
         const body = patchOf(config, String(form.get('settings')));
         if (Object.keys(body).length === 0) throw new Error('No setting was changed');
+        requireConsent(await fetchLosses(task, { update: body }));
         return (headers, signal) =>
           fsched.PATCH('/functions/{name}', {
             params,
@@ -101,15 +105,19 @@ function RollbackForm({ task }: { readonly task: Task }) {
     <DeployAction
       title={`Roll back to version ${task.version}`}
       button="Roll back"
-      begin={async () => (headers, signal) =>
-        fsched.POST('/functions/{name}/rollback', {
-          ...request,
-          headers: { ...headersFor(task), ...headers },
-          signal,
-        })
-      }
+      begin={async () => {
+        const opens = task.settings?.url === 'public' && newestOf(task)?.settings?.url !== 'public';
+        const losses = await fetchLosses(task, { rollback: task.version });
+        requireConsent([...losses, ...(opens ? [`${task.name} becomes public again.`] : [])]);
+        return (headers, signal) =>
+          fsched.POST('/functions/{name}/rollback', {
+            ...request,
+            headers: { ...headersFor(task), ...headers },
+            signal,
+          });
+      }}
     >
-      <Note>This creates a version with the code and settings of this one, and deletes nothing.</Note>
+      <Note>This creates a version with the code and settings of this one, and the current secrets.</Note>
     </DeployAction>
   );
 }

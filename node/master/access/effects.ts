@@ -2,6 +2,7 @@
 import { type AliasKey, referenceOf } from '../../../protocols/schema/alias.ts';
 import type { Domain } from '../../../protocols/schema/domain.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
 import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
 
 /**
@@ -13,6 +14,12 @@ export type Authorize = (effects: readonly string[]) => Promise<Answer<void>>;
 
 export const aliasEffect = (alias: Pick<AliasKey, 'functionName' | 'name'>): string =>
   `set the alias ${referenceOf(alias)}`;
+
+/** The first version of a function may bring any limit. After that, the limit is the operator's, as in `task limit`. */
+export const limitEffects = (newest: Task | undefined, limit: number | null): string[] =>
+  newest === undefined || limit === (newest.maxRunning ?? null)
+    ? []
+    : [`change max_running of ${newest.name} from ${newest.maxRunning ?? 'none'} to ${limit ?? 'none'}`];
 
 /** The effects of deleting a route set. Its domains do not return with it. */
 export const detachedDomains = (domains: readonly Domain[], routeSet: QualifiedName): string[] =>

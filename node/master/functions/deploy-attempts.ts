@@ -12,7 +12,7 @@ import { decodeText } from '../../code/bundle/text.ts';
 import { DOCKERFILES, whyNotDockerfile } from '../../code/plans/dockerfile.ts';
 import { lackingLibrary, lackingVariable } from '../../code/plans/remedies.ts';
 import { readCode } from './deploy-code.ts';
-import { draftVersion } from './deploy-draft.ts';
+import { draftComplete, draftVersion } from './deploy-draft.ts';
 import { withRemedies } from './deploy-remedies.ts';
 import type { Prepared, VersionRequest } from './deploy-types.ts';
 import type { Draft, DraftDependencies } from './draft-types.ts';
@@ -97,14 +97,17 @@ async function attemptWithOptionalBuild(
   const isStrict = (previous?.settings?.build ?? task.settings?.runtimeRevision) !== undefined;
   if (isStrict || 'changes' in request) return first;
   // The draft already has the settings of the project's files and of the previous version.
-  const { keepsSettings: _kept, ...fresh } = request;
   const { build: _build, ...config } = pendingBuild.config;
-  const unbuilt = await draftVersion({ ...fresh, config, secrets, ignoresConfigFile: true }, deps);
+  const unbuilt = await draftComplete(
+    { ...request, config, secrets, ignoresConfigFile: true },
+    { ...draft, given: task.given },
+    deps,
+  );
   if (!unbuilt.ok) return first;
   const failed = first.error.symptoms?.build?.summary ?? 'the build failed';
   const skipped = `${failed} and is left out, because the server's code uses no file that it could make`;
   const warnings = [skipped, ...draft.warnings, ...unbuilt.value.warnings];
-  const second = await attempt({ ...unbuilt.value, previous, warnings, guess: draft.guess });
+  const second = await attempt({ ...unbuilt.value, warnings, guess: draft.guess });
   return second.ok ? second : withHeadline(second.error, [`${failed} too, and was left out`]);
 }
 

@@ -20,7 +20,6 @@ import {
 } from '../../../protocols/schema/secret.ts';
 import { flagNameOf } from '../../../protocols/schema/setting-kinds.ts';
 import { MAX_VARIABLES_BYTES, type Task } from '../../../protocols/schema/task.ts';
-import { shellQuoted } from '../../base/lib/shell-quote.ts';
 import { modeImpliedBy } from '../../code/images/start.ts';
 import { LANGUAGES } from '../../code/runtimes/registry.ts';
 import type { Derived, UpdateRequest } from './deploy-types.ts';
@@ -235,22 +234,6 @@ export function droppedSince(
   return previous ? partsOf(previous, previous.secrets).filter((part) => !current.has(part)) : [];
 }
 
-export const droppedWarnings = (dropped: readonly string[]): string[] =>
-  dropped.length > 0 ? [`the previous version had settings that this one lacks: ${dropped.join(', ')}`] : [];
-
-/** A derived build may lack steps of the given one that it replaces. */
-export function replacedBuild(
-  previous: Task | undefined,
-  task: Task,
-  derived: readonly Derived[] = [],
-): string[] {
-  const before = previous?.settings?.build;
-  const isDerived = derived.some(({ setting }) => setting === 'build');
-  return isDerived && before !== undefined && before !== task.settings?.build
-    ? [`the previous version had another build command: to keep it, add --build ${shellQuoted(before)}`]
-    : [];
-}
-
 /** Returns a warning for each process type that has fewer workers in the new version. */
 export const stoppedWorkers = (previous: Task | undefined, { settings }: Task): string[] =>
   (previous?.settings?.scale ?? []).flatMap(({ type, value }) => {
@@ -263,17 +246,19 @@ export const stoppedWorkers = (previous: Task | undefined, { settings }: Task): 
 /**
  * Returns the Lambda metadata that a version inherits when fsched derives it from another version. The new version
  * counts as published, and replaces no other version.
- * @param kept the secrets that the new version inherits unchanged. Only these stay visible as Lambda variables,
+ * @param kept the secrets that the new version inherits from `newest`. Only these stay visible as Lambda variables,
  * because Lambda's API must not show a secret that fsched has replaced.
  */
 export function inheritedLambdaMetadata(
   { lambda }: Task,
+  newest: Task,
   changesHandler: boolean,
   kept: readonly Pick<Secret, 'name'>[],
 ): Pick<Task, 'lambda'> {
   if (lambda === undefined) return {};
   const { role, description, handler } = lambda;
-  const variables = lambda.variables.filter((each) => kept.some(({ name }) => variableOf(name) === each));
+  const visible = newest.lambda?.variables ?? [];
+  const variables = visible.filter((each) => kept.some(({ name }) => variableOf(name) === each));
   return {
     lambda: { role, description, variables, ...(handler !== undefined && !changesHandler && { handler }) },
   };

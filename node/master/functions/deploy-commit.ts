@@ -12,7 +12,7 @@ import type { Clock, Random } from '../../base/lib/ports.ts';
 import { dependencyBlobs } from '../../cluster/state/blobs.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type FunctionKey, keyOfFunction, withEnvironment } from '../../cluster/state/task-versions.ts';
-import { type Authorize, aliasEffect } from '../access/effects.ts';
+import { type Authorize, aliasEffect, limitEffects } from '../access/effects.ts';
 import type { ExcludedUses } from '../access/excluded-uses.ts';
 import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
 import { overQuota } from '../access/storage-quota.ts';
@@ -25,6 +25,7 @@ import { lacksRevision } from './deploy-revision.ts';
 import type { Deployed, Pending, Prepared, WriteVersions } from './deploy-types.ts';
 import { endedWarnings, renewReferences } from './ended-references.ts';
 import { requireOwnHost } from './host-names.ts';
+import { lastingParts, passesOnTheSame } from './kept-settings.ts';
 import { aliasesOfOriginal, pinnedAliases } from './pinned-aliases.ts';
 import { sandboxWarnings } from './sandbox-warnings.ts';
 import { isSameVersion, type TaskService } from './task-service.ts';
@@ -61,6 +62,9 @@ export function isUnchanged(
 ): newest is Task {
   if (newest === undefined || request.force || request.secrets?.length || !isSameVersion(newest, task))
     return false;
+  // If a setting has moved from a flag into a file, its later removal from that file must take effect.
+  const isRecorded = !('changes' in request) && newest.given !== undefined;
+  if (isRecorded && !isDeepStrictEqual(lastingParts(newest), lastingParts(task))) return false;
   const opened = secretService.open(`task ${newest.id}`, newest.secrets);
   return opened.ok && isDeepStrictEqual(opened.value, secrets);
 }
@@ -106,15 +110,9 @@ export class VersionCommitter {
 
   /** Values are not compared, because a worker that keeps running would then confirm a guessed secret. */
   #originOfSecrets(request: Pending['request'], previous: Task | undefined): string | undefined {
-    const { stateStore } = this.#deps;
-    if (
-      !('changes' in request || request.keepsSettings) ||
-      request.secrets?.length ||
-      !supports(stateStore.featureLevel, 'workHealth')
-    )
+    if (request.secrets?.length || !supports(this.#deps.stateStore.featureLevel, 'workHealth'))
       return undefined;
-    const base = 'from' in request && request.from !== undefined ? stateStore.task(request.from) : previous;
-    return base?.secretsFrom ?? base?.id;
+    return previous?.secretsFrom ?? previous?.id;
   }
 
   checkQuota(tasks: readonly Task[]): Answer<void> {
@@ -126,12 +124,26 @@ export class VersionCommitter {
     return succeed(undefined);
   }
 
+  async authorizeLimit(task: Task, request: Pending['request']): Promise<Answer<void>> {
+    const newest = this.#deps.stateStore.taskNamed(task.name, tenantOf(task));
+    return (
+      (await request.authorize?.(limitEffects(newest, this.#limitOf(task, request)))) ?? succeed(undefined)
+    );
+  }
+
   #limitOf(task: Task, request: Pending['request']): number | null {
-    if ('changes' in request && request.changes.max_running === null) return null;
+    const isRemoved =
+      'changes' in request ? request.changes.max_running === null : request.removed?.includes('max_running');
+    if (isRemoved) return null;
     return task.maxRunning ?? this.#deps.stateStore.maxRunning(keyOfFunction(task));
   }
 
   async #write(prepared: readonly Prepared[], write: WriteVersions): Promise<Answer<unknown>> {
+    // An operator may have set the limit during the build.
+    for (const { task, pending } of prepared) {
+      const allowed = await this.authorizeLimit(task, pending.request);
+      if (!allowed.ok) return allowed;
+    }
     const conflict = prepared.map((each) => this.#conflictOf(each)).find((each) => each !== null);
     if (conflict !== undefined) return fail(conflict);
     const rows: Task[] = [];
@@ -162,7 +174,7 @@ export class VersionCommitter {
       return { code: 'CONFLICT', message };
     }
     const isBroken = verification === 'failed' || probe?.answered === false;
-    return hasChanged && (!isNew || isBroken || 'keepsSettings' in request) ? OUTDATED : null;
+    return hasChanged && (!isNew || isBroken || !passesOnTheSame(previous, newest)) ? OUTDATED : null;
   }
 
   async #create(tasks: readonly Task[]): Promise<Answer<void>> {
@@ -220,7 +232,7 @@ export class VersionCommitter {
     await dropProducts(this.#deps, draft);
     const task =
       stateStore.versionsOf(name, tenant).find((each) => each.id === id) ?? stateStore.task(id) ?? draft;
-    const { build, commandRuns, verification, probe, dropped } = findings;
+    const { build, commandRuns, verification, probe, dropped, kept } = findings;
     const missing = missingForGuarantee(task, {
       profiles: stateStore.profiles(id),
       nodes: nodes(),
@@ -242,6 +254,17 @@ export class VersionCommitter {
     warnings.push(...destinationWarnings(task, (other) => stateStore.taskNamed(other, tenant) !== undefined));
     warnings.push(...moved, ...pinnedAliases(stateStore, task, 'changes' in pending.request));
     if (probe?.warning) warnings.push(probe.warning);
-    return succeed({ task, isNew, carryOver, build, commandRuns, verification, probe, dropped, warnings });
+    return succeed({
+      task,
+      isNew,
+      carryOver,
+      build,
+      commandRuns,
+      verification,
+      probe,
+      dropped,
+      kept,
+      warnings,
+    });
   }
 }

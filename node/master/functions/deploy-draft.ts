@@ -2,6 +2,7 @@
  * The first step of a deployment: works out the future version from a request, and validates it. It changes nothing.
  */
 
+import { supports } from '../../../protocols/schema/features.ts';
 import { isHostLabel } from '../../../protocols/schema/function-url.ts';
 import { type Answer, badRequest, fail, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import { defaultRevision, hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
@@ -17,75 +18,99 @@ import {
   changesStart,
   checkSecrets,
   droppedSince,
-  droppedWarnings,
   inheritedLambdaMetadata,
   isNamed,
   keptSecrets,
   needlessRemovals,
   patchConfig,
-  replacedBuild,
   secretsForbidden,
   stoppedWorkers,
   withoutShadowed,
 } from './deploy-changes.ts';
 import type { RevisionFor } from './deploy-code.ts';
 import { type FoundImage, findImage, imageFields } from './deploy-image.ts';
-import { draftWithKept } from './deploy-kept.ts';
-import { impliedRevision, revisionWarnings, withRevision } from './deploy-revision.ts';
+import { completeRequest } from './deploy-kept.ts';
+import { baseOf, impliedRevision, revisionWarnings, withRevision } from './deploy-revision.ts';
 import type { Code, DeployRequest, UpdateRequest, VersionRequest } from './deploy-types.ts';
 import { withVolumes } from './deploy-volumes.ts';
 import type { Draft, DraftDependencies, Sketch } from './draft-types.ts';
-import { domainsLostByVersion } from './lost-domains.ts';
+import { givenAfter, recordOf } from './kept-settings.ts';
 import { lostMounts, lostVolumes } from './lost-volumes.ts';
 import { checkSettings } from './read-config.ts';
 import { serverSettingsProblem } from './server-settings.ts';
 import { sketchCode } from './sketch-code.ts';
+import { checkRollback, openSecrets } from './version-secrets.ts';
 
 export async function draftVersion(request: VersionRequest, deps: DraftDependencies): Promise<Answer<Draft>> {
   const supported = requireFeature('functions', deps);
   if (!supported.ok) return supported;
-  if ('keepsSettings' in request) return draftWithKept(request, deps, { draftVersion, openSecrets });
-  const newest = 'changes' in request ? deps.stateStore.taskNamed(request.name, request.tenant) : undefined;
+  if ('changes' in request) {
+    const previous = deps.stateStore.taskNamed(request.name, request.tenant);
+    const base = baseOf(request, request.name, deps.stateStore);
+    return draftComplete(request, { previous, kept: [], given: givenAfter(request, base, previous) }, deps);
+  }
+  const completed = await completeRequest(request, deps);
+  if (!completed.ok) return completed;
+  const { kept } = completed.value;
+  const draft = await draftComplete(completed.value.request, completed.value, deps);
+  if (draft.ok || draft.error.code !== 'BAD_REQUEST' || kept.length === 0) return draft;
+  // The refusal may be about a setting that is in neither the command nor a file.
+  const advice = `kept from the previous version: ${kept.join(', ')}; --unset SETTING removes one`;
+  return fail({ ...draft.error, message: `${draft.error.message}\n${advice}` });
+}
+
+/** What a new version has from the newest one. The commit fails if that has changed meanwhile. */
+interface Inheritance extends Pick<Draft, 'previous' | 'kept'> {
+  /** Absent if an update starts from a version that has no such record. */
+  readonly given: readonly string[] | undefined;
+}
+
+/** Drafts a request to which nothing more is added. */
+export async function draftComplete(
+  request: VersionRequest,
+  { previous, kept, given }: Inheritance,
+  deps: DraftDependencies,
+): Promise<Answer<Draft>> {
   const revisionFor: RevisionFor = (target) => impliedRevision(request, target, deps.stateStore);
   const sketch = await ('changes' in request
-    ? fromStored(request, newest, revisionFor, deps)
+    ? fromStored(request, previous, revisionFor, deps)
     : fromUpload(request, revisionFor, deps));
   if (!sketch.ok) return sketch;
   const { secrets, warnings } = sketch.value;
   const own = withoutShadowed(withRevision(sketch.value.task, request, deps.stateStore), secrets);
-  const amended = request.amend?.(own) ?? own;
-  const previous = newest ?? deps.stateStore.taskNamed(amended.name, request.tenant);
-  const mounted = withVolumes(amended, previous, 'changes' in request && request.changes.volumes === null);
+  const { given: _ofBase, ...amended } = request.amend?.(own) ?? own;
+  const detaches =
+    'changes' in request ? request.changes.volumes === null : request.removed?.includes('volumes');
+  const mounted = withVolumes(amended, previous, detaches === true);
   if (!mounted.ok) return badRequest(mounted.error);
-  const { task } = mounted.value;
+  const isRecorded = given !== undefined && supports(deps.stateStore.featureLevel, 'keptSettings');
+  const task: Task = {
+    ...mounted.value,
+    ...(isRecorded && { given: recordOf(given, mounted.value, secrets) }),
+  };
   const valid = validate(task, secrets, deps);
   if (!valid.ok) return valid;
   const [moved] = 'keepsMounts' in request ? lostMounts(previous, task) : [];
   if (moved !== undefined)
     return badRequest(`${moved}; nothing was changed: use "fsched update", which can confirm this`);
   const lost = lostVolumes(previous, task, secrets);
-  const lostDomains = domainsLostByVersion(deps.stateStore, task, request.movesAlias);
-  // An update drops only the settings that the request names, so an update needs no warning about dropped settings.
+  // An update drops only the settings that the request names.
   const replaced = 'changes' in request && request.from === undefined ? undefined : previous;
-  const dropped = droppedSince(replaced, task, secrets, sketch.value.pendingBuild?.expected);
   const isChosen = 'changes' in request || sketch.value.task.settings?.runtimeRevision !== undefined;
   const offered = isChosen ? null : defaultRevision(deps.stateStore.featureLevel);
+  const keepsVolumes = amended.settings?.volumes === undefined && task.settings?.volumes !== undefined;
   return succeed({
     ...sketch.value,
     task,
     previous,
-    dropped,
+    dropped: droppedSince(replaced, task, secrets, sketch.value.pendingBuild?.expected),
+    kept: keepsVolumes ? [...kept, 'volumes'] : kept,
     lostVolumes: lost,
-    lostDomains,
     warnings: [
       ...warnings,
       ...lost,
-      ...lostDomains,
-      ...mounted.value.warnings,
       ...volumeAdvice(sketch.value.newImage?.volumes ?? [], task),
       ...revisionWarnings(previous, task, offered),
-      ...droppedWarnings(dropped),
-      ...replacedBuild(replaced, task, sketch.value.derived),
       ...stoppedWorkers(replaced, task),
     ],
   });
@@ -168,13 +193,14 @@ async function fromStored(
 ): Promise<Answer<Sketch>> {
   const { tenant, name, from, code, changes } = request;
   const base = from === undefined ? newest : deps.stateStore.task(from);
-  if (base?.name !== name || base.staged || tenantOf(base) !== tenant) {
+  if (newest === undefined || base?.name !== name || base.staged || tenantOf(base) !== tenant) {
     const message = `there is no function ${JSON.stringify(name)} in tenant ${tenant}; give its name without a version or alias`;
     return notFound(message);
   }
-  const kept = keptSecrets(base.secrets, request);
-  if (kept.length > 0 && !request.mayKeepSecrets) return fail(secretsForbidden(name));
-  const opened = openSecrets({ id: base.id, secrets: kept }, deps);
+  const kept = keptSecrets(newest.secrets, request);
+  if (from === undefined && kept.length > 0 && !request.mayKeepSecrets) return fail(secretsForbidden(name));
+  const refusal = from === undefined ? null : checkRollback(base, newest, request.mayKeepSecrets);
+  const opened = refusal ?? openSecrets({ id: newest.id, secrets: kept }, deps);
   if (!opened.ok) return opened;
   const secrets = [...opened.value, ...(request.secrets ?? [])].sort((a, b) => (a.name < b.name ? -1 : 1));
   const config = patchConfig(base, changes);
@@ -185,7 +211,7 @@ async function fromStored(
     needs: _needs,
     maxRunning: _limit,
     ...carried
-  } = { ...base, ...inheritedLambdaMetadata(base, changes.handler !== undefined, kept) };
+  } = { ...base, ...inheritedLambdaMetadata(base, newest, changes.handler !== undefined, kept) };
   const common = {
     secrets,
     inherited: base.deployment?.dependencies ?? null,
@@ -239,20 +265,6 @@ async function fromStored(
     source: 'its dependencies',
   };
   return succeed({ ...common, task, declared });
-}
-
-export function openSecrets(
-  { id, secrets }: Pick<Task, 'id' | 'secrets'>,
-  { secretService }: Pick<DraftDependencies, 'secretService'>,
-): Answer<readonly Secret[]> {
-  const opened = secretService.open(`task ${id}`, secrets);
-  if (opened.ok) return opened;
-  const { code, message } = opened.error;
-  return fail(
-    code === 'NO_KEY'
-      ? { code: 'UNAVAILABLE', message, retryAfterSeconds: 2 }
-      : { code: 'CONFLICT', message },
-  );
 }
 
 function validate(task: Task, secrets: readonly Secret[], deps: DraftDependencies): Answer<void> {

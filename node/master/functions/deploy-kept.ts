@@ -1,100 +1,143 @@
-/** Drafts a deploy that keeps the previous version's settings, variables and secrets. */
+/** Completes a deploy request with the settings and secrets that it keeps from the previous version. */
 
 import { realpath } from 'node:fs/promises';
-import { type FunctionConfig, settingsIn } from '../../../protocols/schema/function-config.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { revisionOf } from '../../../protocols/schema/runtime-revision.ts';
-import { type Secret, secretNameOf } from '../../../protocols/schema/secret.ts';
-import { flagNameOf } from '../../../protocols/schema/setting-kinds.ts';
+import { CONFIG_FILE, type FunctionConfig } from '../../../protocols/schema/function-config.ts';
+import { type Answer, badRequest, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Secret } from '../../../protocols/schema/secret.ts';
+import { covers, partsIn } from '../../../protocols/schema/setting-parts.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { readerOf } from '../../code/bundle/files.ts';
+import type { BundleFiles } from '../../code/bundle/types.ts';
 import { findUpload } from '../inputs/run-inputs.ts';
 import { functionNameOf } from '../inputs/submission.ts';
 import { keptSecrets, secretsForbidden } from './deploy-changes.ts';
-import { inspectCode, readCode } from './deploy-code.ts';
+import { readCode } from './deploy-code.ts';
 import { nameOfReference } from './deploy-image.ts';
 import type { DeployRequest } from './deploy-types.ts';
-import type { Draft, DraftDependencies } from './draft-types.ts';
-import { type Detected, detectionSettings, withKeptSettings } from './kept-settings.ts';
+import type { DraftDependencies } from './draft-types.ts';
+import { originOf } from './inferred-origin.ts';
+import { keptSettings, type Origin, partOfSecret, withKept } from './kept-settings.ts';
 import { readConfigFile } from './read-config.ts';
+import { lastingVersion } from './start-status.ts';
+import { openSecrets } from './version-secrets.ts';
 
-/** The steps of an ordinary deploy. */
-interface Steps {
-  draftVersion(request: DeployRequest, deps: DraftDependencies): Promise<Answer<Draft>>;
-  openSecrets(task: Pick<Task, 'id' | 'secrets'>, deps: DraftDependencies): Answer<readonly Secret[]>;
+export interface Completed {
+  readonly request: DeployRequest;
+  /** The version from which the parts were kept. */
+  readonly previous: Task | undefined;
+  /** Those that give access come first. */
+  readonly kept: readonly string[];
+  /** The parts that the next deploy may keep. */
+  readonly given: readonly string[];
 }
 
-export async function draftWithKept(
-  { keepsSettings: _, ...request }: DeployRequest,
+/** The settings that let others reach a function, or let it reach others. */
+const ACCESS = ['url', 'network', 'calls', 'callers'] as const;
+
+export async function completeRequest(
+  request: DeployRequest,
   deps: DraftDependencies,
-  { draftVersion, openSecrets }: Steps,
-): Promise<Answer<Draft>> {
-  const given = await readGiven(request, deps);
-  if (!given.ok) return given;
-  const { fileName, tenant } = request;
-  const name =
-    given.value.name ??
-    (fileName === undefined ? nameOfReference(given.value.image ?? '') : functionNameOf(fileName));
-  const base = name === null ? undefined : deps.stateStore.taskNamed(name, tenant);
-  const finish = async (complete: DeployRequest, warnings: readonly string[]): Promise<Answer<Draft>> => {
-    const draft = await draftVersion(complete, deps);
-    if (!draft.ok) return draft;
-    // The commit compares `previous` with the newest version, and so notices a change since the settings were read.
-    return succeed({ ...draft.value, previous: base, warnings: [...draft.value.warnings, ...warnings] });
-  };
-  if (base === undefined) return finish(request, []);
-  const kept = keptSecrets(base.secrets, { changes: given.value, secrets: request.secrets });
-  if (kept.length > 0 && !request.mayKeepSecrets) return fail(secretsForbidden(base.name));
-  const opened = openSecrets({ id: base.id, secrets: kept }, deps);
-  if (!opened.ok) return opened;
-  const detected = await detectAgain(base, deps);
-  if (!detected.ok) return detected;
-  const secrets = [...opened.value, ...request.secrets].sort((a, b) => (a.name < b.name ? -1 : 1));
-  const lost = new Set(base.secrets.map((each) => each.name));
-  for (const each of secrets) lost.delete(each.name);
-  const warnings = Object.keys(given.value.environment ?? {})
-    .filter((variable) => lost.has(secretNameOf(variable)))
-    .map(
-      (variable) => `the secret variable ${variable} is replaced by a plain one from --env or fsched.json`,
+): Promise<Answer<Completed>> {
+  const { tenant, fileName, config, declared = [], removed = [], keepsSettings } = request;
+  const read = request.ignoresConfigFile
+    ? succeed(config)
+    : await readUpload(request, deps, (files) => readConfigFile(files, config), config);
+  if (!read.ok) return read;
+  const mentioned = read.value;
+  const secretParts = request.secrets.map(partOfSecret);
+  const clash = [...partsIn(mentioned), ...secretParts].find((part) => covers(removed, part));
+  if (clash !== undefined)
+    return badRequest(
+      `${clash} cannot be removed, because a flag, ${CONFIG_FILE} or the project file sets it`,
     );
-  const config = withKeptSettings(base, given.value, detected.value);
-  const draft = await finish({ ...request, config, secrets }, warnings);
-  if (draft.ok || draft.error.code !== 'BAD_REQUEST') return draft;
-  const advice = keptAdvice(base.name, config, given.value);
-  return fail({ ...draft.error, message: [draft.error.message, ...advice].join('\n') });
+  const own = [...partsIn(config), ...secretParts].filter((part) => !declared.includes(part));
+  const name =
+    mentioned.name ??
+    (fileName === undefined ? nameOfReference(mentioned.image ?? '') : functionNameOf(fileName));
+  const previous = name === null ? undefined : deps.stateStore.taskNamed(name, tenant);
+  if (previous === undefined || keepsSettings === false)
+    return succeed({ request, previous, kept: [], given: own });
+
+  const newest = await originOf(previous, deps);
+  if (!newest.ok) return newest;
+  const earlier = previous.startStatus === 'temporary' && lastingVersion(previous, deps.stateStore);
+  const lasting = earlier ? await originOf(earlier, deps) : undefined;
+  if (lasting?.ok === false) return lasting;
+  const settings = keptSettings({
+    newest: newest.value,
+    lasting: lasting?.value,
+    flags: config,
+    mentioned,
+    removed,
+    keepsStart: keepsSettings === true,
+    hasEntry: await hasEntryOf(previous, request, deps),
+  });
+  const doubt = doubtAboutAccess(request, previous, settings);
+  if (doubt !== null) return badRequest(doubt);
+  const secrets = openKept(request, newest.value, deps);
+  if (!secrets.ok) return secrets;
+  const opened = ACCESS.filter((key) => key in settings);
+  const kept = [...new Set([...opened, ...partsIn(settings)]), ...secrets.value.map(partOfSecret)];
+  const complete: DeployRequest = {
+    ...request,
+    config: withKept(config, mentioned, settings),
+    secrets: [...secrets.value, ...request.secrets].sort((a, b) => (a.name < b.name ? -1 : 1)),
+  };
+  return succeed({ request: complete, previous, kept, given: [...own, ...kept] });
 }
 
-/** A refusal may be about a setting that is in neither the command nor `fsched.json`. */
-function keptAdvice(name: string, config: FunctionConfig, given: FunctionConfig): string[] {
-  const kept = settingsIn(config).flatMap(([key, setting]) =>
-    key in given || key === 'environment' ? [] : flagNameOf(setting).slice(2),
+/** Only a flag replaces a secret variable by a plain one. A file often has a placeholder of that name. */
+function openKept(
+  { config, secrets, declared = [], removed = [], mayKeepSecrets }: DeployRequest,
+  { task, given }: Origin,
+  deps: DraftDependencies,
+): Answer<readonly Secret[]> {
+  const plain = Object.entries(config.environment ?? {}).filter(
+    ([name]) => !declared.includes(`environment.${name}`),
   );
-  return kept.length === 0
-    ? []
-    : [
-        `the previous version adds these settings: ${kept.join(', ')}; "fsched update ${name} --unset SETTING" removes one`,
-      ];
+  const kept = keptSecrets(task.secrets, {
+    changes: { environment: Object.fromEntries(plain) },
+    secrets,
+  }).filter((secret) => given.includes(partOfSecret(secret)) && !covers(removed, partOfSecret(secret)));
+  if (kept.length > 0 && !mayKeepSecrets) return fail(secretsForbidden(task.name));
+  return openSecrets({ id: task.id, secrets: kept }, deps);
 }
 
-/** The settings of the request, over those of the uploaded `fsched.json`. */
-async function readGiven(
+/**
+ * The cluster never saw the file that the client has read. Without a record, keeping a permission could undo its
+ * removal from that file, and dropping it could take a site down.
+ */
+function doubtAboutAccess(
+  { declared, keepsSettings }: DeployRequest,
+  { name, given }: Task,
+  kept: FunctionConfig,
+): string | null {
+  const doubtful = ACCESS.find((key) => kept[key]);
+  return given !== undefined || declared === undefined || keepsSettings || doubtful === undefined
+    ? null
+    : `${name} has the setting ${doubtful}, which its file does not declare, and no record shows whether a flag gave it: add --keep-settings to keep it, or first run "fsched update ${name} --unset ${doubtful}"`;
+}
+
+/** Calls `read` with the uploaded code. An image has none, and yields `otherwise`. */
+async function readUpload<T>(
   { tenant, sha256, fileName, config }: DeployRequest,
   deps: DraftDependencies,
-): Promise<Answer<FunctionConfig>> {
-  if (config.image !== undefined || sha256 === undefined || fileName === undefined) return succeed(config);
+  read: (files: Pick<BundleFiles, 'read'>) => Promise<Outcome<T, string>>,
+  otherwise: T,
+): Promise<Answer<T>> {
+  if (config.image !== undefined || sha256 === undefined || fileName === undefined) return succeed(otherwise);
   const file = findUpload(deps.stateStore, tenant, sha256);
   if (!file.ok) return file;
   return readCode({ tenant, sha256, fileName }, deps, async (directory) =>
-    readConfigFile(readerOf(await realpath(directory)), config),
+    read(readerOf(await realpath(directory))),
   );
 }
 
-/** No version records which of its settings were derived, so its source is inspected again. */
-async function detectAgain(base: Task, deps: DraftDependencies): Promise<Answer<Detected | null>> {
-  const { deployment } = base;
-  if (deployment === undefined || deployment.image !== undefined) return succeed(null);
-  const options = { ignoresConfigFile: false, revisionFor: () => revisionOf(base) };
-  const source = { ...base, ...deployment.built?.source };
-  const inspected = await inspectCode(source, detectionSettings(base), options, deps);
-  return inspected.ok || inspected.error.code !== 'BAD_REQUEST' ? inspected : succeed(null);
+/** An entry that a build makes is not in the source. */
+async function hasEntryOf(task: Task, request: DeployRequest, deps: DraftDependencies): Promise<boolean> {
+  if (task.deployment?.handler) return false;
+  if (task.deployment?.built) return true;
+  const entry = task.entry ?? task.fileName;
+  const found = await readUpload(request, deps, async (files) => succeed(await files.read(entry, 1)), null);
+  return found.ok && found.value !== null;
 }

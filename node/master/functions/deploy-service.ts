@@ -25,7 +25,7 @@ import { type BuildOptions, buildDependencies } from './deploy-build.ts';
 import { haveSameCode } from './deploy-code.ts';
 import { buildCode, type CodeBuildDependencies } from './deploy-code-build.ts';
 import { type CommitDependencies, isUnchanged, OUTDATED, VersionCommitter } from './deploy-commit.ts';
-import { draftVersion, openSecrets } from './deploy-draft.ts';
+import { draftVersion } from './deploy-draft.ts';
 import { admitImage } from './deploy-image.ts';
 import { ALL_COPIED, withLayerCopies } from './deploy-layers.ts';
 import {
@@ -60,6 +60,7 @@ import type { ReleaseService, ReleaseServiceDependencies } from './release-servi
 import type { SandboxSurvey } from './sandbox-survey.ts';
 import { standingOf, TEMPORARY_START, withStartStatus } from './start-status.ts';
 import { withAdvice } from './unused-builds.ts';
+import { openSecrets } from './version-secrets.ts';
 
 /** The maximum number of times that a request is prepared while other deployments keep changing the function. */
 const MAX_ROUNDS = 5;
@@ -126,16 +127,7 @@ export class DeployService {
   async plan(request: VersionRequest): Promise<Answer<DeployPlan>> {
     const draft = await draftVersion(request, this.#deps);
     if (!draft.ok) return draft;
-    const {
-      task,
-      dropped,
-      warnings,
-      derived = [],
-      pendingBuild,
-      newImage,
-      lostVolumes,
-      lostDomains,
-    } = draft.value;
+    const { task, dropped, warnings, derived = [], pendingBuild, newImage, lostVolumes, kept } = draft.value;
     const expected = (pendingBuild?.expected ?? []).map((each) => ({
       ...each,
       source: `${each.source}, unless the build creates a handler`,
@@ -148,11 +140,12 @@ export class DeployService {
       name: task.name,
       replaces,
       dropped,
+      kept,
+      ...(kept.includes('url') && { keptUrl: task.settings?.url }),
       warnings: [...warnings, ...hidden, ...ephemeral.map(textOf)],
       derived: [...derived, ...expected],
       candidates: draft.value.candidates ?? [],
       ...(lostVolumes.length > 0 && { lostVolumes }),
-      ...(lostDomains.length > 0 && { lostDomains }),
       ...(ephemeral.length > 0 && { ephemeral }),
     });
   }
@@ -177,12 +170,18 @@ export class DeployService {
     return this.#updates.take(keyOfFunction(request), () => this.#deploy(request, onProgress, write));
   }
 
-  async prepare(request: VersionRequest, onProgress?: OnProgress): Promise<Answer<Prepared>> {
-    const sequence = ++this.#sequence;
+  /** @param sequence orders deployments by their start, so a later round of one deployment passes that of its first */
+  async prepare(
+    request: VersionRequest,
+    onProgress?: OnProgress,
+    sequence = ++this.#sequence,
+  ): Promise<Answer<Prepared>> {
     const commandRuns: CommandRun[] = [];
     const isDeleted = watchDeletion(this.#deps.stateStore, request.tenant);
     const attempt = async (draft: Draft): Promise<Answer<Prepared>> => {
       if (isDeleted()) return unknownTenant(request.tenant);
+      const allowed = await this.#committer.authorizeLimit(draft.task, request);
+      if (!allowed.ok) return allowed;
       const own = draft.foundPort === undefined ? request : { ...request, skipsRelease: true };
       return this.#prepare(own, draft, { sequence, commandRuns }, (progress) => {
         const { stage, runId } = progress;
@@ -254,7 +253,7 @@ export class DeployService {
       hints.push(...((await this.#deps.ephemeral?.portWarnings(task)) ?? []));
     hints.push(...((await this.#deps.ephemeral?.timeoutWarnings(task)) ?? []));
     if (standing === 'temporary' && previous?.startStatus !== standing) hints.push(TEMPORARY_START);
-    const kept = cleanup.move();
+    const resources = cleanup.move();
     return succeed({
       task: withStartStatus(task, standing, verdict.value),
       isNew: same === undefined,
@@ -264,10 +263,11 @@ export class DeployService {
       build,
       commandRuns,
       dropped,
+      kept: draft.kept,
       verification: verdict.value.verification,
       probe: verdict.value.probe,
       warnings: [...warnings, ...hints, ...verdict.value.warnings],
-      [Symbol.asyncDispose]: () => kept.disposeAsync(),
+      [Symbol.asyncDispose]: () => resources.disposeAsync(),
     });
   }
 
@@ -286,8 +286,9 @@ export class DeployService {
   ): Promise<Answer<Deployed>> {
     // With the same id, a later round finds the release run of an earlier one.
     const jobId = request.jobId ?? randomUUID();
+    const sequence = ++this.#sequence;
     for (let round = 0; round < MAX_ROUNDS; round++) {
-      const prepared = await this.prepare({ ...request, jobId }, onProgress);
+      const prepared = await this.prepare({ ...request, jobId }, onProgress, sequence);
       if (!prepared.ok) return prepared;
       await using version = prepared.value;
       const committed = await this.commit([version], write);
@@ -406,7 +407,7 @@ export class DeployService {
   }
 }
 
-/** Names a URL that a deploy or a rollback opens. A removed one is among the dropped settings. */
+/** Names a URL that a deploy or a rollback opens. */
 function withUrlWarning(deployed: Deployed, { request, previous }: Prepared['pending']): Deployed {
   const { name, settings } = deployed.task;
   const isUpdate = 'changes' in request && request.from === undefined;

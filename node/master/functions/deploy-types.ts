@@ -29,11 +29,11 @@ interface CommonRequest {
   readonly skipsRelease?: boolean | undefined;
   /** Identifies the deployment, also when the client repeats its request at another master. */
   readonly jobId?: string | undefined;
-  /** The alias that the version's project moves to it. This affects only the warnings. */
-  readonly movesAlias?: string | null | undefined;
+  /** Allows a change of the concurrency limit, and lets a rollback move the aliases that need its volume. */
+  readonly authorize?: Authorize;
 }
 
-/** New code with all its settings. By default, it inherits only the function's concurrency limit and revision. */
+/** New code. It keeps the secrets and settings that flags and updates gave, unless it mentions them. */
 export interface DeployRequest extends CommonRequest {
   /** The hash of the uploaded code. Absent for an image in a registry. */
   readonly sha256?: string | undefined;
@@ -43,8 +43,12 @@ export interface DeployRequest extends CommonRequest {
   /** Resolve the dependencies again although their declaration is unchanged. */
   readonly upgrade: boolean;
   readonly ignoresConfigFile?: true;
-  /** Also inherit the settings, variables and secrets that neither the request nor `fsched.json` gives. */
-  readonly keepsSettings?: true;
+  /** True also keeps a start that a flag chose. False keeps only the volumes, concurrency limit and revision. */
+  readonly keepsSettings?: boolean | undefined;
+  /** The parts of the request that the client has read from a file. The next deploy does not keep them. */
+  readonly declared?: readonly string[] | undefined;
+  /** The parts not to keep. */
+  readonly removed?: readonly string[] | undefined;
   /** Whether the caller could read stored secrets anyway, and so may keep them, or reuse a build that had them. */
   readonly mayKeepSecrets?: boolean;
 }
@@ -52,10 +56,8 @@ export interface DeployRequest extends CommonRequest {
 /** A stored version with changes. `fsched.json` is not read. */
 export interface UpdateRequest extends CommonRequest {
   readonly name: string;
-  /** Id of the version to start from. @default the newest */
+  /** Id of the version to start from. It gets the secrets of the newest. @default the newest */
   readonly from?: string;
-  /** Allows a rollback to move the aliases that need its volume. Without it, they stay. */
-  readonly authorize?: Authorize;
   readonly code?: Code;
   readonly changes: SettingsPatch;
   /** Secrets to set. Each replaces the stored secret of the same name. */
@@ -94,13 +96,15 @@ export interface DeployPlan {
   readonly replaces: number | null;
   /** The settings that the replaced version has and the new version lacks, such as `variable A` or `time-limit`. */
   readonly dropped: readonly string[];
+  /** The parts that the new version takes over from the replaced one, such as `url` or `environment.A`. */
+  readonly kept: readonly string[];
+  /** Who may call the URL, if that is among the kept parts. */
+  readonly keptUrl?: FunctionConfig['url'];
   readonly warnings: readonly string[];
   readonly derived?: readonly Derived[];
   readonly candidates?: readonly ListedCandidate[];
   /** The ways in which the new version would not find the data in volumes. `warnings` has the same text. */
   readonly lostVolumes?: readonly string[];
-  /** The domains that would lose their site. `warnings` has the same text. */
-  readonly lostDomains?: readonly string[];
   /** The data that the replaced version has outside volumes. `warnings` has the same text. */
   readonly ephemeral?: readonly EphemeralWarning[];
 }
@@ -116,7 +120,7 @@ export interface ProbeFindings extends Pick<Symptoms, 'page'> {
   readonly candidates: readonly OfferedCandidate[];
 }
 
-interface Findings extends Pick<DeployPlan, 'dropped' | 'warnings'> {
+interface Findings extends Pick<DeployPlan, 'dropped' | 'kept' | 'warnings'> {
   readonly build: 'none' | 'reused' | 'installed';
   /** The runs of the build command and the release command. A build that was reused has none. */
   readonly commandRuns: readonly CommandRun[];

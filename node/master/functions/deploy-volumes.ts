@@ -1,4 +1,4 @@
-/** Decides which volumes a new version has. Unlike other settings, they stay until a request detaches them. Pure. */
+/** Decides which volumes a new version has. They stay until a request detaches them, even if a file gave them. Pure. */
 import { configOf, toSettings } from '../../../protocols/schema/function-config.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
@@ -26,22 +26,16 @@ export function withVolumes(
   task: Task,
   previous: Task | undefined,
   detaches: boolean,
-): Outcome<{ readonly task: Task; readonly warnings: readonly string[] }, string> {
+): Outcome<Task, string> {
   const earlier = previous?.settings?.volumes ?? [];
   const { volumes: given, ...others } = task.settings ?? {};
   const mounts = given ?? (detaches ? [] : earlier);
-  if (mounts.length === 0)
-    return succeed({ task: given ? { ...task, settings: others } : task, warnings: [] });
+  if (mounts.length === 0) return succeed(given ? { ...task, settings: others } : task);
   const problem = problemOf(task, mounts);
   if (problem !== null) return fail(problem);
-  if (given !== undefined) return succeed({ task, warnings: [] });
+  if (given !== undefined) return succeed(task);
   const volumes = mounts.map(formatMount);
-  return succeed({
-    task: { ...task, settings: { ...others, ...toSettings({ ...configOf(task), volumes }) } },
-    warnings: [
-      `this version keeps the volume ${volumes.join(', ')}; "fsched update ${task.name} --unset volume" detaches it`,
-    ],
-  });
+  return succeed({ ...task, settings: { ...others, ...toSettings({ ...configOf(task), volumes }) } });
 }
 
 interface RunTable {

@@ -52,10 +52,10 @@ export interface Sketch {
 
 export interface Draft extends Sketch {
   readonly previous: Task | undefined;
-  readonly dropped: readonly string[];
   /** See `DeployPlan`. */
+  readonly dropped: readonly string[];
+  readonly kept: readonly string[];
   readonly lostVolumes: readonly string[];
-  readonly lostDomains: readonly string[];
   /** The port on which the server listened in a first attempt, which has run the release command. */
   readonly foundPort?: number;
 }

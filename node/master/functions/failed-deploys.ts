@@ -132,17 +132,22 @@ export class RecordingDeployService extends DeployService {
     this.failures = new FailedDeploys(dependencies);
   }
 
-  override async prepare(request: VersionRequest, onProgress?: OnProgress): Promise<Answer<Prepared>> {
+  override async prepare(
+    request: VersionRequest,
+    onProgress?: OnProgress,
+    sequence?: number,
+  ): Promise<Answer<Prepared>> {
     let functionName = requestedName(request);
     let reached: DeployProgress = { stage: 'inspect', runId: null };
     const amend = (task: Task): Task => {
       functionName = task.name;
       return request.amend?.(task) ?? task;
     };
-    const prepared = await super.prepare({ ...request, amend }, (progress) => {
+    const report: OnProgress = (progress) => {
       reached = progress;
       onProgress?.(progress);
-    });
+    };
+    const prepared = await super.prepare({ ...request, amend }, report, sequence);
     // A request that names no function or upload, or that lacks a scope, says nothing about the function's health.
     if (!prepared.ok && prepared.error.code !== 'NOT_FOUND' && prepared.error.code !== 'FORBIDDEN')
       this.failures.add(

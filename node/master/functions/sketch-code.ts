@@ -10,7 +10,6 @@ import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
-import { droppedSince, droppedWarnings } from './deploy-changes.ts';
 import { inspectCode, type PendingBuild, type RevisionFor } from './deploy-code.ts';
 import type { Code } from './deploy-types.ts';
 import type { Draft, DraftDependencies, Sketch } from './draft-types.ts';
@@ -54,11 +53,7 @@ export async function withBuiltCode(
     ({ setting, value, source: file }) =>
       `the build left no handler, so ${setting === 'serve' ? 'the server' : `"${setting}"`} is '${value}' (${file})`,
   );
-  const foreseen = droppedSince(draft.previous, source, secrets, pendingBuild.expected);
-  const lost = droppedSince(draft.previous, task, secrets).filter((part) => !foreseen.includes(part));
-  const warnings = [
-    ...new Set([...draft.warnings, ...sketch.value.warnings, ...found, ...droppedWarnings(lost)]),
-  ];
+  const warnings = [...new Set([...draft.warnings, ...sketch.value.warnings, ...found])];
   return succeed({
     ...draft,
     task,

@@ -61,7 +61,7 @@ export async function standingOf(
   const isUpdate = 'changes' in request;
   const isGiven = isUpdate || (!isBuiltImage(task) && (kindOf(request.config) ?? request.config.image));
   const lasting = previous && lastingVersion(previous, stateStore);
-  const base = isGiven || 'keepsSettings' in request ? baseOf(request, task.name, stateStore) : undefined;
+  const base = isGiven || request.keepsSettings ? baseOf(request, task.name, stateStore) : undefined;
   const same = [base, lasting].find((each) => each && isDeepStrictEqual(startOf(each), startOf(task)));
   if (!isGiven) return same?.startStatus ?? 'detected';
   if (same !== undefined || previous === undefined) return same?.startStatus;

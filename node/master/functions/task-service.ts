@@ -23,6 +23,7 @@ import { definesOnlyHandler } from '../../code/runtimes/detect.ts';
 import { isArchive, unpack } from '../../worker/archive.ts';
 import { splitCommand } from '../../worker/command.ts';
 import { warmWords } from '../../worker/warm/shims.ts';
+import { limitEffects } from '../access/effects.ts';
 import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
 import { overQuota } from '../access/storage-quota.ts';
 import { isTenant, unknownTenant, watchDeletion } from '../access/tenants.ts';
@@ -38,7 +39,6 @@ import type { Upload } from '../requests.ts';
 import { requireOptions } from '../runs/option-checks.ts';
 import { SOURCE_BYTES } from './find-start.ts';
 import { requireOwnHost } from './host-names.ts';
-import { domainsLostByVersion, type SiteChangeState } from './lost-domains.ts';
 import { requireNetwork } from './sandbox-warnings.ts';
 
 export interface TaskServiceOptions {
@@ -63,8 +63,7 @@ export interface TaskServiceDependencies {
     | 'archive'
     | 'volumes'
     | 'featureLevel'
-  > &
-    SiteChangeState;
+  >;
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly blobStore: LocalBlobStore;
   readonly replicate: Replicate;
@@ -153,12 +152,15 @@ export class TaskService {
       upload.onWarning?.(
         `${file} only defines a handler, which an uploaded task never calls: use "fsched deploy" (POST /functions) instead`,
       );
-    for (const warning of domainsLostByVersion(stateStore, { ...draft, id: 'draft' }))
-      upload.onWarning?.(warning);
     const replicated = await this.#deps.replicate(draft.sha256, { tenant, size: draft.size });
     if (!replicated.ok) return replicated;
     const source = await findProfileSource(stateStore, draft);
     if (isDeleted()) return unknownTenant(tenant);
+    const newest = stateStore.taskNamed(draft.name, tenant);
+    const allowed = await upload.authorize?.(
+      maxRunning === undefined ? [] : limitEffects(newest, maxRunning),
+    );
+    if (allowed?.ok === false) return allowed;
     const published = await this.#publish(draft, secrets);
     if (published.ok) await carryProfiles(this.#deps, source, published.value);
     return published;
@@ -197,6 +199,10 @@ export class TaskService {
     if (newest?.settings?.volumes)
       return conflict(
         `${draft.name} has a volume, which an uploaded task cannot mount: use "fsched deploy", or first run "fsched update ${draft.name} --unset volume"`,
+      );
+    if (newest?.deployment !== undefined && (newest.settings?.url !== undefined || newest.secrets.length > 0))
+      return conflict(
+        `${draft.name} was deployed with a URL or secrets, which an upload would drop: use "fsched deploy", or another name`,
       );
     if (newest !== undefined && isSameVersion(newest, draft) && newest.secrets.length + secrets.length === 0)
       return this.#withLimit(newest, maxRunning);

@@ -7,6 +7,7 @@
 import pMap from 'p-map';
 import type { EventSource } from '../../../protocols/schema/event-source.ts';
 import { hasKafkaOptions } from '../../../protocols/schema/event-source-fields.ts';
+import { configOf } from '../../../protocols/schema/function-config.ts';
 import {
   type Answer,
   type ApiFailure,
@@ -27,7 +28,6 @@ import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { routeChanges, urlChanges } from '../functions/access-changes.ts';
 import type { DeployService } from '../functions/deploy-service.ts';
 import type { OnProgress, Prepared } from '../functions/deploy-types.ts';
-import { domainsLostBy } from '../functions/lost-domains.ts';
 import { prepareCall } from '../inputs/function-call.ts';
 import { unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
@@ -133,13 +133,14 @@ export class ProjectService {
     uncommitted: AsyncDisposableStack,
     onProgress?: OnProgress,
   ): Promise<{ readonly prepared: readonly Prepared[]; readonly failures: readonly ApiFailure[] }> {
-    const { tenant, upgrade, verify, jobId } = request;
+    const { tenant, upgrade, verify, jobId, authorize, mayKeepSecrets = false } = request;
+    const common = { tenant, upgrade, verify, jobId, authorize, mayKeepSecrets };
     const failures: ApiFailure[] = [];
     const prepared = await pMap(
       request.functions,
-      async ({ name, alias: movesAlias, config, ...code }) => {
+      async ({ name, alias: _, config, ...code }) => {
         if (failures.length > 0) return [];
-        const order = { ...code, tenant, upgrade, verify, jobId, movesAlias, config: { ...config, name } };
+        const order = { ...code, ...common, config: { ...config, name } };
         const outcome = await this.#deps.deploys.prepare(order, onProgress);
         if (outcome.ok) return [uncommitted.use(outcome.value)];
         failures.push({ ...outcome.error, functionName: name });
@@ -163,7 +164,7 @@ export class ProjectService {
     const allowed = await request.authorize(projectEffects(request, stateStore));
     if (!allowed.ok) return allowed;
     const nowMs = clock.nowMs();
-    const valid = checkProject(request, stateStore, nowMs);
+    const valid = checkProject(withAllSettings(request, prepared), stateStore, nowMs);
     const callable = valid.ok ? checkCalls(request, prepared, stateStore) : valid;
     if (!callable.ok) return callable;
     const functions = prepared.map(({ task }) => ({ name: task.name, taskId: task.id }));
@@ -182,6 +183,12 @@ export class ProjectService {
     return fail({ code: 'CONFLICT', message: `nothing of ${request.name} was deployed: ${cause}` });
   }
 }
+
+/** A URL that a function has kept, or that its own `fsched.json` gives, needs its host name too. */
+const withAllSettings = (request: ProjectRequest, prepared: readonly Prepared[]): ProjectRequest => ({
+  ...request,
+  functions: request.functions.map((each, at) => ({ ...each, config: configOf(prepared[at]?.task ?? {}) })),
+});
 
 /** Whether each function can take the requests and scheduled events that are routed to it. */
 function checkCalls(
@@ -221,12 +228,7 @@ function accessChanges(
     const live = stateStore.taskNamed(name, request.tenant);
     return previous || live ? urlChanges(name, live?.settings?.url, settings?.url) : [];
   });
-  const { tenant, name, http } = request;
-  return [
-    ...(previous ? routeChanges(routes, http ?? undefined) : []),
-    ...urls,
-    ...(http === null ? domainsLostBy(stateStore, { type: 'delete-project-routes', tenant, name }) : []),
-  ];
+  return [...(previous ? routeChanges(routes, request.http ?? undefined) : []), ...urls];
 }
 
 /**

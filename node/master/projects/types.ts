@@ -6,7 +6,11 @@ import type { Schedule } from '../../../protocols/schema/schedule.ts';
 import type { Authorize } from '../access/effects.ts';
 import type { Deployed, DeployRequest } from '../functions/deploy-types.ts';
 
-export interface ProjectFunction extends Pick<DeployRequest, 'sha256' | 'fileName' | 'config' | 'secrets'> {
+export interface ProjectFunction
+  extends Pick<
+    DeployRequest,
+    'sha256' | 'fileName' | 'config' | 'secrets' | 'keepsSettings' | 'declared' | 'removed'
+  > {
   readonly name: string;
   /** The alias to create, or to move to the deployed version. */
   readonly alias: string | null;
@@ -23,7 +27,8 @@ export interface ProjectSource {
 }
 
 /** The whole project. Anything that only an earlier deployment had is removed, except for functions. */
-export interface ProjectRequest extends Pick<DeployRequest, 'tenant' | 'upgrade' | 'verify' | 'jobId'> {
+export interface ProjectRequest
+  extends Pick<DeployRequest, 'tenant' | 'upgrade' | 'verify' | 'jobId' | 'mayKeepSecrets'> {
   readonly name: string;
   readonly functions: readonly ProjectFunction[];
   readonly schedules: readonly ProjectSchedule[];

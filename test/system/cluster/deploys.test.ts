@@ -91,8 +91,10 @@ test('a function update changes only the given settings, and a secret variable r
   assert.ok(!JSON.stringify([(await node.get('/tasks')).json, commandLines]).includes(password));
 
   assert.equal((await patch('g', { environment: { BREAK: '' } })).status, 422);
-  const plan = await user.json('deploy', 'g', '--env', 'A=1', '--dry-run');
-  assert.deepEqual([plan.replaces, plan.dropped], [2, ['variable PASSWORD', 'variable B', 'memory']]);
+  const plan = (...flags: string[]) => user.json('deploy', 'g', '--env', 'A=1', '--dry-run', ...flags);
+  assert.deepEqual((await plan()).kept, ['memory_bytes', 'environment.B', 'secret_environment.PASSWORD']);
+  assert.deepEqual((await plan('--unset', 'memory', '--unset-env', 'PASSWORD')).kept, ['environment.B']);
+  assert.deepEqual((await plan('--reset')).dropped, ['variable PASSWORD', 'variable B', 'memory']);
   const restored = (await node.post('/functions/g/rollback', { version: 1 })).json;
   assert.deepEqual(
     [restored.version, restored.settings, (await invoke('g')).PASSWORD],

@@ -92,22 +92,19 @@ test('a directory with a Dockerfile', { skip }, async (t) => {
     await user.ok('deploy', 'bare');
     assert.equal(await user.ok('invoke', 'bare', '{}'), '[1,2,3]');
     await user.ok('update', 'bare', '--image-mode', 'program');
-    await user.ok('deploy', 'bare', '--keep-settings');
+    await user.ok('deploy', 'bare');
     assert.equal((await user.json('task', 'show', 'bare')).settings.image_mode, 'program');
   });
 
-  await t.test(
-    'stays a server if it loses EXPOSE, and inherits no mode without --keep-settings',
-    async () => {
-      assert.equal((await user.json('deploy', 'app', '--name', 'exposed')).probe.status, 200);
-      await user.ok('deploy', 'bare', '--name', 'exposed', '--keep-settings');
-      await user.ok('deploy', 'bare');
-      for (const name of ['exposed', 'bare']) assert.equal(await user.ok('invoke', name, '{}'), '[1,2,3]');
-    },
-  );
+  await t.test('stays a server if it loses EXPOSE, and inherits no mode with --reset', async () => {
+    assert.equal((await user.json('deploy', 'app', '--name', 'exposed')).probe.status, 200);
+    await user.ok('deploy', 'bare', '--name', 'exposed');
+    await user.ok('deploy', 'bare', '--reset');
+    for (const name of ['exposed', 'bare']) assert.equal(await user.ok('invoke', name, '{}'), '[1,2,3]');
+  });
 
   await t.test('is built on every save, and keeps its settings through a failed build', async () => {
-    using watch = spawn(process.execPath, [BUNDLE, 'deploy', at('app'), '--watch', '--keep-settings'], {
+    using watch = spawn(process.execPath, [BUNDLE, 'deploy', at('app'), '--watch'], {
       env,
     });
     let output = '';
@@ -132,7 +129,7 @@ test('a directory with a Dockerfile', { skip }, async (t) => {
       (await user.run('deploy', 'app', '--name', 'new')).stderr,
       /--dockerfile Dockerfile.*deployed: b\.py;/s,
     );
-    assert.match((await user.run('deploy', 'app', '--no-dockerfile')).stderr, /--keep-settings/);
+    await user.ok('deploy', 'app', '--no-dockerfile');
     assert.equal(await invoke(), '5');
   });
 

@@ -58,12 +58,17 @@ for (const command of [[], AS_USER]) {
         const options = { env: node.environment, cwd: user.directory, input: 'n\n' };
         assert.equal(spawnSync('script', ['-qec', line, '/dev/null'], options).status, 1);
       }
-      const updated = await notes('update', 'ledger', '--env', 'V=2');
+      await node.post('/functions/ledger/invoke', { note: 'at risk' });
+      for (const args of [['update'], ['update', '--json'], ['deploy'], ['deploy', '--json']])
+        assert.match(await user.fails(2, ...args, 'ledger', '--env', 'V=9'), /would lose data.*--yes/);
+      const before = await node.post('/functions/ledger/invoke', { sql: 'select note from rows' });
+      assert.ok(before.json.rows.flat().includes('at risk'));
+      const updated = await notes('update', 'ledger', '--env', 'V=2', '--yes');
       assert.match(updated, /^.*ledger@1 wrote/);
       assert.doesNotMatch(updated, /--network/);
       assert.equal(warningsIn(updated).length, 1);
-      assert.match((await user.json('rollback', 'ledger')).warnings.join(), /ledger@2 wrote/);
-      await user.ok(...commandIn(updated));
+      assert.match((await user.json('rollback', 'ledger', '--yes')).warnings.join(), /ledger@2 wrote/);
+      await user.ok(...commandIn(updated), '--yes');
       await node.post('/functions/ledger/invoke', { note: 'kept' });
       assert.deepEqual(warningsIn(await notes('update', 'ledger', '--env', 'V=3')), []);
       const { json } = await node.post('/functions/ledger/invoke', { sql: 'select note from rows' });
@@ -84,7 +89,7 @@ for (const command of [[], AS_USER]) {
         await user.ok('exec', 'shell', '--', 'sh', '-c', 'mkdir files; date > files/a');
         const planned = await user.ok('deploy', 'shell', '--dry-run');
         assert.match(planned, /~\/notes\.db, files\/a/);
-        await user.ok(...commandIn(planned));
+        await user.ok(...commandIn(planned), '--yes');
         await sh('echo 1 > ~/notes.db; echo 2 > files/a');
         assert.deepEqual(warningsIn(await notes('update', 'shell', '--env', 'V=1')), []);
         assert.equal(await sh('cat ~/notes.db files/a'), '1\n2');

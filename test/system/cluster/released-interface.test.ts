@@ -16,6 +16,13 @@ import { FunctionUser } from '../../support/function-user.ts';
 import { MockS3 } from '../../support/mock-s3.ts';
 import { NO_SERVER_SANDBOX } from '../../support/server-sandbox.ts';
 
+/** What the changelog has removed from the interface, or only from the help. */
+const REMOVED = [
+  /domain-plan|DomainPlan|lost_domains/,
+  /deployments\/plan query\.alias/,
+  /^fsched (alias|routes|project) \w+ --yes$/,
+];
+
 test('every route, field, flag, config key, metric and client export of earlier releases still exists', async (t) => {
   useDummyKeys(t);
   using bucket = await MockS3.start();
@@ -54,7 +61,7 @@ test('every route, field, flag, config key, metric and client export of earlier 
     readFileSync(join(ROOT, `test/release/compat/fixtures/${release}.txt`), 'utf8')
       .trimEnd()
       .split('\n')
-      .filter((item) => !current.has(item))
+      .filter((item) => !current.has(item) && !REMOVED.some((pattern) => pattern.test(item)))
       .filter((item) => !(NO_SERVER_SANDBOX && /^metric fsched_volume_\w+\{/.test(item)))
       .map((item) => `${release}: ${item}`),
   );

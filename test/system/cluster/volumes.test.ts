@@ -74,7 +74,7 @@ test('a SQLite application keeps its rows on two nodes', async (t) => {
   });
 
   await t.test('a deploy without the flag keeps the volume, and workers follow each version', async () => {
-    const { warnings } = await user.json(
+    const { kept } = await user.json(
       'deploy',
       'ledger',
       '--env',
@@ -83,7 +83,7 @@ test('a SQLite application keeps its rows on two nodes', async (t) => {
       'worker=1',
       '--no-verify',
     );
-    assert.match(warnings.join(), /keeps the volume books:data:32M/);
+    assert.ok(kept.includes('volumes'));
     await eventually('the worker', async () => (await versionsOf('worker')).includes('4'));
     await user.ok('update', 'ledger', '--env', 'V=5', '--no-verify');
     await eventually('the next worker', async () => (await versionsOf('worker')).includes('5'));

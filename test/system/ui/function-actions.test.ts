@@ -73,6 +73,31 @@ describe('actions on a function', { skip: WITHOUT_BROWSER }, () => {
     assert.deepEqual(complaints, []);
   });
 
+  test('an update asks before it deletes a database outside a volume', async () => {
+    const node = await (await cluster()).master();
+    using user = new FunctionUser(node);
+    user.write({
+      'notes.py': 'import os\ndef handler(event): open(os.path.expanduser("~/notes.db"), "w").write("1")\n',
+    });
+    await user.ok('deploy', 'notes.py', '--env', 'A=1');
+    await user.ok('invoke', 'notes', '{}');
+    await using browser = await launchBrowser();
+    const { page } = await visit(browser, `${node.rest}/ui`, node.apiToken);
+    await page.goto(`${node.rest}/ui#/functions/notes`);
+    await openTab(page, 'Settings');
+    await page.getByRole('button', { name: 'Update…', exact: true }).click();
+    await page.getByLabel('Settings (JSON').fill('{}');
+    const questions: string[] = [];
+    page.once('dialog', (dialog) => {
+      questions.push(dialog.message());
+      void dialog.dismiss();
+    });
+    await page.getByRole('button', { name: 'Update', exact: true }).click();
+    await page.locator('form .refusal').waitFor();
+    assert.match(questions.join(), /notes\.db/);
+    assert.equal((await user.json('task', 'show', 'notes')).version, 1);
+  });
+
   test('failed events are listed, shown as text, discarded and replayed', async () => {
     const node = await (await cluster()).master();
     using user = new FunctionUser(node);

@@ -172,7 +172,6 @@ test('the secrets of a sample are named, unless the deploy has them', async (t) 
   assert.equal(await unset('--env DB_PASSWORD=a'), 'JWT_SECRET');
   const config = { 'fsched.json': '{"environment": {"DB_PASSWORD": "a"}}' };
   assert.equal(await unset(`--secret-env JWT_SECRET=${secret.at('value')}`, config), undefined);
-  assert.equal(await unset('--keep-settings'), undefined);
   assert.equal(await unset('', { '.env': '' }), undefined);
 });
 

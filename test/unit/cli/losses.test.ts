@@ -2,71 +2,90 @@ import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import type { Command } from 'commander';
-import type { ApiClient } from '../../../cli/api-client.ts';
-import { registerAlias } from '../../../cli/commands/alias.ts';
-import { registerProject } from '../../../cli/commands/project.ts';
-import { registerRoutes } from '../../../cli/commands/routes.ts';
 import { registerRollback, registerUpdate } from '../../../cli/commands/update.ts';
-import { fetchLosses, lossesIn, reportLosses } from '../../../cli/losses.ts';
+import { reportLosses, withoutReported } from '../../../cli/losses.ts';
+import type { FakeAnswer } from '../../support/fake-node.ts';
 import { runCommand } from './run-command.ts';
 
-const fetchFrom = (post: () => Promise<unknown>) =>
-  fetchLosses({ post } as unknown as ApiClient, 'shop', {}).then(lossesIn);
-const failing = (code: string) => () => Promise.reject(Object.assign(new Error(code), { code }));
+type Responses = Record<string, FakeAnswer>;
 
-test('only an older cluster or a conflict lets a change go on unchecked', async () => {
-  assert.deepEqual(await fetchFrom(async () => ({ lost_volumes: ['data'], lost_domains: ['site'] })), [
-    'data',
-    'site',
-  ]);
-  for (const code of ['NOT_FOUND', 'CONFLICT']) assert.deepEqual(await fetchFrom(failing(code)), []);
-  await assert.rejects(fetchFrom(failing('INTERNAL')), { code: 'INTERNAL' });
-});
-
-test('each loss is a warning', () => {
-  const lines: string[] = [];
-  const report = (...lost: string[]) => reportLosses(lost, (line) => lines.push(line));
-  assert.equal(report(), false);
-  assert.equal(report('a', 'b'), true);
-  assert.deepEqual(lines, ['warning: a', 'warning: b']);
-});
-
-const LOST = { lost_volumes: [], lost_domains: ['shop.test loses its site'] };
-const ALIAS = '/functions/shop/aliases/live';
+const DATABASE = { message: 'shop@1 wrote: shop.db; it is deleted', remedy: 'add a volume', exists: true };
+const PLAN = 'POST /functions/shop/volume-plan';
+const FILES = 'GET /functions/shop/ephemeral-files';
 const CHANGES = {
-  'alias set shop@live 1': `PUT ${ALIAS}`,
-  'alias promote shop@live': `PUT ${ALIAS}`,
-  'alias remove shop@live': `DELETE ${ALIAS}`,
-  'routes delete shop': 'DELETE /routes/shop',
-  'project delete shop': 'DELETE /projects/shop',
-  'update shop --unset url': 'PATCH /functions/shop',
+  'update shop --env A=1': 'PATCH /functions/shop',
   'rollback shop 1': 'POST /functions/shop/rollback',
+};
+const HARMLESS: Responses = {
+  [PLAN]: [200, { lost_volumes: [] }],
+  [FILES]: [200, { ephemeral_files: [{ ...DATABASE, exists: false }] }],
+  'GET /functions/shop': [200, { settings: { url: 'token' } }],
+  'GET /functions/shop%401': [200, { settings: { url: 'token' } }],
 };
 
 /** Returns whether the change was sent. `answer` is null without a terminal. */
-async function isSent(t: TestContext, line: string, change: string, answer: string | null): Promise<boolean> {
+async function isSent(
+  t: TestContext,
+  line: string,
+  responses: Responses,
+  answer: string | null,
+): Promise<boolean> {
   const stdin = Object.assign(Readable.from([answer ?? '']), { isTTY: answer !== null });
   const { mock } = t.mock.getter(process, 'stdin', () => stdin);
   const register = (program: Command): void => {
     Object.assign(process.stderr, { isTTY: answer !== null });
-    for (const each of [registerAlias, registerProject, registerRoutes, registerRollback, registerUpdate])
-      each(program);
+    registerRollback(program);
+    registerUpdate(program);
   };
-  const error = await runCommand(t, register, line, {
-    'POST /domain-plan': [200, LOST],
-    'POST /functions/shop/volume-plan': [200, LOST],
-    [`GET ${ALIAS}`]: [200, { canary: { version: 1 } }],
-    [change]: [403, { code: 'FORBIDDEN', message: 'sent' }],
-  }).catch((thrown) => thrown);
+  const sent: FakeAnswer = [403, { code: 'FORBIDDEN', message: 'sent' }];
+  const changes = Object.fromEntries(Object.values(CHANGES).map((change) => [change, sent]));
+  const error = await runCommand(t, register, line, { ...HARMLESS, ...responses, ...changes }).catch(
+    (thrown) => thrown,
+  );
   mock.restore();
-  assert.ok(error.code === 'FORBIDDEN' || error.exitCode === 1, String(error));
+  assert.ok(error.exitCode > 0, String(error));
   return error.code === 'FORBIDDEN';
 }
 
-for (const [line, change] of Object.entries(CHANGES))
-  test(`${line} asks before a domain loses its site, but only at a terminal`, async (t) => {
-    assert.equal(await isSent(t, line, change, 'n\n'), false);
-    assert.equal(await isSent(t, line, change, 'y\n'), true);
-    assert.equal(await isSent(t, `${line} --yes`, change, ''), true);
-    assert.equal(await isSent(t, line, change, null), true);
+async function assertAsks(t: TestContext, line: string, responses: Responses): Promise<void> {
+  assert.equal(await isSent(t, line, {}, null), true, 'nothing is at risk');
+  assert.equal(await isSent(t, line, responses, 'n\n'), false, 'declined');
+  assert.equal(await isSent(t, line, responses, 'y\n'), true, 'confirmed');
+  assert.equal(await isSent(t, line, responses, null), false, 'without a terminal');
+  assert.equal(await isSent(t, `${line} --json`, responses, null), false, 'with --json');
+  assert.equal(await isSent(t, `${line} --yes`, responses, null), true, 'with --yes');
+}
+
+for (const line of Object.keys(CHANGES)) {
+  test(`${line} needs a confirmation to lose a file or a volume`, async (t) => {
+    await assertAsks(t, line, { [FILES]: [200, { ephemeral_files: [DATABASE] }] });
+    await assertAsks(t, line, { [PLAN]: [200, { lost_volumes: ['the volume data is detached'] }] });
   });
+
+  test(`${line} changes nothing if the cluster cannot say what it would lose`, async (t) => {
+    for (const route of [PLAN, FILES])
+      assert.equal(
+        await isSent(t, line, { [route]: [500, { code: 'INTERNAL', message: 'm' }] }, null),
+        false,
+      );
+  });
+}
+
+test('a rollback needs a confirmation to make a function public again', async (t) => {
+  const open: FakeAnswer = [200, { settings: { url: 'public' } }];
+  await assertAsks(t, 'rollback shop 1', { 'GET /functions/shop%401': open });
+  const bothOpen = { 'GET /functions/shop%401': open, 'GET /functions/shop': open };
+  assert.equal(await isSent(t, 'rollback shop 1', bothOpen, null), true);
+});
+
+test('each loss is a warning', () => {
+  const lines: string[] = [];
+  reportLosses({ lost_volumes: ['detached'], ephemeral_files: [DATABASE] }, (line) => lines.push(line));
+  assert.deepEqual(lines, ['warning: detached', `warning: ${DATABASE.message}; add a volume`]);
+});
+
+test('a warning is repeated after the deploy only if it names other files', () => {
+  const warnings = ['f@1 wrote: a.png; it was deleted; run', 'f@1 wrote: b.db, a.png; it is deleted; run'];
+  const reported = [{ message: 'f@1 wrote: a.png; it is deleted', remedy: 'run', exists: true }];
+  assert.deepEqual(withoutReported({ warnings }, { ephemeral_files: reported }).warnings, warnings.slice(1));
+});

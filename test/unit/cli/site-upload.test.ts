@@ -22,7 +22,6 @@ test('everything is uploaded for a command, a link or a missing directory', () =
   for (const more of [
     { build: 'x' },
     { release: 'x' },
-    { keep_settings: true },
     { static: 'link' },
     { static: 'none' },
     { static: '.' },

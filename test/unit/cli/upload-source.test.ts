@@ -3,13 +3,14 @@ import assert from 'node:assert/strict';
 import { chmodSync, readFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { registerDeploy } from '../../../cli/commands/deploy.ts';
+import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { scratch } from '../../support/builders/directories.ts';
 import type { FakeAnswer } from '../../support/fake-node.ts';
 import { runCommand } from './run-command.ts';
 
 const WORKS = 'echo image > "$OUT"';
 const UNREAD = ['not read: Dockerfile; a', 'not read: fly.toml, Dockerfile; b'];
-const PLAN = { name: 'app', replaces: null, dropped: ['image'], warnings: UNREAD };
+const PLAN = { name: 'app', replaces: null, dropped: ['image'], kept: [], warnings: UNREAD };
 const NOTHING = 'the code has no handler, and no server';
 const refusal = (message?: string) => ({
   code: 'BAD_REQUEST',
@@ -49,6 +50,7 @@ async function deploy(
     },
     `deploy ${root.at('app')} ${answers['POST /functions'] ? '--json' : '--dry-run'} ${flags}`.trim(),
     {
+      'GET /cluster': [200, { feature_level: SUPPORTED_LEVEL }],
       'POST /files': [200, { sha256: 'a'.repeat(64) }],
       'POST /deployments/plan': () => (failures.length > 0 ? [400, refusal(failures.shift())] : [200, PLAN]),
       ...answers,
@@ -67,6 +69,7 @@ test('where nothing is detected, the first tool that works builds, and fsched.js
   assert.deepEqual(body, {
     url: 'public',
     environment: { A: '1', B: '2' },
+    declared: ['url', 'environment.A'],
     name: 'app',
     image: './built-from-Dockerfile.tar',
     file_name: 'built-from-Dockerfile.tar',
@@ -153,6 +156,17 @@ test('a redeploy stays with the Dockerfile or with the source code', async (t) =
   assert.equal(await builds('--keep-settings', after('app.tar.gz')), false);
   assert.equal(await builds('--image-mode server', {}), true);
   await assert.rejects(builds('', after('app.tar.gz'), [NOTHING]), /--dockerfile Dockerfile/);
+});
+
+test('the files beside a site are uploaded only if a kept command may need them', async (t) => {
+  const packed = async (flags: string, settings: object) => {
+    const answers: Record<string, FakeAnswer> = { 'GET /functions/app': [200, { settings }] };
+    const { stderr } = await deploy(t, {}, `--static dist ${flags}`, [], 'Dockerfile', answers);
+    return /packed (\d+) files/.exec(stderr)?.[1];
+  };
+  assert.equal(await packed('', {}), '2');
+  assert.equal(await packed('', { release: 'true' }), '5');
+  assert.equal(await packed('--reset', { release: 'true' }), '2');
 });
 
 test('only the failure of derived commands makes a new function use its Dockerfile', async (t) => {

@@ -12,7 +12,6 @@ import { idempotencyKey } from '../request-state.ts';
 import {
   DeployBody,
   PlainNameParams,
-  PlanQuery,
   RollbackBody,
   toDeployRequest,
   toUpdateRequest,
@@ -33,14 +32,8 @@ import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
-const mayReadSecrets = ({ principal }: FastifyRequest): boolean =>
+export const mayReadSecrets = ({ principal }: FastifyRequest): boolean =>
   principal !== null && includes(principal.scope, 'deploy');
-
-function versionOf(request: FastifyRequest, body: Static<typeof DeployBody>): VersionRequest {
-  const version = toDeployRequest(tenantAccessOf(request).own, body);
-  const mayKeepSecrets = (version.secrets.length > 0 || version.keepsSettings) && mayReadSecrets(request);
-  return { ...version, ...(mayKeepSecrets && { mayKeepSecrets }) };
-}
 
 /** The responses of a deployment that has not succeeded, or not yet. */
 export const UNFINISHED = { 202: DeployProgress, 307: StillWaiting, ...masterErrors(404, 409, 422, 507) };
@@ -51,14 +44,6 @@ export function stillDeploying(progress: Progress, reply: FastifyReply) {
   reply.code(202);
   return presentProgress(progress);
 }
-
-const presentLosses = (
-  volumes: readonly string[] = [],
-  domains: readonly string[] = [],
-): Static<typeof VolumePlanAnswer> => ({
-  lost_volumes: [...volumes],
-  ...(domains.length > 0 && { lost_domains: [...domains] }),
-});
 
 export function deploymentRoutes(app: App, context: RouteContext): void {
   const { backend, functionUrlOf, clock } = context;
@@ -73,6 +58,12 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
     return 'stage' in outcome ? stillDeploying(outcome, reply) : presentDeployment(outcome, functionUrlOf);
   }
 
+  const versionOf = (request: FastifyRequest, body: Static<typeof DeployBody>): VersionRequest => ({
+    ...toDeployRequest(tenantAccessOf(request).own, body),
+    mayKeepSecrets: mayReadSecrets(request),
+    authorize: authorizerOf(request, body.name ?? body.file_name ?? 'image', context),
+  });
+
   const updateOf = (
     request: FastifyRequest,
     name: string,
@@ -80,6 +71,7 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
   ): VersionRequest => ({
     ...toUpdateRequest(qualify(request, name), body),
     mayKeepSecrets: mayReadSecrets(request),
+    authorize: authorizerOf(request, name, context),
   });
 
   function rollbackOf(request: FastifyRequest, wanted: string, version: number): VersionRequest {
@@ -91,14 +83,21 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
         `${name} has no version ${version}; "fsched task list" shows the versions`,
       );
     const authorize = authorizerOf(request, name, context);
-    return { tenant, name, from: found.value.task.id, changes: {}, mayKeepSecrets: true, authorize };
+    return {
+      tenant,
+      name,
+      from: found.value.task.id,
+      changes: {},
+      mayKeepSecrets: mayReadSecrets(request),
+      authorize,
+    };
   }
 
   route('POST', '/functions', {
     operationId: 'deployFunction',
     summary: 'Deploy a function',
     description:
-      'Deploys code that was uploaded with POST /files: runs the build command, detects the handler, installs the dependencies, runs the release command, loads the handler and commits a new version. Fields override fsched.json. A failed build, release or load returns 422 with its output and leaves the previous version live. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow deployment returns 202; repeat the request to poll it.',
+      'Deploys code that was uploaded with POST /files: runs the build command, detects the handler, installs the dependencies, runs the release command, loads the handler and commits a new version. Fields override fsched.json. Changing max_running needs the scope `operate`. A failed build, release or load returns 422 with its output and leaves the previous version live. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow deployment returns 202; repeat the request to poll it.',
     config,
     body: DeployBody,
     response,
@@ -109,26 +108,23 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
     operationId: 'planDeployment',
     summary: 'Preview a deployment',
     description:
-      'Validates the body of POST /functions, and returns the settings that it would drop. It builds, loads and changes nothing.',
+      'Validates the body of POST /functions, and returns the settings that it would keep or drop. It builds, loads and changes nothing.',
     config: { scope: 'submit' },
-    querystring: PlanQuery,
     body: DeployBody,
     response: { 200: PlanAnswer, ...masterErrors(404, 409, 422, 507) },
     handler: async (request) => {
-      const { ephemeral, lostVolumes, lostDomains, ...plan } = unwrap(
-        await backend.planDeployment({
-          ...versionOf(request, request.body),
-          movesAlias: request.query.alias,
-        }),
+      const { ephemeral, lostVolumes, keptUrl, ...plan } = unwrap(
+        await backend.planDeployment(versionOf(request, request.body)),
       );
       return {
         ...plan,
         dropped: [...plan.dropped],
+        kept: [...plan.kept],
+        ...(keptUrl && { kept_url: keptUrl }),
         warnings: [...plan.warnings],
         derived: [...(plan.derived ?? [])],
         candidates: [...(plan.candidates ?? [])],
         ...(lostVolumes && { lost_volumes: [...lostVolumes] }),
-        ...(lostDomains && { lost_domains: [...lostDomains] }),
         ...(ephemeral && { ephemeral_files: [...ephemeral] }),
       };
     },
@@ -149,7 +145,7 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
 
   route('POST', '/functions/:name/volume-plan', {
     operationId: 'planVolumes',
-    summary: 'Preview what a change means for volumes and domains',
+    summary: 'Preview what a change means for volumes',
     description: 'Covers an update, a rollback or the deletion of a version. It changes nothing.',
     config: { scope: 'submit' },
     params: PlainNameParams,
@@ -161,24 +157,18 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
         throw new ApiError('BAD_REQUEST', 'give exactly one of "update", "rollback" and "delete"');
       const { tenant, name } = qualify(request, params.name);
       const { task } = unwrap(backend.functionNamed({ tenant, name }));
-      const hasDomain = backend
-        .domains()
-        .domains.some(({ domain }) => domain.tenant === tenant && domain.target.name === task.name);
-      if (task.settings?.volumes === undefined && !hasDomain) return { lost_volumes: [] };
+      if (task.settings?.volumes === undefined) return { lost_volumes: [] };
       if (body.delete !== undefined) {
         if (body.delete !== task.version) return { lost_volumes: [] };
         const versions = backend.tasks().filter((each) => functionKey(each) === functionKey(task));
-        return presentLosses(
-          lostByDeletion(task.id, versions),
-          backend.domainsLostBy({ type: 'delete-version', tenant, name: task.name, id: task.id }),
-        );
+        return { lost_volumes: lostByDeletion(task.id, versions) };
       }
       const change =
         body.rollback === undefined
           ? updateOf(request, params.name, body.update ?? {})
           : rollbackOf(request, params.name, body.rollback);
       const plan = unwrap(await backend.planDeployment(change));
-      return presentLosses(plan.lostVolumes, plan.lostDomains);
+      return { lost_volumes: [...(plan.lostVolumes ?? [])] };
     },
   });
 
@@ -186,7 +176,7 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
     operationId: 'updateFunction',
     summary: 'Change settings of a function',
     description:
-      'Creates a version from the stored code, dependencies, secrets and settings of the newest one. An absent field stays, and null removes it. Concurrent updates apply one after the other. Keeping a secret needs the scope `deploy`. It is verified and polled like POST /functions.',
+      'Creates a version from the stored code, dependencies, secrets and settings of the newest one. An absent field stays, and null removes it. Concurrent updates apply one after the other. Keeping a secret needs the scope `deploy`, and changing max_running `operate`. It is verified and polled like POST /functions.',
     config,
     params: PlainNameParams,
     body: UpdateBody,
@@ -198,7 +188,7 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
     operationId: 'rollBackFunction',
     summary: 'Roll a function back',
     description:
-      'Creates a version with the code, dependencies, secrets, settings and profiles of an earlier one. It deletes nothing. If the earlier version has a volume, its aliases move to the copy, which needs the scope `operate`. It is verified and polled like POST /functions.',
+      'Creates a version with the code, dependencies, settings and profiles of an earlier one, and the current secrets. If these have changed since, it needs the scope `deploy`. It deletes nothing. If the earlier version has a volume, its aliases move to the copy, which needs the scope `operate`. It is verified and polled like POST /functions.',
     config,
     params: PlainNameParams,
     body: RollbackBody,

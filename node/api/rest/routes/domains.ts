@@ -7,15 +7,12 @@ import type { Outcome } from '../../../../protocols/schema/outcome.ts';
 import { parseDomainName, parseDomainPattern, reservedBy } from '../../../base/net/domain-names.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
-import type { SiteChange } from '../../../master/functions/lost-domains.ts';
 import { toJson } from '../json.ts';
 import {
   DomainAnswer,
   DomainBody,
   DomainList,
   DomainParams,
-  DomainPlanAnswer,
-  DomainPlanBody,
   GrantAnswer,
   GrantBody,
   GrantParams,
@@ -38,17 +35,6 @@ const nameOf = ({ params }: FastifyRequest): string =>
   valid(parseDomainName((params as Static<typeof DomainParams>).name));
 const patternOf = ({ params }: FastifyRequest): string =>
   valid(parseDomainPattern((params as Static<typeof GrantParams>).pattern));
-
-function changeOf(tenant: string, body: Static<typeof DomainPlanBody>): SiteChange {
-  const { delete: target, project, alias } = body;
-  if (Object.keys(body).length === 1) {
-    if (target !== undefined) return { type: 'delete-target', tenant, target: valid(parseTarget(target)) };
-    if (project !== undefined) return { type: 'delete-project-routes', tenant, name: project };
-    if (alias !== undefined)
-      return { ...alias, type: 'set-alias', tenant, functionName: alias.function_name };
-  }
-  throw new ApiError('BAD_REQUEST', 'give exactly one of "delete", "project" and "alias"');
-}
 
 export function domainRoutes(app: App, context: RouteContext): void {
   const route = routeGroup(app, 'domains');
@@ -74,18 +60,6 @@ export function domainRoutes(app: App, context: RouteContext): void {
         grants: visibleTo(request, grants, (grant) => grant).map(presentGrant),
       };
     },
-  });
-
-  route('POST', '/domain-plan', {
-    operationId: 'planDomains',
-    summary: 'Preview what a change means for domains',
-    description: 'Covers aliases, route sets and projects. It changes nothing.',
-    config: { scope: 'submit' },
-    body: DomainPlanBody,
-    response: { 200: DomainPlanAnswer, ...masterErrors() },
-    handler: async (request) => ({
-      lost_domains: backend.domainsLostBy(changeOf(tenantAccessOf(request).own, request.body)),
-    }),
   });
 
   route('PUT', '/domains/:name', {

@@ -24,7 +24,7 @@ import { limitWait } from '../wait-limit.ts';
 import { visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
-import { stillDeploying, UNFINISHED } from './deployments.ts';
+import { mayReadSecrets, stillDeploying, UNFINISHED } from './deployments.ts';
 
 export function projectRoutes(app: App, context: RouteContext): void {
   const route = routeGroup(app, 'projects');
@@ -81,7 +81,13 @@ export function projectRoutes(app: App, context: RouteContext): void {
       const authorize = authorizerOf(request, owner.name, context);
       const key = idempotencyKey(request) ?? request.id;
       const waitMs = limitWait(request, preferredWaitMs(request), clock);
-      const outcome = unwrap(await backend.deployProject({ ...wanted, authorize }, key, waitMs));
+      const outcome = unwrap(
+        await backend.deployProject(
+          { ...wanted, authorize, mayKeepSecrets: mayReadSecrets(request) },
+          key,
+          waitMs,
+        ),
+      );
       if ('stage' in outcome) return stillDeploying(outcome, reply);
       return {
         name: owner.name,

@@ -1,11 +1,11 @@
 /** Tasks: upload, look up, delete. */
 
 import { fastifyMultipart } from '@fastify/multipart';
-import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { functionKey } from '../../../base/lib/function-reference.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { lostByDeletion } from '../../../master/functions/lost-volumes.ts';
+import { authorizerOf } from '../audit.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { pageOf } from '../schemas/pages.ts';
 import {
@@ -30,7 +30,8 @@ import { routeGroup } from './declare.ts';
 const unknownTask = (id: string) =>
   new ApiError('NOT_FOUND', `there is no task "${id}"; GET /tasks lists them`);
 
-export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteContext): void {
+export function taskRoutes(app: App, context: RouteContext): void {
+  const { backend, options, functionUrlOf } = context;
   const route = routeGroup(app, 'tasks');
 
   // A separate Fastify scope, because this route takes a multipart form instead of JSON.
@@ -52,9 +53,10 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
       response: { 200: TaskIdBody, ...masterErrors(404, 409, 507) },
       handler: async (request) => {
         const warnings: string[] = [];
-        const task = await receiveUpload(request, backend, options.maxUploadBytes, (each) =>
-          warnings.push(each),
-        );
+        const task = await receiveUpload(request, backend, options.maxUploadBytes, {
+          onWarning: (each) => void warnings.push(each),
+          authorize: authorizerOf(request, 'upload', context),
+        });
         return { task_id: task.id, ...(warnings.length > 0 && { warnings }) };
       },
     });
@@ -125,15 +127,6 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
       if (known && !sees(tenantAccessOf(request), known)) throw unknownTask(params.task_id);
       const versions = backend.tasks().filter((each) => known && functionKey(each) === functionKey(known));
       const warnings = lostByDeletion(params.task_id, versions);
-      if (known)
-        warnings.push(
-          ...backend.domainsLostBy({
-            type: 'delete-version',
-            tenant: tenantOf(known),
-            name: known.name,
-            id: known.id,
-          }),
-        );
       const { task, cancelledRuns } = unwrap(await backend.deleteTask(params.task_id, query.force ?? false));
       const newest = backend.tasks().findLast((each) => functionKey(each) === functionKey(task));
       return {

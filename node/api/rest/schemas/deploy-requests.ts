@@ -1,12 +1,12 @@
 /** Requests that deploy, update and roll back functions. */
 
 import Type, { type Static } from 'typebox';
-import { AliasName } from '../../../../protocols/schema/alias.ts';
 import { isValid } from '../../../../protocols/schema/check.ts';
 import { FileName, FunctionName, nullable, Sha256, whole } from '../../../../protocols/schema/fields.ts';
 import { FunctionConfig, SettingsPatch } from '../../../../protocols/schema/function-config.ts';
 import { type Secret, secretNameOf, secretVariable } from '../../../../protocols/schema/secret.ts';
-import { VARIABLE_RULE, Variable } from '../../../../protocols/schema/task.ts';
+import { isPart } from '../../../../protocols/schema/setting-parts.ts';
+import { SettingParts, VARIABLE_RULE, Variable } from '../../../../protocols/schema/task.ts';
 import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
 import type { DeployRequest, UpdateRequest } from '../../../master/functions/deploy-types.ts';
@@ -58,9 +58,18 @@ export const DeployBody = documented('DeployRequest', {
     upgrade: Type.Optional(flag('Resolve the dependencies again, even if their declaration is unchanged.')),
     keep_settings: Type.Optional(
       flag(
-        "Keep the previous version's settings, variables and secrets, unless this request or fsched.json gives them. Keeping a secret needs the scope `deploy`. Default: false.",
+        'By default, a deploy keeps the secrets and settings that requests gave, unless it or fsched.json mentions them. Keeping a secret needs the scope `deploy`. True also keeps a start that a request chose. False keeps only volumes, max_running and the runtime revision.',
       ),
     ),
+    unset: Type.Optional({
+      ...SettingParts,
+      description: 'What not to keep, such as `url`, `environment.LEVEL` or `secrets.key`.',
+    }),
+    declared: Type.Optional({
+      ...SettingParts,
+      description:
+        'The parts of this request that the client has read from a file, named as in `unset`. The next deploy does not keep them. Default: none, or in a project all except secrets.',
+    }),
   },
   examples: [{ sha256: taskExample?.sha256, file_name: 'thumbnail.zip', size_from: 'width' }],
 });
@@ -87,13 +96,6 @@ export const RollbackBody = documented('Rollback', {
     skip_release: SkipRelease,
   },
   examples: [{ version: 1 }],
-});
-
-export const PlanQuery = Type.Object({
-  alias: Type.Optional({
-    ...AliasName,
-    description: 'An alias that a project would move to the new version.',
-  }),
 });
 
 export const VolumePlanBody = documented('VolumePlanRequest', {
@@ -137,9 +139,14 @@ export function toDeployRequest(tenant: string, body: Static<typeof DeployBody>)
     secret_environment: variables,
     upgrade = false,
     keep_settings: keepsSettings,
+    unset: removed,
+    declared,
     verify,
     ...config
   } = body;
+  const unknown = removed?.find((part) => !isPart(part));
+  if (unknown !== undefined)
+    throw new ApiError('BAD_REQUEST', `unset: ${JSON.stringify(unknown)} is not a setting`);
   return {
     tenant,
     sha256,
@@ -147,7 +154,9 @@ export function toDeployRequest(tenant: string, body: Static<typeof DeployBody>)
     config,
     upgrade,
     verify,
-    ...(keepsSettings && { keepsSettings }),
+    ...(keepsSettings !== undefined && { keepsSettings }),
+    ...(removed && { removed }),
+    ...(declared && { declared }),
     secrets: allSecrets(secrets, variables, config.environment),
   };
 }

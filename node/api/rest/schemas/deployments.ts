@@ -9,7 +9,6 @@ import type { Deployed, DeployProgress as Progress } from '../../../master/funct
 import { EVIDENCE, KINDS } from '../../../master/functions/detection/candidate.ts';
 import { PROGRAM_PARTS } from '../../../master/profiling/carry-over.ts';
 import { jsonOf } from '../json.ts';
-import { LostDomains } from './domains.ts';
 import { Candidates, documented, flag, integer, Refusal, text, textList, Verbatim } from './fields.ts';
 import { presentTask, TaskAnswer } from './tasks.ts';
 
@@ -26,6 +25,10 @@ export const deploymentExample = {
 
 const Dropped = textList(
   'The settings of the replaced version that the new one lacks, such as `variable A` or `time-limit`.',
+);
+
+const Kept = Type.Optional(
+  textList('The settings and secrets that the new version keeps, such as `url` or `environment.LEVEL`.'),
 );
 
 const CommandRuns = Type.Optional(
@@ -87,6 +90,7 @@ export const DeployAnswer = documented('Deployment', {
       ),
     ),
     dropped: Dropped,
+    kept: Kept,
     warnings: Type.Array(Type.String()),
   },
   examples: [deploymentExample],
@@ -103,7 +107,7 @@ const presentProbe = ({
 });
 
 export function presentDeployment(
-  { task, isNew, build, commandRuns, carryOver, verification, probe, dropped, warnings }: Deployed,
+  { task, isNew, build, commandRuns, carryOver, verification, probe, dropped, kept, warnings }: Deployed,
   functionUrlOf: (task: Task) => string | null | undefined,
 ): Static<typeof DeployAnswer> {
   const url = task.settings?.url && functionUrlOf(task);
@@ -114,6 +118,7 @@ export function presentDeployment(
     verification,
     ...(probe && { probe: presentProbe(probe) }),
     dropped: [...dropped],
+    kept: [...kept],
     warnings: [...warnings],
     ...presentCommandRuns(commandRuns),
     ...(carryOver && { carried_profiles: { ...carryOver, changed: [...carryOver.changed] } }),
@@ -141,8 +146,8 @@ const LostVolumes = textList(
 );
 
 export const VolumePlanAnswer = documented('VolumePlan', {
-  description: 'What the change would mean for the volumes and domains.',
-  properties: { lost_volumes: LostVolumes, lost_domains: Type.Optional(LostDomains) },
+  description: 'What the change would mean for the volumes.',
+  properties: { lost_volumes: LostVolumes },
   examples: [{ lost_volumes: [] }],
 });
 
@@ -152,10 +157,13 @@ export const PlanAnswer = documented('DeployPlan', {
     name: text('Function name.'),
     replaces: nullable(integer('The newest version. Null for a new function.')),
     dropped: Dropped,
+    kept: Kept,
+    kept_url: Type.Optional(
+      Type.Enum(['token', 'public'], { description: 'Who may call a URL that is kept.' }),
+    ),
     warnings: Type.Array(Type.String()),
     ephemeral_files: Type.Optional(EphemeralWarnings),
     lost_volumes: Type.Optional(LostVolumes),
-    lost_domains: Type.Optional(LostDomains),
     derived: Type.Optional(
       Type.Array(
         Type.Object({

@@ -7,7 +7,6 @@ import { cookieDomainsAt, reservedBy } from '../../../base/net/domain-names.ts';
 import type { DomainView } from '../../../master/functions/domain-targets.ts';
 import { timestamp, toJson } from '../json.ts';
 import type { RouteContext } from '../routes/context.ts';
-import { AliasBody, AliasParams } from './aliases.ts';
 import { documented, flag, named, Timestamp, text, textList } from './fields.ts';
 
 export const HostName = name(255, {
@@ -35,40 +34,6 @@ export const GrantBody = documented('DomainGrantRequest', {
 });
 export const WithdrawQuery = Type.Object({
   force: Type.Optional(flag('Also delete the domains that need the grant.')),
-});
-
-export const DomainPlanBody = documented('DomainPlanRequest', {
-  description: 'Give one of the fields.',
-  properties: {
-    delete: Type.Optional({
-      ...Target,
-      description: 'The target to delete: FUNCTION, FUNCTION@ALIAS or routes:NAME.',
-    }),
-    project: Type.Optional(name(255, { description: 'The project to delete, or to deploy without routes.' })),
-    alias: Type.Optional(
-      Type.Object(
-        {
-          function_name: AliasParams.properties.name,
-          name: AliasParams.properties.alias,
-          version: AliasBody.properties.version,
-          url: AliasBody.properties.url,
-        },
-        {
-          additionalProperties: false,
-          description: 'The alias to move or change. Omitted fields keep their values.',
-        },
-      ),
-    ),
-  },
-  examples: [{ delete: 'routes:shop' }],
-});
-export const LostDomains = textList(
-  'A warning for each domain that would lose its site, and respond with 404.',
-);
-export const DomainPlanAnswer = documented('DomainPlan', {
-  description: 'What the change would mean for the domains.',
-  properties: { lost_domains: LostDomains },
-  examples: [{ lost_domains: [] }],
 });
 
 const DomainObject = named('CustomDomain', {

@@ -10,6 +10,7 @@ import {
   Project,
 } from '../../../../protocols/schema/project.ts';
 import { Schedule } from '../../../../protocols/schema/schedule.ts';
+import { partsIn } from '../../../../protocols/schema/setting-parts.ts';
 import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import type { ProjectRequest, ProjectView } from '../../../master/projects/types.ts';
 import { timestamp } from '../json.ts';
@@ -21,7 +22,7 @@ import { RouteSetBody, toRouteSet } from './route-sets.ts';
 import { checkNesting } from './schedules.ts';
 
 const { name, tenant } = Project.properties;
-const { upgrade, verify, keep_settings: _keepSettings, ...functionFields } = DeployBody.properties;
+const { upgrade, verify, ...functionFields } = DeployBody.properties;
 const url = nullable(
   text('Base URL of its routes. Null without routes, or if the node serves no function URLs.'),
 );
@@ -116,8 +117,8 @@ export function toProjectRequest(
     upgrade: body.upgrade ?? false,
     verify: body.verify,
     functions: body.functions.map(({ alias = null, ...fields }) => {
-      const { sha256, fileName, config, secrets } = toDeployRequest(owner.tenant, fields);
-      return { name: fields.name, alias, sha256, fileName, config, secrets };
+      const request = toDeployRequest(owner.tenant, fields);
+      return { ...request, name: fields.name, alias, declared: request.declared ?? partsIn(request.config) };
     }),
     schedules: (body.schedules ?? []).map(
       ({ name, function_name, cron, timezone = 'UTC', event, paused = false }) => ({

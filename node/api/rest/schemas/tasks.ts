@@ -86,6 +86,7 @@ const {
   deployment: _deployment,
   settings: _settings,
   secretsFrom: _secretsFrom,
+  given: _given,
   startStatus,
   staged: _staged,
   lambda: _lambda,
@@ -127,6 +128,7 @@ export const presentTask = ({
   version = 1,
   deployment,
   settings,
+  given: _given,
   staged: _staged,
   lambda: _lambda,
   ...task

@@ -10,7 +10,6 @@ import { viewAlias } from '../../../master/functions/alias-service.ts';
 import { beingDeployed, deleteFunction } from '../../../master/functions/delete-function.ts';
 import { viewDomain } from '../../../master/functions/domain-targets.ts';
 import { resourcesOf } from '../../../master/functions/function-resources.ts';
-import { domainsLostBy } from '../../../master/functions/lost-domains.ts';
 import { resolveFunction } from '../../../master/names.ts';
 import { viewProject } from '../../../master/projects/project-service.ts';
 import type { Upload } from '../../../master/requests.ts';
@@ -122,7 +121,6 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
       domains: deps.stateStore.domains.all().map((domain) => viewDomain(deps.stateStore, domain)),
       grants: deps.stateStore.domains.grants(),
     }),
-    domainsLostBy: (change) => domainsLostBy(deps.stateStore, change),
     certificates: () => deps.master()?.certificates.views() ?? [],
     domain(name) {
       const domain = deps.stateStore.domains.named(name);

@@ -26,7 +26,7 @@ export async function withCandidate(
     ...(isPlanned
       ? await planNotes(project, builds, settings.serve ?? Object.values(config.processes ?? {})[0])
       : []),
-    ...(kind === 'site' && config.build !== undefined
+    ...(kind === 'site' && config.build !== undefined && chosen.evidence !== 'previous'
       ? [{ text: `to store only the site, add --static ${settings.static}` }]
       : []),
   ];

@@ -160,7 +160,9 @@ export async function detect(
       ? succeed({ ...base.value, candidates })
       : fail(await refusalOf(subject.project, { ...found, candidates }, leaders, textsOf(base.value.notes)));
   const applied = await withCandidate(subject.project, base.value, chosen);
-  if (awaitsBuild && chosen.evidence !== 'procfile' && !needsServer(config)) {
+  // A site stays a site, and its build stores only that directory.
+  const isKeptSite = chosen.evidence === 'previous' && chosen.kind === 'site';
+  if (awaitsBuild && chosen.evidence !== 'procfile' && !isKeptSite && !needsServer(config)) {
     const expected = applied.derived.filter((each) => !base.value.derived.includes(each));
     return succeed({ ...base.value, candidates, start: chosen.start, expected });
   }

@@ -179,7 +179,6 @@ export const RECIPES: Readonly<Record<string, Recipe | string>> = {
     name: d.domain(),
     body: { target: d.of(d.function(), d.aliased(), `routes:${d.existing('route-set', 'routeSet.name')}`) },
   }),
-  'POST /domain-plan': json((d) => ({ delete: d.of(d.function(), d.aliased()) })),
   'PUT /domain-grants/{pattern}': json((d) => ({ tenant: d.tenant })),
   'DELETE /domain-grants/{pattern}': (d) => ({ query: `force=${d.of(true, false)}` }),
   'PUT /registries/{registry}': json((d) => ({ username: d.name(), password: 'password' })),

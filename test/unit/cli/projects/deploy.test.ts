@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { EXIT } from '../../../../cli/exit-codes.ts';
 import { answersOf, flagFor } from '../../../../cli/projects/deploy/questions.ts';
+import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
 import { scratch } from '../../../support/builders/directories.ts';
 import { deployed } from './fake-cluster.ts';
 import { planOf, read, sam, samWith, serverless } from './read.ts';
@@ -35,7 +36,7 @@ test('a deploy uploads each bundle once, plans every function, and then sends on
     '/projects/shop',
     '/files',
     '/files',
-    '/domain-plan',
+    '/cluster',
     PLAN,
     PLAN,
     PLAN,
@@ -159,15 +160,30 @@ test('a missing value or missing code stops the deploy before any request', asyn
   assert.match(await missing('none/src'), /build it first/);
 });
 
-test('a refused plan names its function, and a dropped setting is reported', async () => {
+test('a refused plan names its function, and what is kept is reported', async () => {
   const refused = await deployed(SHOP, { plan: [400, { code: 'BAD_REQUEST', error: 'no', message: 'no' }] });
   assert.match(refused.error?.message ?? '', /shop-a/);
   assert.equal(refused.steps.at(-1), PLAN);
-  const dropping = await deployed(SHOP, {
-    flags: { yes: true },
-    plan: [200, { name: 'f', replaces: 1, dropped: ['variable OLD'] }],
+  const keeping = await deployed(SHOP, {
+    plan: [200, { name: 'f', replaces: 1, dropped: [], kept: ['url'], kept_url: 'public' }],
   });
-  assert.match(dropping.stderr, /variable OLD/);
+  assert.match(keeping.stderr, /keeps from f@1: the public URL/);
+});
+
+test('a master that keeps nothing gets no deploy that would drop a secret, unless a flag decides', async () => {
+  const plan = [200, { name: 'f', replaces: 1, dropped: ['variable KEY'] }] as const;
+  assert.equal((await deployed(SHOP, { plan, flags: { yes: true } })).project, undefined);
+  assert.notEqual((await deployed(SHOP, { plan, fields: { keep_settings: false } })).project, undefined);
+});
+
+test("the request tells the file's settings and secrets from those of flags", async () => {
+  const fields = { cpus: 1, environment: { FLAG: '1' }, secret_environment: { KEY: '1' } };
+  const { project } = await deployed(SHOP, { fields, level: SUPPORTED_LEVEL });
+  const declared = project?.functions[0]?.declared ?? [];
+  for (const part of ['time_limit_seconds', 'environment.PLAIN', 'secret_environment.PASSWORD'])
+    assert.ok(declared.includes(part), part);
+  for (const part of ['cpus', 'environment.FLAG', 'secret_environment.KEY', 'sha256'])
+    assert.ok(!declared.includes(part), part);
 });
 
 test('an image is sent by its name, and an image archive is uploaded', async () => {
@@ -557,18 +573,4 @@ test('of two plain functions, only the refused one is left out', async () => {
     triggers: [],
   } as const;
   assert.equal((await deployed(files, refusing)).stdout, 'shop-fn@7\nshop-a@7\n');
-});
-
-test('a project without routes names the domains of its earlier routes', async () => {
-  const options = { lostDomains: ['shop.test loses its site'] };
-  const withoutRoutes = { ...SHOP, 'template.yaml': SHOP['template.yaml'].replace(/ +Get: .*\n/, '') };
-  assert.match((await deployed(withoutRoutes, options)).stderr, /warning: shop\.test/);
-  assert.doesNotMatch((await deployed(SHOP, options)).stderr, /shop\.test/);
-});
-
-test('a plan names the alias that moves only if the alias has a domain', async () => {
-  const namesAlias = async (...lostDomains: string[]) =>
-    (await deployed(SHOP, { lostDomains })).steps.includes(`${PLAN}?alias=live`);
-  assert.equal(await namesAlias('live.test loses its site'), true);
-  assert.equal(await namesAlias(), false);
 });

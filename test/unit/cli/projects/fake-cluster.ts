@@ -22,7 +22,6 @@ interface Options {
   readonly stored?: readonly string[];
   /** The fields of each function in `stored`. */
   readonly task?: object;
-  readonly lostDomains?: readonly string[];
   readonly schedules?: readonly string[];
   readonly routes?: readonly object[];
   /** The aliases that exist. With them, a project with aliases or triggers is forbidden. */
@@ -60,7 +59,6 @@ export async function deployed(
   const respond = (path: string, body: Buffer): readonly [number, object] => {
     if (path === '/cluster') return [200, { feature_level: level }];
     if (path === '/files') return [201, { sha256: `${uploads.push(body) - 1}` }];
-    if (path === '/domain-plan') return [200, { lost_domains: more.lostDomains ?? [] }];
     if (path.startsWith('/deployments/plan'))
       return plan && (!only || JSON.parse(String(body)).name === only) ? plan : [200, { dropped: [] }];
     if (path === '/event-sources') return [200, { event_sources: triggers }];

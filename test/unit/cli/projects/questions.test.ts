@@ -62,13 +62,16 @@ test('a flag is quoted for the shell if its key needs that, and a value may cont
   await assert.rejects(answersOf({ param: ['=b'] }), /KEY=VALUE/);
 });
 
-test('a deploy asks before it drops a setting only at a terminal, and not with --yes or --json', async (t) => {
+test('a deploy that loses data needs an answer at a terminal, or --yes', async (t) => {
   const files = { 'serverless.yml': serverless([]), 'app.py': '' };
-  const plan = [200, { name: 'f', replaces: 1, dropped: ['variable OLD'] }] as const;
-  for (const [terminals, flags, asks] of [
-    ['stdin stderr', {}, true],
-    ['stdin stderr', { yes: true }, false],
-    ['stdin stderr', { json: true }, false],
+  const plan = [
+    200,
+    { name: 'f', replaces: 1, dropped: [], lost_volumes: ['the volume is detached'] },
+  ] as const;
+  for (const [terminals, flags, isSent] of [
+    ['stdin stderr', {}, false],
+    ['', { yes: true }, true],
+    ['', { json: true }, false],
     ['stdin', {}, false],
     ['stderr', {}, false],
   ] as const) {
@@ -77,8 +80,8 @@ test('a deploy asks before it drops a setting only at a terminal, and not with -
       if (name === 'stdin') stream.write('n\n');
       return t.mock.getter(process, name, () => stream);
     });
-    const { error } = await deployed(files, { plan, flags });
+    const { project } = await deployed(files, { plan, flags });
     for (const { mock } of mocks) mock.restore();
-    assert.equal(error?.message, asks ? 'nothing was deployed' : undefined);
+    assert.equal(project !== undefined, isSent, `${terminals} ${Object.keys(flags)}`);
   }
 });

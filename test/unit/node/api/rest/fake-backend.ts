@@ -105,10 +105,11 @@ export class FakeBackend implements RestBackend {
       carryOver: null,
       verification: 'loaded',
       dropped: [],
+      kept: [],
       warnings: [],
     });
   planDeployment: RestBackend['planDeployment'] = async () =>
-    succeed({ name: 'f', replaces: null, dropped: [], warnings: [] });
+    succeed({ name: 'f', replaces: null, dropped: [], kept: [], warnings: [] });
   ephemeralFiles: RestBackend['ephemeralFiles'] = async () => succeed([]);
   processTypes: RestBackend['processTypes'] = () => succeed([]);
   failedDeploys: RestBackend['failedDeploys'] = async () => succeed([]);
@@ -438,7 +439,6 @@ export class FakeBackend implements RestBackend {
   registryLogins = () => [];
   changeLogins = async (): Promise<Answer<never>> => fail({ code: 'NOT_FOUND', message: 'no tenant' });
   domains: RestBackend['domains'] = () => ({ domains: [], grants: [] });
-  domainsLostBy: RestBackend['domainsLostBy'] = () => [];
   certificates: RestBackend['certificates'] = () => [];
   domain: RestBackend['domain'] = () => undefined;
   withBackups: RestBackend['withBackups'] = async () => fail({ code: 'NOT_FOUND', message: 'no backups' });

@@ -78,6 +78,7 @@ export async function startManaged(servesUrls = false, level = SUPPORTED_LEVEL) 
       carryOver: null,
       verification: 'loaded',
       dropped: [],
+      kept: [],
       warnings: [],
     });
   };

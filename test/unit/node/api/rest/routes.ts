@@ -104,7 +104,6 @@ export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {
   'POST /controller/task/new': 'submit',
   'POST /controller/task/run': 'submit',
   'POST /deployments/plan': 'submit',
-  'POST /domain-plan': 'submit',
   'POST /event-sources/{name}/pause': 'operate',
   'POST /failed-events/discard': 'submit',
   'POST /failed-events/replay': 'submit',

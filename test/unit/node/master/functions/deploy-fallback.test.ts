@@ -116,17 +116,6 @@ test('a function whose build was left out follows its Procfile when it keeps its
   assert.deepEqual(live().environment, [{ name: 'A', value: '1' }]);
 });
 
-test('a derived build names the other one that it replaces', async (t) => {
-  const { deploy, said } = setUp(t);
-  await deploy(BUILT, { build: 'make' });
-  await deploy(BUILT, { build: 'make all' });
-  assert.doesNotMatch(said(), /another build/);
-  await deploy(BUILT, {});
-  assert.match(said(), /another build command: to keep it, add --build 'make all'/);
-  await deploy({ ...BUILT, 'b.js': '' }, {});
-  assert.doesNotMatch(said(), /another build/);
-});
-
 test('a derived build that fails ends the deploy if the server may need it', async (t) => {
   const { deploy, said } = setUp(t, 'build');
   const serves = { ...BUILT, 'a.js': 'app.use(express.static("public"))' };

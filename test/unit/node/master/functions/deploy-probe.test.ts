@@ -75,7 +75,7 @@ for (const [previous, files, config, expected] of [
   test(`a guess that returns 500 ${expected === 2 ? 'replaces' : 'does not replace'} ${previous}`, async (t) => {
     const { deploy, said, stateStore } = setUp(t);
     assert.deepEqual(await deploy(files, config, { verify: false }), [1]);
-    assert.deepEqual(await deploy(DETECTED, returning(500)), [expected]);
+    assert.deepEqual(await deploy(DETECTED, returning(500), { removed: ['environment.LOAD'] }), [expected]);
     assert.match(said(), /GET \/ returned 500.*\nTraceback/s);
     assert.ok(!stateStore.tasks().some(({ staged }) => staged));
   });

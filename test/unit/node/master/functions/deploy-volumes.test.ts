@@ -11,17 +11,17 @@ const BARE = { ...handlerTask('f'), settings: {} };
 function decide(...request: Parameters<typeof withVolumes>) {
   const outcome = withVolumes(...request);
   assert.ok(outcome.ok);
-  return [outcome.value.task.settings, outcome.value.warnings.map((each) => /keeps the/.exec(each)?.[0])];
+  return outcome.value.settings;
 }
 
 test('volumes stay until a request detaches them', () => {
   const other = mounting({}, ['other:/data:8T', 'small:/s:16M']);
-  assert.deepEqual(decide(BARE, undefined, false), [{}, []]);
-  assert.deepEqual(decide(mounting(), mounting(), false), [mounting().settings, []]);
-  assert.deepEqual(decide(BARE, mounting(), false), [mounting().settings, ['keeps the']]);
-  assert.deepEqual(decide(BARE, mounting(), true), [{}, []]);
-  assert.deepEqual(decide(mounting({}, []), mounting(), false), [{}, []]);
-  assert.deepEqual(decide(other, mounting(), false), [other.settings, []]);
+  assert.deepEqual(decide(BARE, undefined, false), {});
+  assert.deepEqual(decide(mounting(), mounting(), false), mounting().settings);
+  assert.deepEqual(decide(BARE, mounting(), false), mounting().settings);
+  assert.deepEqual(decide(BARE, mounting(), true), {});
+  assert.deepEqual(decide(mounting({}, []), mounting(), false), {});
+  assert.deepEqual(decide(other, mounting(), false), other.settings);
 });
 
 test('a version that cannot have its volumes is refused', () => {

@@ -10,6 +10,7 @@ import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { setUpStages } from './stages-fixture.ts';
 
 const KEEP = { keepsSettings: true, mayKeepSecrets: true };
+const DEPLOYER = { mayKeepSecrets: true };
 const CODE = 'def handler(event):\n    pass\n';
 const HANDLER = { 'app.py': CODE };
 const server = (word: string) => ({
@@ -17,10 +18,12 @@ const server = (word: string) => ({
   Procfile: `web: node a.js ${word}\nrelease: echo ${word}\nworker: node a.js work ${word}`,
 });
 
-function setUp(t: TestContext) {
+function setUp(t: TestContext, level = SUPPORTED_LEVEL) {
   const world = setUpStages(t);
-  world.apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: [] });
-  return { ...world, config: () => configOf(world.live()) };
+  const reach = (next: number) => world.apply({ type: 'feature-level', level: next, members: [] });
+  reach(level);
+  const secretNames = () => world.live().secrets.map(({ name }) => name);
+  return { ...world, reach, secretNames, config: () => configOf(world.live()) };
 }
 
 test('flags win over fsched.json, which names the function and wins over kept settings', async (t) => {
@@ -44,18 +47,17 @@ test('flags win over fsched.json, which names the function and wins over kept se
 });
 
 test('secrets stay, but only for a caller who could read them', async (t) => {
-  const { deploy, live, functions, said } = setUp(t);
+  const { deploy, live, functions } = setUp(t);
   const secrets = [secretVariable('A', '1'), secretVariable('B', '1')];
   await deploy(HANDLER, {}, { secrets });
-  assert.deepEqual(await deploy(HANDLER, {}, { keepsSettings: true }), ['FORBIDDEN']);
-  assert.deepEqual(await deploy(HANDLER, {}, { keepsSettings: true, secrets }), [2]);
+  assert.deepEqual(await deploy(HANDLER, {}), ['FORBIDDEN']);
+  assert.deepEqual(await deploy(HANDLER, {}, { secrets }), [2]);
   const { id } = live();
   const before = functions.service.secretsOf(live());
   await deploy(HANDLER, {}, KEEP);
   assert.deepEqual([live().secretsFrom, functions.service.secretsOf(live())], [id, before]);
   await deploy(HANDLER, { environment: { A: 'plain', B: 'plain' } }, KEEP);
   assert.deepEqual(functions.service.secretsOf(live()), succeed([]));
-  assert.match(said(), /secret variable A is replaced/);
 });
 
 test('derived commands follow the new code, and given ones stay', async (t) => {
@@ -128,7 +130,7 @@ test('naming the server or the site keeps what was derived beside it', async (t)
   await deploy(server('1'), { serve: 'node a.js mine' }, KEEP);
   assert.equal(config().release, 'echo 1');
   script.built = { 'dist/index.html': '', 'out/index.html': '' };
-  await deploy(VITE, {});
+  await deploy(VITE, {}, { keepsSettings: false });
   await deploy(VITE, { static: 'out' }, KEEP);
   assert.deepEqual(config(), { build: 'npm run build', static: 'out', static_fallback: 'index.html' });
 });
@@ -146,7 +148,7 @@ test('a refusal names the settings that were kept', async (t) => {
   const { deploy, said } = setUp(t);
   await deploy(PAGE, { static_fallback: 'index.html' });
   assert.deepEqual(await deploy(STARTED, { cpus: 1 }, KEEP), ['BAD_REQUEST']);
-  assert.match(said(), /: static-fallback; .*--unset/);
+  assert.match(said(), /: static_fallback; .*--unset/);
 });
 
 test('what is detected after a given build counts as dropped only if it is gone', async (t) => {
@@ -154,7 +156,7 @@ test('what is detected after a given build counts as dropped only if it is gone'
     [STARTED, 'serve'],
     [VITE, 'static, static-fallback'],
   ] as const) {
-    const { deploy, functions, requestFor, script, said } = setUp(t);
+    const { deploy, functions, requestFor, script } = setUp(t);
     const dropped = async (next: Record<string, string>) => {
       const plan = await functions.service.plan(requestFor(next, { build: 'b' }));
       return plan.ok && plan.value.dropped.join(', ');
@@ -163,11 +165,6 @@ test('what is detected after a given build counts as dropped only if it is gone'
     await deploy(files, { build: 'a' });
     assert.deepEqual([await dropped(files), await dropped(HANDLER)], ['', lost]);
     assert.equal(await dropped({ ...files, ...HANDLER }), '', 'a new handler does not replace it');
-    await deploy(files, { build: 'b' });
-    assert.doesNotMatch(said(), /lacks/);
-    script.built = HANDLER;
-    await deploy(files, { build: 'c' });
-    assert.ok(said().includes(`lacks: ${lost}`), said());
   }
 });
 
@@ -203,9 +200,127 @@ test('a chosen handler stays if detection finds another one in the same file, or
   }
 });
 
-test('a variable that replaces no secret gets no warning', async (t) => {
-  const { deploy, said } = setUp(t);
-  await deploy(HANDLER, {}, { secrets: [secretVariable('A', '1')] });
-  assert.deepEqual(await deploy(HANDLER, { environment: { B: '1' } }, KEEP), [2]);
-  assert.doesNotMatch(said(), /is replaced/);
+const withFile = (settings: object) => ({ ...HANDLER, 'fsched.json': JSON.stringify(settings) });
+
+for (const [era, level] of [
+  ['with a record', SUPPORTED_LEVEL],
+  ['of release 0.7.0', 10],
+] as const) {
+  test(`a deploy keeps the flags and updates of a version ${era}, but not what its file has dropped`, async (t) => {
+    const { deploy, update, config, reach, secretNames } = setUp(t, level);
+    const file = withFile({ url: 'public', concurrency: 4, environment: { FILE: '1', BOTH: 'file' } });
+    const secrets = [secretVariable('KEY', '1')];
+    await deploy(file, { cpus: 1, environment: { FLAG: '1', BOTH: 'flag' } }, { secrets });
+    await update({ time_limit_seconds: 9 });
+    reach(SUPPORTED_LEVEL);
+    const expected = { cpus: 1, time_limit_seconds: 9, environment: { FLAG: '1', BOTH: 'flag' } };
+    for (const round of ['first', 'second']) {
+      await deploy({ ...HANDLER, round }, {}, DEPLOYER);
+      assert.deepEqual(config(), expected, round);
+      assert.deepEqual(secretNames(), ['env:KEY'], round);
+    }
+  });
+
+  test(`the Procfile's commands follow the code after a version ${era}, and a given build stays`, async (t) => {
+    const { deploy, config, reach, script } = setUp(t, level);
+    script.built = server('1');
+    await deploy(server('1'), { build: 'make', scale: { worker: 2 } });
+    reach(SUPPORTED_LEVEL);
+    script.built = server('2');
+    await deploy(server('2'), {});
+    assert.deepEqual(config(), {
+      serve: 'node a.js 2',
+      release: 'echo 2',
+      build: 'make',
+      scale: { worker: 2 },
+      processes: { worker: 'node a.js work 2' },
+    });
+  });
+}
+
+test("a file's placeholder does not replace a secret variable", async (t) => {
+  const { deploy, config, secretNames } = setUp(t);
+  const files = withFile({ environment: { KEY: 'development' } });
+  await deploy(files, {}, { secrets: [secretVariable('KEY', '1')] });
+  await deploy(files, {}, DEPLOYER);
+  assert.deepEqual({ secrets: secretNames(), config: config() }, { secrets: ['env:KEY'], config: {} });
+});
+
+test('a setting that a file takes over goes with that file', async (t) => {
+  const { deploy, config } = setUp(t);
+  await deploy(HANDLER, { url: 'public' });
+  await deploy(withFile({ url: 'public' }), {});
+  await deploy(HANDLER, {});
+  assert.deepEqual(config(), {});
+});
+
+test('a plan lists what it keeps, public access first', async (t) => {
+  const { deploy, functions, requestFor } = setUp(t);
+  await deploy(HANDLER, { cpus: 1, environment: { A: '1' }, url: 'public' });
+  const plan = await functions.service.plan(requestFor(HANDLER, {}));
+  assert.partialDeepStrictEqual(plan, {
+    value: { kept: ['url', 'cpus', 'environment.A'], keptUrl: 'public' },
+  });
+});
+
+test('a removal is explicit, and a reset keeps nothing', async (t) => {
+  const { deploy, config, secretNames } = setUp(t);
+  const secrets = [secretVariable('A', '1'), secretVariable('B', '1')];
+  await deploy(HANDLER, { url: 'public', cpus: 1, environment: { C: '1', D: '1' } }, { secrets });
+  await deploy(HANDLER, {}, { ...DEPLOYER, removed: ['url', 'environment.C', 'secret_environment.A'] });
+  assert.deepEqual(config(), { cpus: 1, environment: { D: '1' } });
+  assert.deepEqual(secretNames(), ['env:B']);
+  assert.deepEqual(await deploy(withFile({ url: 'public' }), {}, { removed: ['url'] }), ['BAD_REQUEST']);
+  await deploy(HANDLER, {}, { keepsSettings: false });
+  assert.deepEqual({ secrets: secretNames(), config: config() }, { secrets: [], config: {} });
+});
+
+test("a program keeps its arguments while the code has the program's file", async (t) => {
+  const { deploy, config, live } = setUp(t);
+  await deploy({ 'a.sh': '' }, { args: '{size}' });
+  await deploy({ 'a.sh': '#' }, {});
+  assert.equal(config().args, '{size}');
+  await deploy(HANDLER, {});
+  assert.deepEqual({ entry: live().entry, config: config() }, { entry: 'app.py', config: {} });
+});
+
+test('a server gets its port and workers back after a maintenance page', async (t) => {
+  const { deploy, update, config } = setUp(t);
+  const files = { ...server('1'), 'maintenance/index.html': '' };
+  await deploy(files, { port: 3000, scale: { worker: 2 }, url: 'public' });
+  const before = config();
+  await deploy(files, { static: 'maintenance', static_fallback: 'index.html' });
+  assert.deepEqual(config(), { static: 'maintenance', static_fallback: 'index.html', url: 'public' });
+  await update({ cpus: 1 });
+  await deploy(files, {});
+  assert.deepEqual(config(), { ...before, cpus: 1 });
+});
+
+test("a site's kept build stores only the site", async (t) => {
+  const { deploy, script, runs, config } = setUp(t);
+  script.built = { 'out/index.html': '' };
+  await deploy(VITE, { build: 'make', static: 'out' });
+  assert.deepEqual(await deploy({ ...VITE, edit: '' }, {}), [2, 'build']);
+  assert.deepEqual(config(), { build: 'make', static: 'out' });
+  assert.equal(runs.at(-1)?.build?.site, 'out');
+});
+
+test("a client's file leaves a doubt about the URL of a version without a record", async (t) => {
+  const { deploy, config, reach } = setUp(t, 10);
+  await deploy(HANDLER, { url: 'public', cpus: 1 });
+  reach(SUPPORTED_LEVEL);
+  assert.deepEqual(await deploy(HANDLER, {}, { declared: [] }), ['BAD_REQUEST']);
+  await deploy({ ...HANDLER, edit: '' }, {}, { declared: [], keepsSettings: true });
+  await deploy(HANDLER, {}, { declared: [] });
+  assert.deepEqual(config(), { url: 'public', cpus: 1 });
+});
+
+test('overlapping deploys that keep the same do not start again', async (t) => {
+  const { deploy, functions, requestFor } = setUp(t);
+  await deploy(HANDLER, { cpus: 1 });
+  const first = await functions.service.prepare(requestFor(HANDLER, {}));
+  const second = await functions.service.prepare(requestFor(HANDLER, {}));
+  assert.ok(first.ok && second.ok);
+  assert.ok((await functions.service.commit([first.value])).ok);
+  assert.ok((await functions.service.commit([second.value])).ok);
 });

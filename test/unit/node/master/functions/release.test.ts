@@ -32,7 +32,10 @@ test('each new version runs its release command with its secrets, and a failure 
   assert.deepEqual(await update({ cpus: 2 }), [2, 'release']);
   const before = live();
   script.fails = 'release';
-  assert.deepEqual(await deploy(changed('a'), MIGRATE), ['UNPROCESSABLE', 'release']);
+  assert.deepEqual(await deploy(changed('a'), MIGRATE, { mayKeepSecrets: true }), [
+    'UNPROCESSABLE',
+    'release',
+  ]);
   assert.deepEqual([live(), stateStore.tasks().filter(({ staged }) => staged)], [before, []]);
   assert.deepEqual(await update({ cpus: 1 }, { skipsRelease: true }), [3]);
 });

@@ -132,7 +132,7 @@ test('a move lists the revisions that it passes, and only a deploy without a cho
   await deploy(APP, { runtime_revision: 2 });
   assert.equal(await named(deploy(APP, { runtime_revision: 2 })), null);
   assert.equal(await named(update({ environment: { A: '1' } })), null);
-  assert.deepEqual(await named(deploy(APP, {})), ['--runtime-revision 4']);
+  assert.deepEqual(await named(deploy(APP, {}, { keepsSettings: false })), ['--runtime-revision 4']);
   assert.deepEqual(await named(update({ runtime_revision: 3 })), ['--runtime-revision 2', 'from revision 3']);
   assert.deepEqual(await named(deploy(APP, { runtime_revision: 4 })), [
     '--runtime-revision 3',
@@ -186,14 +186,14 @@ test('layers that were separate at revision 2 stay separate, also in a rollback'
   assert.deepEqual([await update({}, { from }), live().deployment?.layerCopies], [[4], undefined]);
 });
 
-test('a deploy names the URL that it opens or removes', async (t) => {
+test('a deploy names the URL that it opens', async (t) => {
   const { deploy, apply, answers } = setUp(t);
   apply({ type: 'feature-level', level: 5, members: [] });
   for (const url of ['public', 'token', 'public', 'public', undefined])
     await deploy('', { config: url ? { url } : {} });
   assert.deepEqual(
-    answers.map(({ warnings }) => /is now public|lacks: url/.exec(warnings.join())?.[0]),
-    [undefined, undefined, 'is now public', undefined, 'lacks: url'],
+    answers.map(({ warnings }) => /is now public/.exec(warnings.join())?.[0]),
+    [undefined, undefined, 'is now public', undefined, undefined],
   );
 });
 
@@ -211,6 +211,6 @@ test('a rollback and a deploy name the workers that they stop, and an update doe
   assert.deepEqual(stopped(), ['"mail" goes from 3 to 1', '"pdf" goes from 2 to 0']);
   await deploy(files, { scale: { mail: 1, pdf: 1 } });
   assert.equal(stopped(), null);
-  await deploy(files, { scale: { pdf: 1 } });
+  await deploy(files, { scale: { pdf: 1 } }, { keepsSettings: false });
   assert.deepEqual(stopped(), ['"mail" goes from 1 to 0']);
 });

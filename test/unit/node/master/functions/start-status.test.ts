@@ -29,7 +29,9 @@ function setUp(t: TestContext, level = SUPPORTED_LEVEL) {
   };
   /** Returns what the new version starts. */
   async function start(files: Files, config: FunctionConfig = {}, more: object = {}): Promise<string> {
-    const [version] = await stages.deploy(files, config, more);
+    // The variables only script how one version responds.
+    const removed = config.environment ? [] : ['environment'];
+    const [version] = await stages.deploy(files, config, { removed, ...more });
     assert.equal(typeof version, 'number', stages.said());
     return started();
   }

@@ -96,7 +96,11 @@ test('a site needs its feature, is built for its directory, and never replaces a
   assert.deepEqual([runs[0]?.build?.site, live().settings?.scaling?.concurrency], ['dist', 80]);
   assert.match(said(), /_redirects/);
   assert.deepEqual(await deploy(VITE, { build: 'npm run build', static: 'out' }, unverified), [2, 'build']);
-  await deploy({ ...PAGE, 'index.js': 'export default (event) => 1;' }, {}, unverified);
+  await deploy(
+    { ...PAGE, 'index.js': 'export default (event) => 1;' },
+    {},
+    { ...unverified, removed: ['build'] },
+  );
   assert.equal(live().deployment?.handler?.runtime, 'node');
 });
 

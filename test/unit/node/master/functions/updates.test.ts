@@ -51,13 +51,13 @@ test('a deployment skips verification on request, or with a warning if members a
   await deploy('', { config });
   assert.equal(await deploy('', { more: { secrets: [secretVariable('P', 'x')] } }), 'CONFLICT');
   apply({ type: 'feature-level', level: 4, members: [] });
-  await deploy('');
+  await deploy('', { more: { keepsSettings: false } });
   await deploy('', { config, more: { verify: false } });
   assert.deepEqual(
     answers.map(({ verification, warnings, dropped }) => [verification, warnings.length, dropped]),
     [
       ['skipped', 1, []],
-      ['loaded', 1, ['variable LOAD']],
+      ['loaded', 0, ['variable LOAD']],
       ['skipped', 0, []],
     ],
   );

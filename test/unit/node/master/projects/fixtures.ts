@@ -86,6 +86,7 @@ export function setUp(level = 4, replaced: Partial<ProjectServiceDependencies> =
           isNew: !stateStore.task(task.id),
           pending: { request, secrets: [], previous: undefined, profiles: null, sequence: 0 },
           dropped: [],
+          kept: [],
           warnings: [],
           accessWarning: task.id === 'a-protected' ? 'nothing enforces .htpasswd' : undefined,
           build: 'none',
