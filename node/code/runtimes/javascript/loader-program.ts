@@ -7,6 +7,7 @@ import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import Module, { createRequire, isBuiltin, type LoadHookSync, type ResolveHookSync } from 'node:module';
 import { dirname, join, resolve as resolvePath } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { COMPILED, dynamicImportOf, facadeOf } from './interop.ts';
 import { importFromNodePath } from './layer-packages.ts';
 import { IS_LEGACY } from './legacy.ts';
 import { packageNameOf, WORKSPACE_MIRROR } from './packages.ts';
@@ -103,7 +104,7 @@ const resolveForCompiler: SourceFile['resolve'] = (specifier, parent) => {
 
 const resolved = (path: string) => ({ url: pathToFileURL(realpathSync(path)).href, shortCircuit: true });
 
-const resolve: ResolveHookSync = (specifier, context, next) => {
+const resolveFile: ResolveHookSync = (specifier, context, next) => {
   if (context.parentURL === undefined || !isOwn(context.parentURL) || isBuiltin(specifier))
     return next(specifier, context);
   const parent = fileURLToPath(context.parentURL);
@@ -127,6 +128,19 @@ const resolve: ResolveHookSync = (specifier, context, next) => {
     if (found) return resolved(found);
     throw error;
   }
+};
+
+/** The URLs of the TypeScript files that run as CommonJS. Their static imports have become calls of `require`. */
+const compiledToCommonJs = new Set<string | undefined>();
+
+const resolve: ResolveHookSync = (specifier, context, next) => {
+  // This comes first, because `next` changes the context.
+  const isDynamic = compiledToCommonJs.has(context.parentURL) && ![...context.conditions].includes('require');
+  const found = resolveFile(specifier, context, next);
+  if (specifier.endsWith(`${COMPILED}=`)) return found;
+  return isDynamic && found.url.startsWith('file:') && context.importAttributes?.type === undefined
+    ? { url: dynamicImportOf(found.url), shortCircuit: true }
+    : found;
 };
 
 export function declaresModule(path: string): boolean {
@@ -185,8 +199,12 @@ const load: LoadHookSync = (url, context, next) => {
   usesCompileCache = true;
   if (TYPESCRIPT.test(path)) {
     const { format, source } = compile(sourceFileOf(path), declaresModule(path));
-    const wasImported = compiledForImport.has(path) || ![...context.conditions].includes('require');
+    const isImport = ![...context.conditions].includes('require');
+    const wasImported = compiledForImport.has(path) || isImport;
+    if (format === 'commonjs') compiledToCommonJs.add(pathToFileURL(path).href);
     if (format === 'commonjs' && wasImported) keepForRequire(path, source);
+    const facade = format === 'commonjs' && isImport ? facadeOf(url, source) : undefined;
+    if (facade !== undefined) return { format: 'module', source: facade, shortCircuit: true };
     return { format, source, shortCircuit: true };
   }
   if (path.endsWith('.json')) return next(url, { ...context, importAttributes: { type: 'json' } });

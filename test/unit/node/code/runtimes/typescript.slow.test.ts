@@ -114,6 +114,57 @@ describe('TypeScript', () => {
     assert.equal(await returnValue(files, { dependencies }), 1);
   });
 
+  for (const [compiler, extra] of [
+    ['Sucrase', ''],
+    ['tsc', 'namespace A { export const a = 1 }'],
+  ])
+    test(`import() gives what a static import does, with ${compiler}`, async () => {
+      const names = ['./greet', './barrel', './plain.cjs', './data.json', 'compiled'];
+      const files = {
+        'app.ts': `${extra}
+          ${names.map((name, at) => `import * as m${at} from '${name}';`).join('\n')}
+          const shown = (m: any) => [typeof m.default, m.name, m.state === m0.state];
+          export const handler = async () => ({
+            fixed: [${names.map((_, at) => `m${at}`)}].map(shown),
+            dynamic: [${names.map((name) => `await import('${name}')`)}].map(shown),
+            missing: await import('./missing' + '').catch((error) => error.code),
+          });`,
+        'greet.ts': `${extra}\nexport const name = 'greet'; export const state = {}; export default () => 'hello';`,
+        'barrel.ts': "export * from './greet'; export { default } from './greet';",
+        'plain.cjs': "module.exports = Object.assign({}, { name: 'plain' });",
+        'data.json': '{"name": "data"}',
+      };
+      const dependencies = {
+        'node_modules/compiled/index.js':
+          "exports.__esModule = true; exports.default = () => 1; exports.name = 'compiled';",
+      };
+      const expected = [
+        ['function', 'greet', true],
+        ['function', 'greet', true],
+        ['object', 'plain', false],
+        ['object', 'data', false],
+        ['function', 'compiled', false],
+      ];
+      assert.deepEqual(await returnValue(files, { dependencies }), {
+        fixed: expected,
+        dynamic: expected,
+        missing: 'ERR_MODULE_NOT_FOUND',
+      });
+    });
+
+  for (const file of ['app.ts', 'app.mjs'])
+    test(`${file}, as an ES module, gets the default export of TypeScript that runs as CommonJS`, async () => {
+      const files = {
+        [file]: `import greet, { name } from './greet.ts';
+          const late = await import('./greet.ts');
+          export const handler = async () => [greet(), name, late.default === greet, await late.inner()];`,
+        'greet.ts': `import word from './word'; export const name = 'greet'; export default () => word;
+          export const inner = async () => (await import('./word')).default;`,
+        'word.ts': "export default 'hello' as string;",
+      };
+      assert.deepEqual(await returnValue(files), ['hello', 'greet', true, 'hello']);
+    });
+
   test('an imported file that has changed is compiled again once it leaves require.cache', async () => {
     const app = `exports.handler = async () => {
       const path = require.resolve('./plugin.cts');
