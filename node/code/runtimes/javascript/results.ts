@@ -35,9 +35,15 @@ export class JsonText {
 export const isResponse = (value: unknown): value is Response =>
   typeof Object(value).arrayBuffer === 'function' && typeof Object(value).status === 'number';
 
+/** The responses whose bodies earlier calls have used up. */
+const RETURNED = new WeakSet<Response>();
+
 /** Returns a `Response` in the format of Lambda's function URLs. */
 export async function resultOf(response: Response): Promise<object> {
-  const body = Buffer.from(response.bodyUsed ? new ArrayBuffer(0) : await response.arrayBuffer());
+  // As on Lambda, a handler may return what it has fetched and read. Any other used body fails the call.
+  const wasRead = response.bodyUsed && Boolean(response.url) && !RETURNED.has(response);
+  if (!wasRead) RETURNED.add(response);
+  const body = Buffer.from(wasRead ? new ArrayBuffer(0) : await response.arrayBuffer());
   const isText = process.getBuiltinModule('node:buffer').isUtf8(body);
   // `fetch` has decompressed the body of a response that has a URL.
   const omitted = ['set-cookie', 'content-length', ...(response.url ? ['content-encoding'] : [])];

@@ -14,3 +14,15 @@ test("a Response becomes a function URL's result, with its cookies apart and its
     isBase64Encoded: true,
   });
 });
+
+test('a Response that is returned again never loses its body silently', async () => {
+  const empty = new Response(null, { status: 401 });
+  assert.deepEqual(await resultOf(empty), await resultOf(empty));
+  for (const response of [new Response('a'), await fetch('data:,a')]) {
+    assert.partialDeepStrictEqual(await resultOf(response), { body: 'a' });
+    await assert.rejects(resultOf(response), TypeError);
+  }
+  const read = await fetch('data:,a');
+  await read.text();
+  assert.partialDeepStrictEqual(await resultOf(read), { statusCode: 200, body: '' });
+});
