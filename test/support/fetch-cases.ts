@@ -17,7 +17,38 @@ import { openUrl, readAll, responseOf } from './streaming/client.ts';
 export const WORKER = `
 const seen = {};
 const bytes = (text) => new TextEncoder().encode(text);
+const REFUSED = new Response(null, { status: 401, headers: { 'www-authenticate': 'Bearer' } });
+let moved, kept;
+const shared = { object: {}, headers: new Headers(), bytes: new Uint8Array(3), init: {} };
 const routes = {
+  constant: () => REFUSED,
+  moved: () => (moved ??= Response.redirect('https://example.com/', 302)),
+  kept: () => (kept ??= new Response('once', { status: 403 })),
+  reused({ url }) {
+    const responseFor = (user) => {
+      shared.object['set-cookie'] = user;
+      shared.headers.set('set-cookie', user);
+      shared.bytes.set(bytes(user));
+      const [, , headers, body] = new URL(url).pathname.split('/');
+      Object.assign(shared.init, { status: user === 'ada' ? 201 : 403, headers: shared[headers] });
+      return new Response(body === 'view' ? shared.bytes : shared.bytes.buffer, shared.init);
+    };
+    return [responseFor('ada'), responseFor('ben')][0];
+  },
+  refilled() {
+    const users = ['ada', 'ben', 'cyd'];
+    const pull = (to) => (users.length === 0 ? to.close() : (shared.bytes.set(bytes(users.shift())), to.enqueue(shared.bytes)));
+    return new Response(new ReadableStream({ pull }, { highWaterMark: 0 }));
+  },
+  implied: () => Response.json(['a', new URLSearchParams('a=b'), new Blob(['a'], { type: 'a/b' })].map((body) => new Response(body).headers.get('content-type'))),
+  blob: () => new Response(new Blob(['a', 'b'])),
+  preflight: () => new Response('', { status: 204 }),
+  overfull: () => new Response('a', { status: 204 }),
+  async used(request) {
+    const text = await request.text();
+    const outcomes = [() => request.clone(), () => new Request(request)].map((copy) => { try { return typeof copy(); } catch (error) { return error.name; } });
+    return Response.json([text, request.redirect, ...outcomes]);
+  },
   denied: () => new Response('no', { status: 401 }),
   json: () => Response.json({ a: 'é' }, { status: 201, headers: { 'x-a': 'b' } }),
   empty: () => new Response(null, { status: 204 }),
@@ -149,6 +180,32 @@ export async function checkFetchCases(
       { status, cookies, text },
       { status: 202, cookies: ['a=1', 'b=2'], text: `text${TEXT}` },
     );
+  });
+
+  await t.test('a Response that is returned again', async () => {
+    for (let time = 0; time < 3; time++) {
+      assert.deepEqual(await send('/constant'), { status: 401, length: '0', text: '' });
+      assert.partialDeepStrictEqual(await send('/moved'), { status: 302, location: 'https://example.com/' });
+    }
+    assert.partialDeepStrictEqual(await send('/kept'), { status: 403, text: 'once' });
+    assert.equal((await send('/kept')).status, 500);
+  });
+
+  await t.test('headers and buffers that are reused', async () => {
+    for (const path of ['/reused/object/view', '/reused/headers/buffer'])
+      assert.deepEqual(await send(path), { status: 201, length: '3', cookies: ['ada'], text: 'ada' }, path);
+    assert.equal((await send('/refilled')).text, 'adabencyd');
+  });
+
+  await t.test("the standard's classes", async () => {
+    const types = [TEXT, 'application/x-www-form-urlencoded;charset=UTF-8', 'a/b'];
+    assert.deepEqual(JSON.parse((await send('/implied')).text), types);
+    const { text, length } = await send('/blob');
+    assert.deepEqual({ text, length }, { text: 'ab', length: differs({ fsched: undefined, workerd: '2' }) });
+    assert.deepEqual(await send('/preflight'), { status: 204, text: '' });
+    assert.equal((await send('/overfull')).status, 500);
+    assert.deepEqual(JSON.parse((await post('/used', 'a')).text), ['a', 'manual', 'TypeError', 'TypeError']);
+    assert.equal((await send('/denied', { method: 'TRACE' })).status, differs({ fsched: 405, workerd: 401 }));
   });
 
   await t.test('HEAD', async () => {

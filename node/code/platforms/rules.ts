@@ -10,9 +10,13 @@ import { PlatformError, quoted, readWhole } from './section.ts';
 const MAX_PATTERN_LENGTH = 1024;
 const REDIRECT_LINE = /^(\S+)\s+(\S+)(?:\s+([2-5]\d\d)(!)?)?$/;
 
-/** Translates a path in which `*` is any text, and `:name` one segment. `/a/*` also matches `/a`. */
-export function splatPattern(path: string): string {
+/**
+ * Translates a path in which `*` is any text, and `:name` one segment.
+ * @param isExact whether a final slash counts. Otherwise `/a` also matches `/a/`, and `/a/*` also matches `/a`.
+ */
+export function splatPattern(path: string, isExact = false): string {
   const escaped = path.replace(/[(){}?+\\]|:(?![a-z_])/gi, '\\$&');
+  if (isExact) return escaped.replace(/\*/g, (_, at) => (at === escaped.length - 1 ? ':splat(.*)' : '(.*)'));
   const [, start = escaped, end] = /^(.*?)(\/?\*)$/.exec(escaped) ?? [];
   const tail = end === undefined ? '{/}?' : end === '*' ? ':splat(.*)' : '{/:splat(.*)}?';
   return (end === undefined ? start.replace(/\/$/, '') : start).replaceAll('*', '(.*)') + tail;
@@ -77,7 +81,9 @@ export async function readRedirects(
       throw new PlatformError(
         `${place}: only FROM TO STATUS is supported, without conditions or query parameters`,
       );
-    const rule = { ...usual, source: splatPattern(from), destination, status: Number(status) };
+    // A Worker may guard a rewritten path, so Cloudflare's rewrites must not add a spelling of it.
+    const source = splatPattern(from, usual.isForced && status === '200' && from !== '/*');
+    const rule = { ...usual, source, destination, status: Number(status) };
     return checkedRule({ ...rule, ...(force && { isForced: true }) }, place);
   });
 }

@@ -1,6 +1,7 @@
 /** Fetch handlers on a real daemon. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { ASSET_PROJECTS, checkAssetCases } from '../../support/asset-cases.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FakeNode } from '../../support/fake-node.ts';
 import { checkFetchCases, WORKER } from '../../support/fetch-cases.ts';
@@ -25,6 +26,41 @@ describe('Fetch handlers', { concurrency: 3 }, () => {
     using user = await newUser({ 'same.js': WORKER });
     await checkFetchCases(t, (await publish(user, 'same.js', '--network')).function_url, 'fsched');
     assert.match(await user.ok('logs', '--function', 'same'), /a secret\n.*same\.js/);
+  });
+
+  for (const [name, files] of Object.entries(ASSET_PROJECTS))
+    test(`assets have one address, as on workerd, with the Worker ${name}`, async () => {
+      using user = await newUser(
+        Object.fromEntries(Object.entries(files).map(([path, text]) => [`${name}/${path}`, text])),
+      );
+      await checkAssetCases((await publish(user, name)).function_url, 'fsched');
+    });
+
+  test("no visitor can run a Netlify site's only function if it is a job, also after a deploy as a handler", async () => {
+    using user = await newUser({
+      'purge/public/index.html': 'home',
+      'purge/netlify.toml': '[build]\npublish = "public"\n[functions."purge"]\nschedule = "@daily"',
+      'purge/netlify/functions/purge.js': 'exports.handler = async () => ({ statusCode: 200, body: "ran" });',
+    });
+    const { function_url: url } = await publish(
+      user,
+      'purge',
+      '--handler',
+      'netlify/functions/purge.handler',
+    );
+    assert.equal((await getPath(url, '/')).text, 'ran');
+    await publish(user, 'purge');
+    assert.equal((await getPath(url, '/')).text, 'home');
+    assert.equal((await getPath(url, '/.netlify/functions/purge')).status, 404);
+  });
+
+  test("a library cannot replace the standard's Response, and import() gives what a static import does", async () => {
+    using user = await newUser({
+      'lazy/greet.ts': 'export default (name: string) => "hello " + name',
+      'lazy/index.ts': `Object.defineProperty(globalThis, 'Response', { value: class extends Response { lazy = true } });
+        export default { fetch: async () => new Response((await import('./greet')).default(String('lazy' in new Response()))) }`,
+    });
+    assert.equal((await getPath((await publish(user, 'lazy')).function_url, '/')).text, 'hello false');
   });
 
   test("a Worker's configuration gives it variables, assets and a job", async () => {

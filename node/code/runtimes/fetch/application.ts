@@ -1,6 +1,6 @@
 /** Loads all functions of a plan, so that a broken one fails the deploy, and joins them into one listener. */
 import type { FetchPlan } from '../../../../protocols/schema/fetch.ts';
-import { Assets, headersBy } from './assets.ts';
+import { Assets, bindingOf, headersBy } from './assets.ts';
 import { handlerIn, type Loaded } from './forms.ts';
 import { type Job, requestJob, withJobs, workerJob } from './jobs.ts';
 import { type Host, type Listener, withClientAddress } from './listener.ts';
@@ -77,11 +77,11 @@ export async function loadApplication(
 ): Promise<Listener> {
   const isVercel = plan.platform === 'vercel';
   const headersFor = headersBy(plan.headers, !isVercel);
-  const assets = new Assets(root, plan.assets, headersFor);
-  if (plan.assets?.binding !== undefined) host.env[plan.assets.binding] = { fetch: assets.fetch };
+  const assets = new Assets(root, plan, headersFor);
   const load: Load = async (file, role) => handlerIn(file, Object(await importFile(file)), host, role);
   const routerOf = (routes: readonly Route[]): Listener =>
     new Router(plan, { routes, assets, headersFor: isVercel ? headersFor : undefined }).listener;
+  if (plan.assets?.binding !== undefined) host.env[plan.assets.binding] = bindingOf(routerOf([]));
   const { listener, jobs } = await PLATFORMS[plan.platform](plan, load, routerOf);
   const served = jobs.length === 0 && listener !== undefined ? listener : withJobs(jobs, listener);
   return withClientAddress(served, ADDRESS_HEADERS[plan.platform]);

@@ -3,10 +3,13 @@ import { existsSync } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import ignore from 'ignore';
-import type { FetchAssets, HeaderRule } from '../../../../protocols/schema/fetch.ts';
+import type { FetchPlan, HeaderRule } from '../../../../protocols/schema/fetch.ts';
 import { type Found, Site } from '../static/site-server.ts';
-import { responseFrom, sendText } from './listener.ts';
-import { canonicalPath, filledIn, matcherOf } from './patterns.ts';
+import { type Listener, responseFrom, sendText } from './listener.ts';
+import { canonicalPath, decoded, escapedPath, filledIn, isRedirect, matcherOf } from './patterns.ts';
+
+/** The Fetch standard's limit. */
+const MAX_REDIRECTS = 20;
 
 export type HeadersFor = (path: string) => Record<string, string>;
 
@@ -28,24 +31,55 @@ export function headersBy(rules: readonly HeaderRule[], joins: boolean): Headers
   };
 }
 
+/**
+ * Finds a file as Cloudflare's `auto-trailing-slash` does. A Worker guards a file by its address, so every other
+ * spelling redirects there.
+ */
+async function atOnlyAddress(site: Site, path: string, requested: URL | undefined): Promise<Found | null> {
+  const stem = path.replace(/(?:\/index(?:\.html)?|\.html|\/)$/, '');
+  const own = path.endsWith('/') ? [`${path}index.html`] : [path, `${path}.html`, `${path}/index.html`];
+  for (const name of [...own, `${stem}.html`, `${stem}/index.html`]) {
+    const file = await site.files.find(name);
+    if (!file) continue;
+    const short = name.replace(/(?:(?<=\/)index)?\.html$/, '');
+    const isTaken = !short.endsWith('/') && (await site.files.find(short));
+    const address = (isTaken ? name : short).replace(/[^/]+/g, encodeURIComponent);
+    return requested === undefined || address === requested.pathname
+      ? { file }
+      : { location: address + requested.search };
+  }
+  return null;
+}
+
 export class Assets {
   readonly #site: Site | null;
+  readonly #isOfCloudflare: boolean;
   readonly #fallback: string | undefined;
   readonly #headersFor: HeadersFor;
 
-  constructor(root: string, assets: FetchAssets | undefined, headersFor: HeadersFor) {
+  constructor(
+    root: string,
+    { assets, platform }: Pick<FetchPlan, 'assets' | 'platform'>,
+    headersFor: HeadersFor,
+  ) {
     const hidden = ignore({ ignorecase: false }).add(assets?.hidden ?? []);
     const directory = assets && join(root, assets.directory);
     const isHidden = (path: string): boolean => path !== '' && hidden.ignores(path);
     this.#site = directory && existsSync(directory) ? new Site(directory, undefined, isHidden) : null;
+    this.#isOfCloudflare = platform === 'cloudflare';
     this.#fallback = assets?.fallback;
     this.#headersFor = headersFor;
   }
 
-  /** @param mayRedirect whether a page is only at the path under which its relative links work */
-  async find(path: string, search: string, mayRedirect: boolean): Promise<Found | null> {
-    // The rules have seen this as one segment.
-    return this.#site === null || path.includes('%2F') ? null : this.#site.locate(path + search, mayRedirect);
+  /**
+   * @param path in its canonical spelling
+   * @param requested absent if the file is to be served at this path, although it has another address
+   */
+  async find(path: string, requested?: URL): Promise<Found | null> {
+    // The rules have seen an escaped slash as part of one segment.
+    if (this.#site === null || /%2F|%00/.test(path)) return null;
+    if (this.#isOfCloudflare) return atOnlyAddress(this.#site, decoded(path), requested);
+    return this.#site.locate(path + (requested?.search ?? ''), requested !== undefined);
   }
 
   /** @param path the one that was requested, which selects the headers */
@@ -58,29 +92,37 @@ export class Assets {
   ): Promise<void> {
     if (status === 200 && incoming.method !== 'GET' && incoming.method !== 'HEAD')
       return sendText(outgoing, 405, 'Method Not Allowed', { allow: 'GET, HEAD' });
+    if ('location' in found && this.#isOfCloudflare) return sendText(outgoing, 307, '', found);
     await this.#site?.send(incoming, outgoing, found, status, this.#headersFor(path));
   }
 
   async sendMissing(incoming: IncomingMessage, outgoing: ServerResponse, path: string): Promise<void> {
-    const page = this.#fallback && (await this.find(`/${this.#fallback}`, '', false));
+    const page = this.#fallback && (await this.find(`/${this.#fallback}`));
     if (!page) return sendText(outgoing, 404, 'Not Found');
     return this.send(incoming, outgoing, page, path, this.#fallback === '404.html' ? 404 : 200);
   }
+}
 
-  /** The method of a Worker's binding. Its responses are not compressed, because the Worker may read them. */
-  readonly fetch = (input: Request | string | URL, init?: RequestInit): Promise<Response> => {
+/** A Worker's binding to its assets. Its responses are not compressed, because the Worker may read them. */
+export const bindingOf = (listener: Listener): object => ({
+  async fetch(input: Request | URL | string, init?: RequestInit): Promise<Response> {
     const given = input instanceof Request ? input : undefined;
-    const { pathname, search, href } = new URL(given?.url ?? String(input));
+    const method = init?.method ?? given?.method ?? 'GET';
+    const follows = (init?.redirect ?? given?.redirect ?? 'follow') === 'follow';
+    let url = new URL(given?.url ?? String(input));
     const headers = new Headers(init?.headers ?? given?.headers);
     headers.delete('accept-encoding');
-    const path = canonicalPath(pathname);
-    const listener = async (incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> => {
-      const found = await this.find(path, search, true);
-      return found ? this.send(incoming, outgoing, found, path) : this.sendMissing(incoming, outgoing, path);
-    };
-    return responseFrom(
-      listener,
-      new Request(href, { method: init?.method ?? given?.method ?? 'GET', headers }),
-    );
-  };
-}
+    headers.set('host', url.host);
+    for (let hops = 0; hops <= MAX_REDIRECTS; hops++) {
+      const response = await responseFrom(listener, new Request(url, { method, headers }));
+      const location = response.headers.get('location');
+      // The Worker's guard may not have recognized an unusual spelling, so the visitor must ask for the usual one.
+      const isUsual = [canonicalPath, escapedPath].some((spell) => spell(url.pathname) === url.pathname);
+      if (location === null || !isRedirect(response) || !follows || !isUsual) return response;
+      const next = new URL(location, url);
+      if (next.origin !== url.origin) return response;
+      url = next;
+    }
+    throw new TypeError(`the assets redirect ${url.pathname} more than ${MAX_REDIRECTS} times`);
+  },
+});

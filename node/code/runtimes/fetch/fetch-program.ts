@@ -35,7 +35,11 @@ async function main(): Promise<void> {
   const missing = plan.required.filter((name) => !Object.hasOwn(host.env, name));
   if (missing.length > 0) throw `the Worker requires ${missing.join(', ')}: pass each with --secret-env`;
   defineGlobals(host);
-  const listener = await loadApplication(root, plan, host, (file) => importModule(join(root, file)));
+  const standard = { Response };
+  // Hono's adapter for Node installs a class that reads its headers and its body only when they are sent.
+  const listener = await loadApplication(root, plan, host, (file) =>
+    importModule(join(root, file)).finally(() => Object.assign(globalThis, standard)),
+  );
   // One request's forgotten promise must not end the others.
   process.on('unhandledRejection', (error) => console.error(error));
   const server = createFetchServer(listener).listen(Number(port), '127.0.0.1');

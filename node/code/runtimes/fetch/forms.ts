@@ -1,9 +1,10 @@
 /** Finds the handler among a module's exports, and calls each form with the arguments that it expects. */
 import { isResponse } from '../javascript/results.ts';
 import { isUsedAsResponse, METHODS, RESPONSE_PARAMETER } from './export-names.ts';
-import { type Host, type Listener, listenerOf, sendResponse, type WebHandler } from './listener.ts';
+import { type Host, type Listener, listenerOf, type WebHandler } from './listener.ts';
 import { fromLambda, inBackground, withContext } from './netlify.ts';
 import { withHelpers } from './node-helpers.ts';
+import { sendResponse } from './send-response.ts';
 
 type Callable = (...values: unknown[]) => unknown;
 type Exports = Readonly<Record<string, unknown>>;
@@ -97,8 +98,9 @@ export function handlerIn(file: string, exported: Exports, host: Host, role?: 'b
   const config: Exports = Object(exported.config ?? Object(main).config);
   const scheduled = methodOf(main, 'scheduled', host);
   const isBackground = host.platform === 'netlify' && (role === 'background' || config.background === true);
+  const redirect = host.platform === 'cloudflare' ? 'manual' : 'follow';
   const loaded = (handler: WebHandler): Loaded => ({
-    listener: listenerOf(isBackground ? inBackground(handler, host) : handler),
+    listener: listenerOf(isBackground ? inBackground(handler, host) : handler, redirect),
     scheduled,
     config,
   });

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import Module from 'node:module';
 import { fileURLToPath } from 'node:url';
-import { NodeResponse, patchGlobalRequest } from 'srvx/node';
 import type { Host } from './listener.ts';
+import { NULL_BODY_STATUSES } from './send-response.ts';
 
 const WORKERS_MODULE = 'cloudflare:workers';
 const SHARED = 'fsched.workers';
@@ -29,28 +29,30 @@ const withDuplex = (init: RequestInit | undefined): RequestInit | undefined =>
 
 /** Node's `fetch` decompresses a body but keeps its headers, which `new Response(body, fetched)` would pass on. */
 function asDecoded(response: Response): Response {
-  const encoding = response.headers.get('content-encoding')?.toLowerCase() ?? '';
-  if (response.body === null || !DECODED.includes(encoding)) return response;
+  const codings = (response.headers.get('content-encoding') ?? '').toLowerCase().split(',');
+  if (response.body === null || !codings.every((each) => DECODED.includes(each.trim()))) return response;
   const headers = new Headers(response.headers);
   for (const name of ['content-encoding', 'content-length']) headers.delete(name);
   const clone = (): Response => asDecoded(Object.getPrototypeOf(response).clone.call(response));
   return Object.defineProperties(response, { headers: { value: headers }, clone: { value: clone } });
 }
 
-/**
- * The adapter's requests and responses put off the work of Node's own classes, and a response knows its length. Node's
- * `Request` and `fetch` take only its own class, so they get that.
- */
+/** Node's own classes, which also accept the arguments that workerd does. */
 function adaptFetch(): void {
-  const Adapted = patchGlobalRequest();
   const { fetch: nativeFetch } = globalThis;
-  globalThis.Request = new Proxy(Adapted, {
+  globalThis.Request = new Proxy(Request, {
     construct: (target, [input, init], subclass) =>
       Reflect.construct(target, [input, withDuplex(init)], subclass),
   });
-  globalThis.Response = NodeResponse as unknown as typeof Response;
-  globalThis.fetch = (input, init) =>
-    nativeFetch(Object(input)._request ?? input, withDuplex(init)).then(asDecoded);
+  globalThis.Response = new Proxy(Response, {
+    construct: (target, [body, init], subclass) =>
+      Reflect.construct(
+        target,
+        [body === '' && NULL_BODY_STATUSES.includes(init?.status) ? null : body, init],
+        subclass,
+      ),
+  });
+  globalThis.fetch = (input, init) => nativeFetch(input, withDuplex(init)).then(asDecoded);
 }
 
 function addWorkerModules({ env, waitUntil }: Host): void {

@@ -1,10 +1,10 @@
 /** Turns a function of a `Request` into a request listener, which is what the router calls for every form of handler. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { fetchNodeHandler, NodeRequest, sendNodeResponse } from 'srvx/node';
+import { fetchNodeHandler, NodeRequest } from 'srvx/node';
 import type { FetchPlan } from '../../../../protocols/schema/fetch.ts';
-import { isResponse } from '../javascript/results.ts';
 import type { Parameters } from './patterns.ts';
+import { sendResponse } from './send-response.ts';
 
 /** What all handlers of a process share. */
 export interface Host extends Pick<FetchPlan, 'platform'> {
@@ -19,8 +19,8 @@ export type Listener = (
 ) => unknown;
 export type WebHandler = (request: Request, parameters: Parameters) => unknown;
 
-/** The request that each connection has carried last. */
-const REQUESTS = new WeakMap<Socket, Request>();
+/** The request that each connection has carried last. A `Request` follows its signal only while it is referenced. */
+const REQUESTS = new WeakMap<Socket, { readonly adapted: Request; readonly request: Request }>();
 
 function removeHeader(incoming: IncomingMessage, name: string): void {
   if (incoming.headers[name] === undefined) return;
@@ -47,12 +47,15 @@ export const withClientAddress =
     return listener(incoming, outgoing);
   };
 
-function requestOf(req: IncomingMessage, res: ServerResponse): Request {
+/** Handlers never get the adapter's own class. Its shortcuts would forward an empty body in place of a used one. */
+function requestOf(req: IncomingMessage, res: ServerResponse, redirect: Request['redirect']): Request {
   // `fetch` refuses this header, which a proxy would pass on.
   removeHeader(req, 'transfer-encoding');
   // Only the node can connect, and it has checked the forwarded headers.
-  const request = new NodeRequest({ req, res, trustProxy: true });
-  REQUESTS.set(req.socket, request);
+  const adapted = new NodeRequest({ req, res, trustProxy: true });
+  const { url, method, headers, body, signal } = adapted;
+  const request = new Request(url, { method, headers, body, signal, redirect, duplex: 'half' });
+  REQUESTS.set(req.socket, { adapted, request });
   return request;
 }
 
@@ -73,45 +76,19 @@ export function createFetchServer(listener: Listener): Server {
       const outgoing = responses.get(socket);
       if (outgoing === undefined || outgoing.writableEnded) return;
       if (outgoing.headersSent) socket.destroy();
-      else Object(REQUESTS.get(socket))._abortController?.abort();
+      else Object(REQUESTS.get(socket)?.adapted)._abortController?.abort();
     }),
   );
 }
 
-/** Copies an instance of a library's own class, such as GraphQL Yoga's. */
-function standardResponse({ body, headers, status, statusText }: Response): Response {
-  const cookies = headers.getSetCookie?.().map((cookie): [string, string] => ['set-cookie', cookie]);
-  const others = [...headers].filter(([name]) => name !== 'set-cookie' || cookies === undefined);
-  return new Response(body && ReadableStream.from(body), {
-    headers: [...others, ...(cookies ?? [])],
-    status,
-    statusText,
-  });
-}
-
-export function responseOf(returned: unknown): Response {
-  if (returned instanceof Response) return returned;
-  if (isResponse(returned)) return standardResponse(returned);
-  throw new TypeError(
-    `the handler must return a Response, but it returned ${returned === null ? null : typeof returned}`,
-  );
-}
-
-export function sendResponse(outgoing: ServerResponse, returned: unknown): Promise<void> {
-  const response = responseOf(returned);
-  // As in workerd, the body decides. A handler that edits a fetched body copies the old length with the other headers.
-  if (outgoing.req.method !== 'HEAD' && response.headers.has('content-length') && response.url === '')
-    response.headers.delete('content-length');
-  const sent = sendNodeResponse(outgoing, response);
-  // The client of an event stream needs the head before the first event.
-  if (!outgoing.writableEnded) setImmediate(() => outgoing.writableEnded || outgoing.flushHeaders());
-  return sent;
-}
-
+/** @param redirect what `fetch` does with a redirect if the handler passes its request on */
 export const listenerOf =
-  (handler: WebHandler): Listener =>
+  (handler: WebHandler, redirect: Request['redirect']): Listener =>
   async (incoming, outgoing, parameters = {}) =>
-    sendResponse(outgoing, await handler(requestOf(incoming, outgoing), parameters));
+    // The Fetch standard has no `Request` with this method.
+    incoming.method === 'TRACE'
+      ? sendText(outgoing, 405, 'Method Not Allowed')
+      : sendResponse(outgoing, await handler(requestOf(incoming, outgoing, redirect), parameters));
 
 /** Calls a listener without a connection. */
 export const responseFrom = (listener: Listener, request: Request): Promise<Response> =>

@@ -1,8 +1,9 @@
 /** Netlify's conventions for handlers. See https://docs.netlify.com/build/functions/api/. */
 import { isUtf8 } from 'node:buffer';
 import { parseCookie, type SetCookie, stringifySetCookie } from 'cookie';
-import { clientAddressIn, type Host, responseOf, type WebHandler } from './listener.ts';
+import { clientAddressIn, type Host, type WebHandler } from './listener.ts';
 import { decoded, type Parameters } from './patterns.ts';
+import { NULL_BODY_STATUSES, responseOf } from './send-response.ts';
 
 type Handler = (request: Request, context: object) => unknown;
 type LambdaHandler = (
@@ -121,7 +122,8 @@ export const fromLambda =
     const fields = Object.entries({ ...headers, ...multiValueHeaders }).flatMap(([name, values]) =>
       [values].flat().map((value): [string, string] => [name, String(value)]),
     );
-    const content = body ? Buffer.from(body, isBase64Encoded ? 'base64' : 'utf8') : null;
+    const hasBody = body && !NULL_BODY_STATUSES.includes(Number(statusCode));
+    const content = hasBody ? Buffer.from(body, isBase64Encoded ? 'base64' : 'utf8') : null;
     const type: [string, string][] = fields.some(([name]) => /^content-type$/i.test(name))
       ? []
       : [['content-type', 'text/plain; charset=utf-8']];

@@ -7,23 +7,29 @@ import { orNull } from '../../../base/lib/or-null.ts';
 export type Parameters = Readonly<Record<string, string>>;
 export type Matcher = (path: string) => Parameters | null;
 
-const UNRESERVED = /[\w.~!$&'()*+,;=:@-]/;
+/** The escapes of `$&+,:;=@`, which a path may contain as they are. */
+const DELIMITER = /%(?:2[46BC]|3[ABD]|40)/g;
+const ENDINGS = ['', '/', '.html', '/index', '/index.html'];
 const REFERENCE = /:([a-z_]\w*)[*+]?|\$(\d)/gi;
 
 export const isRedirect = ({ status }: Pick<FetchRule, 'status'>): boolean => status >= 300 && status < 400;
 
 export const decoded = (text: string): string => orNull(() => decodeURIComponent(text)) ?? text;
 
+/** Returns a path as Cloudflare spells the address of a file. */
+export const escapedPath = (path: string): string =>
+  path.replace(/[^/]+/g, (segment) => encodeURIComponent(decoded(segment))).replace(/\/{2,}/g, '/');
+
 /** Returns a path in one spelling. Otherwise `/%61dmin` would pass a rule for `/admin`, and still find its file. */
 export const canonicalPath = (path: string): string =>
-  path
-    .replace(/%[\da-f]{2}/gi, (code) =>
-      UNRESERVED.test(decoded(code)) && decoded(code) !== code ? decoded(code) : code.toUpperCase(),
-    )
-    .replace(/\/{2,}/g, '/');
+  escapedPath(path).replace(DELIMITER, decodeURIComponent);
 
-export const encodedPath = (text: string): string =>
-  canonicalPath(encodeURI(text).replace(/%25(?=[\da-f]{2})/gi, '%'));
+/** Returns the other paths at which the same page or function may be served. */
+export function aliasesOf(path: string): string[] {
+  const stems = [/\/$/, /(?:\/index)?(?:\.html|\.[cm]?[jt]sx?)?\/?$/].map((end) => path.replace(end, ''));
+  const aliases = stems.flatMap((stem) => ENDINGS.map((ending) => stem + ending));
+  return [...new Set(aliases)].filter((alias) => alias !== path && alias.startsWith('/'));
+}
 
 /** @throws if the pattern is not valid */
 export function matcherOf(pattern: string): Matcher {
@@ -32,7 +38,7 @@ export function matcherOf(pattern: string): Matcher {
     strict: true,
     sensitive: true,
     delimiter: '/',
-    encode: encodedPath,
+    encode: canonicalPath,
   });
   return (path) => {
     const match = expression.exec(path);
@@ -46,14 +52,9 @@ export const referencesIn = (destination: string): string[] =>
 
 export function filledIn(destination: string, parameters: Parameters): string {
   const queryAt = `${destination}?`.indexOf('?');
-  const filled = destination.replace(
-    REFERENCE,
-    (reference, name: string | undefined, number: string, at: number) => {
-      const key = name ?? String(Number(number) - 1);
-      if (!Object.hasOwn(parameters, key)) return reference;
-      return at > queryAt ? encodeURIComponent(decoded(parameters[key] ?? '')) : (parameters[key] ?? '');
-    },
-  );
-  // A visitor must not turn a path into the address of another host.
-  return /^\/(?!\/)/.test(destination) ? filled.replace(/^\/+/, '/') : filled;
+  return destination.replace(REFERENCE, (reference, name: string | undefined, number: string, at: number) => {
+    const key = name ?? String(Number(number) - 1);
+    if (!Object.hasOwn(parameters, key)) return reference;
+    return at > queryAt ? encodeURIComponent(decoded(parameters[key] ?? '')) : (parameters[key] ?? '');
+  });
 }

@@ -6,15 +6,21 @@
  * 3. Vercel's functions at their files' paths, then files, then Netlify's functions that prefer files.
  * 4. The other functions: Vercel's with parameters, and a Worker.
  * 5. The page for missing files.
+ *
+ * A forced rule, or a Netlify function's own path, also covers the other paths of the file or function that it hides.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { isDeepStrictEqual } from 'node:util';
 import type { FetchPlan, FetchRule } from '../../../../protocols/schema/fetch.ts';
+import { orNull } from '../../../base/lib/or-null.ts';
 import type { Found } from '../static/site-server.ts';
 import type { Assets, HeadersFor } from './assets.ts';
 import { type Listener, sendText } from './listener.ts';
 import {
+  aliasesOf,
   canonicalPath,
   decoded,
+  escapedPath,
   filledIn,
   isRedirect,
   type Matcher,
@@ -25,11 +31,20 @@ import {
 
 export interface Route {
   readonly stage: 'first' | 'file' | 'spare' | 'last';
-  readonly matches: (path: string, incoming: IncomingMessage) => Parameters | null;
+  /** @param requested the visitor's own spelling, if `path` is an alias of it */
+  readonly matches: (path: string, incoming: IncomingMessage, requested?: string) => Parameters | null;
   readonly listener: Listener;
 }
 
 type Target = Found | { readonly route: Route; readonly parameters: Parameters };
+
+type Rule = FetchRule & { readonly matches: Matcher };
+
+/** The other paths that may lead to the file or function of a request. */
+interface Aliases {
+  readonly paths: readonly string[];
+  readonly leadsThere: (path: string) => Promise<boolean>;
+}
 
 interface RouterDependencies {
   readonly routes: readonly Route[];
@@ -39,70 +54,110 @@ interface RouterDependencies {
 }
 
 const ORIGIN = 'http://origin.invalid';
+/** A whole host that a parameter follows directly, as in `https://example.com:splat`. */
+const OPEN_HOST = /^(?:\w+:)?\/\/[\w.-]+\.\w+(?::\d+)?(?=:[a-z_]|\$\d)/i;
+const ABSOLUTE = /^(?:[a-z][\w+.-]*:|\/\/)/i;
 
 export class Router {
   readonly #platform: FetchPlan['platform'];
-  readonly #rules: readonly (FetchRule & { readonly matches: Matcher })[];
+  readonly #rules: readonly Rule[];
   readonly #deps: RouterDependencies;
 
   constructor({ platform, rules }: Pick<FetchPlan, 'platform' | 'rules'>, dependencies: RouterDependencies) {
     this.#platform = platform;
-    this.#rules = rules.map((rule) => ({ ...rule, matches: matcherOf(rule.source) }));
+    this.#rules = rules.map((rule) => ({
+      ...rule,
+      ...(platform === 'cloudflare' && isSinglePageRule(rule) && { isForced: false }),
+      matches: matcherOf(rule.source),
+    }));
     this.#deps = dependencies;
   }
 
   readonly listener: Listener = async (incoming, outgoing) => {
     const { assets, headersFor } = this.#deps;
     const url = new URL(ORIGIN + (incoming.url?.startsWith('/') ? incoming.url : '/'));
+    // A function of Node's objects must not see `/admin/../a`, which the rules take for `/a`.
+    incoming.url = (incoming.url ?? '').replace(/^[^?]*/, () => url.pathname);
     const path = canonicalPath(url.pathname);
     for (const [name, value] of Object.entries(headersFor?.(path) ?? {})) outgoing.setHeader(name, value);
     const first = this.#route('first', path, incoming);
     if (first !== null) return this.#serve(first, incoming, outgoing, path);
-    let exact = await this.#exact(path, incoming, this.#platform === 'vercel' ? null : url.search);
-    let status = 200;
-    let wanted = path;
+    const exact = await this.#exact(path, incoming, this.#platform === 'vercel' ? undefined : url);
+    const usual = exact ?? this.#route('last', path, incoming);
+    // On Cloudflare, the Worker that gets a path without a file is no resource that a rule could hide.
+    const aliases = this.#aliasesOf(path, this.#platform === 'cloudflare' ? exact : usual, incoming);
+    for (const alias of this.#platform === 'netlify' ? aliases.paths : [])
+      if (this.#route('first', alias, incoming, path) !== null && (await aliases.leadsThere(alias)))
+        return redirect(outgoing, 307, alias + url.search);
     for (const rule of this.#rules) {
-      // A rule that blocks a page also blocks its short path.
-      const isBlocked = rule.isForced && rule.status >= 400 && exact !== null && 'file' in exact;
-      const longPath = path.endsWith('/') ? `${path}index.html` : `${path}.html`;
-      const parameters =
-        (rule.isForced || exact === null ? rule.matches(path) : null) ??
-        (isBlocked ? rule.matches(longPath) : null);
+      if (!rule.isForced && exact !== null) continue;
+      const mayHide = rule.isForced && aliases.paths.some(rule.matches);
+      const parameters = rule.matches(path) ?? (mayHide ? await matchAlias(rule, aliases, incoming) : null);
       if (parameters === null) continue;
-      const destination = filledIn(rule.destination, parameters);
-      if (isRedirect(rule)) {
-        const location = locationOf(destination, url.search);
-        // Netlify skips a rule that only adds a final slash, where it has done that.
-        if (location === path + url.search) continue;
-        return sendText(outgoing, rule.status, `Redirecting to ${location}`, { location });
-      }
-      const rewritten = new URL(ORIGIN + destination);
-      const unused = referencesIn(rule.destination).some((name) => name in parameters) ? {} : parameters;
-      if (this.#platform === 'vercel') setParameters(incoming, unused);
-      addQuery(incoming, rewritten.searchParams);
-      wanted = canonicalPath(rewritten.pathname);
-      status = rule.status;
-      exact = this.#route('first', wanted, incoming) ?? (await this.#exact(wanted, incoming, null));
-      break;
+      if (!isRedirect(rule)) return this.#rewrite(rule, parameters, url, incoming, outgoing);
+      const location = locationOf(rule, parameters, url.search);
+      // Netlify skips a rule that only adds a final slash, where it has done that.
+      if (location !== path + url.search) return redirect(outgoing, rule.status, location);
     }
-    const target = exact ?? this.#route('last', wanted, incoming);
-    return target === null
+    return usual === null
       ? assets.sendMissing(incoming, outgoing, path)
-      : this.#serve(target, incoming, outgoing, path, status);
+      : this.#serve(usual, incoming, outgoing, path);
   };
 
-  /** @param search the query for a redirect to a page's own path, or null to serve the page at this one */
-  async #exact(path: string, incoming: IncomingMessage, search: string | null): Promise<Target | null> {
+  #aliasesOf(path: string, target: Target | null, incoming: IncomingMessage): Aliases {
+    return {
+      paths: target === null || 'location' in target ? [] : aliasesOf(path),
+      leadsThere: async (other) =>
+        isDeepStrictEqual(
+          target,
+          (await this.#exact(other, incoming)) ?? this.#route('last', other, incoming),
+        ),
+    };
+  }
+
+  async #rewrite(
+    rule: FetchRule,
+    parameters: Parameters,
+    url: URL,
+    incoming: IncomingMessage,
+    outgoing: ServerResponse,
+  ): Promise<unknown> {
+    const { assets } = this.#deps;
+    const path = canonicalPath(url.pathname);
+    // Otherwise a rule from `/a*` to `/public/:splat` would lead from `/a../admin` to `/admin`.
+    if (Object.values(parameters).some((value) => /(?:^|\/)\.\.?(?:\/|$)/.test(value)))
+      return assets.sendMissing(incoming, outgoing, path);
+    const isOfCloudflare = this.#platform === 'cloudflare';
+    // A Worker's guard may know only the usual spelling of the rule's path.
+    if (isOfCloudflare && url.pathname !== path) return redirect(outgoing, 307, path + url.search);
+    const rewritten = new URL(ORIGIN + filledIn(rule.destination, parameters));
+    const isFilled = referencesIn(rule.destination).some((name) => name in parameters);
+    if (this.#platform === 'vercel' && !isFilled) setParameters(incoming, parameters);
+    addQuery(incoming, rewritten.searchParams);
+    const wanted = canonicalPath(rewritten.pathname);
+    const requested =
+      isOfCloudflare && isFilled ? new URL(ORIGIN + escapedPath(wanted) + url.search) : undefined;
+    const target =
+      this.#route('first', wanted, incoming) ??
+      (await this.#exact(wanted, incoming, requested)) ??
+      this.#route('last', wanted, incoming);
+    return target === null
+      ? assets.sendMissing(incoming, outgoing, path)
+      : this.#serve(target, incoming, outgoing, path, rule.status);
+  }
+
+  /** @param requested absent if a file is to be served at this path, although it has another address */
+  async #exact(path: string, incoming: IncomingMessage, requested?: URL): Promise<Target | null> {
     return (
       this.#route('file', path, incoming) ??
-      (await this.#deps.assets.find(path, search ?? '', search !== null)) ??
+      (await this.#deps.assets.find(path, requested)) ??
       this.#route('spare', path, incoming)
     );
   }
 
-  #route(stage: Route['stage'], path: string, incoming: IncomingMessage): Target | null {
+  #route(stage: Route['stage'], path: string, incoming: IncomingMessage, requested?: string): Target | null {
     for (const route of this.#deps.routes) {
-      const parameters = route.stage === stage ? route.matches(path, incoming) : null;
+      const parameters = route.stage === stage ? route.matches(path, incoming, requested) : null;
       if (parameters !== null) return { route, parameters };
     }
     return null;
@@ -121,10 +176,46 @@ export class Router {
   }
 }
 
+/** Netlify's `/* /index.html 200`. Wrangler skips it, so a project that has it still expects its scripts to be served. */
+const isSinglePageRule = ({ source, destination, status }: FetchRule): boolean =>
+  status === 200 && source.startsWith('{/:splat') && destination === '/index.html';
+
+async function matchAlias(
+  rule: Rule,
+  aliases: Aliases,
+  incoming: IncomingMessage,
+): Promise<Parameters | null> {
+  for (const alias of aliases.paths) {
+    const parameters = rule.matches(alias);
+    if (parameters === null || !(await aliases.leadsThere(alias))) continue;
+    // A rule that only corrects a spelling, such as `/a.html` to `/a`, hides nothing.
+    const destination = ownPathOf(locationOf(rule, parameters, ''), incoming);
+    if (destination === undefined || !(await aliases.leadsThere(destination))) return parameters;
+  }
+  return null;
+}
+
+const redirect = (outgoing: ServerResponse, status: number, location: string): void =>
+  sendText(outgoing, status, `Redirecting to ${location}`, { location });
+
 /** A destination without a query of its own gets that of the request. */
-function locationOf(destination: string, search: string): string {
-  const encoded = destination.replace(/[^!-~]+/g, (text) => encodeURI(text.toWellFormed()));
-  return encoded.includes('?') ? encoded : encoded.replace(/#|$/, (end) => search + end);
+function locationOf({ destination }: FetchRule, parameters: Parameters, search: string): string {
+  const filled = filledIn(destination, parameters).replace(/[^!-~]+/g, (text) =>
+    encodeURI(text.toWellFormed()),
+  );
+  // A visitor must not turn a path into the address of another host.
+  const [host] = OPEN_HOST.exec(destination) ?? [];
+  let location = filled;
+  if (host !== undefined) location = host + filled.slice(host.length).replace(/^\/?/, '/');
+  else if (!ABSOLUTE.test(destination)) location = filled.replace(/^\/+/, '/').replace(ABSOLUTE, './$&');
+  return location.includes('?') ? location : location.replace(/#|$/, (end) => search + end);
+}
+
+/** Returns nothing for the address of another host. */
+function ownPathOf(location: string, { headers, url = '' }: IncomingMessage): string | undefined {
+  const base = orNull(() => new URL(`http://${headers.host}${url}`)) ?? new URL(ORIGIN + url);
+  const resolved = orNull(() => new URL(location, base));
+  return resolved?.host === base.host ? canonicalPath(resolved.pathname) : undefined;
 }
 
 /** A function sees the path that the client requested, with the query that a rule or its file name adds. */

@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import type { FetchAssets } from '../../../../protocols/schema/fetch.ts';
 import type { Loaded } from './forms.ts';
 import type { Listener } from './listener.ts';
-import { encodedPath, matcherOf, type Parameters } from './patterns.ts';
+import { canonicalPath, matcherOf, type Parameters } from './patterns.ts';
 import type { Route } from './router.ts';
 
 /** The other keys of a Netlify function's `config` size or place it there. */
@@ -48,7 +48,7 @@ export function workerRoutes(listener: Listener, assets: FetchAssets | undefined
 export function vercelRoute(listener: Listener, path: string): Route {
   const segments = path
     .split('/')
-    .map((text) => ({ name: PARAMETER.exec(text)?.[1], text: encodedPath(text) }));
+    .map((text) => ({ name: PARAMETER.exec(text)?.[1], text: canonicalPath(text) }));
   const matches = (requested: string): Parameters | null => {
     const given = requested.replace(/(?:\/index)?(?:\.[cm]?[jt]sx?)?\/?$/, '').split('/');
     const whole = requested.replace(/\/$/, '').split('/');
@@ -89,8 +89,9 @@ export function netlifyRoute(
   const paths = (own.length === 0 ? [`${usualPath}{/(.*)}?`] : own).map(netlifyMatcher);
   const excluded = textsOf(config.excludedPath).map(netlifyMatcher);
   const methods = textsOf(config.method).map((each) => each.toUpperCase());
-  const matches: Route['matches'] = (path, { method = '' }) => {
-    if ((methods.length > 0 && !methods.includes(method)) || excluded.some((each) => each(path))) return null;
+  const matches: Route['matches'] = (path, { method = '' }, requested = path) => {
+    if (methods.length > 0 && !methods.includes(method)) return null;
+    if (excluded.some((each) => each(path) ?? each(requested))) return null;
     const found = paths.map((each) => each(path)).find(Boolean) ?? null;
     return found && own.length === 0 ? {} : found;
   };

@@ -66,7 +66,7 @@ function adaptForSend({ headers }: IncomingMessage, { etag, size }: SiteFile): v
 export type Found = { readonly file: SiteFile } | { readonly location: string };
 
 export class Site {
-  readonly #files: SiteFiles;
+  readonly files: SiteFiles;
   readonly #fallback: string | undefined;
   readonly #encodings = new LRUCache<string, Encoding>({
     max: 64,
@@ -78,7 +78,7 @@ export class Site {
   });
 
   constructor(directory: string, fallback: string | undefined, isHidden?: (path: string) => boolean) {
-    this.#files = new SiteFiles(directory, isHidden);
+    this.files = new SiteFiles(directory, isHidden);
     this.#fallback = fallback;
   }
 
@@ -90,8 +90,8 @@ export class Site {
     const found = await this.locate(url, true);
     if (found !== null) return this.send(request, response, found, 200);
     const page =
-      this.#fallback !== undefined && wantsPage(request, path) && (await this.#files.find(this.#fallback));
-    const file = page || (await this.#files.find('404.html'));
+      this.#fallback !== undefined && wantsPage(request, path) && (await this.files.find(this.#fallback));
+    const file = page || (await this.files.find('404.html'));
     return file ? this.send(request, response, { file }, page ? 200 : 404) : sendStatus(response, 404);
   }
 
@@ -102,14 +102,14 @@ export class Site {
     const [encoded = ''] = url.split('?', 1);
     const query = url.slice(encoded.length);
     const isDirectory = path.endsWith('/');
-    const exact = await this.#files.find(isDirectory ? `${path}index.html` : path);
+    const exact = await this.files.find(isDirectory ? `${path}index.html` : path);
     if (exact) return { file: exact };
     // A relative location is also right behind a proxy that removes a prefix, and cannot name another host.
-    const index = !isDirectory && (await this.#files.find(`${path}/index.html`));
+    const index = !isDirectory && (await this.files.find(`${path}/index.html`));
     if (index) return mayRedirect ? { location: `./${basename(encoded)}/${query}` } : { file: index };
     // The relative links of about.html would break under /about/, so Netlify redirects too.
     const slashes = encoded.length - encoded.search(/(?<!\/)\/*$/);
-    const file = await this.#files.find(`${path.slice(0, path.length - slashes)}.html`);
+    const file = await this.files.find(`${path.slice(0, path.length - slashes)}.html`);
     if (!file) return null;
     return slashes > 0 && mayRedirect
       ? { location: '../'.repeat(slashes) + basename(encoded) + query }
@@ -157,7 +157,7 @@ export class Site {
     if (encoding === 'identity') headers['accept-ranges'] = 'bytes';
     else headers['content-encoding'] = encoding;
     if (isPlain && (encoding !== 'identity' || file.size <= MAX_BUFFERED_BYTES)) {
-      const body = await this.#files.body(file, encoding);
+      const body = await this.files.body(file, encoding);
       headers['content-length'] = body.length;
       response.writeHead(status, headers).end(body);
       return;

@@ -250,3 +250,41 @@ test("Node's response is recognized by its use, whatever its name", async (t) =>
   const { get } = await serve(t, { default: (_: Any, r: Any) => r.status(201).send('made') });
   assert.equal(await get('/'), '201 made');
 });
+
+test('a Response is not changed by sending it, and a used body is an error', async (t) => {
+  const empty = new Response(null, { status: 401, headers: { 'content-length': '5' } });
+  const full = new Response('once');
+  const { get, logged } = await serve(t, {
+    default: (req: Any, _res: Any) => (req.url === '/' ? empty : full),
+  });
+  assert.equal(await get('/'), '401 ');
+  assert.equal(empty.headers.get('content-length'), '5');
+  assert.equal(await get('/full'), '200 once');
+  assert.equal(await get('/full'), '500 Internal Server Error');
+  assert.match(logged(), /make a new Response for each request/);
+});
+
+test('a body has a length if it is complete at once, and is otherwise streamed', async (t) => {
+  const fetch = ({ url }: Request) => {
+    const count = Number(new URL(url).pathname.slice(1));
+    return new Response(ReadableStream.from(Array.from({ length: count }, () => Buffer.alloc(40_000, 'a'))));
+  };
+  const { send } = await serve(t, { default: { fetch } });
+  const short = await send('/2');
+  assert.equal(short.headers['content-length'], '80000');
+  assert.equal(short.text.length, 80_000);
+  const long = await send('/200');
+  assert.equal(long.headers['content-length'], undefined);
+  assert.equal(long.text.length, 8_000_000);
+  assert.equal((await send('/2', {}, 'HEAD')).headers['content-length'], '80000');
+  assert.equal((await send('/200', {}, 'HEAD')).status, 200);
+});
+
+test('a stream is cancelled when its client leaves', async (t) => {
+  const { promise: cancelled, resolve: cancel } = Promise.withResolvers();
+  const { url } = await serve(t, {
+    default: { fetch: () => new Response(new ReadableStream({ cancel: () => cancel(true) })) },
+  });
+  await (await fetch(url)).body?.cancel();
+  assert.equal(await cancelled, true);
+});

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { headersBy } from '../../../../../../node/code/runtimes/fetch/assets.ts';
+import { ASSET_PROJECTS, checkAssetCases, follow, GUARD } from '../../../../../support/asset-cases.ts';
 import { serveProject } from '../../../../../support/fetch-project.ts';
 
 // biome-ignore lint/suspicious/noExplicitAny: the handlers get what the runtime adds to their arguments.
@@ -414,4 +415,121 @@ test("among Vercel's paths with parameters, a name precedes a parameter", async 
     'api/users/[id].js': ofNode('user'),
   });
   assert.match(await get('/api/users/1'), /^200 user /);
+});
+
+for (const [name, files] of Object.entries(ASSET_PROJECTS))
+  test(`a Worker's assets have one address, with the Worker ${name}`, async (t) => {
+    const { url } = await serveProject(t, 'wrangler.json', {
+      ...files,
+      'worker.js': { default: { fetch: GUARD } },
+    });
+    await checkAssetCases(url, 'fsched');
+  });
+
+test("Netlify's rule for single pages does not replace a Worker's files, and a loop of rules ends", async (t) => {
+  const { get, logged } = await serveProject(t, 'wrangler.json', {
+    ...PAGES,
+    'public/_redirects': '/a /b\n/b /a\n/out https://example.com/\n/* /index.html 200',
+    'a.js': { default: { fetch: (request: Request, env: Any) => env.ASSETS.fetch(request.url) } },
+    'wrangler.json': {
+      main: 'a.js',
+      assets: { directory: 'public', binding: 'ASSETS', run_worker_first: true },
+    },
+  });
+  await expectAll(get, {
+    '/about': '200 about',
+    '/other': '200 home',
+    '/out': '302 https://example.com/',
+    '/a': '500 Internal Server Error',
+  });
+  assert.match(logged(), /more than 20 times/);
+});
+
+const HIDDEN = { ...PAGES, 'public/a[1]/key.txt': 'key', 'public/admin/key.txt': 'key' };
+const SPELLINGS =
+  `/about /about/ /about.html /%61bout.html /about%2Ehtml //about /x/../about.html /x\\..\\about /docs /docs/
+  /docs/index /docs/index/ /docs/index.html /admin/key.txt /%%36%31dmin/key.txt /%2561dmin/key.txt /admin%2Fkey.txt
+  /admin%5Ckey.txt /a[1]/key.txt /a%5b1%5D/key.txt /open../admin/key.txt /admin/key.txt%00`.split(/\s+/);
+
+for (const pages of [
+  ['/about', '/docs'],
+  ['/about.html', '/docs/index.html'],
+]) {
+  const hidden = [...pages, '/admin/*', '/a[1]/*'];
+  const lines = (end: string) =>
+    `${hidden.map((path) => `${path} ${end}`).join('\n')}\n/open* /shared/:splat 200`;
+  const redirects = hidden.map((path) => ({ source: path.replace('*', ':rest*'), destination: '/' }));
+  const rewrites = [{ source: '/open:rest(.*)', destination: '/shared/:rest' }];
+  const PROJECTS = {
+    "Netlify's redirects": ['netlify.toml', { 'public/_redirects': lines('/ 302!') }],
+    "Netlify's errors": ['netlify.toml', { 'public/_redirects': lines('/index.html 404!') }],
+    "Netlify's rewrites": ['netlify.toml', { 'public/_redirects': lines('/index.html 200!') }],
+    "Netlify's functions": [
+      'netlify.toml',
+      { 'netlify/functions/a.js': { default: () => new Response('home'), config: { path: hidden } } },
+    ],
+    "Vercel's redirects": ['api', { 'vercel.json': { redirects, rewrites } }],
+    "Cloudflare's redirects": [
+      'wrangler.json',
+      { 'wrangler.json': { assets: { directory: 'public' } }, 'public/_redirects': lines('/') },
+    ],
+  } as const;
+  for (const [name, [target, files]] of Object.entries(PROJECTS))
+    test(`no spelling passes ${name} for ${pages.join(' and ')}`, async (t) => {
+      const { url } = await serveProject(t, target, { ...HIDDEN, ...files });
+      for (const path of SPELLINGS) assert.match(await follow(url, path), / (?:home|Not Found)$/, path);
+    });
+}
+
+test("no spelling passes a redirect that hides one of Vercel's functions", async (t) => {
+  const redirects = ['/api/a', '/api/users/root', '/admin/:rest*'].map((source) => ({
+    source,
+    destination: '/',
+  }));
+  const { get } = await serveProject(t, 'api', {
+    'api/a.js': ofNode('a'),
+    'api/app.js': ofNode('app'),
+    'api/users/[id].js': ofNode('user'),
+    'vercel.json': { redirects, rewrites: [{ source: '/b', destination: '/api/app' }] },
+  });
+  for (const path of ['/api/a/', '/api/a.js', '/api/a/index', '/api/a/index.ts/', '/api/users/root/'])
+    assert.equal(await get(path), '308 /', path);
+  assert.match(await get('/api/users/root.js'), /^200 user/);
+  assert.equal(await get('/admin/../b?c'), '200 app /b?c');
+});
+
+test('a rule that corrects a spelling, or excepts a file, hides nothing', async (t) => {
+  const { get } = await serveProject(t, 'netlify.toml', {
+    ...PAGES,
+    'public/app/shell.html': 'shell',
+    'public/_redirects': '/about.html https://shop.example/about 301!\n/index.html / 301!',
+    'netlify/functions/a.js': ofNetlify('a', { path: '/app/*', excludedPath: '/*.html' }),
+  });
+  assert.equal(await get('/about', { host: 'shop.example' }), '200 about');
+  await expectAll(get, {
+    '/about': '301 https://shop.example/about',
+    '/': '200 home',
+    '/app/shell.html': '200 shell',
+  });
+});
+
+test('a visitor cannot lead a redirect to another host', async (t) => {
+  const { send } = await serveProject(t, 'netlify.toml', {
+    ...PAGES,
+    'public/_redirects':
+      '/a/* /:splat 302\n/b* :splat 302\n/c* /:splat 302\n/d* http://own.example:splat 302',
+  });
+  for (const start of ['/a/', '/b', '/c', '/d'])
+    for (const rest of [
+      '/other.example',
+      '\\other.example',
+      '%2Fother.example',
+      '%09/other.example',
+      'https://other.example',
+      '.other.example',
+      '@other.example',
+    ]) {
+      const { location = assert.fail(start + rest) } = (await send(start + rest)).headers;
+      assert.equal(new URL(location, 'http://own.example').host, 'own.example', start + rest);
+    }
 });
