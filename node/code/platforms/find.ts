@@ -1,5 +1,6 @@
 /** Finds a project's Fetch handlers: by another platform's files, or by the exports of a module. */
 import { normalize } from 'node:path';
+import type { Handler } from '../../../protocols/schema/function.ts';
 import { stringOf } from '../manifests/inputs.ts';
 import type { Choice, Project } from '../plans/project.ts';
 import { exportsWebHandler } from '../runtimes/javascript/web-handler.ts';
@@ -11,6 +12,14 @@ import { API_DIRECTORY, apiScriptsOf, VERCEL_FILE } from './vercel.ts';
 
 const MAX_EXAMINED = 32;
 const ENTRY = /^(?:src\/)?(?:index|main|app|worker|_worker|server|handler)\.\w+$/;
+/** Where each platform has its functions, and the file that shows that a project is for that platform. */
+const DIRECTORIES: readonly (readonly [platform: string, directory: RegExp, marker?: string])[] = [
+  ['Netlify', /^netlify\/(?:edge-)?functions\//],
+  ['Netlify', /^(?:src\/)?(?:functions|lambda)\//, NETLIFY_FILE],
+  ['Vercel', /^api\//, VERCEL_FILE],
+  ['Firebase', /^functions\//, 'firebase.json'],
+  ['Supabase', /^supabase\/functions\//],
+];
 
 export interface FetchStart {
   /** The value of the setting `fetch`. */
@@ -25,6 +34,20 @@ export const isPlatformProject = (target: string): boolean => !SCRIPT.test(targe
 /** Whether the file is Vercel's middleware of a site. It returns nothing to let a page through, so it is no handler. */
 export const isMiddleware = (project: Project, file: string): boolean =>
   /^middleware\.\w+$/.test(file) && ['index.html', 'public/index.html'].some((page) => project.has(page));
+
+/** Returns the platform in whose own directory a file is, whether or not fsched can serve that platform's project. */
+export function platformOf(
+  project: Project,
+  { file, name }: Pick<Handler, 'file' | 'name'>,
+): string | undefined {
+  const [platform] =
+    DIRECTORIES.find(
+      ([, directory, marker]) => directory.test(file) && (marker === undefined || project.has(marker)),
+    ) ?? [];
+  return (
+    platform ?? (/^functions\//.test(file) && name.startsWith('onRequest') ? 'Cloudflare Pages' : undefined)
+  );
+}
 
 export async function fetchBuildOf(project: Project, target: string): Promise<Choice[]> {
   const read = await readFetch(project, target, true);

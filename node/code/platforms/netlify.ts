@@ -25,8 +25,9 @@ const OF_BUNDLER = 'node_bundler external_node_modules ignored_node_modules incl
 /** Only Netlify itself may call functions with these names. */
 const EVENT_NAME =
   /^(?:deploy-(?:building|succeeded|failed|deleted|locked|unlocked)|identity-\w+|submission-created|split-test-\w+)(?:-background)?$/;
-/** The wrapper of a function with Lambda's signature, which leaves no trace at run time. */
-const WRAPPED = /^[\w. ]{0,32}handler ?= ?schedule\(\s{0,16}["'`]([^"'`\n]{1,128})["'`]/m;
+/** The name under which a file imports `schedule`, a wrapper of handlers that leaves no trace at run time. */
+const WRAPPER =
+  /\bschedule(?:(?: as |: ?)(\w{1,64}))?[\w\s,:]{0,256}\}\s{0,16}(?:from\s{0,16}|=\s{0,16}require\()["']@netlify\/functions["']/;
 /** Only advice depends on this pattern. The runtime reads the real `config`. */
 const CONFIGURED =
   /(?:^|;)[\w. ]{0,32}config\b[^{\n]{0,32}\{[^}]{0,512}?\bschedule\b(?:: ?["'`]([^"'`\n]{1,128})["'`])?/m;
@@ -56,6 +57,38 @@ export async function netlifyScriptsOf(project: Project): Promise<string[]> {
   return [...filesIn(project, named.replace(/^\.?\/|\/$/g, '') || NETLIFY_DIRECTORY).values()];
 }
 
+/** Returns the expression that a file passes to Netlify's wrapper. Without it, a job would be taken for a page. */
+function wrappedScheduleIn(file: string, text: string): string | undefined {
+  const code = text.replace(/^[ \t]*(?:\/\/|\/?\*).*/gm, '');
+  const [isImported, name = 'schedule'] = WRAPPER.exec(code) ?? [];
+  const call = isImported
+    ? String.raw`\b${name}`
+    : String.raw`\bhandler ?[=:] ?(?:\(0, ?)?(?:[\w$]{1,64}\.)?schedule`;
+  const [isCalled, cron] =
+    new RegExp(String.raw`${call}\)?\(\s{0,16}(?:["'\x60]([^"'\x60$\n]{1,128})["'\x60])?`).exec(code) ?? [];
+  if (isCalled && cron === undefined)
+    throw new PlatformError(
+      `${file}: the first argument of schedule() must be a string: write the expression there`,
+    );
+  return cron;
+}
+
+/** Returns the schedule that netlify.toml gives a function by a pattern, such as `[functions."cron-*"]`. */
+function sharedSchedules(settings: Section): (name: string) => string | undefined {
+  const patterns = settings.keys.flatMap((key) => {
+    const cron = /[^\w-]/.test(key) ? settings.section(key).text('schedule') : undefined;
+    if (cron === undefined) return [];
+    const [start = '', end = '', ...more] = key.split(/\*+/);
+    if (more.length > 0 || !/^[\w*-]+$/.test(key))
+      settings.refuse(key, 'has a schedule, so it must be a name with at most one *');
+    return { start, end, cron };
+  });
+  const ofAll = settings.value('schedule');
+  return (name) =>
+    patterns.findLast(({ start, end }) => name.startsWith(start) && name.endsWith(end))?.cron ??
+    (typeof ofAll === 'string' ? ofAll : undefined);
+}
+
 async function functionsOf(project: Project, directory: string, settings: Section) {
   const files = filesIn(project, directory);
   if (files.size > MAX_FUNCTIONS)
@@ -64,10 +97,11 @@ async function functionsOf(project: Project, directory: string, settings: Sectio
   const jobs: FetchJob[] = [];
   const configured: FetchJob[] = [];
   const unrouted: string[] = [];
+  const sharedSchedule = sharedSchedules(settings);
   for (const [name, file] of files) {
     const text = await project.text(file);
     const own = `directory ${OF_BUNDLER}`.split(' ').includes(name) ? undefined : settings.section(name);
-    const cron = own?.text('schedule') ?? WRAPPED.exec(text)?.[1];
+    const cron = own?.text('schedule') ?? wrappedScheduleIn(file, text) ?? sharedSchedule(name);
     own?.close(OF_BUNDLER);
     const [isConfigured, ofConfig = `EXPRESSION_IN_${name}`] = CONFIGURED.exec(text) ?? [];
     if (cron === undefined && isConfigured) configured.push({ cron: ofConfig, target: file });

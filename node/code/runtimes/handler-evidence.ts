@@ -90,7 +90,7 @@ async function loadedByPages(files: BundleFiles): Promise<ReadonlySet<string>> {
 }
 
 /** Whether another script imports the file. Nothing imports an entry point. */
-async function isImported(files: BundleFiles, file: string): Promise<boolean> {
+export async function isImported(files: BundleFiles, file: string): Promise<boolean> {
   const stemOf = (path: string): string => path.replace(/\.[cm]?[jt]sx?$/, '').replace(/\/index$/, '');
   const scripts = files.paths.filter(
     (path) => /\.[cm]?[jt]sx?$/.test(path) && !/node_modules\/|(?:^|[/._])(?:test|spec)s?[/._]/.test(path),

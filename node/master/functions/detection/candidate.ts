@@ -81,6 +81,8 @@ export interface Candidate {
   readonly doubt?: string | undefined;
   /** Whether the only doubt is that the code has other handlers too. */
   readonly isOneOfSeveral?: true;
+  /** Whether it is another platform's function, which may be a job. As a handler, it would run for every request. */
+  readonly isOfPlatform?: true;
 }
 
 /** Orders candidates, best first. Those with a doubt come last, and equals keep their order. */

@@ -48,7 +48,13 @@ export interface Detection extends Configured {
 /** A handler that seems to be something else is still tried, if the code offers nothing else. */
 function isLastResort({ candidates: [only, ...others], problem }: Found, previous?: Previous): boolean {
   const runtime = previous?.task.deployment?.handler?.runtime;
-  return only?.kind === 'handler' && others.every(isOffer) && problem === undefined && runtime !== 'http';
+  return (
+    only?.kind === 'handler' &&
+    !only.isOfPlatform &&
+    others.every(isOffer) &&
+    problem === undefined &&
+    runtime !== 'http'
+  );
 }
 
 /** The project with those settings that do not name its start. */
@@ -167,7 +173,7 @@ export async function detect(
     return succeed({ ...base.value, candidates, start: chosen.start, expected });
   }
   const ofChoice = [
-    ...returnNotes(chosen, previous),
+    ...returnNotes(chosen, candidates, previous),
     ...choiceNotes(chosen, candidates, found.candidates[0]),
   ];
   const notes = [...applied.notes, ...ofChoice.map((text) => ({ text }))];

@@ -2,9 +2,14 @@
 
 import { shellQuoted } from '../../../base/lib/shell-quote.ts';
 import type { Project } from '../../../code/plans/project.ts';
-import { fetchBuildOf, findFetchStarts, isMiddleware } from '../../../code/platforms/find.ts';
-import { USUAL_NAMES } from '../../../code/runtimes/detect.ts';
-import { outlineNode } from '../../../code/runtimes/javascript/outline.ts';
+import {
+  fetchBuildOf,
+  findFetchStarts,
+  isMiddleware,
+  isPlatformProject,
+  platformOf,
+} from '../../../code/platforms/find.ts';
+import { isImported } from '../../../code/runtimes/handler-evidence.ts';
 import { exportsWebHandler, mayTakeRequest } from '../../../code/runtimes/javascript/web-handler.ts';
 import type { Candidate } from './candidate.ts';
 
@@ -20,24 +25,30 @@ export async function withFetchCandidates(
     project,
     handlers.flatMap(({ start }) => (start?.handler?.runtime === 'node' ? start.entry : [])),
   );
+  const projects = starts.filter(({ target }) => isPlatformProject(target));
   const candidates: Candidate[] = [];
   for (const each of handlers) {
     const { file = '', name = '' } = each.start?.handler ?? {};
-    const isConventional = starts.some(({ files }) => files.includes(file));
     const isOfWorker = ['fetch', 'scheduled'].includes(name) && starts.some(({ target }) => target === file);
-    const takesEvents =
-      USUAL_NAMES.includes(name) ||
-      (isConventional &&
-        name === 'default' &&
-        /\( ?_?event\b/.test(outlineNode(await project.text(file)).code));
-    const isWeb = isOfWorker || (isConventional && !takesEvents);
+    const platform = platformOf(project, { file, name });
+    const isOfProject =
+      projects.some(({ files }) => files.includes(file)) ||
+      (projects.length > 0 &&
+        each.start?.handler?.runtime === 'node' &&
+        (await isImported(project.files, file)));
     const text = `${file} gets events, as on Lambda: if it takes a Request, add --fetch ${shellQuoted(file)}`;
-    if (name === 'default' && isMiddleware(project, file) && exportsWebHandler(await project.text(file)))
+    if (platform !== undefined || isOfProject)
+      candidates.push({
+        ...each,
+        doubt: `it is part of ${platform ? `a project for ${platform}` : 'a Fetch project'}`,
+        isOfPlatform: true,
+      });
+    else if (name === 'default' && isMiddleware(project, file) && exportsWebHandler(await project.text(file)))
       candidates.push({
         ...each,
         doubt: each.doubt ?? "it is a site's middleware, which fsched does not run",
       });
-    else if (isWeb) candidates.push({ ...each, doubt: each.doubt ?? 'it is part of a Fetch handler' });
+    else if (isOfWorker) candidates.push({ ...each, doubt: each.doubt ?? 'it is part of a Fetch handler' });
     else if (name === 'default' && mayTakeRequest(await project.text(file)))
       candidates.push({ ...each, notes: [...(each.notes ?? []), { text }] });
     else candidates.push(each);

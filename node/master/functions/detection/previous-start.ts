@@ -58,10 +58,18 @@ export function isDetected(task: Task, { candidates }: Earlier): boolean {
   return leadersOf(candidates).some((each) => isSameStart(each, task, stored));
 }
 
-/** Says so if the choice ends a temporary start. */
-export function returnNotes(chosen: Candidate, previous: Previous | undefined): string[] {
-  if (previous?.task.startStatus !== 'temporary') return [];
+/** Says so if the choice ends a temporary start, or replaces a platform's function that ran as a handler. */
+export function returnNotes(
+  chosen: Candidate,
+  candidates: readonly Candidate[],
+  previous: Previous | undefined,
+): string[] {
+  if (previous === undefined) return [];
   const stored = patchConfig(previous.task, {});
+  const wasOfPlatform = candidates.some(
+    (each) => each.isOfPlatform && isSameStart(each, previous.task, stored),
+  );
+  if (previous.task.startStatus !== 'temporary' && !wasOfPlatform) return [];
   if (isSameStart(chosen, previous.task, stored)) return [];
   const flags = flagsOf({ settings: startSettingsOf(stored) });
   const former = previous.task.deployment?.image ? 'an image' : flags;
@@ -118,6 +126,7 @@ async function previousHandler(
   const isSame = ({ start }: Candidate): boolean =>
     start?.entry === handler.file && start.handler?.name === handler.name;
   const now = candidates.find(isSame) ?? (await handlerCandidate(project, handler));
+  if (now.isOfPlatform) return undefined;
   if (now.doubt === undefined || now.isOneOfSeveral) return now;
   // An export that has turned into a web application is no longer the handler.
   const before = (await read()).candidates.find(isSame);

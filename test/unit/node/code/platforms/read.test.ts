@@ -248,3 +248,31 @@ test('a Worker in the service worker format is refused by name', async () => {
   assert.match(await errorOf("addEventListener('fetch', (event) => {})"), /service worker format/);
   assert.equal(await errorOf("export default { fetch: () => `addEventListener('fetch', a)` }"), '');
 });
+
+test('a Netlify function has no path, however its schedule is written', async () => {
+  const imported = "import { type Handler, schedule } from '@netlify/functions';";
+  const plain = 'exports.handler = run';
+  const read = (code: string, toml = '') =>
+    readProject('netlify.toml', { 'netlify/functions/cron-a.ts': code, 'netlify.toml': toml });
+  for (const [code, toml] of [
+    [`${imported} export const handler: Handler = schedule('@daily', run)`],
+    [
+      `${imported}\n// schedule(when, run)\nconst job = schedule(\n  "@daily", run); export { job as handler }`,
+    ],
+    [
+      "const { schedule: every } = require('@netlify/functions'); module.exports = { handler: every('@daily', run) }",
+    ],
+    ["exports.handler = (0, functions_1.schedule)('@daily', run)"],
+    [plain, '[functions."cron-*"]\nschedule = "@daily"'],
+    [plain, '[functions]\nschedule = "@daily"'],
+  ] as const) {
+    const found = await read(code, toml);
+    const { functions, jobs } = found.ok ? found.value.plan : assert.fail(found.error);
+    assert.deepEqual(functions, [], toml ?? code);
+    assert.deepEqual(jobs, [{ cron: '@daily', target: 'netlify/functions/cron-a.ts' }]);
+  }
+  const other = await read(`${plain}; schedule(mail)`, '[functions."job-*"]\nschedule = "@daily"');
+  assert.equal(other.ok && other.value.plan.functions.length, 1);
+  assert.equal((await read(`${imported} export const handler = schedule(WHEN, run)`)).ok, false);
+  assert.equal((await read(plain, '[functions."{a,b}"]\nschedule = "@daily"')).ok, false);
+});

@@ -13,6 +13,7 @@ const PAGE = { 'maintenance/index.html': '' };
 const START = { 'package.json': '{"scripts": {"start": "node server.js"}}' };
 const APP = { ...START, 'server.js': 'app.listen(3000)', 'pause.js': '', 'fixed.js': '', ...PAGE };
 const HANDLER = { 'api.js': 'exports.handler = async (event) => 1;', ...PAGE };
+const NETLIFY = { 'netlify.toml': '', 'public/index.html': '', 'netlify/functions/hi.js': HANDLER['api.js'] };
 const PAUSE = { 'paused.js': 'exports.handler = async (event) => 503;' };
 const STATIC = { static: 'maintenance' };
 const SERVE = { serve: 'node pause.js' };
@@ -128,7 +129,7 @@ test("a server's command that detection has offered lasts", async (t) => {
 
 test('a Fetch project that detection has offered lasts', async (t) => {
   const { start, live, said } = setUp(t);
-  const site = { 'netlify.toml': '', 'public/index.html': '', 'netlify/functions/hi.js': HANDLER['api.js'] };
+  const site = { ...NETLIFY, ...START, 'server.js': APP['server.js'] };
   await start(site);
   assert.match(said(), /add --fetch netlify\.toml/);
   await start(site, { fetch: 'netlify.toml' });
@@ -136,6 +137,15 @@ test('a Fetch project that detection has offered lasts', async (t) => {
   await start(site);
   assert.equal(live().deployment?.handler?.fetch?.platform, 'netlify');
 });
+
+for (const more of [{}, { keepsSettings: true }])
+  test(`a platform's function stops being a handler at a deploy with ${JSON.stringify(more)}`, async (t) => {
+    const { start, live, said } = setUp(t);
+    await start(NETLIFY, { handler: 'netlify/functions/hi.handler' });
+    await start({ ...NETLIFY, edit: '' }, {}, more);
+    assert.equal(live().deployment?.handler?.fetch?.platform, 'netlify');
+    assert.match(said(), /no longer starts --handler/);
+  });
 
 test('a flag lasts if the earlier start has left the code', async (t) => {
   const { start } = setUp(t);

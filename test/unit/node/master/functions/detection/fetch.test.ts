@@ -98,13 +98,6 @@ test('whatever started before still does, and the unused functions are named', a
   const server = await detected({ ...api, 'package.json': '{"scripts": {"start": "node a"}}' });
   assert.equal(server.config.serve, 'npm start');
   assert.match(server.warnings.join(), /api is not used.* add --fetch api/);
-  const lambda = await detected({ 'netlify/functions/a.js': LAMBDA });
-  assert.equal(lambda.chosen?.kind, 'handler');
-  assert.match(lambda.warnings.join(), /add --fetch netlify\/functions/);
-  assert.match(
-    await choiceOf({ 'vercel.json': '{}', 'api/index.js': 'export default (event) => event' }),
-    /^--handler/,
-  );
   const svelte = await detectIn(
     memoryFiles({ ...api, 'package.json': '{"dependencies": {"@sveltejs/adapter-vercel": "5"}}' }),
   );
@@ -167,4 +160,42 @@ test('a module with both kinds of handler says which is used', async () => {
     'a.js': 'export default { fetch }; export const handler = (event) => 1',
   });
   assert.match(warnings.join(), /the Fetch handler in a\.js is not used, because its Lambda handler/);
+});
+
+test("a platform's own directory decides, although its only function looks like Lambda's", async () => {
+  const both = `export default { fetch() {} }; export const handler = (event) => 1`;
+  for (const [expected, files] of [
+    ['netlify/functions', { 'netlify/functions/a.js': LAMBDA }],
+    ['netlify.toml', { 'netlify.toml': '[functions]\ndirectory = "jobs"', 'jobs/a.js': LAMBDA }],
+    [
+      'netlify/functions',
+      { 'netlify/functions/a.js': "module.exports = require('../../a')", 'a.js': LAMBDA },
+    ],
+    ['api', { 'vercel.json': '{}', 'api/index.js': 'export default (event) => event' }],
+    ['wrangler.toml', { ...WRANGLER, 'src/index.js': both }],
+  ] as const)
+    assert.equal(await choiceOf(files), `--fetch ${expected}`, Object.keys(files).join());
+  assert.match(
+    await choiceOf({ ...WRANGLER, 'src/index.js': RESPONDS, 'lambda.js': LAMBDA }),
+    /^--handler lambda/,
+  );
+  for (const file of ['api/a.js', 'functions/a.js'])
+    assert.match(await choiceOf({ [file]: LAMBDA }), /^--handler/);
+});
+
+test('the function of a platform that cannot be served is a handler only on request', async () => {
+  for (const files of [
+    { 'netlify.toml': '', 'functions/a.js': LAMBDA },
+    { 'vercel.json': '{}', 'api/a.py': 'def handler(event, context): pass' },
+    { 'firebase.json': '{}', 'functions/index.js': LAMBDA },
+    { 'supabase/functions/a/index.ts': LAMBDA },
+    { 'functions/index.js': 'export function onRequest(event) {}' },
+  ]) {
+    const found = await detectIn(memoryFiles(files));
+    assert.match(
+      found.ok ? '' : found.error,
+      /is part of a project for .* add --handler/,
+      Object.keys(files).join(),
+    );
+  }
 });
