@@ -4,6 +4,7 @@ import type { FunctionConfig } from '../../../../protocols/schema/function-confi
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import { decodeText } from '../../bundle/text.ts';
 import type { BundleFiles } from '../../bundle/types.ts';
+import { hidesFiles } from './hiding-rules.ts';
 import { type HostFile, hostFileAt, originalOf } from './host-files.ts';
 import { isPublic, prefixOf, rulesDirectoryOf } from './public-paths.ts';
 
@@ -43,13 +44,13 @@ function coversPages(files: BundleFiles, path: string, prefix: string, awaitsBui
 /**
  * Returns the warnings of a deployment, or its error. Neither quotes a file, which may contain passwords.
  * @param awaitsBuild whether a build command has yet to write the site's directory, whose files then do not count
- * @param served the files that run as the site's own Fetch handlers
+ * @param served the files that run as the site's own Fetch handlers. Absent for a plain site, which applies no rules.
  */
 export async function checkForeignRules(
   files: BundleFiles,
   { static: directory, url }: FunctionConfig,
   awaitsBuild: boolean,
-  served: readonly string[] = [],
+  served?: readonly string[],
 ): Promise<Outcome<{ readonly access?: string; readonly unread?: string }, string>> {
   if (directory === undefined) return succeed({});
   const prefix = prefixOf(directory);
@@ -67,8 +68,10 @@ export async function checkForeignRules(
     if (kind !== undefined) found.set(path, kind);
   }
   const restricting: string[] = [];
+  for (const path of served === undefined ? found.keys() : [])
+    if (await hidesFiles(files, path, prefix)) restricting.push(path);
   for (const [path, { login }] of found) {
-    if (login === undefined || originalOf(path) !== path || served.includes(path)) continue;
+    if (login === undefined || originalOf(path) !== path || (served ?? restricting).includes(path)) continue;
     if ((await demandsLogin(files, path, login)) && coversPages(files, path, prefix, awaitsBuild))
       restricting.push(path);
   }
