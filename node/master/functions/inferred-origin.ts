@@ -69,6 +69,9 @@ async function impliedParts(task: Task, deps: CodeDependencies): Promise<Answer<
 }
 
 function derivedKeys(task: Task, { fields, handler, derived, pendingBuild }: InspectedCode): string[] {
+  // An earlier release may have taken a platform's function for a handler. Detection keeps any other handler.
+  const wasHandler = task.deployment?.handler?.runtime === 'node' && task.startStatus !== 'temporary';
+  if (handler?.fetch && wasHandler) return PROGRAM;
   const stored = configOf(task);
   const found = configOf(fields);
   const keys = derived.map(({ setting }) => setting);
