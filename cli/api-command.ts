@@ -59,6 +59,16 @@ function refuseEmptyTenant(command: Command): void {
     throw usage('--tenant', 'the name is empty: give a tenant, such as default, or omit the flag');
 }
 
+/**
+ * A `preAction` hook for a command that cannot be limited to a tenant. FSCHED_TENANT and the tenant of a named cluster
+ * are defaults for other commands, and do not stop it.
+ */
+export function refuseTenant(command: Command): void {
+  // Commander stores the flag in the first command that declares it.
+  if ([command, command.parent].some((each) => each?.getOptionValueSource('tenant') === 'cli'))
+    throw usage('--tenant', 'this applies to the whole cluster, with all its tenants: omit the flag');
+}
+
 /** Commander stores a flag in the first command that declares it, so a subcommand needs the values of its parent. */
 function inheritOptions(command: Command): void {
   // The parent's default timeout would end a patient subcommand.
@@ -79,9 +89,12 @@ function noteAge(seconds: number): void {
   process.stderr.write(`(${age}: the cluster state may have changed)\n`);
 }
 
-/** Creates a client from the flags. Passing `onStaleResponse` allows stale reads; see `ApiOptions`. */
+/**
+ * Creates a client from the flags. Passing `onStaleResponse` allows stale reads; see `ApiOptions`. The tenant null
+ * also overrides that of a named cluster.
+ */
 export function makeClient(
-  flags: ApiFlags,
+  flags: Omit<ApiFlags, 'tenant'> & { readonly tenant?: string | null },
   onStaleResponse: ((seconds: number) => void) | null = flags.stale ? noteAge : null,
 ): ApiClient {
   const login = flags.api === undefined ? readLogin(process.env) : null;
@@ -93,7 +106,7 @@ export function makeClient(
     api: known?.api ?? flags.api ?? login?.api ?? DEFAULT_API,
     token: (api) => findToken(api, { file, environment: process.env, stored: login?.token }),
     caFile: flags.caFile || (known ?? login)?.caFile || null,
-    tenant: flags.tenant || known?.tenant || null,
+    tenant: flags.tenant === null ? null : flags.tenant || known?.tenant || null,
     // Continue the caller's trace. fsched also sets this variable for the programs that it runs.
     traceparent: readTraceParent(process.env.TRACEPARENT),
     timeoutMs: flags.timeout === undefined ? null : durationMs('--timeout', flags.timeout),

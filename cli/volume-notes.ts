@@ -3,8 +3,8 @@
 import { DEFAULT_TENANT } from '../protocols/schema/tenant.ts';
 import { labelOf } from '../protocols/schema/volume-advice.ts';
 import type { ApiClient } from './api-client.ts';
-import { canAsk, confirm } from './confirm.ts';
-import { CliError, EXIT, messageOf } from './exit-codes.ts';
+import { confirm } from './confirm.ts';
+import { messageOf } from './exit-codes.ts';
 import { note } from './output.ts';
 import { lacksRoute } from './released-texts.ts';
 
@@ -36,10 +36,10 @@ export async function confirmReplacement(
   const { status } =
     (await listVolumes(client)).find((each) => each.name === name && each.tenant === tenant) ?? {};
   if (status !== 'ready' && status !== 'full' && status !== 'node-drained' && status !== 'went-back') return;
-  const risk = 'is intact, and may have newer files';
-  if (!canAsk())
-    throw new CliError(EXIT.USAGE, `the volume ${name} ${risk}: export them first, then add --yes`);
-  await confirm(`The volume ${name} ${risk}. Replace them all?`, 'nothing was changed');
+  await confirm(
+    `The volume ${name} is intact, and may have newer files, so export it first. Replace them all?`,
+    'nothing was changed',
+  );
 }
 
 /** Null only if the node is known to have no volumes. */

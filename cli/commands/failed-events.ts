@@ -5,6 +5,7 @@ import { plural } from '../../node/base/lib/format.ts';
 import { printableJson } from '../../protocols/schema/text.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
+import { confirm } from '../confirm.ts';
 import { inOwnWords } from '../endpoint-hints.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatMoment } from '../format.ts';
@@ -35,6 +36,7 @@ interface ListFlags extends ApiFlags {
 interface ChangeFlags extends ApiFlags {
   readonly all?: string;
   readonly to?: string;
+  readonly yes?: true;
 }
 
 type Verb = 'replay' | 'discard';
@@ -62,7 +64,7 @@ export function registerFailedEvents(program: Command): void {
       '--to <qualifier>',
       'an alias or version (default: the alias of the event, or the newest version)',
     );
-  changing('discard').description('delete failed events');
+  changing('discard').description('delete failed events').option('--yes', 'with --all, do not ask first');
 }
 
 type Listed = FailedEventList['failed_events'][number];
@@ -129,6 +131,8 @@ async function change(verb: Verb, runs: readonly string[], flags: ChangeFlags): 
       EXIT.USAGE,
       `${JSON.stringify(name)} is no run id; for a function, give --all FUNCTION`,
     );
+  if (verb === 'discard' && all !== undefined && !flags.yes)
+    await confirm(`Delete all failed events of ${all}?`, 'nothing was discarded');
   const client = makeClient(flags);
   const ask = (
     body: { run_ids: string[] } | { function_name: string; until: string | undefined },

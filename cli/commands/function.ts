@@ -4,7 +4,7 @@ import { deletionWarnings, ownedFacts } from '../../node/api/ui/shared/resource-
 import { printable } from '../../protocols/schema/text.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
-import { canAsk, confirm } from '../confirm.ts';
+import { confirm } from '../confirm.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { firstOf, truncationNote } from '../lookup.ts';
 import { note, show } from '../output.ts';
@@ -21,7 +21,7 @@ lists durable ones. "fsched task list" lists the versions of all functions, and
 const DELETE_HELP = `
 This also cancels the function's unfinished runs, and stops its instances and
 workers. Volumes, routes, projects and finished runs remain. If the command
-is interrupted, repeat it. It asks first only at a terminal.`;
+is interrupted, repeat it. Without a terminal, it needs --yes.`;
 
 export function registerFunction(program: Command): void {
   const command = program.command('function').description('list, show or delete functions');
@@ -119,8 +119,7 @@ const describeOwned = (resources: FunctionResources): readonly string[] =>
 async function remove(name: string, flags: ApiFlags & { readonly yes?: true }): Promise<void> {
   const client = makeClient(flags);
   const resources = await fetchResources(client, name);
-  const asks = !flags.yes && canAsk();
-  if (asks) {
+  if (!flags.yes) {
     note(`this deletes ${name} of tenant ${resources.tenant}, with:`);
     for (const line of describeOwned(resources)) process.stderr.write(`${printable(line)}\n`);
     for (const warning of deletionWarnings(resources)) note(`warning: ${warning}`);
@@ -134,5 +133,5 @@ async function remove(name: string, flags: ApiFlags & { readonly yes?: true }): 
   );
   const deleted = await client.delete('/functions/{name}', { path: { name } });
   show(flags, deleted, () => [`deleted ${name}, with:`, ...describeOwned(deleted)]);
-  if (!asks) for (const warning of deletionWarnings(deleted)) note(`warning: ${warning}`);
+  if (flags.yes) for (const warning of deletionWarnings(deleted)) note(`warning: ${warning}`);
 }

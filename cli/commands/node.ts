@@ -88,7 +88,7 @@ async function remove(wanted: string, flags: ApiFlags & { readonly yes?: true })
   const client = makeClient(flags);
   const { id, name } = pickMember(Object.values(await client.get('/cluster/worker/list')), wanted, 'change');
   // The selected tenant would hide the volumes of the others.
-  const warning = await removalWarning(makeClient({ ...flags, tenant: '' }), { id, name });
+  const warning = await removalWarning(makeClient({ ...flags, tenant: null }), { id, name });
   if (warning !== null) note(warning);
   if (warning !== null && !flags.yes) await confirm(`Remove the node ${name}?`, 'nothing was removed');
   const answer = await client.delete('/cluster/workers/{id}', { path: { id } });

@@ -107,7 +107,7 @@ test('background work and health checks on one node', async (t) => {
     await sink.until('');
     const shown = await user.json('function', 'show', 'shop');
     assert.partialDeepStrictEqual(shown, { version: 8, kind: 'server' });
-    assert.deepEqual(await user.json('function', 'delete', 'shop'), shown.resources);
+    assert.deepEqual(await user.json('function', 'delete', 'shop', '--yes'), shown.resources);
   });
 
   await t.test('a worker that exits is restarted, and its log says why', async () => {

@@ -73,7 +73,7 @@ for (const command of [[], AS_USER]) {
       assert.deepEqual(warningsIn(await notes('update', 'ledger', '--env', 'V=3')), []);
       const { json } = await node.post('/functions/ledger/invoke', { sql: 'select note from rows' });
       assert.ok(json.rows.flat().includes('kept'));
-      assert.match(await notes('function', 'delete', 'ledger'), /ledger-data/);
+      assert.match(await notes('function', 'delete', 'ledger', '--yes'), /ledger-data/);
     });
 
     await t.test(

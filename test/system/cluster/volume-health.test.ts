@@ -132,7 +132,8 @@ test('health is true about a volume, and no advice destroys it', async (t) => {
   });
 
   await t.test('after the removal of its node, health and that node say how to adopt it', async () => {
-    await user.ok('node', 'remove', home.name);
+    assert.match(await user.fails(2, 'node', 'remove', home.name), /--yes/);
+    await user.ok('node', 'remove', home.name, '--yes');
     assert.match(await warning(/volume orders was on node/), /fsched volume import orders \S*volumes\//);
     const { health, problems } = await summary();
     assert.equal(health, 'failing');

@@ -35,7 +35,7 @@ test('a function with a volume changes its version', async (t) => {
     assert.match(said, /^[^\n]*volume first/);
     assert.equal(said.match(/the volume first/g)?.length, 1);
     declined('rollback', 'shop');
-    assert.match((await user.json('task', 'delete', 'shop')).warnings.join(), /volume first/);
+    assert.match((await user.json('task', 'delete', 'shop', '--yes')).warnings.join(), /volume first/);
   });
 
   await t.test('--watch asks too, when a later save changes the volume', async () => {

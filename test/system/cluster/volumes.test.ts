@@ -134,7 +134,7 @@ test('a SQLite application keeps its rows on two nodes', async (t) => {
   });
 
   await t.test('only its own deletion removes it', async () => {
-    assert.match((await user.run('volume', 'delete', 'books')).stderr, /ledger uses/);
+    assert.match((await user.run('volume', 'delete', 'books', '--yes')).stderr, /ledger uses/);
     assert.match(
       (await user.run('deploy', 'ledger', '--name', 'twin', '--volume', 'books:data')).stderr,
       /belongs to/,
@@ -143,7 +143,8 @@ test('a SQLite application keeps its rows on two nodes', async (t) => {
     await user.ok('deploy', 'ledger', '--volume', 'books:data');
     assert.deepEqual(await versionsOf('last'), ['5']);
     await user.ok('update', 'ledger', '--unset', 'volume');
-    await user.ok('volume', 'delete', 'books');
+    assert.match(await user.fails(2, 'volume', 'delete', 'books'), /--yes/);
+    await user.ok('volume', 'delete', 'books', '--yes');
     assert.deepEqual(cluster.nodes.flatMap(stored), []);
   });
 });

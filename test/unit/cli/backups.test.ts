@@ -13,12 +13,9 @@ const PLAN = { state: 'waiting', problem: null };
 const PREVIEW = 'POST /backups/plan/preview';
 const CHANGE = 'PUT /backups/plan';
 
-async function setUp(t: TestContext, flags: string, preview?: FakeAnswer, isTTY = false) {
+async function setUp(t: TestContext, flags: string, preview?: FakeAnswer) {
   const file = join(directoryWith(t, { password: 'secret' }), 'password');
-  const register = (program: Command): void => {
-    Object.assign(process.stderr, { isTTY });
-    registerBackups(program, {});
-  };
+  const register = (program: Command): void => registerBackups(program, {});
   const line = `backups setup /backups --password-file ${file} --json ${flags}`.trim();
   const { requests, stderr } = await runCommand(t, register, line, {
     ...(preview && { [PREVIEW]: preview }),
@@ -30,7 +27,7 @@ async function setUp(t: TestContext, flags: string, preview?: FakeAnswer, isTTY 
 
 test('--keep says which backups it deletes before it changes the plan', async (t) => {
   const deleted = ['2026-01-03T03:00:00.000Z', '2026-01-02T03:00:00.000Z', '2026-01-01T03:00:00.000Z'];
-  const { sent, stderr } = await setUp(t, '--keep 1d', [200, { deleted }]);
+  const { sent, stderr } = await setUp(t, '--keep 1d --yes', [200, { deleted }]);
   assert.deepEqual(sent, [PREVIEW, CHANGE]);
   assert.match(stderr, /3 backups.*2026-01-01T03:00:00Z.*2026-01-03T03:00:00Z/);
 });
@@ -53,12 +50,6 @@ test('promote fails if backups have resumed and the first one fails', async (t) 
   await assert.rejects(promote(true, 'the disk is full'), { exitCode: EXIT.FAILED });
   await assert.doesNotReject(promote(true, null));
   await assert.doesNotReject(promote(false, 'of an earlier backup'));
-});
-
-test('at a terminal that cannot be asked, only --yes deletes backups', async (t) => {
-  const preview: FakeAnswer = [200, { deleted: ['2026-01-01T03:00:00.000Z'] }];
-  await assert.rejects(setUp(t, '--keep 1d', preview, true), { exitCode: EXIT.USAGE, message: /--yes/ });
-  assert.deepEqual((await setUp(t, '--keep 1d --yes', preview, true)).sent, [PREVIEW, CHANGE]);
 });
 
 test('promote says so if backups stay off', async (t) => {

@@ -34,7 +34,7 @@ const CHANGES: Readonly<Record<string, readonly [args: string, shortestId: numbe
   'instances stop': ['X', 8],
   'log-level': ['info X', 12],
   'members transfer': ['X', 12],
-  'node remove': ['X', 12],
+  'node remove': ['X --yes', 12],
   'node transfer': ['X', 12],
   'project delete': ['X', null],
   'registry login': ['X --username u --password-file FILE', null],
@@ -60,12 +60,12 @@ const CHANGES: Readonly<Record<string, readonly [args: string, shortestId: numbe
   undrain: ['X', 12],
   update: ['X --env A=b', null],
   'volume accept': ['X', null],
-  'volume delete': ['X', null],
+  'volume delete': ['X --yes', null],
   'volume import': ['X FILE', null],
   'volume restore': ['X --force', null],
   'webhook add': ['X http://127.0.0.1/hook --secret-file FILE', null],
   'webhook delete': ['X', null],
-  'workers remove': ['X', 12],
+  'workers remove': ['X --yes', 12],
 };
 
 /** The other commands with arguments. They only read or run a task, or their arguments are files, addresses or numbers. */

@@ -36,11 +36,11 @@ test('resources are described without empty facts, and with ranges of versions',
   assert.equal(deletionWarnings(RESOURCES).length, 3);
 });
 
-test('without a terminal, delete asks nothing, and warns on standard error', async (t) => {
+test('with --yes, delete asks nothing, and warns on standard error', async (t) => {
   const { sent, stdout, stderr } = await runCommand(
     t,
     registerFunction,
-    'function delete shop --json',
+    'function delete shop --json --yes',
     ANSWERS,
   );
   assert.deepEqual([sent, JSON.parse(stdout)], [['DELETE /functions/shop'], RESOURCES]);
