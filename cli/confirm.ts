@@ -25,18 +25,32 @@ export async function confirm(question: string, refusal: string): Promise<void> 
   if (!/^y(es)?$/i.test(answer.trim())) throw new CliError(EXIT.FAILED, refusal);
 }
 
-/** Reads a line from the terminal without showing it. Returns an empty line if the input ends. */
+/** The pieces of a pasted text are assumed to arrive at most this far apart. */
+const PASTE_MS = 200;
+
+/**
+ * Reads a line from the terminal without showing it, or all the lines of a pasted text, which then ends with a line
+ * break. Otherwise the shell would show and run the rest of a key. Returns an empty line if the input ends.
+ */
 export async function askHidden(prompt: string): Promise<string> {
   // Readline turns off the terminal's echo, and has no output to which it could echo the line itself.
-  const terminal = createInterface({ input: process.stdin, terminal: true });
-  process.stderr.write(prompt);
+  const terminal = createInterface({ input: process.stdin, terminal: true, historySize: 0 });
+  const lines: string[] = [];
+  let pause: NodeJS.Timeout | undefined;
+  process.stderr.write(printable(prompt));
   try {
-    return await new Promise<string>((resolve, reject) => {
-      terminal.once('line', resolve);
-      terminal.once('close', () => resolve(''));
+    await new Promise<void>((resolve, reject) => {
+      terminal.on('line', (line) => {
+        lines.push(line);
+        clearTimeout(pause);
+        pause = setTimeout(() => terminal.line === '' && resolve(), PASTE_MS);
+      });
+      terminal.once('close', resolve);
       terminal.once('SIGINT', () => reject(new CliError(EXIT.INTERRUPTED, 'interrupted')));
     });
+    return lines.length > 1 ? `${lines.join('\n')}\n` : lines.join('');
   } finally {
+    clearTimeout(pause);
     terminal.close();
     process.stderr.write('\n');
   }

@@ -38,11 +38,12 @@ export async function readRepository(
   given: string,
   passwordFile: string,
   environment: Environment,
+  { mayBeNew = false } = {},
 ): Promise<{ readonly address: string; readonly credentials: RepositoryCredentials }> {
   const address = hasScheme(given) || given === '' ? given : resolve(given);
   if (!isValid(RepositoryAddress, address)) throw new CliError(EXIT.USAGE, `a repository is ${ADDRESSES}`);
   // restic reads a password file in the same way, so the same file opens the repository without fsched.
-  const password = (await readPassword(passwordFile)).trim();
+  const password = (await readPassword(passwordFile, mayBeNew)).trim();
   if (password === '') throw new CliError(EXIT.USAGE, '--password-file: the file is empty');
   if (!isInBucket(address)) return { address, credentials: { password } };
   const { AWS_ACCESS_KEY_ID: id, AWS_SECRET_ACCESS_KEY: key, AWS_SESSION_TOKEN: token } = environment;

@@ -3,10 +3,11 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { Option } from 'commander';
-import { readSmallBytes } from '../node/base/os/small-file.ts';
+import { readSmallBytes, readSmallFile } from '../node/base/os/small-file.ts';
 import { isValid } from '../protocols/schema/check.ts';
 import { MAX_SECRET_BYTES, SECRET_NAME_RULE, SecretName } from '../protocols/schema/secret.ts';
 import { VARIABLE_RULE, Variable } from '../protocols/schema/task.ts';
+import { askHidden } from './confirm.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 
 export interface SecretFlags {
@@ -69,11 +70,18 @@ export async function readFunctionSecrets({
   return { secrets: await readAll(FILE, secret), secret_environment: await readAll(VARIABLE, secretEnv) };
 }
 
-/** The text of a file, or of standard input for "-", without its final line break. */
-export async function readPassword(file: string): Promise<string> {
+/**
+ * The text of a file, or of standard input for "-", without its final line break.
+ * @param isNew whether a person must type it twice, because nothing else would reveal a slip
+ */
+export async function readPassword(file: string, isNew = false): Promise<string> {
   try {
-    return VARIABLE.encode(await readSecretFile(file));
+    const password = await readSecretFile(file, 'Password');
+    if (isNew && isTerminal(file) && !password.equals(await readSecretFile(file, 'Password again')))
+      throw new CliError(EXIT.USAGE, 'the two passwords differ; nothing was changed');
+    return VARIABLE.encode(password);
   } catch (cause) {
+    if (cause instanceof CliError) throw cause;
     // Do not echo the name of a missing file, because the user may have typed the password itself.
     if ((cause as NodeJS.ErrnoException).code === 'ENOENT')
       throw new CliError(
@@ -84,8 +92,30 @@ export async function readPassword(file: string): Promise<string> {
   }
 }
 
-const readSecretFile = (file: string): Promise<Buffer> =>
-  file === '-' ? readStandardInput() : readSmallBytes(file, { maxBytes: MAX_SECRET_BYTES });
+/** The text of the file that a flag names, or of standard input for "-". */
+export async function readSecretText(flag: string, file: string): Promise<string> {
+  try {
+    return file === '-' || isTerminal(file)
+      ? String(await readSecretFile(file, flag))
+      : await readSmallFile(file);
+  } catch (cause) {
+    throw cause instanceof CliError
+      ? cause
+      : CliError.because(EXIT.USAGE, `${flag}: cannot read the file`, cause);
+  }
+}
+
+const isTerminal = (file: string): boolean =>
+  ['-', '/dev/stdin', '/dev/fd/0', '/dev/tty'].includes(file) && process.stdin.isTTY === true;
+
+/** @param label what to ask for at a terminal */
+async function readSecretFile(file: string, label: string): Promise<Buffer> {
+  if (!isTerminal(file))
+    return file === '-' ? readStandardInput() : readSmallBytes(file, { maxBytes: MAX_SECRET_BYTES });
+  const typed = await askHidden(`${label} (hidden): `);
+  if (typed === '') throw new CliError(EXIT.USAGE, `${label}: nothing was entered`);
+  return Buffer.from(typed);
+}
 
 function requireOneInput({ flag }: SecretKind, given: readonly string[]): void {
   if (given.filter((written) => /^[^=]*=-$/.test(written)).length > 1)
@@ -117,8 +147,9 @@ async function readAll(kind: SecretKind, given: readonly string[] | undefined): 
 
 async function readSecret({ flag, encode }: SecretKind, name: string, file: string): Promise<string> {
   try {
-    return encode(await readSecretFile(file));
+    return encode(await readSecretFile(file, `${flag} ${name}`));
   } catch (cause) {
+    if (cause instanceof CliError) throw cause;
     // Do not echo the name of a missing file, because the user may have typed the secret itself.
     if (flag === VARIABLE.flag && (cause as NodeJS.ErrnoException).code === 'ENOENT')
       throw new CliError(
@@ -129,7 +160,7 @@ async function readSecret({ flag, encode }: SecretKind, name: string, file: stri
   }
 }
 
-/** There is no timeout, because the user may be typing the secret. */
+/** There is no timeout, because the writer may be asking the user for a passphrase. */
 export async function readStandardInput(): Promise<Buffer> {
   const pieces: Buffer[] = [];
   let size = 0;

@@ -4,8 +4,8 @@ import type { Environment } from '../../node/daemon/config/config.ts';
 import { DEFAULT_BACKUP_CRON, isInBucket } from '../../protocols/schema/backup-plan.ts';
 import { labelOf } from '../../protocols/schema/volume-advice.ts';
 import type { ApiClient } from '../api-client.ts';
-import { type ApiFlags, ageMs, makeClient, withApiOptions } from '../api-command.ts';
-import { canAsk, confirm } from '../confirm.ts';
+import { type ApiFlags, ageMs, makeClient, refuseTenant, withApiOptions } from '../api-command.ts';
+import { confirm } from '../confirm.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatMoment, plural } from '../format.ts';
 import { note, show, showProgress } from '../output.ts';
@@ -42,6 +42,7 @@ export function registerBackups(program: Command, environment: Environment): voi
     .description('scheduled backups of the cluster and its volumes')
     .action(async (flags: ApiFlags) => show(flags, await getPlan(makeClient(flags)), describe));
   withApiOptions(backups.command('setup <repository>'), { patient: true })
+    .hook('preAction', refuseTenant)
     .description('start backups, or change their settings')
     .requiredOption('--password-file <file>', 'file with the password that encrypts them; -: standard input')
     .option('--cron <cron>', `when to back up (at first: '${DEFAULT_BACKUP_CRON}')`)
@@ -51,6 +52,7 @@ export function registerBackups(program: Command, environment: Environment): voi
     .addHelpText('after', SETUP)
     .action((repository: string, flags: SetupFlags) => setUp(repository, flags, environment));
   withApiOptions(backups.command('now'), { patient: true })
+    .hook('preAction', refuseTenant)
     .description('back up now, and wait for the result')
     .action(async (flags: ApiFlags) => {
       await throughElections(() => makeClient(flags).post('/backups'));
@@ -60,6 +62,7 @@ export function registerBackups(program: Command, environment: Environment): voi
     .description('list the backups, with their volumes')
     .action(list);
   withApiOptions(backups.command('off'))
+    .hook('preAction', refuseTenant)
     .description('make no more backups; those that exist can still be restored')
     .action(async (flags: ApiFlags) =>
       show(flags, await makeClient(flags).delete('/backups/plan'), describe),
@@ -77,7 +80,9 @@ const describe = (plan: Plan): string[] => [
 ];
 
 async function setUp(repository: string, flags: SetupFlags, environment: Environment): Promise<void> {
-  const { address, credentials } = await readRepository(repository, flags.passwordFile, environment);
+  const { address, credentials } = await readRepository(repository, flags.passwordFile, environment, {
+    mayBeNew: true,
+  });
   const { cron, timezone, keep } = flags;
   const body = {
     repository: address,
@@ -109,11 +114,7 @@ async function confirmRetention(
   note(
     `--keep ${flags.keep} deletes ${plural(deleted.length, 'backup')}, from ${exactly(deleted.at(-1) ?? newest)} to ${exactly(newest)}`,
   );
-  if (flags.yes) return;
-  // A person is there, but cannot answer, because standard input is a pipe or has ended with the password.
-  if (process.stderr.isTTY && (!canAsk() || flags.passwordFile === '-'))
-    throw new CliError(EXIT.USAGE, 'nothing was changed: to confirm that, add --yes');
-  await confirm('Delete them?', 'nothing was changed');
+  if (!flags.yes) await confirm('Delete them?', 'nothing was changed');
 }
 
 const exactly = (time: string): string => time.replace(/\.\d+/, '');

@@ -87,7 +87,7 @@ function checkUrl(text: string): void {
 }
 
 async function readGivenToken({ apiTokenFile: file = '-' }: LoginFlags): Promise<string> {
-  if (file !== '-') return readToken('--api-token-file', file);
+  if (file !== '-' && file !== '/dev/stdin') return readToken('--api-token-file', file);
   const input = process.stdin.isTTY ? askHidden('API token: ') : readInput();
   const token = (await input).trim();
   if (token === '')

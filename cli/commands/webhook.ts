@@ -1,6 +1,5 @@
 import { type Command, Option } from 'commander';
 import type { Webhook, WebhookRequest } from '../../client/index.ts';
-import { readSmallFile } from '../../node/base/os/small-file.ts';
 import { WebhookEvents, WebhookFormat } from '../../protocols/schema/webhook.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
@@ -8,6 +7,7 @@ import { CliError, EXIT } from '../exit-codes.ts';
 import { formatMoment } from '../format.ts';
 import { hasTenantNames } from '../lookup.ts';
 import { show } from '../output.ts';
+import { readSecretText } from '../secrets.ts';
 import { type Column, formatTable, wrap } from '../table.ts';
 
 const MORE = `
@@ -67,12 +67,7 @@ async function add(name: string, url: string, flags: AddFlags): Promise<void> {
   const { events, format, secretFile } = flags;
   if (secretFile === undefined && (events ?? 'runs') === 'runs')
     throw new CliError(EXIT.USAGE, 'give --secret-file for finished runs, or --events problems');
-  const secret =
-    secretFile === undefined
-      ? undefined
-      : await readSmallFile(secretFile).catch((cause: unknown) => {
-          throw CliError.because(EXIT.USAGE, '--secret-file cannot be read', cause);
-        });
+  const secret = secretFile === undefined ? undefined : await readSecretText('--secret-file', secretFile);
   const body: WebhookRequest = {
     name,
     url,

@@ -2,12 +2,12 @@
 import { type Command, Option } from 'commander';
 import { parse } from 'dotenv';
 import type { EventSourceRequest } from '../../client/index.ts';
-import { readSmallFile } from '../../node/base/os/small-file.ts';
 import { parseJson } from '../../protocols/input/text.ts';
 import { isRecord } from '../../protocols/schema/event-filter.ts';
 import { type BrokerKind, CREDENTIALS } from '../../protocols/schema/event-source.ts';
 import { collect, durationSeconds, flagOf, wholeNumber } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
+import { readSecretText } from '../secrets.ts';
 
 type Kafka = NonNullable<EventSourceRequest['kafka']>;
 
@@ -181,7 +181,7 @@ async function pemsOf(flags: SourceFlags): Promise<Record<string, string>> {
     if (path === undefined) continue;
     if (flags.functionCredentials)
       throw usage(`with --function-credentials, give --tls, and put ${flag} into its variable ${variable}`);
-    pems[variable] = await readFile(flag, path);
+    pems[variable] = await readSecretText(flag, path);
     if (!pems[variable].includes(`${kind.toUpperCase()}-----`)) throw usage(`${flag} needs a ${kind} in PEM`);
   }
   return pems;
@@ -210,7 +210,7 @@ async function credentialsOf(flags: SourceFlags, names: readonly string[]): Prom
   if (flags.functionCredentials) return {};
   const file = flags.credentials;
   const variables =
-    file === undefined ? process.env : readVariables(await readFile('--credentials', file), names);
+    file === undefined ? process.env : readVariables(await readSecretText('--credentials', file), names);
   const required = names.slice(0, 2).join(' and ');
   if (names.slice(0, 2).some((name) => !variables[name]))
     throw usage(
@@ -233,8 +233,3 @@ function readVariables(text: string, names: readonly string[]): Record<string, s
       throw usage(`--credentials: the value of ${name} has a #, which starts a comment; put it in quotes`);
   return Object.fromEntries(Object.entries(parse(text)).map(([name, value]) => [name.toUpperCase(), value]));
 }
-
-const readFile = (flag: string, path: string): Promise<string> =>
-  readSmallFile(path).catch((cause: unknown) => {
-    throw CliError.because(EXIT.USAGE, `${flag}: cannot read the file`, cause);
-  });
