@@ -1,7 +1,14 @@
 import type { Command } from 'commander';
 import type { AuditTrail } from '../../client/index.ts';
 import { isLoopback } from '../../node/base/net/addresses.ts';
-import { type ApiFlags, ageMs, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
+import {
+  type ApiFlags,
+  ageMs,
+  makeClient,
+  refuseTenant,
+  wholeNumber,
+  withApiOptions,
+} from '../api-command.ts';
 import { formatMoment } from '../format.ts';
 import { firstOf, nodeNames, truncationNote } from '../lookup.ts';
 import { show } from '../output.ts';
@@ -9,6 +16,7 @@ import { type Column, formatTable } from '../table.ts';
 
 export function registerAudit(program: Command): void {
   withApiOptions(program.command('audit'))
+    .hook('preAction', refuseTenant)
     .description('show the audit log of privileged actions, newest first')
     .option('--limit <n>', 'maximum number of entries to list', '100')
     .option('--since <time>', 'start time (2025-01-31T12:00:00Z) or age (24h)')

@@ -6,7 +6,7 @@ import { pipeline } from 'node:stream/promises';
 import type { Command } from 'commander';
 import type { BackupHead, BackupSummary } from '../../node/cluster/recovery/backup-file.ts';
 import type { ApiClient } from '../api-client.ts';
-import { type ApiFlags, makeClient, withApiOptions } from '../api-command.ts';
+import { type ApiFlags, makeClient, refuseTenant, withApiOptions } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatBytes, plural } from '../format.ts';
 import { note, show, showProgress } from '../output.ts';
@@ -31,6 +31,7 @@ const UNCHECKED = 'upgrade fsched on this machine to check for missing files, or
 
 export function registerBackup(program: Command): void {
   withApiOptions(program.command('backup <file>'), { patient: true })
+    .hook('preAction', refuseTenant)
     .description('back up a running cluster to one file')
     .addHelpText('after', MORE)
     .action(backUp);

@@ -8,7 +8,7 @@ import {
   isLoopback,
   portOf,
 } from '../../node/base/net/addresses.ts';
-import { type ApiFlags, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
+import { type ApiFlags, makeClient, refuseTenant, wholeNumber, withApiOptions } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatMoment, plural } from '../format.ts';
 import { note, show } from '../output.ts';
@@ -21,6 +21,7 @@ secret: anyone who has it can join until the token is used up or expires.`;
 
 export function registerJoinCommand(program: Command): void {
   withApiOptions(program.command('join-command'))
+    .hook('preAction', refuseTenant)
     .description('print the command that joins another machine to the cluster')
     .addHelpText('after', MORE)
     .addOption(roleOption())

@@ -3,12 +3,14 @@ import type { NewToken, Token, TokenRequest } from '../../client/index.ts';
 import { parseDuration } from '../../node/daemon/config/values.ts';
 import { readNumber } from '../../protocols/input/number.ts';
 import { parseCallees } from '../../protocols/schema/callers.ts';
+import { isWithin } from '../../protocols/schema/tenant.ts';
 import { MemberRole, SCOPES } from '../../protocols/schema/token.ts';
 import {
   type ApiFlags,
   collect,
   flagOf,
   makeClient,
+  refuseTenant,
   warnIfAmbiguous,
   wholeNumber,
   withApiOptions,
@@ -47,7 +49,10 @@ export function registerToken(program: Command): void {
     .option('--name <name>', 'display name of the token')
     .addOption(new Option('--scope <scope>', 'permissions of the token (default: submit)').choices(SCOPES))
     .addOption(roleOption())
-    .option('--of <tenant>', 'restrict the token to this tenant (default: all tenants)')
+    .option(
+      '--of <tenant>',
+      'restrict the token to this tenant (default: that of --tenant, or else all tenants)',
+    )
     .option(
       '--calls <functions>',
       'with the scope invoke, allow only these, such as billing,mail@live',
@@ -77,7 +82,7 @@ interface CreateFlags extends ApiFlags {
   readonly ttl?: string;
 }
 
-async function create(flags: CreateFlags): Promise<void> {
+async function create(flags: CreateFlags, command: Command): Promise<void> {
   const { join, aws, name, scope, of, calls, role, uses, ttl } = flags;
   const foreign = join
     ? { '--scope': scope, '--of': of, '--calls': calls, '--aws': aws }
@@ -87,6 +92,14 @@ async function create(flags: CreateFlags): Promise<void> {
     const advice = join ? 'omit it, or omit --join' : 'add --join';
     throw new CliError(EXIT.USAGE, `${flag} does not apply to this kind of token: ${advice}`);
   }
+  if (join) refuseTenant(command);
+  const client = makeClient(flags);
+  const selected = join ? null : client.tenant;
+  if (of !== undefined && selected !== null && !isWithin(of, selected))
+    throw new CliError(
+      EXIT.USAGE,
+      `--of ${of} is outside the tenant ${selected}, which --tenant, FSCHED_TENANT or clusters.json selects: use --tenant ${of}`,
+    );
   const callees = calls && parseCallees(calls);
   if (callees?.ok === false) throw new CliError(EXIT.USAGE, `--calls: ${callees.error}`);
   const body: TokenRequest = {
@@ -95,17 +108,14 @@ async function create(flags: CreateFlags): Promise<void> {
     // An older master must refuse the scope, because it may ignore the list.
     scope: scope ?? (callees && 'invoke'),
     calls: callees?.value,
-    tenant: of,
+    // An older master ignores the selected tenant.
+    tenant: of ?? selected ?? undefined,
     aws,
     role,
     uses: uses === 'unlimited' ? null : flagOf('--uses', uses, wholeNumber),
     ttl_seconds: ttl === 'never' ? null : ttl === undefined ? undefined : secondsOf(ttl),
   };
-  const client = makeClient(flags);
-  const made = await client.post('/tokens', { body });
-  reveal(flags, made);
-  if (!join && client.tenant !== null && made.tenant === null)
-    note(`warning: the token is valid for all tenants; --of ${client.tenant} restricts one`);
+  reveal(flags, await client.post('/tokens', { body }));
 }
 
 /** Parses `--ttl`, which must have a unit. */

@@ -88,7 +88,7 @@ test('asynchronous events on one node', async (t) => {
 
   await t.test('mistakes are refused by name', async () => {
     await user.ok('tenants', 'set', 'acme');
-    assert.match((await user.run('token', 'create', '--tenant', 'acme')).stderr, /valid for all tenants/);
+    assert.equal((await user.json('token', 'create', '--tenant', 'acme')).tenant, 'acme');
     assert.match(await user.fails(6, 'failed-events', 'brokn'), /no function "brokn"/);
     assert.match(await user.fails(2, 'failed-events', 'replay'), /--all/);
     assert.match(await user.fails(2, 'failed-events', 'replay', 'broken'), /no run id.*--all/);

@@ -1,8 +1,10 @@
 /** Routes for API tokens, join tokens and the audit trail. */
+import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { withTenant } from '../../../../protocols/schema/callers.ts';
 import { isWithin } from '../../../../protocols/schema/tenant.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
+import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import type { TokenRequest } from '../../../master/requests.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
@@ -34,7 +36,15 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     summary: 'List the tokens',
     config: { scope },
     response: { 200: TokenList, ...masterErrors() },
-    handler: async () => ({ tokens: backend.tokens().map(presentToken) }),
+    handler: async (request) => {
+      const { within } = tenantAccessOf(request);
+      const tokens = backend.tokens().map(presentToken);
+      return {
+        tokens: tokens.filter(
+          ({ tenant }) => within === null || (tenant !== null && isWithin(tenant, within)),
+        ),
+      };
+    },
   });
 
   route('POST', '/tokens', {
@@ -43,8 +53,8 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     description: 'Not idempotent. If the response is lost, revoke the token and create another.',
     config: {
       scope,
-      subject: ({ body }) => {
-        const { kind, name, scope: of, role, tenant } = body;
+      subject: (request) => {
+        const { kind, name, scope: of, role, tenant } = withSelectedTenant(request);
         return [kind, of ?? role, tenant && `of ${tenant}`, name && JSON.stringify(name)]
           .filter(Boolean)
           .join(' ');
@@ -53,7 +63,9 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     body: TokenBody,
     response: { 201: MadeAnswer, ...masterErrors(404, 409) },
     handler: async (request, reply) => {
-      const made = unwrap(await backend.createToken(toRequest(request.body), callerName(request)));
+      const made = unwrap(
+        await backend.createToken(toRequest(withSelectedTenant(request)), callerName(request)),
+      );
       return reply.code(201).headers(NO_STORE).send(presentMade(made));
     },
   });
@@ -102,7 +114,22 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
   });
 }
 
-function toRequest({ kind, ttl_seconds: ttl, ...body }: Static<typeof TokenBody>): TokenRequest {
+type Body = Static<typeof TokenBody>;
+
+/** Binds an API token to the tenant that the request acts for, unless the body names one within it. */
+function withSelectedTenant(request: FastifyRequest<{ Body: Body }>): Body {
+  const { body } = request;
+  const { within } = tenantAccessOf(request);
+  if (body.kind !== 'api' || within === null) return body;
+  const { tenant = within } = body;
+  if (isWithin(tenant, within)) return { ...body, tenant };
+  throw new ApiError(
+    'BAD_REQUEST',
+    `"tenant" must be within ${within}, which the header Fsched-Tenant selects`,
+  );
+}
+
+function toRequest({ kind, ttl_seconds: ttl, ...body }: Body): TokenRequest {
   const foreign = (
     kind === 'api' ? (['role', 'uses'] as const) : (['scope', 'tenant', 'calls', 'aws'] as const)
   ).find((key) => body[key] !== undefined);

@@ -81,3 +81,21 @@ test("every node that handles a refused request logs its visitor's address", asy
   assert.deepEqual(clientsOf('/webhooks/absent'), [CLIENT_ADDRESS, CLIENT_ADDRESS]);
   assert.deepEqual(clientsOf('/page'), [CLIENT_ADDRESS]);
 });
+
+test('a request that selects a tenant creates and lists only tokens of that tenant', async () => {
+  using cluster = await SimulatedCluster.of(1);
+  const { api } = cluster.first;
+  await api.ok('PUT', '/tenants/acme', {});
+  await api.ok('POST', '/tokens', { kind: 'api' });
+  const acme = { 'fsched-tenant': 'acme' };
+  const made = await api.ok('POST', '/tokens', { kind: 'api' }, acme);
+  assert.equal(made.tenant, 'acme');
+  assert.equal((await api.ok('GET', '/audit')).entries[0].subject, 'api of acme');
+  assert.equal((await api.request('POST', '/tokens', { kind: 'api', tenant: 'default' }, acme)).status, 400);
+  assert.equal((await api.request('POST', '/tokens', { kind: 'join' }, acme)).status, 201);
+  const { tokens } = await api.ok('GET', '/tokens', undefined, acme);
+  assert.deepEqual(
+    tokens.map(({ id }: { id: string }) => id),
+    [made.id],
+  );
+});
