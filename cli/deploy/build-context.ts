@@ -1,8 +1,9 @@
-/** Checks the directory from which a Dockerfile is built. The builder reads it, so no rule of a bundle applies. */
-import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
-import { basename, join } from 'node:path';
+/** Prepares the directory from which a Dockerfile is built, so that an image has the exclusions of a bundle. */
+import { constants, cpSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { basename, join, relative } from 'node:path';
 import { orNull } from '../../node/base/lib/or-null.ts';
 import { readerOf } from '../../node/code/bundle/files.ts';
+import { ArchiveError } from '../../node/code/bundle/member.ts';
 import {
   findMeant,
   isMisnamed,
@@ -11,15 +12,15 @@ import {
   shown,
   someOf,
 } from '../../node/code/bundle/misnamed.ts';
-import { listedRules } from '../../node/code/bundle/pack.ts';
+import { leftOutWarnings, privateProblem, uploadRules } from '../../node/code/bundle/pack.ts';
 import { decodeText } from '../../node/code/bundle/text.ts';
 import { encodingOf } from '../../protocols/input/text.ts';
 import { CONFIG_FILE } from '../../protocols/schema/function-config.ts';
+import { CliError, EXIT } from '../exit-codes.ts';
 import { dockerignoreRules } from './dockerignore.ts';
 import type { Builder } from './image-builder.ts';
 import { unfetchedWarnings } from './unfetched.ts';
 
-const NOT_EXAMINED = /(?:^|\/)(?:\.git|node_modules)$/;
 const DOCKERIGNORE = '.dockerignore';
 const CONTAINERIGNORE = '.containerignore';
 
@@ -35,7 +36,7 @@ function list(root: string, isWhole: (path: string) => boolean, parent = ''): st
 }
 
 /** Says why the builder does not apply an ignore file, if that lets a file into the image. */
-function unreadWarnings(root: string, file: string, applied: string | undefined, builder: Builder): string[] {
+function unreadProblems(root: string, file: string, applied: string | undefined, builder: Builder): string[] {
   const name = shown(basename(file));
   const bytes = readFileSync(file);
   if (isRichText(decodeText(bytes)))
@@ -49,7 +50,7 @@ function unreadWarnings(root: string, file: string, applied: string | undefined,
   const listed = list(root, excludes).filter(excludes);
   return listed.length === 0
     ? []
-    : [`the image can contain ${someOf(listed)}, because ${builder} ${problem}`];
+    : [`the image could contain ${someOf(listed)}, because ${builder} ${problem}`];
 }
 
 /** Returns the ignore file that the builder applies, and those that the user may mean. */
@@ -71,22 +72,73 @@ async function misnamedSettings(root: string): Promise<string[]> {
   return warnings;
 }
 
-/** Returns the warnings of a build. None is a refusal, because the builder alone would make the same image. */
-export async function checkContext(root: string, dockerfile: string, builder: Builder): Promise<string[]> {
-  const { applied: ignoreFile, meant } = ignoreFilesOf(root, dockerfile, builder);
-  const isExcluded = ignoreFile === undefined ? () => false : rulesOf(ignoreFile);
-  const isListed = listedRules(root);
-  const isWhole = (path: string): boolean =>
-    isExcluded(path) || NOT_EXAMINED.test(path) || isListed(path, true) === true;
-  const copied = list(root, isWhole).filter((path) => !isExcluded(path) && path !== basename(dockerfile));
-  const listed = copied.filter(
-    (path) => isListed(path, false) || (isListed(path, true) && !isFile(join(root, path))),
-  );
-  const unapplied = `.fschedignore does not apply, so the image can contain ${someOf(listed)}; to leave them out, list them in ${DOCKERIGNORE}`;
-  return [
-    ...meant.flatMap((file) => unreadWarnings(root, file, ignoreFile, builder)),
-    ...(await misnamedSettings(root)),
-    ...(listed.length > 0 ? [unapplied] : []),
-    ...unfetchedWarnings(root, copied, (path) => !isExcluded(path)),
-  ];
+/** Applies the rules of a bundle to what the builder's own ignore file leaves. */
+function selectFiles(root: string, ignoreFile: string | undefined) {
+  const text = ignoreFile === undefined ? '' : decodeText(readFileSync(ignoreFile));
+  const isExcluded = dockerignoreRules(text);
+  const hasExceptions = /^\s*!/m.test(text);
+  const refused: string[] = [];
+  const isIgnored = uploadRules(root, undefined, (path) => refused.push(path));
+  const files: string[] = [];
+  const leftOut: string[] = [];
+  const skipped = new Set<string>();
+  const visit = (parent: string): void => {
+    for (const entry of orNull(() => readdirSync(join(root, parent), { withFileTypes: true })) ?? []) {
+      const path = parent + entry.name;
+      const isDirectory = entry.isDirectory();
+      if (join(root, path) === ignoreFile) continue;
+      // An exception can include a file of an excluded directory.
+      if (isExcluded(path) && !(isDirectory && hasExceptions)) skipped.add(path);
+      else if (isIgnored(path, isDirectory)) leftOut.push(path);
+      else if (isDirectory) visit(`${path}/`);
+      else if (entry.isFile() || entry.isSymbolicLink()) files.push(path);
+      else skipped.add(path);
+    }
+  };
+  visit('');
+  if (refused.length > 0) throw new ArchiveError(privateProblem(refused, 'Git'));
+  return { files, leftOut, skipped, isExcluded };
+}
+
+/**
+ * Returns the context for the builder: `root` itself, or a copy without the excluded files. An ignore file would be
+ * cheaper, but Docker's legacy builder reads only that of the directory.
+ * @param copy a path that does not exist yet
+ */
+export async function prepareContext(
+  root: string,
+  {
+    dockerfile,
+    builder,
+    copy,
+  }: { readonly dockerfile: string; readonly builder: Builder; readonly copy: string },
+): Promise<{ readonly context: string; readonly warnings: string[] }> {
+  const real = realpathSync(root);
+  const { applied, meant } = ignoreFilesOf(real, dockerfile, builder);
+  try {
+    const [unread] = meant.flatMap((file) => unreadProblems(real, file, applied, builder));
+    if (unread !== undefined) throw new ArchiveError(unread);
+    const { files, leftOut, skipped, isExcluded } = selectFiles(real, applied);
+    const absent = new Set([...leftOut, ...skipped]);
+    if (leftOut.length > 0)
+      cpSync(real, copy, {
+        recursive: true,
+        verbatimSymlinks: true,
+        preserveTimestamps: true,
+        mode: constants.COPYFILE_FICLONE,
+        filter: (source) => !absent.has(relative(real, source)),
+      });
+    const unexpected = leftOut.filter((path) => !isExcluded(path) && basename(path) !== '.DS_Store');
+    const own = files.filter((path) => !/(?:^|\/)node_modules\//.test(path));
+    return {
+      context: leftOut.length > 0 ? copy : root,
+      warnings: [
+        ...(await misnamedSettings(root)),
+        ...leftOutWarnings(unexpected, 'the build context'),
+        ...unfetchedWarnings(root, own, (path) => !isExcluded(path) && !absent.has(path)),
+      ],
+    };
+  } catch (cause) {
+    throw CliError.because(EXIT.USAGE, `cannot build ${root}`, cause);
+  }
 }

@@ -8,7 +8,7 @@ import type { ApiClient } from '../api-client.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatBytes, plural } from '../format.ts';
 import { showProgress } from '../output.ts';
-import { uploadFile } from '../upload.ts';
+import { checkReadable, uploadFile } from '../upload.ts';
 import type { Report } from './await-deployment.ts';
 import type { LeftOut } from './left-out.ts';
 import { scratchDirectory } from './scratch.ts';
@@ -18,7 +18,7 @@ interface UploadedCode extends LeftOut {
 }
 
 /**
- * Uploads `path` itself, or a temporary archive of the directory.
+ * Uploads `path` itself, or a temporary archive without the excluded files.
  * @param settings with `isKept`, the previous version adds its own
  */
 export async function uploadCode(
@@ -32,14 +32,20 @@ export async function uploadCode(
     sha256: (await uploadFile(client, file)).sha256,
     file_name: basename(file),
   });
-  if (!(await stat(path).catch(() => null))?.isDirectory())
-    return { file: await upload(path), warnings: [], explain: () => [] };
+  using scratch = scratchDirectory();
+  if (!(await stat(path).catch(() => null))?.isDirectory()) {
+    await checkReadable(path);
+    const { filterArchive } = await import('./source-archive.ts');
+    const { file, warnings } = await filterArchive(path, scratch.path).finally(
+      showProgress(() => `checking ${path}`),
+    );
+    return { file: await upload(file), warnings, explain: () => [] };
+  }
   const { packDirectory } = await import('../../node/code/bundle/pack.ts');
   const { checkEnclosingWorkspace } = await import('../../node/code/environments/enclosing-workspace.ts');
   const enclosing = checkEnclosingWorkspace(path);
   if (!enclosing.ok) throw new CliError(EXIT.USAGE, enclosing.error);
   if (enclosing.value !== null) report(`warning: ${enclosing.value}`);
-  using scratch = scratchDirectory();
   const archive = join(scratch.path, `${basename(resolve(path))}.tar.gz`);
   const packed = await packDirectory(path, archive, undefined, alsoExcludes).finally(
     showProgress(() => `packing ${path}`),

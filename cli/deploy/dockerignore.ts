@@ -3,9 +3,11 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, join, posix } from 'node:path';
 import picomatch from 'picomatch';
-import { ignoreRules } from '../../node/code/bundle/pack.ts';
+import { listedRules } from '../../node/code/bundle/ignore-files.ts';
+import { ignoreRules, privateProblem } from '../../node/code/bundle/pack.ts';
+import { looksPrivate } from '../../node/code/bundle/private-files.ts';
 import { decodeText } from '../../node/code/bundle/text.ts';
-import { messageOf } from '../exit-codes.ts';
+import { CliError, EXIT } from '../exit-codes.ts';
 import { isScratch } from './source-watcher.ts';
 
 type PathTest = (path: string) => boolean;
@@ -41,7 +43,8 @@ export function dockerignoreRules(text: string): PathTest {
 }
 
 /** Lists the uploaded files that match. A directory in which all of them match is one entry. */
-function listUploaded(root: string, matches: PathTest, excludes?: PathTest): string[] {
+function listUploaded(root: string, matches: PathTest, excludes?: PathTest) {
+  const files: string[] = [];
   const isIgnored = ignoreRules(root);
   let others = 0;
   const walk = (parent: string): string[] =>
@@ -53,34 +56,44 @@ function listUploaded(root: string, matches: PathTest, excludes?: PathTest): str
         const inside = walk(`${path}/`);
         return others === before && inside.length > 1 ? [`${path}/`] : inside;
       }
-      if (matches(path)) return [path];
-      others++;
-      return [];
+      if (!matches(path)) {
+        others++;
+        return [];
+      }
+      files.push(path);
+      return [path];
     });
-  return walk('').sort();
+  return { entries: walk('').sort(), files };
 }
 
-/** @param excludes what the upload leaves out besides the ignored files */
+/**
+ * @param excludes what the upload leaves out besides the ignored files
+ * @throws CliError if one of the files looks private, and the user has not included it
+ */
 export function dockerignoreWarnings(root: string, dockerfile: string, excludes?: PathTest): string[] {
   const candidates = [
     `${dockerfile}.dockerignore`,
     join(root, '.dockerignore'),
     join(root, '.containerignore'),
   ];
+  const file = candidates.find((each) => statSync(each, { throwIfNoEntry: false })?.isFile());
+  if (file === undefined) return [];
+  let text: string;
   try {
-    const file = candidates.find((each) => statSync(each, { throwIfNoEntry: false })?.isFile());
-    if (file === undefined) return [];
-    const paths = listUploaded(root, dockerignoreRules(decodeText(readFileSync(file))), excludes)
-      .filter((path) => path !== basename(file) && path !== basename(dockerfile))
-      .sort((a, b) => Number(HARMLESS.test(a)) - Number(HARMLESS.test(b)));
-    if (paths.length === 0) return [];
-    const more = paths.length > MAX_NAMED ? ` and ${paths.length - MAX_NAMED} more` : '';
-    return [
-      `${basename(file)} does not apply, so these are deployed: ${paths.slice(0, MAX_NAMED).join(', ')}${more}; to leave them out, list them in .fschedignore`,
-    ];
-  } catch (error) {
-    return [
-      `.dockerignore does not apply, and the files that it excludes cannot be listed: ${messageOf(error)}`,
-    ];
+    text = decodeText(readFileSync(file));
+  } catch (cause) {
+    throw CliError.because(EXIT.USAGE, `cannot read ${basename(file)}`, cause);
   }
+  const { entries, files } = listUploaded(root, dockerignoreRules(text), excludes);
+  const isListed = listedRules(root);
+  const refused = files.filter((path) => looksPrivate(root, path) && isListed(path, false) !== false);
+  if (refused.length > 0) throw new CliError(EXIT.USAGE, privateProblem(refused, basename(file)));
+  const paths = entries
+    .filter((path) => path !== basename(file) && path !== basename(dockerfile))
+    .sort((a, b) => Number(HARMLESS.test(a)) - Number(HARMLESS.test(b)));
+  if (paths.length === 0) return [];
+  const more = paths.length > MAX_NAMED ? ` and ${paths.length - MAX_NAMED} more` : '';
+  return [
+    `${basename(file)} does not apply, so these are deployed: ${paths.slice(0, MAX_NAMED).join(', ')}${more}; to leave them out, list them in .fschedignore`,
+  ];
 }

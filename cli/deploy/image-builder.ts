@@ -83,6 +83,8 @@ async function run(builder: Builder, args: readonly string[], cwd?: string): Pro
 
 interface Build {
   readonly builder: Builder;
+  readonly source: string;
+  /** The directory that the builder reads: `source`, or a filtered copy. */
   readonly context: string;
   readonly dockerfile: string;
   /** Such as linux/amd64. @default the builder's own */
@@ -93,7 +95,7 @@ interface Build {
 
 /** Returns the path of the archive, which is in `directory`. */
 export async function buildImage(
-  { builder, context, dockerfile, platform, upgrade }: Build,
+  { builder, source, context, dockerfile, platform, upgrade }: Build,
   directory: string,
 ): Promise<string> {
   const { build, save } = BUILDERS[builder];
@@ -101,11 +103,20 @@ export async function buildImage(
     ...(platform ? ['--platform', platform] : []),
     '--file',
     fileArgument(builder, resolve(dockerfile)),
-    resolve(context),
   ];
   // Each build takes the tag from the previous one, whose image the tool can then prune.
-  const tag = `localhost/fsched-deploy:${createHash('sha256').update(inputs.join('\0')).digest('hex').slice(0, 12)}`;
-  await run(builder, [...build, ...(upgrade ? ['--no-cache'] : []), '--tag', tag, ...inputs]);
+  const tag = `localhost/fsched-deploy:${createHash('sha256')
+    .update([...inputs, resolve(source)].join('\0'))
+    .digest('hex')
+    .slice(0, 12)}`;
+  await run(builder, [
+    ...build,
+    ...(upgrade ? ['--no-cache'] : []),
+    '--tag',
+    tag,
+    ...inputs,
+    resolve(context),
+  ]);
   await run(builder, save(tag), directory).finally(showProgress(() => 'saving the image'));
   return join(directory, ARCHIVE);
 }

@@ -253,8 +253,10 @@ async function uploadBuild(
 ): Promise<Uploaded> {
   const settings = await withConfigFile(client, path, fields);
   const builder = await findBuilder();
-  const { checkContext } = await import('./build-context.ts');
-  const warnings = await checkContext(path, file, builder);
+  const { prepareContext } = await import('./build-context.ts');
+  using copies = scratchDirectory();
+  const copy = join(copies.path, 'context');
+  const { context, warnings } = await prepareContext(path, { dockerfile: file, builder, copy });
   const fileName = archiveNameOf(relative(path, file));
   const name = nameOf(path, settings);
   const previous = fields.keep_settings === false ? null : await findPrevious(client, name, true);
@@ -262,8 +264,12 @@ async function uploadBuild(
   const build = async (platform?: string): Promise<DeployRequest> => {
     report(`building ${basename(file)} with ${builder}${platform ? ` for ${platform}` : ''}`);
     using scratch = scratchDirectory();
-    const options = { builder, context: path, dockerfile: file, platform, upgrade: fields.upgrade };
-    const archive = await buildImage(options, scratch.path);
+    const options = { builder, source: path, context, dockerfile: file, platform, upgrade: fields.upgrade };
+    const archive = await buildImage(options, scratch.path).catch((error: unknown) => {
+      // The build may have needed a file that was left out.
+      for (const warning of warnings) report(`warning: ${warning}`);
+      throw error;
+    });
     const { isUnexposedServer } = await import('./built-mode.ts');
     const isServer = !keepsMode && (await isUnexposedServer(archive, settings as FunctionConfig));
     if (isServer)

@@ -311,7 +311,8 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'cli/deploy/{built-mode,dockerignore,site-upload,source-choice}.ts',
       'cli/deploy/{build-context,left-out,references,sample-variables,unfetched}.ts',
-      'node/code/bundle/misnamed.ts',
+      'cli/deploy/source-archive.ts',
+      'node/code/bundle/{ignore-files,misnamed,private-files}.ts',
       'node/code/runtimes/static/{broken-links,page-links}.ts',
       'node/master/functions/{overlooked-files,start-scripts}.ts',
       'node/code/images/volume-advice.ts',

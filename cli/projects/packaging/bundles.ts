@@ -9,6 +9,7 @@ import { checkEnclosingWorkspace } from '../../../node/code/environments/enclosi
 import { parseJson } from '../../../protocols/input/text.ts';
 import { LAYERS_DIRECTORY } from '../../../protocols/schema/function.ts';
 import { CONFIG_FILE } from '../../../protocols/schema/function-config.ts';
+import { filterArchive } from '../../deploy/source-archive.ts';
 import { ProjectError } from '../reading/document.ts';
 import { MANIFEST, selectedBy } from '../reading/patterns.ts';
 import type { Code, PlannedFunction, Recipe } from '../reading/plan.ts';
@@ -42,6 +43,7 @@ export interface BundleOptions {
   readonly isOldCluster?: boolean;
   /** The function's `build` setting. */
   readonly build?: string | undefined;
+  readonly warn?: (warning: string) => void;
 }
 
 type Uploaded = Exclude<Code, { type: 'registry' }>;
@@ -108,6 +110,11 @@ export async function bundleCode(
   const archive = join(scratch, 'code.tar.gz');
   const steps = stepsOf(code, root, options);
   const isBuilt = needsScript(steps);
+  const filtered = async (source: string): Promise<string> => {
+    const { file, warnings } = await filterArchive(source, join(scratch, 'filtered'));
+    for (const warning of warnings) options.warn?.(warning);
+    return file;
+  };
   mkdirSync(scratch, { recursive: true });
   if (
     code.type === 'path' &&
@@ -117,7 +124,7 @@ export async function bundleCode(
     !reachesOutside(code.patterns)
   ) {
     const source = realpathSync(resolve(root, code.path));
-    if (!statSync(source).isDirectory()) return source;
+    if (!statSync(source).isDirectory()) return filtered(source);
     checkWorkspace(source);
     const { excludes, isWanted } = selectionOf(source, code.patterns, project);
     const packed = await packDirectory(source, archive, undefined, excludes, isWanted);
@@ -127,7 +134,7 @@ export async function bundleCode(
   // Sources below the top of the bundle keep the build from installing the function's packages in its own way.
   const isHidden = isBuilt && steps.own === undefined;
   const sources = isHidden ? join(staged, FUNCTION_SOURCES) : staged;
-  await stageCode(code, steps.recipe, project, sources);
+  await stageCode(code, steps.recipe, project, sources, filtered);
   if (isHidden && code.type === 'path') {
     const settings = projectTree(root).text(join(code.path, CONFIG_FILE));
     if (settings !== null) writeGenerated(join(staged, CONFIG_FILE), settings);
@@ -159,10 +166,11 @@ async function stageCode(
   recipe: Recipe | undefined,
   project: ProjectFiles,
   target: string,
+  filtered: (file: string) => Promise<string>,
 ): Promise<void> {
   if (code.type === 'inline') return writeGenerated(join(target, code.file), code.text);
   const source = realpathSync(resolve(project.root, recipe?.root ?? code.path));
-  if (!statSync(source).isDirectory()) return await unpack(source, target);
+  if (!statSync(source).isDirectory()) return await unpack(await filtered(source), target);
   if (recipe === undefined) checkWorkspace(source);
   const { excludes, isWanted } = selectionOf(source, recipe?.patterns ?? code.patterns, project);
   const isIgnored = uploadRules(source, isWanted);

@@ -77,7 +77,8 @@ export async function stageLayer(
       ),
     });
   await unpack(source, scratch, asArchive(source));
-  copyInto(scratch, target);
+  // A jar is not source code, and stays whole.
+  copyInto(scratch, target, formatOf(source) === null ? {} : { excludes: layerRules(scratch) });
 }
 
 /** On a node without /opt, the package.json of the code would otherwise turn the layers' files into ES modules. */
@@ -93,11 +94,16 @@ function exclusionsOf(
   isOutput: (path: string) => boolean,
 ): Excludes {
   const selects = selectedBy(patterns);
-  const isIgnored = uploadRules(source, (path) => selects(path) === true);
+  const isIgnored = layerRules(source, (path) => selects(path) === true);
   return (path, isDirectory) =>
     TOOL_DIRECTORIES.includes(basename(path)) ||
     (isDirectory && isOutput(path)) ||
     selects(path, isDirectory) === false ||
-    // A layer is often made with `python -m venv python`.
-    (path !== 'python' && isIgnored(path, isDirectory));
+    isIgnored(path, isDirectory);
+}
+
+function layerRules(source: string, isWanted?: (file: string) => boolean): Excludes {
+  const isIgnored = uploadRules(source, isWanted);
+  // A layer is often made with `python -m venv python`.
+  return (path, isDirectory) => path !== 'python' && isIgnored(path, isDirectory);
 }

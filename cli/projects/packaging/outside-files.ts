@@ -27,7 +27,7 @@ export function copyOutsideFiles(source: string, patterns: readonly string[], ta
 /** Returns the selected files under `top`, whose path in the patterns is `ascent`. Links are followed. */
 function selectedIn(top: string, ascent: string, patterns: readonly string[]): string[] {
   const selects = selectedBy(patterns);
-  const isIgnored = uploadRules(top, () => true);
+  const isIgnored = uploadRules(top, (path) => selects(ascent + path) === true);
   const depthOf = (path: string): number => (path.includes('**') ? Infinity : path.split('/').length);
   const maxDepth = Math.max(...patterns.map(depthOf));
   /** @param entered the real paths of `parent` and the directories above it, to which a link may lead back */

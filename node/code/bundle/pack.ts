@@ -1,20 +1,25 @@
 /** Packs the directory of a function for deployment. */
-import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
+import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
-import ignore, { type Ignore } from 'ignore';
+import { basename, dirname, join, relative } from 'node:path';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import {
+  gitRules,
+  IGNORE_FILE,
+  listedRules,
+  type PathTest,
+  parentsOf,
+  repositoryOf,
+  textOf,
+} from './ignore-files.ts';
 import { ArchiveError } from './member.ts';
-import { isMisnamed, isRichText, renameAdvice, shown } from './misnamed.ts';
-import { decodeText } from './text.ts';
+import { isMisnamed, isRichText, renameAdvice, shown, someOf } from './misnamed.ts';
+import { looksPrivate } from './private-files.ts';
 import { type PackProgress, type TarOptions, writeTar } from './write-tar.ts';
 
-const IGNORE_FILE = '.fschedignore';
 const EXCLUDED_NAMES = /^(?:\.git|\.hg|\.svn|\.DS_Store|\.envrc|\.env(?:\..*)?)$/;
 /** A virtual environment can have any name, so it is recognized by its content. */
 const ENVIRONMENT_MARKERS = ['pyvenv.cfg', 'conda-meta'];
-
-type PathTest<T = boolean> = (path: string, isDirectory: boolean) => T;
 
 export interface Packed extends PackProgress {
   /** The files and links of the archive. */
@@ -25,6 +30,24 @@ export interface Packed extends PackProgress {
 
 export const isVirtualEnvironment = (directory: string): boolean =>
   ENVIRONMENT_MARKERS.some((marker) => existsSync(join(directory, marker)));
+
+/** Whether a file or directory of this name can make `uploadRules` leave out or refuse a path. */
+export const affectsUpload = (name: string): boolean =>
+  EXCLUDED_NAMES.test(name) ||
+  [...ENVIRONMENT_MARKERS, IGNORE_FILE, '.gitignore'].includes(name) ||
+  (/ignore/i.test(name) && isMisnamed(name, IGNORE_FILE));
+
+/** Names the paths that are left out of something that was made to be deployed whole. */
+export const leftOutWarnings = (paths: readonly string[], whole: string): string[] =>
+  paths.length === 0
+    ? []
+    : [
+        `left out of ${whole}: ${someOf(paths)}; to include one, add a line such as !/${paths[0]} to its ${IGNORE_FILE}`,
+      ];
+
+/** @param listing the ignore file that marks the paths as local */
+export const privateProblem = (paths: readonly string[], listing: string): string =>
+  `these files look private, and ${listing} ignores them: ${someOf(paths)}; to leave one out, add a line such as /${paths[0]} to ${IGNORE_FILE}, or !/${paths[0]} to deploy it`;
 
 /** Writes a .tar.gz. A failure leaves no target file. */
 export async function packDirectory(
@@ -37,7 +60,8 @@ export async function packDirectory(
   try {
     const root = realpathSync(directory);
     const target = join(realpathSync(dirname(targetFile)), basename(targetFile));
-    const isIgnored = uploadRules(root, isWanted);
+    const refused: string[] = [];
+    const isIgnored = uploadRules(root, isWanted, (path) => refused.push(path));
     const paths: string[] = [];
     const ignored: string[] = [];
     const excludes: PathTest = (path, isDirectory) => {
@@ -48,6 +72,7 @@ export async function packDirectory(
       return isLeftOut;
     };
     const packed = await writeTar(root, target, { gzipLevel: 3, excludes, onProgress });
+    if (refused.length > 0) throw new Error(privateProblem(refused, 'Git'));
     if (packed.files === 0) throw new ArchiveError('it has no files, or all of them are excluded');
     return succeed({ ...packed, paths, ignored });
   } catch (error) {
@@ -69,10 +94,19 @@ export function ignoreRules(root: string, isWanted?: (file: string) => boolean):
 
 /**
  * Like `ignoreRules`, but throws `ArchiveError` for a path that only a misnamed ignore file lists. Uploading it could
- * publish it, and leaving it out could break an application that works.
+ * publish it, and leaving it out could break an application that works. The same holds for a file that Git ignores and
+ * that looks private, unless the user has included it.
+ * @param onPrivate receives such a file, in place of the error
  */
-export function uploadRules(root: string, isWanted?: (file: string) => boolean): PathTest {
+export function uploadRules(
+  root: string,
+  isWanted?: (file: string) => boolean,
+  onPrivate = (file: string): unknown => {
+    throw new ArchiveError(privateProblem([file], 'Git'));
+  },
+): PathTest {
   const isIgnored = ignoreRules(root, isWanted);
+  const isPrivate = privateRules(root, isWanted);
   const misnamed = new Map<string, string[]>();
   const isMeant = listedRules(root, (directory) => {
     const names = readdirSync(join(root, directory), { withFileTypes: true })
@@ -89,6 +123,7 @@ export function uploadRules(root: string, isWanted?: (file: string) => boolean):
   });
   return (path, isDirectory) => {
     if (isIgnored(path, isDirectory)) return true;
+    if (!isDirectory && isPrivate(path)) onPrivate(path);
     if (!isMeant(path, isDirectory)) return false;
     const [file = ''] = parentsOf(path).flatMap((directory) => misnamed.get(directory) ?? []);
     const remedy = existsSync(join(root, dirname(file), IGNORE_FILE))
@@ -98,57 +133,15 @@ export function uploadRules(root: string, isWanted?: (file: string) => boolean):
   };
 }
 
-/** Returns the directories above a path, nearest first. The root is the empty string. */
-const parentsOf = (path: string): string[] =>
-  path
-    .split('/')
-    .map((_, depth, names) => names.slice(0, depth).join('/'))
-    .reverse();
-
-/**
- * As in Git, the nearest ignore file with a matching rule decides. The result is undefined if none has one.
- * @param filesIn returns the ignore files of a directory
- */
-export function listedRules(
-  root: string,
-  filesIn = (directory: string): string[] => [join(directory, IGNORE_FILE)],
-): PathTest<boolean | undefined> {
-  const loaded = new Map<string, Ignore | null>();
-  const rulesIn = (directory: string): Ignore | null | undefined => {
-    if (!loaded.has(directory))
-      loaded.set(
-        directory,
-        rulesOf(
-          filesIn(directory)
-            .map((file) => textOf(join(root, file)))
-            .join('\n'),
-        ),
-      );
-    return loaded.get(directory);
-  };
-  return (path, isDirectory) => {
-    const names = path.split('/');
-    for (let depth = names.length - 1; depth >= 0; depth--) {
-      const rules = rulesIn(names.slice(0, depth).join('/'));
-      const match = rules?.test(names.slice(depth).join('/') + (isDirectory ? '/' : ''));
-      if (match?.ignored) return true;
-      if (!match?.unignored) continue;
-      // Add a rule for the re-included directory to the ignore rules of its ancestors, which would otherwise still
-      // exclude the directory's content.
-      for (let outer = 0; isDirectory && outer < depth; outer++) {
-        const literal = names
-          .slice(outer)
-          .join('/')
-          .replace(/[*?[\]]/g, '\\$&');
-        rulesIn(names.slice(0, outer).join('/'))?.add(`!/${literal}/`);
-      }
-      return false;
-    }
-    return undefined;
-  };
+function privateRules(root: string, isWanted?: (file: string) => boolean): (file: string) => boolean {
+  const real = realpathSync(root);
+  const top = repositoryOf(real) ?? real;
+  const prefix = relative(top, real);
+  const isLocal = gitRules(top);
+  const isListed = listedRules(root);
+  // A pattern for a whole directory says nothing about one of its files.
+  const isChosen = (file: string): boolean =>
+    isListed(file, false) === false ||
+    Boolean(isWanted?.(file) && !isWanted(join(dirname(file), 'any-other')));
+  return (file) => looksPrivate(top, join(prefix, file)) && isLocal(join(prefix, file)) && !isChosen(file);
 }
-
-const textOf = (path: string): string => (existsSync(path) ? decodeText(readFileSync(path)) : '');
-
-const rulesOf = (text: string): Ignore | null =>
-  text === '' ? null : ignore({ ignorecase: false, allowRelativePaths: true }).add(text);

@@ -1,5 +1,7 @@
 /** The commands that deploy and publish a function, on a real daemon. */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { TestCluster } from '../../support/daemon-process.ts';
@@ -127,6 +129,36 @@ test('deploy says that it leaves out .env, unless .fschedignore includes it', as
   assert.match((await deploy()).stderr, /packed 1 file.*\n.*\.env is not uploaded/);
   user.write({ 'dotenv/.fschedignore': '!.env' });
   assert.doesNotMatch((await deploy()).stderr, /not uploaded/);
+});
+
+test('a server of files serves no private file, from an archive or a directory', {
+  skip: NO_SANDBOX,
+}, async () => {
+  const serve = ['--serve', 'python3 -m http.server $PORT', '--url', 'public'];
+  const pack = (...paths: string[]) =>
+    execFileSync('tar', ['-czf', 'files.tgz', '-C', 'files', ...paths], { cwd: user.directory });
+  user.write({ 'files/page.txt': 'hello', 'files/.env': 'A=1', 'files/.git/config': '[core]' });
+  pack('.');
+  const { name, function_url: url, warnings } = await user.json('deploy', 'files.tgz', ...serve);
+  const statusOf = async (path: string) => (await requestUrl(new URL(path, url).href)).status;
+  assert.equal(name, 'files');
+  assert.equal(await statusOf('/page.txt'), 200);
+  assert.equal(await statusOf('/.env'), 404);
+  assert.equal(await statusOf('/.git/config'), 404);
+  assert.match(warnings.join(), /\.env/);
+
+  pack('page.txt');
+  const { sha256 } = await user.json('deploy', 'files.tgz', ...serve);
+  assert.equal(
+    sha256,
+    createHash('sha256')
+      .update(readFileSync(`${user.directory}/files.tgz`))
+      .digest('hex'),
+  );
+
+  user.write({ 'files/.gitignore': '*.env', 'files/prod.env': 'A=1' });
+  assert.match(await user.fails(2, 'deploy', 'files', ...serve), /prod\.env/);
+  assert.equal(await statusOf('/prod.env'), 404);
 });
 
 test('deploy --watch deploys each save, survives broken code, follows logs and retains three versions', async () => {

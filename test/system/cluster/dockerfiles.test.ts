@@ -59,6 +59,16 @@ test('a directory with a Dockerfile', { skip }, async (t) => {
     assert.equal(await invoke(), '[1,2,3]');
   });
 
+  await t.test('gives the builder no excluded file, unless .fschedignore includes it', async () => {
+    user.write({ 'local/Dockerfile': `${dockerfile(1)}COPY .env /\n`, 'local/.env': 'A=1' });
+    copyFileSync(at('app/server'), at('local/server'));
+    const deploy = ['deploy', 'local', '--dockerfile', 'Dockerfile'];
+    assert.match(await user.fails(1, ...deploy), /!\/\.env/);
+    user.write({ 'local/.fschedignore': '!/.env', 'local/.git/HEAD': '' });
+    await user.ok(...deploy);
+    assert.match(await user.ok('invoke', 'local', '{}'), /\[1,/);
+  });
+
   await t.test('is built again after a maintenance page', async () => {
     user.write({ 'paused/Dockerfile': dockerfile(7), 'paused/maintenance/index.html': 'back soon' });
     copyFileSync(at('app/server'), at('paused/server'));

@@ -139,27 +139,24 @@ test('nothing is uploaded if only a misnamed ignore file lists a file', async (t
     await assert.rejects(deploy(t, { [name]: '{\\rtf1 key\\\n}' }), /rich text/);
 });
 
-test('a build names an ignore file that the builder does not apply', async (t) => {
+test('an ignore file that the builder does not apply stops a build', async (t) => {
   const build = (files: FileContents, tool = 'docker') =>
     deploy(t, { Dockerfile: '', 'a/key': '', ...files }, { flags: '--dockerfile Dockerfile', tool });
   for (const name of ['.dockerignore.txt', 'dockerignore', '.containerignore'])
-    assert.match(String(await build({ [name]: '*/key' })), /a\/key.*rename it/);
-  assert.match(
-    String(await build({ '.dockerignore': Buffer.from('\ufeffa', 'utf16le') })),
-    /contain a,.*UTF-8/,
-  );
-  assert.match(String(await build({ '.dockerignore.rtf': '{\\rtf1 a}' })), /rich text/);
+    await assert.rejects(build({ [name]: '*/key' }), /a\/key.*rename it/);
+  await assert.rejects(build({ '.dockerignore': Buffer.from('\ufeffa', 'utf16le') }), /contain a,.*UTF-8/);
+  await assert.rejects(build({ '.dockerignore.rtf': '{\\rtf1 a}' }), /rich text/);
   assert.deepEqual(await build({ '.containerignore': 'a' }, 'buildah'), []);
   assert.deepEqual(await build({ dockerignore: 'other' }), [], 'it lists no file');
   assert.deepEqual(await build({ dockerignore: 'a', 'Dockerfile.dockerignore': '' }), [], 'another applies');
 });
 
-test('the build of an image names misnamed settings, and what only .fschedignore lists', async (t) => {
+test('the build of an image names misnamed settings, and what .dockerignore alone would not leave out', async (t) => {
   const files = { Dockerfile: '', 'fsched.json.txt': '', 'a/key': '', b: '', c: '', '.env': '' };
   const rules = { '.fschedignore': 'a/\nb\nc/\nDockerfile', '.dockerignore': 'b' };
   assert.deepEqual(await named(t, { ...files, ...rules }, { flags: '--dockerfile Dockerfile' }), [
     'fsched.json.txt is not read: rename it to fsched.json',
-    '.fschedignore does not apply, so the image can contain a',
+    'left out of the build context: .env, Dockerfile, a',
   ]);
 });
 

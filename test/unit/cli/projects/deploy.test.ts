@@ -5,6 +5,7 @@ import { gunzipSync } from 'node:zlib';
 import { EXIT } from '../../../../cli/exit-codes.ts';
 import { answersOf, flagFor } from '../../../../cli/projects/deploy/questions.ts';
 import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
+import { storedZip } from '../../../support/builders/archives.ts';
 import { scratch } from '../../../support/builders/directories.ts';
 import { deployed } from './fake-cluster.ts';
 import { planOf, read, sam, samWith, serverless } from './read.ts';
@@ -297,9 +298,15 @@ test('a deploy that forgets the queue of a running trigger uploads nothing', asy
   assert.deepEqual(uploads, []);
 });
 
-test('an archive is uploaded as it is', async () => {
-  const { uploads, project } = await deployed({ 'template.yaml': sam(['CodeUri: a.zip']), 'a.zip': 'PK' });
-  assert.deepEqual([uploads.map(String), project?.functions[0]?.file_name], [['PK'], 'a.zip']);
+test('an archive is uploaded as it is, unless it has an excluded file', async () => {
+  const template = { 'template.yaml': sam(['CodeUri: a.zip']) };
+  const zip = storedZip({ 'app.py': '' });
+  const whole = await deployed({ ...template, 'a.zip': zip });
+  assert.deepEqual(whole.uploads, [zip]);
+  assert.equal(whole.project?.functions[0]?.file_name, 'a.zip');
+  const filtered = await deployed({ ...template, 'a.zip': storedZip({ 'app.py': '', '.env': 'A=1' }) });
+  assert.equal(filtered.project?.functions[0]?.file_name, 'a.tar.gz');
+  assert.match(filtered.stderr, /warning: left out of a\.zip: \.env/);
 });
 
 test('code that needs another member of its workspace is refused, with or without a layer', async () => {

@@ -8,9 +8,8 @@ import type { DeployFields } from '../../../../cli/deploy/deploy-code.ts';
 import type { CliError } from '../../../../cli/exit-codes.ts';
 import { deployProject, type ProjectFlags } from '../../../../cli/projects/deploy/deploy-project.ts';
 import type { ProjectRequest } from '../../../../client/index.ts';
-import { scratch } from '../../../support/builders/directories.ts';
+import { type FileContents, scratch } from '../../../support/builders/directories.ts';
 import { listenOnFreePort } from '../../../support/local-server.ts';
-import type { Files } from './on-disk.ts';
 
 interface Options {
   readonly fields?: DeployFields;
@@ -50,7 +49,7 @@ function capture(stream: NodeJS.WriteStream) {
 
 /** Deploys the first of `files`. The hash of an upload is its index, and `steps` has the requests in order. */
 export async function deployed(
-  files: Files,
+  files: FileContents,
   { fields = {}, flags, level = 5, plan, triggers, stored = [], only, aliases, ...more }: Options = {},
 ) {
   const steps: string[] = [];

@@ -130,12 +130,18 @@ test("a built layer replaces an earlier layer's link, and leaves the link's targ
   });
 });
 
-test('code and layers may be archives, which lose no file, and the code may be a jar', async (t) => {
-  const root = directoryWith(t, { 'src/.env': 'own', 'one/bin/.env': 'one', 'app.jar': 'jar' });
+test('code and layers may be archives, which lose their .env files, and the code may be a jar', async (t) => {
+  const root = directoryWith(t, {
+    'src/a': 'own',
+    'src/.env': '',
+    'one/bin/a': 'one',
+    'one/bin/.env': '',
+    'app.jar': 'jar',
+  });
   for (const name of ['src', 'one']) pack(root, name);
   const layers = [layer('one.tar')];
-  assert.deepEqual(await bundled(t, root, 'src.tar', layers), { '.env': 'own', '/opt/bin/.env': 'one' });
-  assert.deepEqual(await bundled(t, root, 'app.jar', layers), { 'app.jar': 'jar', '/opt/bin/.env': 'one' });
+  assert.deepEqual(await bundled(t, root, 'src.tar', layers), { a: 'own', '/opt/bin/a': 'one' });
+  assert.deepEqual(await bundled(t, root, 'app.jar', layers), { 'app.jar': 'jar', '/opt/bin/a': 'one' });
 });
 
 test("a layer has its own patterns, and does not take the code's module format", async (t) => {

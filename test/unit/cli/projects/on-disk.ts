@@ -5,7 +5,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { type LoadOptions, loadProject } from '../../../../cli/projects/deploy/load.ts';
 import { bundleCode } from '../../../../cli/projects/packaging/bundles.ts';
-import { scratch } from '../../../support/builders/directories.ts';
+import { type FileContents, scratch } from '../../../support/builders/directories.ts';
 
 export type Files = Readonly<Record<string, string>>;
 
@@ -29,7 +29,7 @@ export function contentsOf(archive: string): Files {
 }
 
 /** Returns the bundled files of the first function of the serverless.yml among `files`. */
-export async function bundledFiles(files: Files): Promise<string[]> {
+export async function bundledFiles(files: FileContents): Promise<string[]> {
   using directory = scratch(files);
   const project = await loadService(directory.path);
   const [planned] = project.plan?.functions ?? [];
