@@ -48,9 +48,9 @@ Examples:
 
 const MORE = `
 PATH is a file, a directory or an archive (.zip, .tar, .tar.gz, .tgz). Files
-that match .fschedignore are left out of a directory. Options override
-fsched.json. Dependencies come from requirements.txt, pyproject.toml, PEP 723
-metadata or package.json. A Procfile gives the default --serve and --release.
+that match .fschedignore are left out. Options override fsched.json.
+Dependencies come from requirements.txt, pyproject.toml, PEP 723 metadata or
+package.json. A Procfile gives the default --serve and --release.
 If the build or the release fails, or the handler does not load, the previous
 version stays live. A new function is built from its Dockerfile if nothing else
 is detected, or if the derived commands fail.

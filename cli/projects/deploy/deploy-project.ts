@@ -313,7 +313,10 @@ async function upload(client: ApiClient, plan: ProjectPlan, project: ProjectFile
     if (!uploaded.has(key) && archive !== undefined)
       uploaded.set(key, await uploadImage(client, resolve(project.root, archive)));
     if (!uploaded.has(key) && code.type !== 'registry') {
-      const file = await bundleCode(code, project, join(scratch.path, `${uploaded.size}`), options);
+      const file = await bundleCode(code, project, join(scratch.path, `${uploaded.size}`), {
+        ...options,
+        warn,
+      });
       uploaded.set(key, { sha256: (await uploadFile(client, file)).sha256, file_name: basename(file) });
     }
     bodies.push({

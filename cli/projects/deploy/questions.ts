@@ -2,9 +2,9 @@
 import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
 import { singleQuoted } from '../../../node/base/lib/shell-quote.ts';
-import { readSmallFile } from '../../../node/base/os/small-file.ts';
 import { printable } from '../../../protocols/schema/text.ts';
 import { CliError, EXIT } from '../../exit-codes.ts';
+import { readSecretText } from '../../secrets.ts';
 import type { Answer, Question } from '../reading/reading.ts';
 
 export interface AnswerFlags {
@@ -17,9 +17,7 @@ export async function answersOf({ param = [], secretParam = [] }: AnswerFlags): 
   for (const [key, value] of param.map((each) => split(each, '--param: expected KEY=VALUE')))
     answers.set(key, { value, secret: false });
   for (const [key, file] of secretParam.map((each) => split(each, '--secret-param: expected KEY=FILE'))) {
-    const text = await readSmallFile(file).catch((cause) => {
-      throw CliError.because(EXIT.USAGE, `--secret-param ${key}: cannot read the file`, cause);
-    });
+    const text = await readSecretText(`--secret-param ${key}`, file);
     const value = text.replace(/\r?\n$/, '');
     if (value === '') throw new CliError(EXIT.USAGE, `--secret-param ${key}: the file is empty`);
     answers.set(key, { value, secret: true });
