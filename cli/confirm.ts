@@ -48,6 +48,7 @@ export async function askHidden(prompt: string): Promise<string> {
       terminal.once('close', resolve);
       terminal.once('SIGINT', () => reject(new CliError(EXIT.INTERRUPTED, 'interrupted')));
     });
+    while (lines.at(-1) === '') lines.pop();
     return lines.length > 1 ? `${lines.join('\n')}\n` : lines.join('');
   } finally {
     clearTimeout(pause);

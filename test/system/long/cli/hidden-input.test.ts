@@ -53,6 +53,11 @@ test('a pasted key arrives with all its lines', { skip }, async (t) => {
   assert.ok(!screen.includes(SECRET));
 });
 
+test('a second Enter is no part of the secret', { skip }, async (t) => {
+  const { sent } = await run(t, 'update shop --secret-env KEY=-', [`${SECRET}\r\r`]);
+  assert.ok(sent.includes(`"KEY":"${SECRET}"`), sent);
+});
+
 test('Ctrl-C, Ctrl-D and an empty line store nothing', { skip }, async (t) => {
   for (const [keys, exitCode] of [
     [`${SECRET}\u0003`, EXIT.INTERRUPTED],
