@@ -17,6 +17,8 @@ interface Kind {
 const HEAD_BYTES = 16 * 1024;
 /** A name without an extension, or with that of a data format. Source code is never private by its name. */
 const DATA = /^\.?[^.]+$|\.(?:json|ya?ml|toml|ini|cfg|conf|properties|txt|csv|secrets?)$/i;
+/** A compiled program has no extension either. */
+const TEXT = /^[^\0]*$/;
 
 const KINDS: readonly Kind[] = [
   { name: /\.(?:env|envrc|flaskenv)(?:$|[._-](?!(?:.*\.)?(?:[cm]?[jt]s|map|py)$))|^\.dev\.vars/i },
@@ -28,15 +30,20 @@ const KINDS: readonly Kind[] = [
   { name: /^(?!.*(?:trust|public)).*\.(?:p12|pfx|jks|keystore|ppk|kdbx)$/i },
   // Keynote's documents are zip files.
   { name: /^(?!.*public).*\.key$/i, content: /^(?!PK|[\s\S]*-----BEGIN )/ },
-  { name: /^\.?(?:credentials|secrets?)(?:\.(?:json|ya?ml|toml))?$/i },
+  { name: /^\.?(?:credentials|secrets?)(?:\.(?:json|ya?ml|toml))?$/i, content: TEXT },
   {
     name: DATA,
     path: /(?:^|[/._-])(?:secrets?|credentials?|passwords?|token|api[_-]?keys?)(?:[._-][^/]*)?$/i,
+    content: TEXT,
     isAlsoBuilt: true,
   },
   { name: DATA, path: /(?:^|\/)(?:\.?secrets|\.aws|\.ssh)\//, isAlsoBuilt: true },
   { name: /^env(?:\.\w+)?\.(?:json|ya?ml)$/, isAlsoBuilt: true },
-  { name: /\.(?:sql|dump|pgdump|rdb)(?:\.(?:gz|bz2|xz|zst|zip))?$/i, isAlsoBuilt: true },
+  {
+    name: /\.(?:sql|dump|pgdump|rdb)(?:\.(?:gz|bz2|xz|zst|zip))?$/i,
+    path: /^(?!.*migrations?\/)/,
+    isAlsoBuilt: true,
+  },
   { name: /\.(?:db|sqlite3?)(?:\.bak)?$/i, content: /^SQLite format 3/, isAlsoBuilt: true },
 ];
 
