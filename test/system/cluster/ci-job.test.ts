@@ -87,7 +87,7 @@ test("the job deploys and keeps secrets, and its token cannot delete or reach an
   await shell('fsched logs shop && fsched functions list');
   await assert.rejects(shell('fsched logs nosuch'), { code: EXIT.NOT_FOUND, stderr: /function/ });
   await assert.rejects(shell('fsched logs ab…cd'), { code: EXIT.NOT_FOUND, stderr: /run/ });
-  await shell('fsched update shop --unset volume');
+  await shell('fsched update shop --unset volume --yes');
   for (const command of ['volume delete orders --yes', 'function delete shop --yes'])
     await assert.rejects(shell(`fsched ${command}`), { code: EXIT.REFUSED, stderr: /operate/ }, command);
   await assert.rejects(shell('fsched deploy . --name shop --tenant acme'), { code: EXIT.REFUSED });

@@ -31,7 +31,7 @@ test('a function with a volume changes its version', async (t) => {
     declined('update', 'shop', '--volume', 'second:/more:16M');
     declined('deploy', 'till', '--name', 'shop', '--volume', 'frist:db:16M');
     assert.equal(await version('shop'), 2);
-    const said = await notes('update', 'shop', '--volume', 'first:/moved');
+    const said = await notes('update', 'shop', '--volume', 'first:/moved', '--yes');
     assert.match(said, /^[^\n]*volume first/);
     assert.equal(said.match(/the volume first/g)?.length, 1);
     declined('rollback', 'shop');
