@@ -142,7 +142,7 @@ test('a SQLite application keeps its rows on two nodes', async (t) => {
     await user.ok('function', 'delete', 'ledger', '--yes');
     await user.ok('deploy', 'ledger', '--volume', 'books:data');
     assert.deepEqual(await versionsOf('last'), ['5']);
-    await user.ok('update', 'ledger', '--unset', 'volume');
+    await user.ok('update', 'ledger', '--unset', 'volume', '--yes');
     assert.match(await user.fails(2, 'volume', 'delete', 'books'), /--yes/);
     await user.ok('volume', 'delete', 'books', '--yes');
     assert.deepEqual(cluster.nodes.flatMap(stored), []);

@@ -27,7 +27,7 @@ test('webhook add sends the secret from a file, and does not print it', async ()
   });
   const missing = await webhookCommand([...add, join(folder, 'none')], {});
   assert.deepEqual([missing.exitCode, missing.seen.length], [2, 0]);
-  assert.match(missing.stderr, /--secret-file cannot be read/);
+  assert.match(missing.stderr, /--secret-file: cannot read/);
 });
 
 test('the webhook list fits 80 columns, and reports failed deliveries below it', async () => {
