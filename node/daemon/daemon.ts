@@ -6,6 +6,7 @@
 import { uptime } from 'node:os';
 import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
 import { systemClock } from '../base/os/adapters.ts';
+import { probeDebugMode } from '../calls/entries/urls/debug-probe.ts';
 import { probeServer } from '../calls/entries/urls/probe.ts';
 import { LogStoreError } from '../cluster/consensus/log-store.ts';
 import { rebuild } from '../cluster/recovery/rebuild.ts';
@@ -116,6 +117,7 @@ async function buildParts(context: Context) {
   // admission cannot know this. The result is then false, which is safer because builds then use the proxy.
   const predatesProxy = (): boolean =>
     cluster.stateStore.foundedLevel === undefined && cluster.stateStore.member(cluster.mesh.id) !== undefined;
+  const forProbes = () => ({ ...context.ports, ...invocations, urlOf: api.rest.functionUrlOf });
   const later: LaterParts = {
     clusterId: () => membership.clusterId(),
     problems: () => api.backend.allProblems(),
@@ -128,8 +130,8 @@ async function buildParts(context: Context) {
       has: (taskId) => invocations.invocations.outcomes.unanswered(taskId) !== undefined,
       record: (taskId, problem) => invocations.invocations.outcomes.recordCheck(taskId, problem),
     },
-    probe: (task, signal) =>
-      probeServer(task, signal, { ...context.ports, ...invocations, urlOf: api.rest.functionUrlOf }),
+    probe: (task, signal) => probeServer(task, signal, forProbes()),
+    probeDebugMode: (task, signal) => probeDebugMode(task, signal, forProbes()),
   };
   const revisionOf = (taskId: string): number => cluster.stateStore.revisionOf(taskId);
 

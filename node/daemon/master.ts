@@ -23,6 +23,7 @@ export type LaterParts = Pick<
   | 'checkSource'
   | 'sendToQueue'
   | 'probe'
+  | 'probeDebugMode'
   | 'unanswered'
   | 'clusterId'
   | 'problems'

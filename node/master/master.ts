@@ -68,6 +68,7 @@ import { type DeletedTask, deleteTask, requireNoAlias } from './functions/delete
 import type { ProbeStepDependencies } from './functions/deploy-probe.ts';
 import { DomainService } from './functions/domain-service.ts';
 import { ImageKeeper } from './functions/image-keeper.ts';
+import { PublicGuard, type PublicGuardDependencies } from './functions/public-guard.ts';
 import { RouteService } from './functions/route-service.ts';
 import { SandboxSurvey } from './functions/sandbox-survey.ts';
 import { TaskService } from './functions/task-service.ts';
@@ -107,7 +108,7 @@ import { VolumeService } from './volumes/volume-service.ts';
 type Blobs = Pick<BlobService, 'start' | 'stop' | 'persist' | 'progress' | 'obstacle' | 'healthWarning'>;
 
 interface Service {
-  start(): void;
+  start?(): void;
   stop?(): void;
 }
 
@@ -134,6 +135,7 @@ export interface MasterDependencies
     Pick<ExcludedUsesDependencies, 'permitFor' | 'lookup'>,
     Pick<SourceServiceDependencies, 'checkSource'>,
     Pick<BackupServiceDependencies, 'openState' | 'connectRepository' | 'directoryProblem' | 'clusterId'>,
+    Pick<PublicGuardDependencies, 'probeDebugMode'>,
     Pick<ProbeStepDependencies, 'probe' | 'unanswered'> {
   readonly consensus: Consensus<ApplyResult>;
   readonly stateStore: StateStore;
@@ -161,6 +163,7 @@ export interface MasterDependencies
 export class Master {
   readonly #deps: MasterDependencies;
   readonly #propose: Propose;
+  readonly #publicGuard: PublicGuard;
   /** They start in this order, and stop in reverse. */
   readonly #services: readonly Service[];
   readonly #observations: ObservationService;
@@ -205,7 +208,13 @@ export class Master {
   constructor(options: MasterOptions, dependencies: MasterDependencies) {
     const { consensus, mesh, watch } = dependencies;
     this.#deps = dependencies;
-    const propose = proposeTo(consensus, dependencies);
+    const load = (taskId: string, how: LoadOptions) => this.budgets.load(taskId, how);
+    this.#publicGuard = new PublicGuard({
+      ...dependencies,
+      load,
+      propose: proposeTo(consensus, dependencies),
+    });
+    const { propose } = this.#publicGuard;
     this.#propose = propose;
     const call = mesh.call.bind(mesh);
     const configuration = () => consensus.status().configuration;
@@ -258,7 +267,6 @@ export class Master {
     this.domains = new DomainService({ ...dependencies, propose });
     this.certificates = new CertificateService({ ...dependencies, secretService, propose });
     this.routes = new RouteService({ ...dependencies, propose });
-    const load = (taskId: string, how: LoadOptions) => this.budgets.load(taskId, how);
     this.aliases = new AliasService({ ...dependencies, propose, load });
     this.planner = new WayPlanner({
       ...dependencies,
@@ -322,6 +330,7 @@ export class Master {
       excluded: this.excluded,
       ephemeral: new SandboxSurvey({ ...dependencies, nodes, call }),
       attachVolumes: volumeAttacher(forVolumes),
+      publicGuard: this.#publicGuard,
       ...forBenchmarks,
       sources: this.sources,
       imageKeeper: imageKeeper,
@@ -458,6 +467,7 @@ export class Master {
       this.volumes,
       this.restores,
       this.backups,
+      this.#publicGuard,
       this.functions,
       this.lambda,
       new ArrayController(forArrays),
@@ -466,7 +476,7 @@ export class Master {
   }
 
   start(): void {
-    for (const service of this.#services) service.start();
+    for (const service of this.#services) service.start?.();
   }
 
   stop(): void {
@@ -576,6 +586,9 @@ export class Master {
   async deleteTask(id: string, force: boolean): Promise<Answer<DeletedTask>> {
     const unused = requireNoAlias(this.#deps.stateStore, id);
     if (!unused.ok) return unused;
+    // An older version may serve again. A refusal must come before any run is cancelled.
+    const admitted = await this.#publicGuard.admitDeletion(id);
+    if (!admitted.ok) return admitted;
     if (force) await this.arrays.cancelAllOf(id);
     const cancel = (run: string) => this.cancel(run);
     const deleted = await deleteTask({ id, force }, { ...this.#deps, propose: this.#propose, cancel });

@@ -10,10 +10,11 @@ import type { StateStore } from '../cluster/state/state-store.ts';
 import type { ApplyResult } from '../cluster/state/types.ts';
 import { unknownTenant } from './access/tenants.ts';
 
-/** `INVALID` means that the command violates its schema, and so never reaches the log. */
+/** A command never reaches the log if it violates its schema (`INVALID`), or if a guard forbids it (`REFUSED`). */
 export type ProposeFailure =
   | ProposalFailure
   | { readonly code: 'INVALID'; readonly reason: string }
+  | { readonly code: 'REFUSED'; readonly failure: ApiFailure }
   | { readonly code: 'NO_TENANT'; readonly tenant: string };
 /**
  * Proposes a command. An invalid command returns a failure instead of throwing, because its content may come from
@@ -60,6 +61,8 @@ export function unavailable(failure: ProposeFailure): { readonly ok: false; read
       });
     case 'NO_TENANT':
       return unknownTenant(failure.tenant);
+    case 'REFUSED':
+      return fail(failure.failure);
     case 'INVALID':
       return fail({ code: 'UNPROCESSABLE', message: `the request can't be recorded: ${failure.reason}` });
     case 'INVALID_CHANGE':

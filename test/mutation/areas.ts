@@ -338,7 +338,8 @@ export const AREAS: Readonly<Record<string, Area>> = {
   probes: {
     sources: [
       'cli/deploy/probe-report.ts',
-      'node/calls/entries/urls/{front-page,probe}.ts',
+      'node/calls/entries/urls/{debug-probe,front-page,probe}.ts',
+      'node/master/functions/public-{check,guard,ways}.ts',
       'node/master/functions/{deploy-probe,deploy-remedies,found-port,probe-report,wanted-runtime}.ts',
       'protocols/schema/candidates.ts',
     ],

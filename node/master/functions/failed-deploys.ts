@@ -16,14 +16,7 @@ import { isTenant } from '../access/tenants.ts';
 import { functionNameOf } from '../inputs/submission.ts';
 import { OUTDATED } from './deploy-commit.ts';
 import { DeployService, type DeployServiceDependencies } from './deploy-service.ts';
-import type {
-  Deployed,
-  DeployProgress,
-  OnProgress,
-  Prepared,
-  VersionRequest,
-  WriteVersions,
-} from './deploy-types.ts';
+import type { Deployed, DeployProgress, OnProgress, Prepared, VersionRequest } from './deploy-types.ts';
 
 export const FAILURE_LIMITS = { perTenant: 20, total: 500, outputCharacters: 16_384, summaryCharacters: 300 };
 
@@ -158,10 +151,9 @@ export class RecordingDeployService extends DeployService {
   }
 
   override async commit(
-    prepared: readonly Prepared[],
-    write?: WriteVersions,
+    ...[prepared, ...rest]: Parameters<DeployService['commit']>
   ): Promise<Answer<readonly Deployed[]>> {
-    const committed = await super.commit(prepared, write);
+    const committed = await super.commit(prepared, ...rest);
     for (const { task } of prepared) {
       const tenant = tenantOf(task);
       const functionName = task.name;

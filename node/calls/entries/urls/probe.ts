@@ -25,7 +25,7 @@ export const MAX_BODY_BYTES = 32 * 1024;
 /** Scripts are often at the end of a page. */
 const MAX_PAGE_BYTES = 128 * 1024;
 /** Many servers listen before they are ready, and respond with one of these until then. */
-const NOT_READY = [502, 503];
+export const NOT_READY = [502, 503];
 /** A server that takes only POST may respond with this, as Python's http.server does. */
 const NOT_IMPLEMENTED = 501;
 /** The waits before each repeat. A fifth failure in a row would count against the node (../../host/site-health.ts). */
@@ -69,7 +69,7 @@ interface Log {
   >[];
 }
 
-interface Reply extends Response, Pick<Probe, 'wasSent'> {
+export interface Reply extends Response, Pick<Probe, 'wasSent'> {
   /** The predicate of a clause, such as `returned 500`. Null if the server answered. */
   readonly failure: string | null;
   readonly requestId: string;
@@ -147,7 +147,7 @@ function headOf({ url, cookie, isAsset }: Visit, requestId: string): RequestHead
   return { method: 'GET', target: url.pathname + url.search, headers, input: 'none' };
 }
 
-async function request(
+export async function request(
   task: Task,
   visit: Visit,
   limitMs: number,

@@ -167,7 +167,7 @@ export class SimulatedExecutor implements NodeExecutor {
     const { file = '', command = process.command } = process.deployment?.handler ?? {};
     const words = job.kind === 'command' ? job.argv.join(' ') : command;
     const paths = [...words.split(' '), file].map((name) => join(bundle.value.directory, name));
-    const path = paths.find((each) => /\.c?js$/.test(each) && existsSync(each));
+    const path = paths.find((each) => /\.(c?js|py)$/.test(each) && existsSync(each));
     const source = path === undefined ? 'throw new Error("no such file")' : readFileSync(path, 'utf8');
     bundle.value.release();
     return succeed(source);
