@@ -48,14 +48,11 @@ export const changesStart = (
     static: site,
     static_fallback: fallback,
     fetch,
-    url,
   }: SettingsPatch,
 ): boolean =>
   [handler, entry, command, runtime, serve, port, eventPath, mode, site, fallback, fetch].some(
     (value) => value !== undefined,
   ) ||
-  // The files of a site may ask for a password.
-  (url === 'public' && base.settings?.static !== undefined) ||
   // From revision 3, a shell script gets the dependencies beside it.
   (revision !== undefined && base.deployment?.handler === null && base.deployment.dependencies === null) ||
   (typeof args === 'string' && Boolean(base.deployment?.handler));

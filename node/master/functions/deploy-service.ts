@@ -56,6 +56,8 @@ import { withFoundPort } from './found-port.ts';
 import { hookWarnings, profileWarnings, readHerokuFiles } from './heroku-files.ts';
 import { hiddenFiles } from './hidden-files.ts';
 import { aliasesOfRollback } from './pinned-aliases.ts';
+import type { PublicGuard } from './public-guard.ts';
+import type { AccessChange } from './public-ways.ts';
 import type { ReleaseService, ReleaseServiceDependencies } from './release-service.ts';
 import type { SandboxSurvey } from './sandbox-survey.ts';
 import { standingOf, TEMPORARY_START, withStartStatus } from './start-status.ts';
@@ -72,6 +74,7 @@ type Dependencies = CodeBuildDependencies &
   Pick<ReleaseServiceDependencies, 'finished'> & {
     readonly releases: Pick<ReleaseService, 'release'>;
     readonly attachVolumes?: AttachVolumes;
+    readonly publicGuard?: Pick<PublicGuard, 'admitDeployment'>;
     readonly ephemeral?: Pick<SandboxSurvey, 'warnings' | 'portWarnings' | 'timeoutWarnings'>;
   };
 export type DeployServiceDependencies = Omit<Dependencies, 'stopped'>;
@@ -258,7 +261,6 @@ export class DeployService {
       task: withStartStatus(task, standing, verdict.value),
       isNew: same === undefined,
       volumeNotes: attached.value,
-      accessWarning: result.value.notes?.find(({ topic }) => topic === 'access')?.text,
       pending,
       build,
       commandRuns,
@@ -274,9 +276,16 @@ export class DeployService {
   /**
    * Makes prepared versions live.
    * @param write commits the versions; by default, each version gets its own `task-create` command
+   * @param access the aliases and routes that `write` commits with them
    */
-  commit(prepared: readonly Prepared[], write?: WriteVersions): Promise<Answer<readonly Deployed[]>> {
-    return this.#committer.commit(prepared, write);
+  async commit(
+    prepared: readonly Prepared[],
+    write?: WriteVersions,
+    access?: AccessChange | null,
+  ): Promise<Answer<readonly Deployed[]>> {
+    const stage = ({ task, pending }: Prepared) => this.#stage(task, pending);
+    const admitted = await this.#deps.publicGuard?.admitDeployment(prepared, stage, access);
+    return admitted?.ok === false ? admitted : this.#committer.commit(prepared, write);
   }
 
   async #deploy(
@@ -303,7 +312,7 @@ export class DeployService {
     draft: Draft,
     request: VersionRequest,
     onProgress: OnProgress,
-  ): Promise<Answer<Pick<Deployed, 'task' | 'build' | 'warnings'> & Pick<Draft, 'guess' | 'notes'>>> {
+  ): Promise<Answer<Pick<Deployed, 'task' | 'build' | 'warnings'> & Pick<Draft, 'guess'>>> {
     let isInstalled = false;
     const warnings: string[] = [];
     const options: BuildOptions = {
@@ -333,7 +342,6 @@ export class DeployService {
     return succeed({
       task: { ...task, ...(deployment && { deployment: { ...deployment, dependencies: found.value } }) },
       guess: code.value.guess,
-      notes: code.value.notes ?? [],
       build: found.value === null ? 'none' : isInstalled ? 'installed' : 'reused',
       warnings: [...new Set([...code.value.warnings, ...warnings])],
     });

@@ -138,8 +138,6 @@ export interface Prepared extends Findings, AsyncDisposable {
   readonly isNew: boolean;
   /** A new volume outlives a failed deploy, so errors name it too. */
   readonly volumeNotes: readonly string[];
-  /** The warning that nothing enforces the access rules in a site's files. `warnings` has the same text. */
-  readonly accessWarning: string | undefined;
   /** The state that `commit` needs. */
   readonly pending: Pending;
 }

@@ -22,12 +22,12 @@ import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import { encodeCommand } from '../../cluster/state/commands.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { accessRefusal } from '../../code/runtimes/static/foreign-rules.ts';
 import type { Authorize } from '../access/effects.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { routeChanges, urlChanges } from '../functions/access-changes.ts';
 import type { DeployService } from '../functions/deploy-service.ts';
-import type { OnProgress, Prepared } from '../functions/deploy-types.ts';
+import type { OnProgress, Prepared, WriteVersions } from '../functions/deploy-types.ts';
+import { accessChangeOf } from '../functions/public-ways.ts';
 import { prepareCall } from '../inputs/function-call.ts';
 import { unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
@@ -83,12 +83,15 @@ export class ProjectService {
     }
     let project: Project | undefined;
     let changes: readonly string[] = [];
-    const committed = await deploys.commit(prepared, async (tasks) => {
+    const write: WriteVersions = async (tasks) => {
       changes = accessChanges(request, prepared, stateStore);
       const written = await this.#write(request, prepared, tasks);
       if (written.ok) project = written.value;
       return written;
-    });
+    };
+    const functions = prepared.map(({ task }) => ({ name: task.name, taskId: task.id }));
+    const preview = projectEntry(request, functions, [], { stateStore, nowMs: 0, newId: () => '' });
+    const committed = await deploys.commit(prepared, write, accessChangeOf(preview, stateStore));
     if (!committed.ok) return withHeadline(committed.error, volumeNotes);
     if (project === undefined) throw new Error('the versions were committed without the project');
     return succeed({
@@ -196,7 +199,7 @@ function checkCalls(
   prepared: readonly Prepared[],
   stateStore: StateStore,
 ): Answer<void> {
-  for (const { task, accessWarning } of prepared) {
+  for (const { task } of prepared) {
     const isOwn = ({ functionName }: { readonly functionName: string }): boolean =>
       functionName === task.name || functionName.startsWith(`${task.name}@`);
     const callers = [...(http ? calleesOf(http) : []), ...eventSources.map(({ settings }) => settings)];
@@ -205,9 +208,6 @@ function checkCalls(
         code: 'BAD_REQUEST',
         message: `${task.name} is a plain program, but a route or a trigger needs a handler`,
       });
-    const routes = http?.routes.filter(isOwn) ?? [];
-    if (accessWarning !== undefined && routes.length > 0 && routes.every(({ access }) => access === 'public'))
-      return fail({ code: 'BAD_REQUEST', message: `${task.name}: ${accessRefusal(accessWarning)}` });
     for (const schedule of schedules.filter(isOwn)) {
       const call = prepareCall(stateStore, task, schedule);
       if (!call.ok) return fail({ ...call.error, message: `${schedule.name}: ${call.error.message}` });

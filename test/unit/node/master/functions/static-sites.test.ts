@@ -133,7 +133,7 @@ test("a prepared site has the warning about its source's or its build's access r
       ),
     );
     await using version = prepared.ok ? prepared.value : assert.fail(prepared.error.message);
-    return version.accessWarning;
+    return version.warnings.find((warning) => warning.includes('does not enforce'));
   };
   const open = { 'dist/index.html': '', 'dist/_redirects': '' };
   assert.equal(await warningOf(open), undefined);

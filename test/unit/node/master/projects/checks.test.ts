@@ -8,7 +8,6 @@ import { MAX_ALIASES_PER_FUNCTION } from '../../../../../protocols/schema/alias.
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { MAX_PROJECTS_PER_TENANT } from '../../../../../protocols/schema/project.ts';
-import type { Route } from '../../../../../protocols/schema/route-set.ts';
 import { MAX_ROUTE_SETS_PER_TENANT } from '../../../../../protocols/schema/route-set.ts';
 import { aliasOf, scheduleOf } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
@@ -148,14 +147,6 @@ test('a plain program is refused only if a route calls it', async () => {
     setUp().said('program', { http: { routes: [{ ...ROUTE, functionName }] } });
   assert.match(await routeTo('a'), /^a is a plain program/);
   assert.equal(await routeTo('b'), '');
-});
-
-test('a site with access rules is refused if all of its routes are public', async () => {
-  const guarded = { ...ROUTE, path: '/staff', access: 'token' } as const;
-  const deploy = (...routes: Route[]) => setUp().deploy('protected', { http: { routes } });
-  assert.equal(await deploy(ROUTE), 'BAD_REQUEST');
-  assert.equal(await deploy(ROUTE, guarded), 'ok');
-  assert.equal(await deploy({ ...ROUTE, functionName: 'b' }), 'ok');
 });
 
 test('a schedule with too large an event is refused by name', async () => {

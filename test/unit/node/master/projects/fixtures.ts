@@ -31,7 +31,7 @@ export const TICK = {
 
 /**
  * Returns a deploy request for the functions a and b, which get task ids of the form NAME-RELEASE. Preparing b fails
- * if the release is "broken", and a is a site with access rules if it is "protected".
+ * if the release is "broken".
  */
 export const requestOf = (release: string, changes: Partial<ProjectRequest> = {}): ProjectRequest => ({
   ...OWNER,
@@ -88,7 +88,6 @@ export function setUp(level = 4, replaced: Partial<ProjectServiceDependencies> =
           dropped: [],
           kept: [],
           warnings: [],
-          accessWarning: task.id === 'a-protected' ? 'nothing enforces .htpasswd' : undefined,
           build: 'none',
           commandRuns: [],
           volumeNotes: [],
