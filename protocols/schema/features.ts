@@ -103,7 +103,6 @@ export const FEATURES = {
   gunicornTimeouts: { level: 10, title: "warnings of a running gunicorn's timeout" },
   sealedAddresses: { level: 10, title: 'encrypted addresses of chat webhooks' },
   keptSettings: { level: 11, title: 'records of the settings that a deploy keeps' },
-  privateVersions: { level: 11, title: 'records of versions that must not be public' },
   trustedCode: { level: 11, title: 'records of the code that an administrator deployed' },
   namesakes: { level: 11, title: 'deletions that leave nothing to a later function of the same name' },
 } as const;
