@@ -24,9 +24,9 @@ export interface Note {
   readonly text: string;
   /**
    * The setting that it asks for. `development` is about a development server, which may explain a failed start,
-   * because the build removes the development packages. `access` is about a site's rules that nothing enforces.
+   * because the build removes the development packages.
    */
-  readonly topic?: 'build' | 'release' | 'runtime' | 'development' | 'access';
+  readonly topic?: 'build' | 'release' | 'runtime' | 'development';
 }
 
 export const textsOf = (notes: readonly Note[]): string[] => notes.map(({ text }) => text);

@@ -1,5 +1,5 @@
 /** The build and start commands of a Django project. */
-import { basename, dirname, join } from 'node:path';
+import { basename, join } from 'node:path';
 import type { Choice, Finding, Note, Project } from './project.ts';
 import { depthOf, moduleOf } from './python-modules.ts';
 import { type Packages, readPackages } from './python-packages.ts';
@@ -65,19 +65,6 @@ async function adminNotes(project: Project, { installed }: Packages): Promise<st
         "Django's admin pages lack their style sheets, unless the project or a proxy serves static files: add WhiteNoise",
       ];
   return [];
-}
-
-/**
- * Returns the settings file if it turns on debugging without a condition, as that of a new project does.
- * @param named the module that a variable of the function names
- */
-export async function debugSettings(project: Project, named: string | undefined): Promise<string | null> {
-  const [manage] = project.paths.filter((path) => /^(?:[\w-]+\/){0,2}manage\.py$/.test(path));
-  const module = manage && (named ?? settingsModuleIn(await project.text(manage)));
-  if (!module) return null;
-  const path = join(dirname(manage), `${module.replaceAll('.', '/')}.py`);
-  const assignments = (await project.text(path)).match(/^[ \t]*DEBUG ?=.*/gm);
-  return /^DEBUG ?= ?True\s*(?:#|$)/.test(assignments?.at(-1) ?? '') ? path : null;
 }
 
 /** Flask projects have a manage.py too, with other commands. */

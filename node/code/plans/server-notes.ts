@@ -1,25 +1,19 @@
 /** Names the faults of a server that its front page need not show. */
 import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import type { Project } from './project.ts';
-import { debugSettings } from './python-django.ts';
 
 const PREPARES = /migrat|upgrade|\bdb\b|init[-_]?db|\.sh/;
 const MIGRATIONS = /^(?:[\w-]+\/){0,2}(?:alembic\.ini$|prisma\/migrations(?=\/))/;
 
 export async function serverNotes(
   project: Project,
-  { serve = '', release, url, environment }: FunctionConfig,
+  { serve = '', release }: FunctionConfig,
 ): Promise<string[]> {
   const notes: string[] = [];
   const [migrations] = project.paths.flatMap((each) => MIGRATIONS.exec(each) ?? []);
   if (migrations !== undefined && release === undefined && !PREPARES.test(serve))
     notes.push(
       `no command runs the migrations of ${migrations}: unless the application does, add them with --release`,
-    );
-  const debug = url === 'public' ? await debugSettings(project, environment?.DJANGO_SETTINGS_MODULE) : null;
-  if (debug !== null)
-    notes.push(
-      `${debug} has DEBUG = True, so visitors see Django's debug pages, with its code and settings: set DEBUG = False, and list the URL's host in ALLOWED_HOSTS`,
     );
   return notes;
 }

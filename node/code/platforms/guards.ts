@@ -1,6 +1,5 @@
 /** Finds the access rules that fsched would not enforce for a function's pages, whichever way it serves them. */
 import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
-import { succeed } from '../../../protocols/schema/outcome.ts';
 import type { BundleFiles } from '../bundle/types.ts';
 import { Project } from '../plans/project.ts';
 import { checkForeignRules } from '../runtimes/static/foreign-rules.ts';
@@ -14,12 +13,10 @@ export async function checkPages(
 ): ReturnType<typeof checkForeignRules> {
   if (config.fetch === undefined) return checkForeignRules(files, config, awaitsBuild);
   const read = await readFetch(new Project(files, config.environment), config.fetch, true);
-  if (!read.ok || read.value.plan.assets === undefined) return succeed({});
+  if (!read.ok || read.value.plan.assets === undefined) return {};
   const { assets, functions } = read.value.plan;
   const site = { ...config, static: assets.directory };
   const served = functions.map(({ file }) => file);
-  const checked = await checkForeignRules(files, site, awaitsBuild, served);
-  if (!checked.ok) return checked;
-  const { access } = checked.value;
-  return succeed(access === undefined ? {} : { access });
+  const { access } = await checkForeignRules(files, site, awaitsBuild, served);
+  return access === undefined ? {} : { access };
 }

@@ -186,11 +186,9 @@ async function inspectDetected(
     candidates: listCandidates(detected.candidates, chosen),
     guess: guessOf(detected.candidates, chosen, files.paths, config.build),
   };
-  const foreign = await checkPages(files, config, config.build !== undefined && !isBuilt);
-  if (!foreign.ok) return foreign;
-  const { access, unread } = foreign.value;
+  const { access, unread } = await checkPages(files, config, config.build !== undefined && !isBuilt);
   const notes = [...found];
-  if (access !== undefined) notes.push({ topic: 'access', text: access });
+  if (access !== undefined) notes.push({ text: access });
   if (unread !== undefined) notes.push({ text: unread });
   const warnings = textsOf(notes);
   if (config.build !== undefined && !isBuilt) {

@@ -1,7 +1,6 @@
-/** Names the files of other hosts in the bundle of a site, and refuses to publish what they protect. */
+/** Names the files of other hosts in the bundle of a site, and those among them that demand a login. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { FunctionConfig } from '../../../../protocols/schema/function-config.ts';
-import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import { decodeText } from '../../bundle/text.ts';
 import type { BundleFiles } from '../../bundle/types.ts';
 import { hidesFiles } from './hiding-rules.ts';
@@ -42,17 +41,17 @@ function coversPages(files: BundleFiles, path: string, prefix: string, awaitsBui
 }
 
 /**
- * Returns the warnings of a deployment, or its error. Neither quotes a file, which may contain passwords.
+ * Returns the warnings of a deployment. Neither quotes a file, which may contain passwords.
  * @param awaitsBuild whether a build command has yet to write the site's directory, whose files then do not count
  * @param served the files that run as the site's own Fetch handlers. Absent for a plain site, which applies no rules.
  */
 export async function checkForeignRules(
   files: BundleFiles,
-  { static: directory, url }: FunctionConfig,
+  { static: directory }: FunctionConfig,
   awaitsBuild: boolean,
   served?: readonly string[],
-): Promise<Outcome<{ readonly access?: string; readonly unread?: string }, string>> {
-  if (directory === undefined) return succeed({});
+): Promise<{ readonly access?: string; readonly unread?: string }> {
+  if (directory === undefined) return {};
   const prefix = prefixOf(directory);
   const found = new Map<string, HostFile>();
   for (const [at, path] of files.paths.entries()) {
@@ -76,9 +75,8 @@ export async function checkForeignRules(
       restricting.push(path);
   }
   const access = `fsched does not enforce the access rules in ${listOf(restricting)}: protect the site with --url token or a route's authorizer, or start a web server with --serve`;
-  if (restricting.length > 0 && url === 'public') return fail(accessRefusal(access));
   for (const path of restricting) found.delete(path);
   const others = [...found.keys()];
   const unread = `neither read nor served: ${listOf(others)}; for their redirects, headers or access rules, start a web server with --serve`;
-  return succeed({ ...(restricting.length > 0 && { access }), ...(others.length > 0 && { unread }) });
+  return { ...(restricting.length > 0 && { access }), ...(others.length > 0 && { unread }) };
 }

@@ -19,7 +19,7 @@ export async function withCandidate(
   const { kind, source, settings, builds = [], start } = chosen;
   if (start !== undefined) return { ...read, notes: [...read.notes, ...(chosen.notes ?? [])] };
   const isRelevant = ({ topic }: Note): boolean =>
-    topic === undefined || topic === 'development' || topic === 'access' || config[topic] === undefined;
+    topic === undefined || topic === 'development' || config[topic] === undefined;
   const isPlanned = chosen.notes !== undefined;
   const notes = [
     ...(chosen.notes ?? []),

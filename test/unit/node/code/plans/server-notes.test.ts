@@ -15,22 +15,3 @@ test("Alembic's and Prisma's migrations are named, unless a command has some", a
   for (const settings of [{ release: 'R' }, { serve: 'flask db upgrade && S' }, { serve: 'bash boot.sh' }])
     assert.equal(await notesOf(alembic, settings), '');
 });
-
-test("Django's debug mode is named at a public URL, if the settings in use certainly have it", async () => {
-  const of = (settings: string, config: object = { url: 'public' }) =>
-    notesOf(
-      {
-        'src/manage.py': "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')",
-        'src/shop/settings.py': settings,
-        'src/shop/live.py': 'DEBUG = False',
-      },
-      config,
-    );
-  assert.match(await of('A = 1\r\nDEBUG = True\r\n'), /^src\/shop\/settings\.py has DEBUG = True/);
-  assert.match(await of('DEBUG=True  # for now'), /debug pages/);
-  for (const settings of ['DEBUG = False', '# DEBUG = True', 'DEBUG = True\nif LIVE:\n  DEBUG = False'])
-    assert.equal(await of(settings), '', settings);
-  assert.equal(await of('DEBUG = True', { url: 'token' }), '');
-  const environment = { DJANGO_SETTINGS_MODULE: 'shop.live' };
-  assert.equal(await of('DEBUG = True', { url: 'public', environment }), '');
-});

@@ -18,19 +18,13 @@ test("a Fetch project's pages cannot be public if another host's rules guard the
     ['netlify/functions', { ...PAGE, 'netlify/functions/a.js': 'export default a', 'middleware.js': GUARD }],
     ['wrangler.json', { ...worker('a.js'), 'public/.htpasswd': 'a:b' }],
   ] as const) {
-    const refused = await checkPages(memoryFiles(files), { fetch, url: 'public' }, false);
-    assert.match(
-      refused.ok ? '' : refused.error,
-      /does not enforce the access rules/,
-      Object.keys(files).join(),
-    );
-    const warned = await checkPages(memoryFiles(files), { fetch }, false);
-    assert.deepEqual(Object.keys(warned.ok && warned.value), ['access']);
+    const checked = await checkPages(memoryFiles(files), { fetch }, false);
+    assert.deepEqual(Object.keys(checked), ['access'], Object.keys(files).join());
   }
 });
 
 test('a guard that runs as the Worker is enforced, and files that are applied are not named', async () => {
   const files = { ...worker('_worker.js'), '_worker.js': GUARD, 'public/_redirects': '/a /b' };
-  const checked = await checkPages(memoryFiles(files), { fetch: 'wrangler.json', url: 'public' }, false);
-  assert.deepEqual(checked, { ok: true, value: {} });
+  const checked = await checkPages(memoryFiles(files), { fetch: 'wrangler.json' }, false);
+  assert.deepEqual(checked, {});
 });

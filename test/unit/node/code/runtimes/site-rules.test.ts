@@ -10,12 +10,10 @@ const BASIC_AUTH = '/*\n  Basic-Auth: ann:secret';
 const DENY = "new Response('no', { status: 401 })";
 
 const mayBePublic = async (files: Files, directory = '.'): Promise<boolean> =>
-  (await checkForeignRules(memoryFiles(files), { static: directory, url: 'public' }, false)).ok;
+  (await checkForeignRules(memoryFiles(files), { static: directory }, false)).access === undefined;
 
-async function warningsOf(files: Files, directory?: string) {
-  const checked = await checkForeignRules(memoryFiles(files), directory ? { static: directory } : {}, false);
-  return checked.ok ? checked.value : assert.fail(checked.error);
-}
+const warningsOf = (files: Files, directory?: string) =>
+  checkForeignRules(memoryFiles(files), directory ? { static: directory } : {}, false);
 
 const redirect = (from: string, more: string): string =>
   `[[redirects]]\n  from = "${from}"\n  to = "/"\n  ${more}\n`;
@@ -144,7 +142,7 @@ test("a subdirectory's middleware counts only if it covers a page", async () => 
       'out/staff.html': '',
       [`functions/${scope}/_middleware.js`]: `onRequest = () => ${DENY}`,
     };
-    return (await checkForeignRules(memoryFiles(files), { static: 'out', url: 'public' }, awaitsBuild)).ok;
+    return (await checkForeignRules(memoryFiles(files), { static: 'out' }, awaitsBuild)).access === undefined;
   };
   assert.equal(await isOpen('staff', false), false);
   assert.equal(await isOpen('[name]', false), false);
