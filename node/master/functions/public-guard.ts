@@ -44,7 +44,7 @@ export class PublicGuard {
   readonly #stopped = new AbortController();
   /** By tenant. It is held from a command's check until its commit, so two changes cannot open a way together. */
   readonly #lock = new KeyedMutex<string>();
-  /** By task id. `unverified` admits a version only in the command that creates it. */
+  /** By task id. `unverified` counts only for a deployment's commit, and the next deployment judges the version again. */
   readonly #admitted = new TenantLru<string, 'passed' | 'unverified'>(REMEMBERED_VERSIONS);
 
   constructor(dependencies: PublicGuardDependencies) {
@@ -96,25 +96,26 @@ export class PublicGuard {
   }
 
   async #proposeChange(command: Command, change: AccessChange): ReturnType<Propose> {
+    const isDeployment = change.versions !== undefined;
+    const isWaived = ({ task }: PublicWay): boolean =>
+      isDeployment && this.#admitted.get(task.id) === 'unverified';
     const attempt = () =>
       this.#lock.take(change.tenant, async () =>
-        this.#unjudged(change).length === 0 ? this.#deps.propose(command) : null,
+        this.#unjudged(change).every(isWaived) ? this.#deps.propose(command) : null,
       );
     const first = await attempt();
     if (first !== null) return first;
-    // A deployment gets here if a way has opened since `admitDeployment`. It must not wait for a server now, because the
-    // commits of all tenants would wait too.
-    const admitted = change.versions === undefined ? await this.#admit(change) : fail(OUTDATED);
+    // A deployment gets here if a way has opened since `admitDeployment`. It must not wait for a server now, because
+    // the commits of all tenants would wait too.
+    const admitted = isDeployment ? fail(OUTDATED) : await this.#admit(change);
     const second = admitted.ok ? await attempt() : null;
     return second ?? fail({ code: 'REFUSED', failure: admitted.ok ? OUTDATED : admitted.error });
   }
 
   #unjudged(change: AccessChange): PublicWay[] {
-    return openedBy(change, this.#deps.stateStore).filter(({ task }) => {
-      const standing = this.#admitted.get(task.id);
-      const isWaived = standing === 'unverified' && change.versions?.some(({ id }) => id === task.id);
-      return needsCheck(task) && standing !== 'passed' && !isWaived;
-    });
+    return openedBy(change, this.#deps.stateStore).filter(
+      ({ task }) => needsCheck(task) && this.#admitted.get(task.id) !== 'passed',
+    );
   }
 
   async #admitWay({ title, task }: PublicWay, own: Incoming | undefined): Promise<Answer<void>> {
@@ -123,7 +124,7 @@ export class PublicGuard {
     if (!judged.ok) return judged;
     const judgement = judged.value;
     const version = own ? `this version of ${task.name}` : `${task.name}@${task.version}`;
-    const refusal = `nothing was changed, because ${title} would let anyone reach ${version}, and`;
+    const refusal = `nothing was ${own ? 'deployed' : 'changed'}, because ${title} would let anyone reach ${version}, and`;
     if (judgement.type === 'private') return badRequest(`${refusal} ${judgement.problem}`);
     if (judgement.type === 'unknown' && own?.mustStart !== false) {
       const remedy = own ? 'try again' : `"fsched rollback ${task.name} ${task.version}" deploys it again`;

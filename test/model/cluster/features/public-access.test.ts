@@ -137,6 +137,15 @@ test('a server that does not start can be deployed without verification, but get
   assertRefused(await api.request('PUT', '/domains/shop.example.com', { target: 'shop' }), /not be checked/);
 });
 
+test('a project without verification can give its unchanged, broken server a route', async () => {
+  using cluster = await SimulatedCluster.of(1);
+  const { api } = cluster.first;
+  const functions = [await codeOf(api, { environment: { BROKEN: '1' } })];
+  await api.ok('PUT', '/projects/web', { verify: false, functions });
+  const second = await api.ok('PUT', '/projects/web', { verify: false, functions, http: routeTo('shop') });
+  assert.equal(second.functions[0].created, false);
+});
+
 test('an earlier version with a volume serves again only if it has passed', async () => {
   using cluster = await SimulatedCluster.of(1);
   const { api } = cluster.first;
