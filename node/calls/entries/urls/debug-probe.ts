@@ -30,7 +30,7 @@ const BAD_GATEWAY = 502;
 const WERKZEUG_SCRIPT = /\bEVALEX_TRUSTED\b/;
 /** These are near the start of the pages. Their closing remark about DEBUG may lie beyond what is read. */
 const DJANGO_DEBUG_PAGES = [
-  /<title>Page not found at [^<]{0,256}<\/title>\s{0,64}<meta name="robots" content="NONE,NOARCHIVE"/,
+  /<title>Page not found at [^<]{0,256}<\/title>[\s\S]{0,1024}"NONE,NOARCHIVE"/,
   /Django Version:[\s\S]{0,4096}Python Executable:/,
 ];
 /** Django's own pages without DEBUG. */
@@ -63,8 +63,9 @@ export async function probeDebugMode(
   const isInconclusive = reply.wasSent && modeOf(reply) === null && !DJANGO_PLAIN_PAGES.test(reply.body);
   const last = isInconclusive ? await get(INVALID_ORIGIN) : reply;
   const mode = modeOf(last);
-  // 502 comes from a proxy that could not ask the application.
-  const missed = [reply, last].find(({ wasSent, status }) => !wasSent || status === BAD_GATEWAY);
+  // 502 comes from a proxy that could not ask the application. Some servers drop a request for an unknown host.
+  const isSilent = reply.status === null && last.status === null;
+  const missed = [reply, last].find(({ wasSent, status }) => isSilent || !wasSent || status === BAD_GATEWAY);
   return mode === null && missed !== undefined
     ? { type: 'unreachable', reason: `a request ${missed.failure}` }
     : { type: 'answered', mode };

@@ -7,12 +7,14 @@ import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { TASK } from '../../cluster/state/fixtures.ts';
 
-/** Null stands for a request that the cluster cannot deliver. */
+/** Null stands for a request that the cluster cannot deliver, and status 0 for one without a response. */
 type Page = readonly [status: number, body?: string] | null;
 
 const OWN = 'shop.example.org';
 const INVALID = 'fsched_debug_check.invalid';
-const DEBUG_404 = '<title>Page not found at /a</title>\n  <meta name="robots" content="NONE,NOARCHIVE">';
+const DEBUG_404 = `<title>Page not found at /a</title>
+  <meta name="color-scheme" content="light" />
+  <meta name="robots" content="NONE,NOARCHIVE">`;
 const DEBUG_ERROR = '<th scope="row">Django Version:</th><td>6.1</td><th scope="row">Python Executable:</th>';
 
 /** @param pages one for each request; the last one answers all later requests */
@@ -31,6 +33,8 @@ async function probe(...pages: Page[]) {
         const page = pages[Math.min(hosts.length, pages.length - 1)];
         hosts.push(new Map(stream.request?.headers).get('Host'));
         if (!page) return fail({ code: 'UNAVAILABLE', message: 'no node' });
+        stream.attach({ onDrain() {}, onCancel() {} });
+        if (page[0] === 0) return new Promise(() => {});
         stream.begin({ status: page[0], headers: [] });
         stream.write(Buffer.from(page[1] ?? ''));
         stream.end();
@@ -81,4 +85,6 @@ test('an application that a request has not reached does not pass', async () => 
   assert.deepEqual(await probe(null), { result: 'unreachable', hosts: [OWN] });
   assert.equal((await probe([200], null)).result, 'unreachable');
   assert.equal((await probe([502])).result, 'unreachable');
+  assert.equal((await probe([0])).result, 'unreachable');
+  assert.equal((await probe([404], [0])).result, null);
 });
