@@ -44,6 +44,29 @@ export function useToken(value: string | null): void {
 
 export const knownToken = (): string | null => token;
 
+const SIGNED_OUT = 'fsched-signed-out';
+
+/** Why the previous session of this tab has ended, if it did just before the page was loaded. */
+export const signedOut = orNull(() => sessionStorage.getItem(SIGNED_OUT));
+orNull(() => sessionStorage.removeItem(SIGNED_OUT));
+
+/**
+ * Ends the session by loading the page again, with empty storage and no route. So the next user finds nothing of this
+ * one, wherever a script has put it, and no response can arrive late.
+ */
+export function signOut(why: 'asked' | 'expired'): void {
+  // Other requests may fail before the page is gone.
+  if (document.body.childElementCount === 0) return;
+  token = null;
+  document.body.replaceChildren();
+  orNull(() => {
+    sessionStorage.clear();
+    sessionStorage.setItem(SIGNED_OUT, why);
+  });
+  orNull(() => history.replaceState(null, '', location.pathname));
+  location.reload();
+}
+
 /** Calls on this client throw `ApiFailure` instead of returning an `error`. */
 export const fsched = createFschedClient({ url: new URL('.', document.baseURI).href, fetch: send });
 

@@ -57,13 +57,15 @@ interface Selection {
   readonly errorsOnly: boolean;
 }
 
-/** The selection is kept in the page's history entry, so that it survives a reload and the Back button. */
+/** The selection survives a reload and the Back button. It is not in the history entry, which outlasts a sign-out. */
 function useSelection(): readonly [Selection, (selection: Selection) => void] {
-  const [selection, setSelection] = useState<Selection>(history.state ?? { filter: '', errorsOnly: false });
+  const key = `fsched-logs${location.hash}`;
+  const [selection, setSelection] = useState<Selection>(
+    () => orNull(() => JSON.parse(sessionStorage.getItem(key) ?? '')) ?? { filter: '', errorsOnly: false },
+  );
   const select = (next: Selection): void => {
     setSelection(next);
-    // Safari throws after many changes in a short time.
-    orNull(() => history.replaceState(next, ''));
+    orNull(() => sessionStorage.setItem(key, JSON.stringify(next)));
   };
   return [selection, select];
 }

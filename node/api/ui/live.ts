@@ -5,23 +5,10 @@
 import { batch } from '@preact/signals';
 import type { Event } from '../../../client/index.ts';
 import { backOff } from '../../base/lib/back-off.ts';
-import { ApiFailure, bodyOf, clusterNow, fsched, messageOf, useToken } from './api.ts';
+import { ApiFailure, bodyOf, clusterNow, fsched, messageOf, signOut, useToken } from './api.ts';
 import { withEvent } from './event-order.ts';
 import { readEventPieces } from './shared/sse-reader.ts';
-import {
-  caller,
-  cluster,
-  drafts,
-  events,
-  isPaused,
-  link,
-  now,
-  refusal,
-  runs,
-  tasks,
-  tenants,
-  totalRuns,
-} from './state.ts';
+import { caller, cluster, events, isPaused, link, now, runs, tasks, tenants, totalRuns } from './state.ts';
 
 const POLL_MS = 2_000;
 const TICK_MS = 1_000;
@@ -90,7 +77,7 @@ const refreshAll = (): void => {
 
 function onFailure(error: unknown): void {
   const code = error instanceof ApiFailure ? error.code : 'BROKEN_OFF';
-  if (code === 'UNAUTHORIZED') signOut(messageOf(error));
+  if (code === 'UNAUTHORIZED') signOut('expired');
   else if (code !== 'RATE_LIMITED') link.value = { state: 'lost', message: messageOf(error) };
 }
 
@@ -102,25 +89,11 @@ export async function signIn(token: string | null): Promise<void> {
   useToken(token);
   try {
     caller.value = await bodyOf(fsched.GET('/whoami'));
-    refusal.value = null;
   } catch (error) {
     if (error instanceof ApiFailure && error.code === 'UNAUTHORIZED') useToken(null);
     throw error;
   }
   refreshAll();
-}
-
-/**
- * Signs out.
- * @param why the reason to show, if the user did not ask to sign out
- */
-export function signOut(why: string | null = null): void {
-  useToken(null);
-  drafts.clear();
-  batch(() => {
-    refusal.value = why;
-    caller.value = null;
-  });
 }
 
 /** Starts the timers and the event stream, which run until the page is closed. */
@@ -158,7 +131,7 @@ async function follow(): Promise<never> {
         }
       } catch (error) {
         // Other errors are not shown here, because the next refresh gets the same errors and reports them.
-        if (error instanceof ApiFailure && error.code === 'UNAUTHORIZED') signOut(error.message);
+        if (error instanceof ApiFailure && error.code === 'UNAUTHORIZED') signOut('expired');
       }
       if (isSeen()) refreshAll();
     }

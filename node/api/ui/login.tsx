@@ -1,15 +1,16 @@
 /** The sign-in form, which is shown if the API requires a token. */
 import { useEffect, useState } from 'preact/hooks';
-import { ApiFailure, knownToken, messageOf } from './api.ts';
+import { ApiFailure, knownToken, messageOf, signedOut, signOut } from './api.ts';
 import { signIn } from './live.ts';
-import { caller, refusal } from './state.ts';
+import { caller } from './state.ts';
 
+const EXPIRED = 'Your token has expired or was revoked. Sign in again.';
 const RETRY_MS = 2_000;
 /** Transient errors, such as those of a node that is starting. */
 const TRANSIENT_CODES = ['UNREACHABLE', 'UNAVAILABLE'];
 
 export function Login() {
-  const [problem, setProblem] = useState(refusal.value);
+  const [problem, setProblem] = useState(signedOut === 'expired' ? EXPIRED : null);
   useEffect(() => {
     if (caller.value === undefined) void tryAgain();
   }, []);
@@ -28,6 +29,7 @@ export function Login() {
         setTimeout(() => void tryAgain(), RETRY_MS);
         return;
       }
+      if (had && error instanceof ApiFailure && error.code === 'UNAUTHORIZED') return signOut('expired');
       if (had) setProblem(messageOf(error));
       caller.value = null;
     }

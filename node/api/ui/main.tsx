@@ -11,5 +11,11 @@ import './styles/functions.css';
 
 const root = document.getElementById('app');
 if (root === null) throw new Error('the page has no #app element');
+// The Back button can revive a whole page, whose user may have signed out on a later page of this tab.
+addEventListener('pageshow', ({ persisted }) => {
+  if (!persisted) return;
+  document.body.replaceChildren();
+  location.reload();
+});
 startLive();
 render(<Page />, root);

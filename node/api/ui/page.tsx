@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
-import { knownToken } from './api.ts';
+import { knownToken, signOut } from './api.ts';
 import { ArrayView } from './array-view.tsx';
 import { ArraysView } from './arrays-view.tsx';
 import { ClusterView } from './cluster-view.tsx';
@@ -10,7 +10,6 @@ import { DomainsView } from './domains-view.tsx';
 import { findTask } from './function-names.ts';
 import { FunctionsView } from './functions-view.tsx';
 import { useKeys } from './keys.tsx';
-import { signOut } from './live.ts';
 import { Login } from './login.tsx';
 import { NodesView, NodeView } from './nodes-view.tsx';
 import { addressOf, route } from './route.ts';
@@ -126,7 +125,7 @@ function Who() {
         {who} <span class="soft">{scope}</span>
       </span>
       {knownToken() !== null && (
-        <button type="button" class="plain" onClick={() => signOut()}>
+        <button type="button" class="plain" onClick={() => signOut('asked')}>
           Sign out
         </button>
       )}

@@ -5,9 +5,6 @@ import type { Caller, Cluster, Event, Run, Task, Tenant } from '../../../client/
 /** The signed-in caller. Null if a token is needed, and undefined until that is known. */
 export const caller = signal<Caller | null | undefined>(undefined);
 
-/** The API's message that explains why the token was rejected. */
-export const refusal = signal<string | null>(null);
-
 export const cluster = signal<Cluster | null>(null);
 /** The recent runs, newest first. */
 export const runs = signal<readonly Run[]>([]);
