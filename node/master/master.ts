@@ -74,7 +74,7 @@ import { SandboxSurvey } from './functions/sandbox-survey.ts';
 import { TaskService } from './functions/task-service.ts';
 import { LambdaService } from './lambda/service.ts';
 import { resolveFunction } from './names.ts';
-import { type ExplainDependencies, explain } from './problems/explain.ts';
+import { type ExplainDependencies, explain, withoutSecrets } from './problems/explain.ts';
 import { ProblemFinder, type ProblemFinderDependencies } from './problems/finder.ts';
 import { BackgroundProfiler, type BackgroundProfilerOptions } from './profiling/background-profiler.ts';
 import { BenchmarkService } from './profiling/benchmark-service.ts';
@@ -400,7 +400,12 @@ export class Master {
       propose,
     });
     this.schedules = new ScheduleService({ ...dependencies, cronRunner: this.cronRunner, propose });
-    this.webhookSender = new WebhookSender({ ...dependencies, secretService, propose });
+    this.webhookSender = new WebhookSender({
+      ...dependencies,
+      eventOf: (run) => dependencies.eventOf(withoutSecrets(run, { ...dependencies, secretService })),
+      secretService,
+      propose,
+    });
     this.finder = new ProblemFinder({ ...dependencies, scheduler: this.scheduler });
     this.notifier = new ProblemNotifier({
       ...dependencies,

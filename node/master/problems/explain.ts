@@ -1,22 +1,26 @@
-/** Completes a problem for a message that leaves the cluster: it adds the logged exception, and hides secrets. */
+/** Prepares problems and runs for messages that leave the cluster: it adds the logged exception, and hides secrets. */
+import { setImmediate } from 'node:timers/promises';
 import { MAX_FAILURE_LENGTH } from '../../../protocols/schema/call-outcomes.ts';
 import type { LogEntry } from '../../../protocols/schema/function-activity.ts';
 import type { Problem } from '../../../protocols/schema/problem.ts';
 import type { ProblemCode } from '../../../protocols/schema/problem-codes.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
+import { MAX_SECRETS_BYTES, type Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { shortened } from '../../../protocols/schema/text.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';
-import { secretsHider } from '../functions/probe-report.ts';
-import { type FunctionState, servingIds } from './calls.ts';
+import { secretsHider } from './hide-secrets.ts';
 
 export interface ExplainDependencies {
-  readonly stateStore: FunctionState & Pick<StateStore, 'versionsOf' | 'run'>;
+  readonly stateStore: Pick<StateStore, 'task' | 'versionsOf' | 'run'>;
   readonly secretService: Pick<SecretService, 'open'>;
   /** Returns the newest entries of the function's log on all nodes, in their order. */
-  readonly readLog: (task: Task, sinceMs: number) => Promise<readonly Pick<LogEntry, 'stream' | 'text'>[]>;
+  readonly readLog: (
+    task: Task,
+    sinceMs: number,
+  ) => Promise<readonly Pick<LogEntry, 'stream' | 'text' | 'version'>[]>;
   readonly readStderr: (run: Run) => Promise<string>;
   readonly clock: Pick<Clock, 'nowMs'>;
 }
@@ -25,8 +29,9 @@ export interface ExplainDependencies {
 const LOGGED: readonly ProblemCode[] = ['calls-failing', 'crash-loop', 'workers-short'];
 /** An older exception may have nothing to do with the problem. */
 export const RECENT_MS = 120_000;
-/** The secrets of this many versions are hidden, besides those of the versions that serve. */
-const RECENT_VERSIONS = 16;
+/** Bounds the search for secrets. The versions of a function mostly have the same ones, which count once. */
+const MAX_SEARCHED_BYTES = 2 * MAX_SECRETS_BYTES;
+const LEFT_OUT = 'its cause is left out, because it could quote a secret';
 const SEARCHED_CHARACTERS = 64 * 1024;
 /** The line of a stack trace that names the exception, as most languages write it. */
 const EXCEPTION =
@@ -38,31 +43,75 @@ export function causeIn(output: string, hasEnded: boolean): string {
   return (lines.findLast((line) => EXCEPTION.test(line)) ?? (hasEnded ? lines.at(-1) : ''))?.trim() ?? '';
 }
 
+type Keys = Pick<ExplainDependencies, 'stateStore' | 'secretService'>;
+
+/** Null if they cannot be opened. A finished run's own secrets never can, because they have been erased. */
+function secretsOfRun({ spec }: Run, { stateStore, secretService }: Keys): Secret[] | null {
+  const task = stateStore.task(spec.taskId);
+  const ofTask = task && secretService.open(`task ${task.id}`, task.secrets);
+  const own = secretService.open(`run ${spec.id}`, spec.secrets);
+  return ofTask?.ok && own.ok ? [...ofTask.value, ...own.value] : null;
+}
+
+/** Callers can name any version, and a program can quote an earlier secret that it has stored. */
+async function secretsOfVersions(
+  versions: readonly Task[],
+  { secretService }: Keys,
+): Promise<Secret[] | null> {
+  const distinct = new Map<string, Secret>();
+  let bytes = 0;
+  for (const { id, secrets } of versions) {
+    const opened = secretService.open(`task ${id}`, secrets);
+    if (!opened.ok) return null;
+    for (const secret of opened.value) {
+      const key = Buffer.from(secret.value).toString('latin1');
+      if (!distinct.has(key)) bytes += key.length;
+      distinct.set(key, secret);
+    }
+    if (bytes > MAX_SEARCHED_BYTES) return null;
+    if (secrets.length > 0) await setImmediate();
+  }
+  return [...distinct.values()];
+}
+
+/** Also drops the words at a cut, where too little of a secret may be left to recognize it. */
+function hiderOf(secrets: readonly Secret[]): (text: string) => string {
+  const hide = secretsHider(secrets);
+  return (text) => hide(secrets.length > 0 ? text.replace(/(?<!\S)\S*…\S*/g, '…') : text);
+}
+
+/** Returns a finished run as a webhook may see it. */
+export function withoutSecrets(run: Run, keys: Keys): Run {
+  if (run.error === null) return run;
+  const secrets = secretsOfRun(run, keys);
+  return { ...run, error: secrets === null ? LEFT_OUT : hiderOf(secrets)(run.error) };
+}
+
 export async function explain(problem: Problem, deps: ExplainDependencies): Promise<Problem> {
   const { code, subject, functionName, runId, details } = problem;
+  // It ends with the error of some tenant's function, in parentheses. "fsched status" shows that.
+  if (code === 'node-ejected') return { ...problem, details: details.replace(/ \(.*/s, '') };
   if (functionName === undefined || subject.tenant === null) return problem;
-  const { stateStore, secretService } = deps;
+  const { stateStore } = deps;
+  const leftOut = { ...problem, details: `${code}; ${LEFT_OUT}` };
   const versions = stateStore.versionsOf(functionName, subject.tenant);
   const newest = versions.at(-1);
-  if (newest === undefined) return problem;
-  const serving = servingIds(stateStore, { tenant: subject.tenant, name: functionName });
-  const opened = versions
-    .filter(({ id }, at) => serving.includes(id) || at >= versions.length - RECENT_VERSIONS)
-    .map(({ id, secrets }) => secretService.open(`task ${id}`, secrets));
-  if (opened.some(({ ok }) => !ok))
-    return { ...problem, details: `${code}; its cause is left out, because it could quote a secret` };
-  const secrets = opened.flatMap((each) => (each.ok ? each.value : []));
-  const hide = secretsHider(secrets);
+  if (newest === undefined) return runId !== undefined || LOGGED.includes(code) ? leftOut : problem;
   const run = runId === undefined ? undefined : stateStore.run(runId);
+  const ofRun = runId === undefined ? [] : run && secretsOfRun(run, deps);
+  const ofVersions = await secretsOfVersions(versions, deps);
+  if (!ofRun || !ofVersions) return leftOut;
+  const hide = hiderOf([...ofRun, ...ofVersions]);
+  // The secrets of a deleted version are gone, but its output is not.
+  const known = new Set(versions.map(({ version }) => version));
   const readLog = async (): Promise<string> =>
     (await deps.readLog(newest, deps.clock.nowMs() - RECENT_MS))
-      .flatMap(({ stream, text }) => (stream === 'stderr' ? text : []))
+      .flatMap(({ stream, text, version }) => (stream === 'stderr' && known.has(version) ? text : []))
       .join('');
   // Output that cannot be read must not hold the message back.
   const output =
     (await (run ? deps.readStderr(run) : LOGGED.includes(code) ? readLog() : null)?.catch(() => '')) ?? '';
-  // Shortening may have cut a secret in two.
-  const safe = hide(secrets.length > 0 ? details.replace(/[^\s…]*…[^\s…]*/g, '…') : details);
+  const safe = hide(details);
   const cause = causeIn(hide(output.slice(-SEARCHED_CHARACTERS)), code !== 'calls-failing');
   const more = safe.includes(cause) ? '' : `; it wrote: ${shortened(cause, MAX_FAILURE_LENGTH)}`;
   return { ...problem, details: safe + more };

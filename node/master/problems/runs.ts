@@ -53,7 +53,7 @@ export function ofRuns(code: 'events-failing' | 'runs-failing', task: Task, runs
   const isEvent = code === 'events-failing';
   const found = judgeRuns(runs, isEvent ? 'event' : 'run', isEvent);
   if (found === null) return runs.length > 0 ? undefined : null;
-  return { ...ofFunction(code, task, found.details), isTentative: found.isTentative };
+  return { ...ofFunction(code, task, found.details), runId: found.runId, isTentative: found.isTentative };
 }
 
 const hasWaited = ({ state, spec, notBeforeMs = 0 }: Run, limitMs: number, nowMs: number): boolean =>

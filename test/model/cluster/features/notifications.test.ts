@@ -83,3 +83,30 @@ test('problems are reported once, also across a failover, and so is their end', 
     ['the problem with function shop of acme has ended (calls-failing)'],
   );
 });
+
+test("no webhook gets a secret that an exception quotes, whether it is the version's or the run's", async () => {
+  using cluster = await SimulatedCluster.of(1);
+  const { first, time, world } = cluster;
+  const { api } = first;
+  const secrets = { KEY: btoa('hunter two\n') };
+  const code = `exports.handler = () => {
+    throw new Error('bad key ' + encodeURIComponent(require('node:fs').readFileSync('/run/secrets/KEY')));
+  };`;
+  await api.ok('POST', '/webhooks', { name: 'runs', url: ALL, secret: 'a'.repeat(32) });
+  await api.ok('POST', '/webhooks', { name: 'chat', url: SLACK, events: 'problems' });
+  await api.deploy('stored', code, { secrets });
+  await api.deploy('given', code);
+  for (let count = 0; count < 3; count++) {
+    await api.request('POST', WAIT, { function_name: 'stored', parameters: {} });
+    const { text } = await api.request('POST', WAIT, { function_name: 'given', parameters: {}, secrets });
+    assert.match(text, /bad key hunter%20two/);
+  }
+  const about = (url: string, name: string) =>
+    world.outside.posts.find((post) => post.url === url && post.body.includes(name))?.body;
+  for (const url of [ALL, SLACK]) {
+    await time.until('the messages', () => about(url, 'stored') && about(url, 'given'));
+    assert.match(about(url, 'stored') ?? '', /bad key \[secret\]/);
+    assert.match(about(url, 'given') ?? '', /left out/);
+  }
+  assert.doesNotMatch(JSON.stringify(world.outside.posts), /hunter/);
+});

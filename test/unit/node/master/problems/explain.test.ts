@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { causeIn, type ExplainDependencies, explain } from '../../../../../node/master/problems/explain.ts';
+import { describeSickNodes } from '../../../../../node/master/scheduler/ejections.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { ofFunction, type Problem } from '../../../../../protocols/schema/problem.ts';
 import { assignment, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
@@ -26,8 +27,9 @@ async function detailsOf(changes: Partial<Problem>, more: Partial<ExplainDepende
 
 test("a message has the exception from the server's log, once", async () => {
   const readLog: ExplainDependencies['readLog'] = async () => [
-    { stream: 'stderr', text: "Traceback:\n  File x\nKeyError: 'id'\nGET / 500\n" },
-    { stream: 'stdout', text: 'TypeError: only data\n' },
+    { version: 1, stream: 'stderr', text: "Traceback:\n  File x\nKeyError: 'id'\nGET / 500\n" },
+    { version: 1, stream: 'stdout', text: 'TypeError: only data\n' },
+    { version: 7, stream: 'stderr', text: 'TypeError: the secret of a deleted version\n' },
   ];
   assert.equal(await detailsOf({}, { readLog }), "status 500; it wrote: KeyError: 'id'");
   assert.equal(await detailsOf({ details: "KeyError: 'id'" }, { readLog }), "KeyError: 'id'");
@@ -46,8 +48,33 @@ test('a message has no cause while the secrets cannot be opened', async () => {
   assert.doesNotMatch(await detailsOf({ details: SECRET }, { secretService }), /hunter/);
 });
 
-test('the problem of a deleted function stays as it is', async () => {
-  assert.equal(await detailsOf({ functionName: 'deleted' }), 'status 500');
+test('a message has no cause if its function or run is gone, with their secrets', async () => {
+  assert.match(await detailsOf({ functionName: 'deleted' }), /left out/);
+  assert.match(await detailsOf({ code: 'runs-failing', runId: 'archived' }), /left out/);
+  assert.equal(await detailsOf({ functionName: 'deleted', code: 'domain-without-site' }), 'status 500');
+});
+
+test('the secrets of every version are hidden, unless they are too many to search', async () => {
+  const { stateStore, apply } = stateWithTask();
+  for (let at = 0; at < 30; at++) apply({ type: 'task-create', task: { ...TASK, id: `later-${at}` } });
+  const holding = (secretOf: (owner: string) => string): Partial<ExplainDependencies> => ({
+    stateStore,
+    secretService: { open: (owner) => succeed([{ name: 'URL', value: Buffer.from(secretOf(owner)) }]) },
+  });
+  const onlyOldest = holding((owner) => (owner === `task ${TASK.id}` ? SECRET : 'x'.repeat(60_000)));
+  assert.equal(await detailsOf({ details: SECRET }, onlyOldest), '[secret]');
+  assert.match(
+    await detailsOf(
+      {},
+      holding((owner) => owner.padEnd(60_000)),
+    ),
+    /left out/,
+  );
+});
+
+test("the message about an ejected node lacks the function's error", async () => {
+  const warning = describeSickNodes([{ node: 'n', task: TASK, reason: `no (${SECRET})` }], () => 'n2');
+  assert.match(await detailsOf({ code: 'node-ejected', details: warning ?? '' }), /fail on n2.*there$/);
 });
 
 test('the cause is the line that names the exception', () => {
