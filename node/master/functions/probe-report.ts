@@ -4,21 +4,13 @@ import type { Secret } from '../../../protocols/schema/secret.ts';
 import { printableLines } from '../../../protocols/schema/text.ts';
 import { readHtml } from '../../base/lib/html.ts';
 import type { Probe } from '../../calls/entries/urls/probe.ts';
+import { secretsHider } from '../problems/hide-secrets.ts';
 
 export const REPORT_LIMITS = { lines: 40, lineCharacters: 300, frames: 4, addresses: 4 };
 /** Bounds the search for secrets. */
 const MAX_OUTPUT_CHARACTERS = 64 * 1024;
-/** A shorter value is more likely to be an ordinary word or number. */
-const MIN_SECRET_LENGTH = 6;
-const MAX_HIDDEN = 4096;
 /** Node and Java print the error before these lines, so a long stack would push it out of the report. */
 const FRAME = /^\s+at /;
-/** Node's own function for this takes quadratic time on sequences without an end. */
-const COLOURS = new RegExp(String.raw`${'\u001b'}\[[0-9;]{0,32}[A-Za-z]`, 'g');
-const PASSWORD = /(?<=:)[^:@/\s]{1,256}(?=@)/g;
-const RUN = /[a-z\d]{8,}/gi;
-/** Words such as "localhost" are part of secrets too, and a traceback needs them. */
-const isRandom = (run: string): boolean => /\d|[a-z][A-Z]/.test(run);
 
 const shortened = (line: string): string =>
   line.length > REPORT_LIMITS.lineCharacters
@@ -39,22 +31,6 @@ function lastLines(output: string): string[] {
       return line.trim() !== '' && frames <= REPORT_LIMITS.frames;
     })
     .slice(-REPORT_LIMITS.lines);
-}
-
-/** Returns a function that removes colours from a program's text, and replaces the secrets in it. */
-export function secretsHider(secrets: readonly Pick<Secret, 'value'>[]): (text: string) => string {
-  const hidden = [...new Set(secrets.flatMap(({ value }) => Buffer.from(value).toString().split('\n')))]
-    // A program may print one part of a URL, or escape the punctuation of a key.
-    .flatMap((line) => [
-      line.trim(),
-      ...(line.match(PASSWORD) ?? []),
-      ...(line.match(RUN) ?? []).filter(isRandom),
-    ])
-    .filter(({ length }) => length >= MIN_SECRET_LENGTH)
-    .sort((a, b) => b.length - a.length)
-    .slice(0, MAX_HIDDEN);
-  return (text) =>
-    hidden.reduce((rest, value) => rest.replaceAll(value, '[secret]'), text.replace(COLOURS, ''));
 }
 
 /** Returns the lines that follow the headline. Debug pages and tracebacks may quote the values of `secrets`. */
