@@ -23,7 +23,11 @@ const fields = {
   allowMethods: Type.Optional(listOf(Method, 16, { description: 'Methods that a preflight may ask for.' })),
   allowHeaders: Type.Optional(listOf(HeaderName, 100, { description: 'Headers that a page may send.' })),
   exposeHeaders: Type.Optional(listOf(HeaderName, 100, { description: 'Headers that a page may read.' })),
-  allowCredentials: Type.Optional(Type.Boolean({ description: 'Whether a page may send cookies.' })),
+  allowCredentials: Type.Optional(
+    Type.Boolean({
+      description: 'Whether a page may send cookies. Each origin must then name a host or a domain.',
+    }),
+  ),
   maxAgeSeconds: Type.Optional(
     whole({ maximum: 86_400, description: 'How long a browser may cache a preflight response.' }),
   ),
@@ -31,6 +35,20 @@ const fields = {
 
 export const Cors = Type.Object(fields);
 export type Cors = Value<typeof Cors>;
+
+/** A host, or the hosts of a domain with at least two labels, and any port. */
+const BOUNDED_ORIGIN = /^[^*]*(?::\*)?$|^[^:]+:\/\/[^:]*\.[\w-]+\.[a-z][\w-]*(?::[\d*]+)?$/i;
+
+/** Whether anyone can have a site that matches an allowed origin. Such a site never gets a visitor's credentials. */
+export const isOpenOrigin = (pattern: string): boolean => !BOUNDED_ORIGIN.test(pattern);
+
+/** Returns why new settings are refused, or null. */
+export function corsProblem(cors: Cors | null | undefined): string | null {
+  const open = cors?.allowCredentials ? cors.allowOrigins?.find(isOpenOrigin) : undefined;
+  return open === undefined
+    ? null
+    : `CORS cannot have allow_credentials with the origin ${open}, because any site could then act as its visitor; list your own origins, such as https://*.example.com, or remove allow_credentials`;
+}
 
 /** The settings as users write them. */
 export const CorsFields = Type.Object(

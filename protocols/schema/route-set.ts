@@ -3,7 +3,7 @@
  */
 import Type from 'typebox';
 import { Authorizer, AuthorizerName, authorizerProblem, Scopes, verifiesJwts } from './authorizer.ts';
-import { Cors } from './cors.ts';
+import { Cors, corsProblem } from './cors.ts';
 import type { Feature } from './features.ts';
 import { FunctionName, listOf, moment, name, oneOf, type Value } from './fields.ts';
 import { HostLabel, PayloadFormat } from './function-url.ts';
@@ -109,7 +109,7 @@ export const calleesOf = ({ routes, authorizers = [] }: Pick<RouteSet, 'routes' 
 ];
 
 /** Checks the rules that the schema cannot express. Returns the problem, or null if the route set is valid. */
-export function routeSetProblem(set: Pick<RouteSet, 'routes' | 'authorizers'>): string | null {
+export function routeSetProblem(set: Pick<RouteSet, 'routes' | 'authorizers' | 'cors'>): string | null {
   if (JSON.stringify(set).length > MAX_ROUTE_SET_BYTES)
     return `the routes are larger than ${MAX_ROUTE_SET_BYTES / 1024} KiB as JSON; split them into several sets`;
   const { authorizers = [] } = set;
@@ -122,6 +122,8 @@ export function routeSetProblem(set: Pick<RouteSet, 'routes' | 'authorizers'>): 
   for (const route of set.routes) {
     const problem = pathProblem(route) ?? accessProblem(route, authorizers);
     if (problem !== null) return `the route ${route.method} ${route.path} ${problem}`;
+    const ofPreflight = corsProblem(route.preflight);
+    if (ofPreflight !== null) return `the route ${route.method} ${route.path}: ${ofPreflight}`;
     const key = routeKeyOf(route);
     const shape = key.replace(/\{[^}+]+/g, '{');
     const duplicate = keysByShape.get(shape);
@@ -129,7 +131,7 @@ export function routeSetProblem(set: Pick<RouteSet, 'routes' | 'authorizers'>): 
       return `the routes ${duplicate} and ${key} match the same requests; remove one`;
     keysByShape.set(shape, key);
   }
-  return null;
+  return corsProblem(set.cors);
 }
 
 function accessProblem(route: Route, authorizers: readonly Authorizer[]): string | null {

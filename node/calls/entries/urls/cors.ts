@@ -1,7 +1,7 @@
 /** The response headers for CORS settings: https://fetch.spec.whatwg.org/#http-cors-protocol. Pure. */
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Header } from '../../../../protocols/schema/call-stream.ts';
-import type { Cors } from '../../../../protocols/schema/cors.ts';
+import { type Cors, isOpenOrigin } from '../../../../protocols/schema/cors.ts';
 import { matchesWildcard } from '../../../base/lib/wildcard.ts';
 
 /** The method that a preflight request asks for. Null for any other request. */
@@ -31,9 +31,11 @@ function grants(
   askedMethod: string | null,
   { origin, 'access-control-request-headers': askedHeaders }: IncomingHttpHeaders,
 ): Record<string, string | undefined> {
-  const { allowOrigins = [], allowHeaders, allowCredentials } = cors;
-  if (origin === undefined || !allowOrigins.some((allowed) => matchesIgnoringCase(allowed, origin)))
-    return {};
+  const { allowOrigins = [], allowHeaders } = cors;
+  const matching = allowOrigins.filter((each) => origin !== undefined && matchesIgnoringCase(each, origin));
+  if (matching.length === 0) return {};
+  // Earlier releases stored settings that `corsProblem` refuses.
+  const allowCredentials = cors.allowCredentials && !matching.every(isOpenOrigin);
   const common = {
     // In a request with credentials, browsers do not treat "*" as a wildcard.
     'allow-origin': allowOrigins.includes('*') && !allowCredentials ? '*' : origin,

@@ -1,6 +1,6 @@
 /** Operations on URL configurations. */
 import Type from 'typebox';
-import { Cors } from '../../../../../protocols/schema/cors.ts';
+import { Cors, corsProblem } from '../../../../../protocols/schema/cors.ts';
 import { oneOf, type Value } from '../../../../../protocols/schema/fields.ts';
 import { AuthType } from '../../../../../protocols/schema/lambda.ts';
 import { ApiError } from '../../../../calls/http/errors.ts';
@@ -48,7 +48,10 @@ function toSettings({
 }: Value<typeof UpdateUrl>): UrlSettings {
   if (given === undefined) return { authType, invokeMode };
   const entries = corsFields.flatMap(([field, stored]) => (field in given ? [[stored, given[field]]] : []));
-  return { authType, invokeMode, cors: entries.length === 0 ? null : Object.fromEntries(entries) };
+  const cors = entries.length === 0 ? null : Object.fromEntries(entries);
+  const problem = corsProblem(cors);
+  if (problem !== null) throw new ApiError('BAD_REQUEST', problem);
+  return { authType, invokeMode, cors };
 }
 
 /** URLs and their permissions belong to a function or to an alias. */

@@ -223,7 +223,19 @@ test('CORS grants a wildcard only without credentials, and a preflight only for 
       .join(' ')
       .replace(/access-control-(allow-)?/g, '');
   assert.equal(granted({ exposeHeaders: ['a', 'b'] }, 'GET'), 'origin,* expose-headers,a,b');
-  assert.equal(granted({ allowCredentials: true }), 'origin,o credentials,true');
+  const withCredentials = (origin: string, ...allowOrigins: string[]) =>
+    granted({ allowOrigins, allowCredentials: true }, 'GET', { origin });
+  assert.equal(withCredentials('https://a.b.test', '*'), 'origin,*');
+  assert.equal(withCredentials('null', '*'), 'origin,*');
+  for (const open of ['https://*', 'https://*.test', 'https://*b.test', 'https://a.b.*', 'https://a.b.test*'])
+    assert.equal(withCredentials('https://a.b.test', open), 'origin,https://a.b.test', open);
+  assert.equal(withCredentials('http://1.2.3.4', 'http://*.3.4'), 'origin,http://1.2.3.4');
+  for (const own of ['https://a.b.test:1', 'https://*.b.test:1', 'https://a*.B.test:*', 'https://a.b.test:*'])
+    assert.equal(
+      withCredentials('https://a.b.test:1', '*', own),
+      'origin,https://a.b.test:1 credentials,true',
+      own,
+    );
   assert.equal(granted({ allowMethods: ['*'], allowHeaders: ['*'] }), 'origin,* methods,PUT headers,h');
   assert.equal(
     granted({ allowMethods: ['get', 'put'], allowHeaders: ['a'] }),
