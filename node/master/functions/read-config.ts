@@ -2,6 +2,7 @@
 
 import { readJson } from '../../../protocols/input/text.ts';
 import { explain, isValid } from '../../../protocols/schema/check.ts';
+import { corsProblem, toCors } from '../../../protocols/schema/cors.ts';
 import {
   CONFIG_FILE,
   FunctionConfig,
@@ -34,6 +35,8 @@ export async function readConfigFile(
   if (!json.ok) return fail(`${CONFIG_FILE} ${json.error}`);
   const config = json.value.value;
   if (!isValid(FunctionConfig, config)) return fail(`${CONFIG_FILE}: ${explain(FunctionConfig, config)}`);
+  const ofCors = corsProblem(config.url_cors && toCors(config.url_cors));
+  if (ofCors !== null) return fail(`${CONFIG_FILE}: ${ofCors}`);
   const known = Object.keys(FunctionConfig.properties);
   const unknown = Object.keys(config).find((key) => key !== '$schema' && !known.includes(key));
   if (unknown !== undefined)

@@ -2,6 +2,7 @@
 
 import Type, { type Static } from 'typebox';
 import { isValid } from '../../../../protocols/schema/check.ts';
+import { type CorsFields, corsProblem, toCors } from '../../../../protocols/schema/cors.ts';
 import { FileName, FunctionName, nullable, Sha256, whole } from '../../../../protocols/schema/fields.ts';
 import { FunctionConfig, SettingsPatch } from '../../../../protocols/schema/function-config.ts';
 import { type Secret, secretNameOf, secretVariable } from '../../../../protocols/schema/secret.ts';
@@ -131,6 +132,11 @@ function allSecrets(files?: Changes, variables?: Changes, plain?: Changes | null
   return [...toSecrets(toSet(files)), ...secret].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
+function checkCors(fields: CorsFields | null | undefined): void {
+  const problem = corsProblem(fields && toCors(fields));
+  if (problem !== null) throw new ApiError('BAD_REQUEST', problem);
+}
+
 export function toDeployRequest(tenant: string, body: Static<typeof DeployBody>): DeployRequest {
   const {
     sha256,
@@ -147,6 +153,7 @@ export function toDeployRequest(tenant: string, body: Static<typeof DeployBody>)
   const unknown = removed?.find((part) => !isPart(part));
   if (unknown !== undefined)
     throw new ApiError('BAD_REQUEST', `unset: ${JSON.stringify(unknown)} is not a setting`);
+  checkCors(config.url_cors);
   return {
     tenant,
     sha256,
@@ -171,6 +178,7 @@ export function toUpdateRequest(
     ...changes
   }: Static<typeof UpdateBody>,
 ): Omit<UpdateRequest, 'mayKeepSecrets'> {
+  checkCors(changes.url_cors);
   return {
     tenant,
     name,
