@@ -83,6 +83,5 @@ export async function loadApplication(
     new Router(plan, { routes, assets, headersFor: isVercel ? headersFor : undefined }).listener;
   if (plan.assets?.binding !== undefined) host.env[plan.assets.binding] = bindingOf(routerOf([]));
   const { listener, jobs } = await PLATFORMS[plan.platform](plan, load, routerOf);
-  const served = jobs.length === 0 && listener !== undefined ? listener : withJobs(jobs, listener);
-  return withClientAddress(served, ADDRESS_HEADERS[plan.platform]);
+  return withClientAddress(withJobs(jobs, listener), ADDRESS_HEADERS[plan.platform]);
 }
