@@ -4,7 +4,7 @@
  * 1. Releases before 0.2.0.
  * 2. Release 0.2.0: handlers get Lambda's import order, logging and marshalling, and tsconfig.json applies.
  * 3. Servers and images get a writable layer, a private port and SIGTERM. Python gets a virtual environment. A
- *    Procfile is read. A server never gets a client's x-amzn-request-context.
+ *    Procfile is read.
  * 4. Fallbacks for code that worked at revision 2 and fails at revision 3. Servers follow the conventions of Heroku
  *    and Cloud Run, such as NODE_ENV and .profile, and a Procfile gets a build.
  */
@@ -31,7 +31,6 @@ const SINCE = {
   gracefulStop: 3,
   virtualEnvironment: 3,
   procfile: 3,
-  noAdapterContext: 3,
   separateLayers: 3,
   makefiles: 3,
   pythonFallbacks: 4,

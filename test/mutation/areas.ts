@@ -98,6 +98,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/calls/entries/*.ts',
       'node/calls/entries/invoke/*.ts',
       'node/calls/entries/urls/*.ts',
+      'node/cluster/state/event-senders.ts',
       'node/calls/http/{exchange,json-body,rate-limits,request-target}.ts',
     ],
     moreTests: [

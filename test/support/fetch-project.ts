@@ -60,7 +60,13 @@ export async function serveProject(t: TestContext, target: string, files: Files)
     },
     /** Posts an event as the bridge does. */
     async event(event: object): Promise<string> {
-      const { status, text } = await getPath(url, '/', {}, 'POST', JSON.stringify(event));
+      const { status, text } = await getPath(
+        url,
+        '/',
+        { 'x-fsched-deadline-ms': '1' },
+        'POST',
+        JSON.stringify(event),
+      );
       return `${status} ${text}`;
     },
     logged: (): string => errors.mock.calls.map((call) => String(call.arguments[0])).join('\n'),

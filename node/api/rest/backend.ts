@@ -319,6 +319,8 @@ export interface FunctionsBackend {
   deleteFunction(name: QualifiedName): Promise<Answer<FunctionResources>>;
   /** The ended entries of a function, named as by `callerOf`. Reads this node's own copy of the state. */
   endedReferences(caller: string): References;
+  /** See `hasEventSender`. Reads this node's own copy of the state. */
+  hasEventSender(name: QualifiedName): boolean;
   /** The aliases of one function, or of all functions if `of` is omitted. */
   aliases(of?: QualifiedName): readonly AliasView[];
   /** Applies a change to aliases. Resolves once all reachable nodes route calls by the changed aliases. */

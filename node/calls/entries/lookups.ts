@@ -24,6 +24,8 @@ export interface Lookups {
   function(reference: string, tenant: string): Promise<Answer<ResolvedTask>>;
   /** See `ConsentSources.endedOf`. It needs no lease, because it follows a lookup of a function. */
   endedReferences(caller: string): Promise<Answer<References>>;
+  /** See `hasEventSender`. It needs no lease either. */
+  hasEventSender(name: string, tenant: string): Promise<Answer<boolean>>;
   /** Describes what the function URL listener serves under a name, in lower case and without a port. */
   host(hostName: string): Promise<Answer<Host>>;
   /** See `SigningKeys.find`. */

@@ -97,6 +97,7 @@ describe('Fetch handlers', { concurrency: 3 }, () => {
     const posing = { connection: 'x-forwarded-port', 'x-fsched-deadline-ms': '1' };
     const posed = await requestUrl(`${url}/api`, posing, '{"cron": "posed", "scheduledTime": 1}');
     assert.equal(posed.json().method, 'POST', "a visitor's request is no schedule");
+    assert.notEqual((await requestUrl(url, {}, 'name=Ada')).status, 403, 'a form at / beside the schedule');
     const run = await eventually('a run', async () => (await user.json('schedule', 'show', 'tick')).last_run);
     assert.equal(await user.ok('logs', run.run_id), 'tick * * * * * 0');
   });

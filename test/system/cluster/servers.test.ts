@@ -177,6 +177,24 @@ test('a benchmark starts its own server process', async () => {
   assert.equal(profile.interference.alone_seconds.length, 2);
 });
 
+test("a visitor cannot send what a server takes for an event, or for an adapter's context", async () => {
+  user.write({
+    'jobs/server.js': `require('node:http').createServer((request, response) =>
+      response.end(JSON.stringify(Object.keys(request.headers).filter((name) => /fsched|amzn/.test(name)))),
+    ).listen(process.env.PORT);`,
+  });
+  const flags = ['--serve', 'node server.js', '--url', 'public', '--runtime-revision', '2'];
+  const { function_url: url } = await user.json('deploy', 'jobs', ...flags);
+  const forged = { 'x-fsched-deadline-ms': '1', 'x-amzn-request-context': '{}' };
+  assert.deepEqual((await node.post('/functions/jobs/invoke', {})).json, ['x-fsched-deadline-ms']);
+  assert.deepEqual((await requestUrl(url, forged, 'name=Ada')).json(), []);
+  await user.ok('schedule', 'add', 'yearly', 'jobs', '--cron', '@yearly');
+  await eventually('the refusal', async () => (await requestUrl(url, {}, '{}')).status === 403);
+  await user.ok('update', 'jobs', '--event-path', '/tick');
+  assert.equal((await requestUrl(url, {}, 'name=Ada')).status, 200);
+  assert.equal((await requestUrl(new URL('/%74ick', url).href, {}, '{}')).status, 403);
+});
+
 test('with --network, a new version starts beside the old one, and its port is private or the deploy warns', async () => {
   await user.ok('update', 'api', '--network', '--event-path', '/events');
   const { json: older } = await invoke({});

@@ -36,6 +36,7 @@ export function createGatewayControl(options: RestOptions, dependencies: Depende
     signingKeys: (source, kid) => signingKeys.find(source, kid),
     function: (reference, tenant) => backend.invoker.resolve(reference, tenant),
     endedReferences: async (caller) => succeed(backend.endedReferences(caller)),
+    hasEventSender: async (name, tenant) => succeed(backend.hasEventSender({ name, tenant })),
     host: (hostName) => describeHost(backend, options, hostName),
     keyPair: async (hostName) => certificates?.keyPair(hostName) ?? NO_HTTPS,
     thumbprint: async (hostName) => certificates?.thumbprint(hostName) ?? NO_HTTPS,

@@ -4,6 +4,7 @@ import { isSuperseded } from '../../../../protocols/schema/lambda.ts';
 import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { type QualifiedName, tenantOf } from '../../../../protocols/schema/tenant.ts';
+import { hasEventSender } from '../../../cluster/state/event-senders.ts';
 import { numbered } from '../../../cluster/state/task-versions.ts';
 import { checkedStatuses } from '../../../master/budgets/workers/status.ts';
 import { viewAlias } from '../../../master/functions/alias-service.ts';
@@ -90,6 +91,8 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
       }),
 
     endedReferences: (caller) => deps.stateStore.endedReferences.of(caller),
+
+    hasEventSender: (name) => hasEventSender(deps.stateStore, name),
 
     aliases: (of) => {
       const { stateStore } = deps;

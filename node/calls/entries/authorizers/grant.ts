@@ -24,9 +24,6 @@ export type Grant =
       readonly latencyMs: number;
     };
 
-/** Whether a server could take a header for the grant. CGI and WSGI servers merge names that differ in punctuation. */
-export const isGrantHeader = (name: string): boolean => /^x[^a-z\d]fsched[^a-z\d]authorizer$/i.test(name);
-
 /** The value of `GRANT_HEADER`: JSON in ASCII, in which claims and context have their original types. */
 export function grantHeaderOf(grant: Grant): string {
   const fields =

@@ -36,6 +36,7 @@ import {
   type RouteEndpoint,
 } from './destination.ts';
 import { encodeEvent } from './event.ts';
+import { isRoot, reachesEventPath } from './event-path.ts';
 import { hasEncodedDelimiter } from './path-readings.ts';
 import { describeRequest, isOwnCredential, requestHeadOf } from './request.ts';
 import { decodeHttpResponse, errorResponse, frame, type HttpResponse } from './response.ts';
@@ -136,14 +137,11 @@ class UrlEntry implements Entry {
     const exchange = this.#exchange;
     const requestId = this.#requestId;
     const { clock } = this.#control;
-    const request = isServer(task)
-      ? requestHeadOf(
-          exchange,
-          task,
-          { principal: this.#principal, requestId, grant: this.#grant },
-          this.#target,
-        )
-      : null;
+    const admission = { principal: this.#principal, requestId, grant: this.#grant };
+    const request = isServer(task) ? requestHeadOf(exchange, admission, this.#target) : null;
+    const eventPath = task.deployment?.handler?.eventPath ?? '/';
+    if (request !== null && reachesEventPath(request.method, request.target, eventPath))
+      await this.#admitToEventPath(task, eventPath);
     if (request === null && !METHODS.includes(exchange.head.method)) {
       const allow = METHODS.join(', ');
       const message = `the URL of a handler does not support ${exchange.head.method}; use one of ${allow}`;
@@ -154,6 +152,19 @@ class UrlEntry implements Entry {
     const onUnbounded = request === null ? undefined : () => this.#watchAccess();
     this.#stream = new ClientStream(exchange, { request, decorate, copy, onUnbounded, clock });
     return { event, stream: this.#stream };
+  }
+
+  /** A token may send events anyway, and a route that names the path publishes it on purpose. */
+  async #admitToEventPath({ name }: ResolvedTask, eventPath: string): Promise<void> {
+    const endpoint = this.#endpoint;
+    if (this.#principal !== null || (endpoint.type === 'route' && endpoint.match.route.path === eventPath))
+      return;
+    if (isRoot(eventPath) && !unwrap(await this.#control.lookUp('hasEventSender', name, endpoint.tenant)))
+      return;
+    throw new ApiError(
+      'FORBIDDEN',
+      "this path receives the function's events, which a visitor may not send; to serve visitors here, give the function another --event-path",
+    );
   }
 
   #watchAccess(): void {

@@ -1,15 +1,13 @@
 /** The parts of an HTTP request that a function may see, independent of the payload format. */
 import { isUtf8 } from 'node:buffer';
 import type { Header, RequestHead } from '../../../../protocols/schema/call-stream.ts';
-import { hasBehaviour } from '../../../../protocols/schema/runtime-revision.ts';
-import type { Task } from '../../../../protocols/schema/task.ts';
 import { isLoopback } from '../../../base/net/addresses.ts';
 import { bodyLengthOf, isEndToEnd } from '../../../base/net/hop-by-hop.ts';
 import type { Exchange } from '../../http/exchange.ts';
 import { hasBody } from '../../http/http-headers.ts';
 import type { Principal } from '../../http/principal.ts';
 import { isWebSocketHandshake } from '../../http/upgrades.ts';
-import { GRANT_HEADER, type Grant, grantHeaderOf, isGrantHeader } from '../authorizers/grant.ts';
+import { GRANT_HEADER, type Grant, grantHeaderOf } from '../authorizers/grant.ts';
 
 /** Frameworks trust these headers, so only a reverse proxy may send them. */
 const PROXY_HEADERS = ['forwarded', 'x-forwarded-host', 'x-forwarded-prefix', 'x-real-ip', 'x-request-id'];
@@ -18,14 +16,26 @@ const PATH_HEADERS = ['script_name', 'path_info'];
 /** CGI and WSGI servers and adapters take these for a proxy's headers, but a proxy does not remove them. */
 const LOOK_ALIKE = /^(?=.*[_.])x[-_.](forwarded[-_.]|real[-_.]ip$|request[-_.]id$)/;
 const OWN_CREDENTIALS = /^Bearer +fsa_|fs[aj]_[\da-f]{64}|Credential=FS/i;
-/** Behind the Lambda Web Adapter, servers trust this header to hold an authorizer's claims. */
-const ADAPTER_CONTEXT = /^x.amzn.request.context$/;
-/** A server's bridge names the calling function in this header (node/code/runtimes/http/events.c). */
-const CALLER = /^x[^a-z\d]fsched[^a-z\d]caller$/;
+/**
+ * No client may send these, however it punctuates them, because CGI and WSGI servers merge such names. fsched's own
+ * name a grant or a calling function, or mark an event (node/code/runtimes/http/events.c). Code for the Lambda Web
+ * Adapter and for aws-serverless-express trusts the others to hold an authorizer's claims.
+ */
+const RESERVED = /^x-(fsched-|amzn-(request|lambda)-context$|apigateway-(event|context)$)/;
+/** Proxies that sign users in name them in these. */
+const IDENTITY =
+  /^(remote-(user|email|groups|name)$|cf-access-authenticated-|x-(amzn-(oidc|mtls)-|goog-authenticated-|ms-client-principal|auth-request-|forwarded-(user|email|groups|preferred-username|client-cert)$))/;
+/** A quick test that most headers fail. */
+const MAY_BE_FORGED = /^(x|cf|remote)[^a-z\d]/;
 const PORT = /:(\d*)$/;
 
-const isReserved = (name: string): boolean =>
-  isGrantHeader(name) || CALLER.test(name) || LOOK_ALIKE.test(name);
+function isForged(name: string, isBelieved: boolean): boolean {
+  if (!MAY_BE_FORGED.test(name)) return false;
+  const plain = name.replace(/[^a-z\d]/g, '-');
+  return (
+    RESERVED.test(plain) || LOOK_ALIKE.test(name) || (IDENTITY.test(plain) && !(isBelieved && plain === name))
+  );
+}
 
 /** Whether a value holds a token or a signature for the cluster. */
 export const isOwnCredential = (value: string): boolean => OWN_CREDENTIALS.test(value);
@@ -81,14 +91,12 @@ interface Admission {
 /** Returns the request line and headers for a function that is a web server. Header bytes are not re-encoded. */
 export function requestHeadOf(
   request: Incoming,
-  task: Pick<Task, 'deployment'>,
   { principal, requestId, grant }: Admission,
   routedTarget?: string,
 ): RequestHead {
   const { head, client } = request;
   const named = headersOf(request, principal, (value) => value);
   const isBelieved = isFromProxy(client);
-  const hidesContext = grant !== null || hasBehaviour(task, 'noAdapterContext');
   const headers: Header[] = grant === null ? [] : [[GRANT_HEADER, grantHeaderOf(grant)]];
   const host = head.headers.host ?? '';
   named.forEach(({ spelling, values }, name) => {
@@ -97,8 +105,7 @@ export function requestHeadOf(
       name === 'expect' ||
       name === 'content-length' ||
       (!isBelieved && PROXY_HEADERS.includes(name)) ||
-      ((!isBelieved || routedTarget !== undefined) && PATH_HEADERS.includes(name)) ||
-      (hidesContext && ADAPTER_CONTEXT.test(name));
+      ((!isBelieved || routedTarget !== undefined) && PATH_HEADERS.includes(name));
     if (!isHidden) for (const value of values) headers.push([spelling, value]);
   });
   if (!named.has('host')) headers.push(['Host', host]);
@@ -116,19 +123,19 @@ function headersOf(
   decode: (latin1: string) => string,
 ): Map<string, RequestHeader> {
   const { rawHeaders } = head;
+  const isBelieved = isFromProxy(client);
   const isPassed = isEndToEnd(head.headers);
   const headers = new Map<string, { readonly spelling: string; readonly values: string[] }>();
   for (let at = 0; at < rawHeaders.length; at += 2) {
     const spelling = rawHeaders[at] as string;
     const name = spelling.toLowerCase();
-    if (!isPassed(name) || (name[0] === 'x' && isReserved(name))) continue;
+    if (!isPassed(name) || isForged(name, isBelieved)) continue;
     const value = decode(rawHeaders[at + 1] as string);
     if (headers.get(name)?.values.push(value) === undefined) headers.set(name, { spelling, values: [value] });
   }
   // Functions are untrusted, so they never see credentials for the cluster, not even through a public URL.
   if (principal !== null || headers.get('authorization')?.values.some(isOwnCredential))
     headers.delete('authorization');
-  const isBelieved = isFromProxy(client);
   const fromProxy = (name: string): string | undefined =>
     isBelieved ? headers.get(name)?.values.join(',') : undefined;
   const scheme = fromProxy('x-forwarded-proto') ?? (client.isTls ? 'https' : 'http');

@@ -17,9 +17,18 @@ export interface Job {
 
 const MAX_TICK_BYTES = 4096;
 
-/** The node gives every request of a URL this header, so no visitor can pose as a schedule. */
+/**
+ * The node removes the first header from a visitor's request. A node of an earlier release does not, but it adds the
+ * second.
+ */
 const isEvent = ({ method, headers }: IncomingMessage): boolean =>
-  method === 'POST' && headers['x-forwarded-port'] === undefined;
+  method === 'POST' &&
+  headers['x-fsched-deadline-ms'] !== undefined &&
+  headers['x-forwarded-port'] === undefined;
+
+/** Vercel's cron jobs call public paths, whose functions may know them by this name. */
+const posesAsJob = ({ headers }: IncomingMessage): boolean =>
+  /vercel-cron/i.test(headers['user-agent'] ?? '');
 
 /** As on Cloudflare, the job includes its background work. @param spellings the Worker's own for each expression */
 export const workerJob = (
@@ -67,6 +76,10 @@ export const requestJob = (
 });
 
 async function runJobs(jobs: readonly Job[], tick: Tick): Promise<string[]> {
+  if (jobs.length === 0)
+    return [
+      'the function has no `scheduled` handler or cron job; to post a schedule to it, set --event-path',
+    ];
   const due = jobs.filter(({ cron }) => cron === undefined || cron === tick.cron);
   if (due.length === 0)
     return [`no job has the schedule "${tick.cron}", only ${jobs.map(({ cron }) => `"${cron}"`).join(', ')}`];
@@ -82,13 +95,16 @@ async function runJobs(jobs: readonly Job[], tick: Tick): Promise<string[]> {
 export const withJobs =
   (jobs: readonly Job[], listener: Listener | undefined): Listener =>
   (incoming, outgoing) => {
+    if (posesAsJob(incoming)) return sendText(outgoing, 403, 'Forbidden');
     if (!isEvent(incoming))
       return listener ? listener(incoming, outgoing) : sendText(outgoing, 404, 'Not Found');
     return peekBody(incoming, MAX_TICK_BYTES, (body) =>
       guarded(outgoing, async () => {
         const { cron, scheduledTime } = Object(orNull(() => JSON.parse(body.toString())));
         const isTick = typeof cron === 'string' && typeof scheduledTime === 'number';
-        if (!isTick && listener !== undefined) return listener(incoming, outgoing);
+        // Visitors can post to `/` beside a schedule, so the handler of requests never gets a tick there.
+        const isForJobs = isTick && (jobs.length > 0 || incoming.url === '/');
+        if (!isForJobs && listener !== undefined) return listener(incoming, outgoing);
         incoming.resume();
         const failures = await runJobs(
           jobs,

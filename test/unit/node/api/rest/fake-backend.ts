@@ -373,6 +373,7 @@ export class FakeBackend implements RestBackend {
   manageLambda: RestBackend['manageLambda'] = async () =>
     fail({ code: 'CONFLICT', message: "Lambda's management API needs feature level 4" });
   endedReferences: RestBackend['endedReferences'] = () => ({ callers: [], calls: [] });
+  hasEventSender: RestBackend['hasEventSender'] = () => false;
   aliases: RestBackend['aliases'] = () => [];
   changeAliases: RestBackend['changeAliases'] = async () =>
     fail({ code: 'CONFLICT', message: 'aliases need feature level 4' });

@@ -3,11 +3,7 @@ import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { registerHooks } from 'node:module';
 import { test } from 'node:test';
 import { CompactSign, SignJWT, UnsecuredJWT } from 'jose';
-import {
-  authorizerContextOf,
-  grantHeaderOf,
-  isGrantHeader,
-} from '../../../../../node/calls/entries/authorizers/grant.ts';
+import { authorizerContextOf, grantHeaderOf } from '../../../../../node/calls/entries/authorizers/grant.ts';
 import { JwtVerifier, MAX_IMPORTED_BYTES } from '../../../../../node/calls/entries/authorizers/jwt.ts';
 import { signingKeysIn } from '../../../../../node/calls/entries/authorizers/key-set.ts';
 import type { ApiError } from '../../../../../node/calls/http/errors.ts';
@@ -132,8 +128,6 @@ test("handlers get claims as API Gateway's texts, and servers with their types",
   });
   assert.match(grantHeaderOf(grant), /^[ -~]+$/);
   assert.deepEqual(JSON.parse(grantHeaderOf(grant)), { claims: { ...CLAIMS, ...own } });
-  const names = ['x-fsched-authorizer', 'X_Fsched-Authorizer', 'x.fsched.authorizer', 'x-fsched-authorizers'];
-  assert.deepEqual(names.map(isGrantHeader), [true, true, true, false]);
 });
 
 test('a large integer in a claim keeps its digits', async () => {

@@ -57,6 +57,7 @@ function lookUpWith(find: Lookups['function']): LookUp {
     function: find,
     host: unexpected,
     endedReferences: unexpected,
+    hasEventSender: unexpected,
     signingKeys: unexpected,
     keyPair: unexpected,
     thumbprint: unexpected,

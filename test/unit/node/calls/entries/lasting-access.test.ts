@@ -63,6 +63,7 @@ async function open(
     host: async (name) => (name === 'f.test' ? host : REMOVED),
     function: async (name) => succeed(server(name)),
     endedReferences: unexpected,
+    hasEventSender: unexpected,
     signingKeys: unexpected,
     keyPair: unexpected,
     thumbprint: unexpected,

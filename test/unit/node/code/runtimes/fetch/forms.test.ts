@@ -162,6 +162,10 @@ test("only a schedule's event calls `scheduled`, which fails with its background
   work = () => Promise.reject(new Error('late'));
   assert.equal(await event(TICK), '500 Error: late');
 
+  const plain = await serve(t, { default: { fetch } });
+  assert.match(await plain.event(TICK), /^500 .*--event-path/, 'a visitor could post the same');
+  assert.equal(await plain.event({}), '200 got {}');
+
   const alone = await serve(t, { default: { scheduled } });
   assert.equal(await alone.event({}), '500 Error: late');
   assert.equal(await alone.get('/', {}, 'POST', '{}'), '404 Not Found');

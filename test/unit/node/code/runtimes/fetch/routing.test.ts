@@ -312,6 +312,18 @@ test("Vercel's cron jobs present CRON_SECRET", async (t) => {
   assert.equal(await event(tick('@daily')), '200 ');
 });
 
+test("a visitor cannot pose as Vercel's cron job", async (t) => {
+  const { event, get } = await serveProject(t, 'api', {
+    'vercel.json': { crons: [{ path: '/api/a', schedule: '@daily' }] },
+    'api/a.js': {
+      GET: ({ headers }: Request) =>
+        new Response('', { status: headers.get('user-agent')?.includes('vercel-cron') ? 200 : 401 }),
+    },
+  });
+  assert.equal(await event(tick('@daily')), '200 ');
+  assert.equal(await get('/api/a', { 'user-agent': 'vercel-cron/1.0' }), '403 Forbidden');
+});
+
 test('a Worker gets what its assets lack, unless it runs first', async (t) => {
   const fetch = (request: Request, env: Any) =>
     request.url.endsWith('?asset') ? env.FILES.fetch(request) : new Response('worker');
