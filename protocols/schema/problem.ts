@@ -148,7 +148,9 @@ const SELF_NAMING: readonly Subject['kind'][] = ['volume', 'alias', 'backup', 'c
 export function describeProblem(problem: Problem, known?: Subject['kind']): string {
   const { code, subject, details, host, runId, functionName = '' } = problem;
   const { kind, tenant, name } = subject;
-  const command = runId === undefined ? PROBLEMS[code].command : `logs ${runId} --stderr`;
+  // The list of failed events matters more than one run's log, because they await a replay.
+  const command =
+    runId === undefined || code === 'events-failing' ? PROBLEMS[code].command : `logs ${runId} --stderr`;
   const label = kind === 'node' ? `${name} (${host})` : describeSubject(subject);
   const head = kind === known || SELF_NAMING.includes(kind) ? '' : `${label}: `;
   const flag = tenant === null || tenant === DEFAULT_TENANT ? '' : ` --tenant ${tenant}`;
