@@ -4,7 +4,7 @@ import type { Secret } from '../../../protocols/schema/secret.ts';
 import { printableLines } from '../../../protocols/schema/text.ts';
 import { readHtml } from '../../base/lib/html.ts';
 import type { Probe } from '../../calls/entries/urls/probe.ts';
-import { secretsHider } from '../problems/hide-secrets.ts';
+import { secretsHider } from '../access/hide-secrets.ts';
 
 export const REPORT_LIMITS = { lines: 40, lineCharacters: 300, frames: 4, addresses: 4 };
 /** Bounds the search for secrets. */
