@@ -262,6 +262,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/api/service/member-problems.ts',
       'node/calls/entries/abandoned-calls.ts',
       'node/calls/routing/{outage-rule,outcome-log}.ts',
+      'node/master/access/hide-secrets.ts',
       'node/master/{,triggers/}problems/*.ts',
       'protocols/schema/problem.ts',
     ],

@@ -10,8 +10,8 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { shortened } from '../../../protocols/schema/text.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { secretsHider } from '../access/hide-secrets.ts';
 import type { SecretService } from '../access/secret-service.ts';
-import { secretsHider } from './hide-secrets.ts';
 
 export interface ExplainDependencies {
   readonly stateStore: Pick<StateStore, 'task' | 'versionsOf' | 'run'>;

@@ -25,7 +25,9 @@ test('the secret of invoke --secret does not reach a notification', async () => 
   await user.ok('deploy', 'pay.py');
   await user.ok('webhook', 'add', 'team', url, '--events', 'problems');
   for (let count = 0; count < 3; count++) await user.fails(1, 'invoke', 'pay', '--secret', 'KEY=key');
-  const message = await eventually('the problem', () => bodies.find((body) => body.includes('problem.started')));
+  const message = await eventually('the problem', () =>
+    bodies.find((body) => body.includes('problem.started')),
+  );
   assert.doesNotMatch(message, /hunter2/);
   assert.match(message, /left out.*fsched failed-events pay/);
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { secretsHider } from '../../../../../node/master/problems/hide-secrets.ts';
+import { secretsHider } from '../../../../../node/master/access/hide-secrets.ts';
 
 const hide = (text: string, ...values: string[]): string =>
   secretsHider(values.map((value) => ({ value: Buffer.from(value) })))(text);
