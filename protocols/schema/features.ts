@@ -105,6 +105,9 @@ export const FEATURES = {
   keptSettings: { level: 11, title: 'records of the settings that a deploy keeps' },
   trustedCode: { level: 11, title: 'records of the code that an administrator deployed' },
   namesakes: { level: 11, title: 'deletions that leave nothing to a later function of the same name' },
+  jointRestores: { level: 11, title: "restores of all of a function's volumes at once" },
+  heldTriggers: { level: 11, title: 'triggers that wait for the promotion of a restored cluster' },
+  unconfirmedTokens: { level: 11, title: 'tokens that need confirmation after a restore' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 
