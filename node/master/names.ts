@@ -2,7 +2,9 @@
  * Resolves the names of functions, schedules and webhooks. A name is looked up in exactly one tenant, never in its
  * parent or sub-tenants, however much the caller may see. Only ids and lists span tenants.
  */
+
 import { parseAlias, selectsCanary } from '../../protocols/schema/alias.ts';
+import { isDeletedName } from '../../protocols/schema/deleted-name.ts';
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import type { ScheduleState } from '../../protocols/schema/schedule.ts';
 import type { Task } from '../../protocols/schema/task.ts';
@@ -70,6 +72,9 @@ const REMEDIES = {
 
 /** The failure for an unknown name. The message does not reveal whether another tenant uses the name. */
 export function unknownName(kind: keyof typeof REMEDIES, { tenant, name }: QualifiedName): Answer<never> {
-  const message = `there is no ${kind} ${JSON.stringify(name)} in tenant ${tenant}; ${REMEDIES[kind]}`;
+  const remedy = isDeletedName(name)
+    ? 'that stands for a deleted one, so name one that exists instead'
+    : REMEDIES[kind];
+  const message = `there is no ${kind} ${JSON.stringify(name)} in tenant ${tenant}; ${remedy}`;
   return fail({ code: 'NOT_FOUND', message });
 }

@@ -103,13 +103,17 @@ export function parseDestination(text: string, kind: DestinationKind): Outcome<D
     return /\.fifo\/?$/.test(text)
       ? fail('a FIFO queue is not supported, as on Lambda; use a standard queue')
       : succeed({ type: 'queue', address: text });
-  const [, name, qualifier = '$LATEST'] = FUNCTION_ARN.exec(text) ?? [];
-  if (kind === 'deadLetterQueue' || (name === undefined && /^(?:arn|https?):/.test(text)))
+  if (kind === 'deadLetterQueue' || (!FUNCTION_ARN.test(text) && /^(?:arn|https?):/.test(text)))
     return fail(
       `it must be the URL or ARN of an SQS queue${kind === 'deadLetterQueue' ? '' : ', or a function'}`,
     );
-  const reference = qualifier === '$LATEST' ? (name ?? text) : `${name}@${qualifier}`;
-  return succeed({ type: 'function', reference });
+  return succeed({ type: 'function', reference: functionIn(text) });
+}
+
+/** Returns the reference in a function's ARN, and any other text unchanged. */
+export function functionIn(destination: string): string {
+  const [, name = destination, qualifier = '$LATEST'] = FUNCTION_ARN.exec(destination) ?? [];
+  return qualifier === '$LATEST' ? name : `${name}@${qualifier}`;
 }
 
 /** One destination of one function, by the name that the events were sent to. */

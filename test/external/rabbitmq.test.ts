@@ -105,10 +105,11 @@ async function testBroker(t: TestContext, prefix?: string): Promise<void> {
   };
 
   await t.test(
-    'messages wait in their queue while the function is deleted, and run once it exists again',
+    'messages wait in their queue while their version is deleted, and run once it exists again',
     async () => {
+      await api.upload('gone', 'echo zero');
       const task = await api.upload('gone', 'echo one');
-      const queues = await addEach('gone', { function_name: 'gone' });
+      const queues = await addEach('gone', { function_name: 'gone@2' });
       await api.ok('DELETE', `/tasks/${task}`);
       for (const queue of queues) await send(queue, '');
       await assertAllWait(queues, /gone/);
@@ -253,9 +254,10 @@ async function testBroker(t: TestContext, prefix?: string): Promise<void> {
   );
 
   await t.test('during a broker memory alarm, only messages that need a reply are delayed', async () => {
+    await api.upload('alarm', 'echo zero');
     const task = await api.upload('alarm', 'echo one');
-    const queues = await addEach('alarm', { function_name: 'alarm', prefetch: 2 });
-    // Delete the function, so that the messages stay queued until the broker's memory alarm has started.
+    const queues = await addEach('alarm', { function_name: 'alarm@2', prefetch: 2 });
+    // Delete the version, so that the messages stay queued until the broker's memory alarm has started.
     await api.ok('DELETE', `/tasks/${task}`);
     for (const queue of queues) {
       await send(queue, '');

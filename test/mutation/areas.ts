@@ -566,12 +566,15 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
   },
   relations: {
-    sources: ['node/cluster/state/relations.ts'],
+    sources: ['node/cluster/state/{relations,apply/deleted-names}.ts', 'protocols/schema/deleted-name.ts'],
     partly: {
       sources: ['node/cluster/state/state-store.ts'],
       mentioning: /RELATIONS|records\(|record\b|hasRows/,
     },
-    moreTests: ['node/master/{access/secret-service,functions/delete-function,tenant-deletion}'],
+    moreTests: [
+      'node/cluster/state/deleted-names',
+      'node/master/{access/secret-service,functions/delete-function,tenant-deletion}',
+    ],
   },
   invocation: {
     sources: ['node/calls/routing/*.ts'],

@@ -75,6 +75,10 @@ export class ArchiveTable implements Table {
     return true;
   }
 
+  mapSegments(change: (segment: Segment) => Segment): void {
+    this.#segments = this.#segments.map(change);
+  }
+
   deleteWhere(matches: (owned: { readonly tenant?: string }) => boolean): void {
     this.#segments = this.#segments.filter((segment) => !matches(segment));
     for (const tenant of this.#expired.keys()) if (matches({ tenant })) this.#expired.delete(tenant);

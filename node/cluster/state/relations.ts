@@ -44,7 +44,7 @@ export interface Callee extends QualifiedName {
 }
 /** `deleteFunction` deletes the records of these kinds. Triggers and event sources share one namespace. */
 export type OwnedKind = 'schedules' | 'triggers' | 'domains';
-/** The records of these kinds also serve other functions, so a deletion only warns of them. */
+/** The records of these kinds also serve other functions, so a deletion leaves them. See `deleted-names.ts`. */
 export type SharedKind = 'routeSets' | 'functions' | 'projects';
 export type ReferenceKind = OwnedKind | SharedKind;
 

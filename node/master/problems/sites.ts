@@ -39,7 +39,7 @@ export function* findLostSites(
     yield {
       code: 'route-broken',
       subject: { kind: 'routes', tenant, name },
-      details: `${lost.name} fails, because ${lost.functionName} does not exist: ${lost.functionName.includes('@') ? 'set that alias' : 'deploy that'}, or change the routes, which "fsched routes list" shows`,
+      details: `${lost.name} fails, because ${lost.functionName} does not exist: set the routes again with a function that does; "fsched routes list" shows them`,
     };
   }
 }

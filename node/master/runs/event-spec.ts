@@ -1,6 +1,7 @@
 /** Converts a submission into an asynchronous event's run, and a failed event back into a submission. Pure. */
 
 import type { AsyncEvent } from '../../../protocols/schema/async-event.ts';
+import { isDeletedName, originalName } from '../../../protocols/schema/deleted-name.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import { executedVersionOf } from '../../../protocols/schema/lambda.ts';
 import { type Answer, conflict, succeed } from '../../../protocols/schema/outcome.ts';
@@ -84,6 +85,10 @@ export function replayOf({ spec }: Run, to?: string): Answer<Omit<SubmitRequest,
     return conflict(
       `run ${id} had secrets of its own, which are not retained; submit its event again with them`,
     );
+  if (isDeletedName(functionName) && to === undefined)
+    return conflict(
+      `the function of run ${id} was deleted; to give its event to a new ${originalName(functionName)}, name a version or alias with --to`,
+    );
   const {
     options,
     timeLimitMs,
@@ -99,7 +104,7 @@ export function replayOf({ spec }: Run, to?: string): Answer<Omit<SubmitRequest,
     ...(outputs && { outputs }),
     ...(callers && { callers }),
     tenant: tenantOf(spec),
-    functionName: referenceOfOutlet({ functionName, qualifier: to ?? alias }),
+    functionName: referenceOfOutlet({ functionName: originalName(functionName), qualifier: to ?? alias }),
     timeLimitMs: timeLimitMs ?? null,
     maxSlowdown: maxSlowdown ?? null,
     secrets: [],

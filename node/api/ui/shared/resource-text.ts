@@ -29,7 +29,11 @@ function describeVersions(versions: readonly number[]): string {
 
 /** Says what becomes of the objects that name a deleted function. */
 export const deletionWarnings = ({ name, named_by: namedBy }: FunctionResources): readonly string[] => [
-  ...namedBy.route_sets.map((set) => `the routes of ${set} remain, and those that use ${name} fail`),
-  ...namedBy.functions.map((sender) => `${sender} keeps ${name} as a destination, and its deliveries fail`),
+  ...namedBy.route_sets.map(
+    (set) => `the routes of ${set} remain, and those that use ${name} fail until they are set again`,
+  ),
+  ...namedBy.functions.map(
+    (sender) => `${sender} keeps ${name} as a destination, and its deliveries fail until that is set again`,
+  ),
   ...namedBy.projects.map((project) => `the next deploy of the project ${project} may create ${name} again`),
 ];

@@ -3,11 +3,17 @@
  * has versions cannot be deleted, so an alias's tenant always exists too.
  */
 
-import { type Alias, type AliasKey, MAX_ALIASES_PER_FUNCTION } from '../../../../protocols/schema/alias.ts';
+import {
+  type Alias,
+  type AliasKey,
+  MAX_ALIASES_PER_FUNCTION,
+  referenceOf,
+} from '../../../../protocols/schema/alias.ts';
 import { isSuperseded } from '../../../../protocols/schema/lambda.ts';
 import type { State } from '../registry.ts';
 import { FULL, NOT_FOUND, STALE } from '../results.ts';
 import { keyOfFunction } from '../task-versions.ts';
+import { markDeletedQualifier } from './deleted-names.ts';
 import { detachDomains } from './domains.ts';
 import { changed, type Handlers } from './handler.ts';
 import { beforeAliasPut, resourceOfAlias } from './lambda.ts';
@@ -28,6 +34,7 @@ export const ALIAS_HANDLERS = {
     if (alias.revision !== revision) return STALE;
     state.aliases.delete(key);
     state.lambdaResources.delete(resourceOfAlias(key));
+    markDeletedQualifier(state, { tenant: key.tenant, name: referenceOf(key) });
     detachDomains(state);
     return changed(state, 'tasks');
   },

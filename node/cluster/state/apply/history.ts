@@ -1,9 +1,11 @@
 /** Commands that archive, pin and delete finished runs. */
+
 import { isTerminal } from '../../../../protocols/schema/run.ts';
 import { revisionsOf, withoutFiles } from '../archive.ts';
 import type { State } from '../registry.ts';
 import { NOT_FOUND, STALE } from '../results.ts';
 import type { ApplyResult } from '../types.ts';
+import { withDeletedNames } from './deleted-names.ts';
 import { changed, type Handlers } from './handler.ts';
 
 export const HISTORY_HANDLERS = {
@@ -19,7 +21,8 @@ export const HISTORY_HANDLERS = {
   'runs-archive': (state, change) => {
     const runs = change.runIds.flatMap((id) => state.runs.get(id) ?? []).filter(isTerminal);
     const isUnchanged = runs.length === change.runIds.length && revisionsOf(runs) === change.revisions;
-    if (!isUnchanged || !state.archive.change(change)) return STALE;
+    const add = change.add && withDeletedNames(state, change.add);
+    if (!isUnchanged || !state.archive.change({ ...change, add })) return STALE;
     const pin = new Set(change.pin);
     for (const run of runs) {
       state.runs.forget(run.spec.id);

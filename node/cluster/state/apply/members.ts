@@ -1,4 +1,5 @@
 /** Commands that change membership and the feature level. */
+
 import {
   advertisedLevel,
   BASE_LEVEL,
@@ -8,6 +9,7 @@ import {
 import { outsideUsesOf } from '../outside-uses.ts';
 import { FULL, NOT_FOUND, OK, STALE } from '../results.ts';
 import { withRevisions } from '../revisions.ts';
+import { markEarlierDeletions } from './deleted-names.ts';
 import { changed, type Handlers } from './handler.ts';
 import { endEarlierReferences } from './tenant-references.ts';
 
@@ -61,6 +63,7 @@ export const MEMBER_HANDLERS = {
     for (const task of revised) tasks.replace(task);
     if (reaches('runHistory')) runs.beginHistory();
     if (reaches('tenantReferences')) endEarlierReferences(state);
+    if (reaches('namesakes')) markEarlierDeletions(state);
     if (reaches('daemonRules')) state.networkExceptions.grant(outsideUsesOf(state).map(({ use }) => use));
     // A cluster created by the first release is at the base feature level, like a new cluster. It counts as new only
     // if it has never had a task.

@@ -8,6 +8,7 @@ import type { State } from '../registry.ts';
 import { EXISTS, IN_USE, NOT_FOUND, STALE } from '../results.ts';
 import { keyOfFunction, withEnvironment } from '../task-versions.ts';
 import type { ApplyResult } from '../types.ts';
+import { markDeletedFunction, markDeletedQualifier } from './deleted-names.ts';
 import { detachDomains } from './domains.ts';
 import { changed, type Handlers } from './handler.ts';
 import { addVersion, hasNewest } from './lambda.ts';
@@ -23,11 +24,17 @@ export function versionRefusal(state: State, task: Task): ApplyResult | null {
 }
 
 /** A later function with the same name must inherit nothing, such as a public URL. */
-function afterTaskDelete({ tasks, lambdaResources, endedReferences }: State, task: Task): void {
+function afterTaskDelete(state: State, task: Task, version: number | undefined): void {
+  const { tasks, lambdaResources, endedReferences } = state;
   const owner = { tenant: tenantOf(task), name: task.name };
-  if (tasks.newest(keyOfFunction(owner))) return;
+  if (tasks.newest(keyOfFunction(owner))) {
+    if (version !== undefined) markDeletedQualifier(state, { ...owner, name: `${task.name}@${version}` });
+    return;
+  }
   lambdaResources.delete({ tenant: owner.tenant, functionName: owner.name, alias: null });
   endedReferences.put(owner, { callers: [], calls: [] });
+  // The staged version of a failed first deploy has no number. What names its function still waits for that.
+  if (version !== undefined) markDeletedFunction(state, owner);
 }
 
 export const TASK_HANDLERS = {
@@ -44,13 +51,12 @@ export const TASK_HANDLERS = {
     if (!task) return NOT_FOUND;
     if (state.runs.active.all().some(({ spec }) => spec.taskId === taskId)) return IN_USE;
     if (aliasesUsing(state, task).length > 0) return IN_USE;
-    if (keepsVersions && !task.staged) {
-      const versions = state.tasks.versionsOf(task.name, tenantOf(task));
-      const next = versions[versions.findIndex(({ id }) => id === taskId) + 1];
-      if (next !== undefined) state.tasks.replace(next);
-    }
+    const versions = task.staged ? [] : state.tasks.versionsOf(task.name, tenantOf(task));
+    const at = versions.findIndex(({ id }) => id === taskId);
+    const next = versions[at + 1];
+    if (keepsVersions && next !== undefined) state.tasks.replace(next);
     state.tasks.delete(task);
-    afterTaskDelete(state, task);
+    afterTaskDelete(state, task, versions[at]?.version);
     detachDomains(state);
     state.observations.drop(taskId);
     if (state.profiles.drop(taskId)) changed(state, 'profiles');

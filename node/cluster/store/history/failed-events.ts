@@ -1,5 +1,7 @@
 /** Selects and counts failed events, among runs and in the rows of archive segments. Pure. */
+
 import type { Segment } from '../../../../protocols/schema/archive.ts';
+import { deletedName, isDeletedName } from '../../../../protocols/schema/deleted-name.ts';
 import type { Run } from '../../../../protocols/schema/run.ts';
 import { sumOf } from '../../../../protocols/schema/statistics.ts';
 import { type QualifiedName, tenantOf } from '../../../../protocols/schema/tenant.ts';
@@ -14,6 +16,17 @@ export const countFailedIn = ({ tenant, failedEvents = [] }: Segment, wanted?: Q
   sumOf(failedEvents, ({ functionName, count }) =>
     wanted === undefined || (functionName === wanted.name && tenant === wanted.tenant) ? count : 0,
   );
+
+/** The deletion of a function renames its failed events only in a segment's row. This applies that to the runs. */
+export function withNamesOf({ failedEvents = [] }: Segment, runs: readonly Run[]): readonly Run[] {
+  const names = new Set(failedEvents.map(({ functionName }) => functionName));
+  if (!names.values().some(isDeletedName)) return runs;
+  return runs.map((run) => {
+    const { functionName = '' } = run.spec;
+    if (!run.isFailedEvent || names.has(functionName)) return run;
+    return { ...run, spec: { ...run.spec, functionName: deletedName(functionName) } };
+  });
+}
 
 /** Yields counts of failed events. A function can have several, which add up. */
 export function* failedEventCounts(

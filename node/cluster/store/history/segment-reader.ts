@@ -1,9 +1,11 @@
 /** Loads segments from the local blob store or from other nodes, and caches the most recently used ones. */
+
 import { buffer } from 'node:stream/consumers';
 import { LRUCache } from 'lru-cache';
 import type { BlobTransferStore } from '../../../../protocols/blob/index.ts';
 import { ArchiveUnavailableError, type Segment } from '../../../../protocols/schema/archive.ts';
 import type { Run } from '../../../../protocols/schema/run.ts';
+import { withNamesOf } from './failed-events.ts';
 import { decodeSegment } from './segment.ts';
 
 export const CACHED_SEGMENTS = 8;
@@ -40,7 +42,7 @@ export class SegmentReader {
     try {
       const runs = await loading;
       if (runs === null) throw new ArchiveUnavailableError(sha256);
-      return runs;
+      return withNamesOf(segment, runs);
     } catch (error) {
       this.#cache.delete(sha256);
       throw error;

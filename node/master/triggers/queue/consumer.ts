@@ -82,6 +82,10 @@ export class QueueConsumer {
     this.#stopping.abort();
   }
 
+  get functionName(): string {
+    return this.#trigger.settings.functionName;
+  }
+
   get status(): ConsumerStatus {
     const counts = { ...this.#totals, inProgress: this.#unfinished.size };
     const stall = this.#stall();

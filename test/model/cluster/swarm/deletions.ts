@@ -4,26 +4,18 @@ import { expect } from './expect.ts';
 import { fieldsOf, isLive, rowsOf, tenantOfRow } from './rows.ts';
 
 const GONE = 'what is deleted is gone';
-/** docs/deploy/versions.md says that these outlive a function. Its runs and instances end soon after it. */
-const REMAINING: readonly Row['type'][] = [
-  'route-set',
-  'project',
-  'webhook',
-  'deliveries',
-  'run',
-  'instance',
-  'array',
-];
+/** docs/deploy/versions.md says that these keep a function's name. Its runs and instances end soon after it. */
+const REMAINING: readonly Row['type'][] = ['project', 'webhook', 'run', 'instance', 'array'];
+const NAMING = ['functionName', 'onSuccess', 'onFailure'];
 
 export function checkFunctionIsGone(rows: readonly Row[], tenant: string, name: string): void {
   const isNamed = (row: Row): boolean => {
-    if (row.type === 'task') return row.task.name === name;
+    if (row.type === 'task' && row.task.name === name) return true;
+    if (row.type === 'task' && row.task.staged) return false;
     if (row.type === 'domain')
       return row.domain.target.type === 'function' && row.domain.target.name === name;
     if (row.type === 'ended-references') return row.references.name === name;
-    return fieldsOf(row).some(
-      ([key, value]) => key === 'functionName' && String(value).split('@')[0] === name,
-    );
+    return fieldsOf(row).some(([key, value]) => NAMING.includes(key) && String(value).split('@')[0] === name);
   };
   for (const row of rows.filter((each) => isLive(each) && !REMAINING.includes(each.type)))
     expect(

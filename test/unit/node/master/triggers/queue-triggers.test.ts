@@ -95,7 +95,7 @@ test('a trigger that cannot reply opens no new broker session, and later finishe
   assert.deepEqual([runCount(), events], [1, ['reply', 'acknowledge']]);
 });
 
-test('a trigger starts no broker session while its function is missing', async () => {
+test('a trigger starts no broker session once its function is deleted, even for a namesake', async () => {
   const { apply, service, world, pass } = await setUp();
   assert.ok(apply({ type: 'task-delete', taskId: TASK.id }).ok);
   world.disconnect();
@@ -103,7 +103,8 @@ test('a trigger starts no broker session while its function is missing', async (
   assert.deepEqual([world.sessions, service.problems().length > 0], [1, true]);
   apply({ type: 'task-create', task: TASK });
   await pass();
-  assert.deepEqual([world.sessions, service.problems()], [2, []]);
+  assert.equal(world.sessions, 1);
+  assert.match(service.problems()[0]?.details ?? '', /~deleted/);
 });
 
 test("a trigger does not reconnect while an unfinished message is near the broker's delivery limit", async () => {
