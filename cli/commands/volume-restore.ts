@@ -1,12 +1,13 @@
 import type { Command } from 'commander';
-import { nameVolumes, volumeCommand } from '../../protocols/schema/volume-advice.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, withApiOptions } from '../api-command.ts';
+import { confirm } from '../confirm.ts';
+import { CliError, EXIT } from '../exit-codes.ts';
 import { formatIso, formatMoment } from '../format.ts';
-import { note, show, showProgress } from '../output.ts';
+import { show, showProgress } from '../output.ts';
 import { AT_OPTION, timeOf } from '../repository.ts';
 import { wrap } from '../table.ts';
-import { confirmReplacement, type ListedVolume, listVolumes } from '../volume-notes.ts';
+import { confirmReplacement, listVolumes, tenantOfClient } from '../volume-notes.ts';
 
 interface Flags extends ApiFlags {
   readonly at?: string;
@@ -17,9 +18,9 @@ interface Flags extends ApiFlags {
 
 export function registerVolumeRestore(volume: Command): void {
   withApiOptions(volume.command('restore <name>'), { patient: true })
-    .description('get a volume back from the scheduled backups')
+    .description("get a volume and its function's others back from one scheduled backup")
     .option(...AT_OPTION)
-    .option('--as <name>', 'restore it as another volume')
+    .option('--as <name>', 'restore only this volume, under another or the same name')
     .option('--force', 'replace all files of an existing volume')
     .option('--yes', 'do not ask before replacing an intact volume')
     .action(restore);
@@ -33,44 +34,36 @@ async function restore(name: string, flags: Flags): Promise<void> {
     ...(as !== undefined && { as }),
   };
   const client = makeClient(flags);
-  await confirmReplacement(client, as ?? name, flags);
+  const others = as === undefined && force ? await othersOf(client, name) : [];
+  const names = [name, ...others].join(', ');
+  if (others.length === 0) await confirmReplacement(client, as ?? name, flags);
+  else if (!flags.yes)
+    await confirm(
+      `One function mounts the volumes ${names}, which may have newer files than the backup. Replace the files of all?`,
+      `nothing was changed (--as ${name} restores only that volume)`,
+    );
   const restored = await client
     .post('/volumes/{name}/restore', { path: { name }, body })
-    .finally(showProgress(() => `restoring ${name}`));
+    .finally(showProgress(() => `restoring ${names}`));
+  const { restored_with: restoredWith, backup_finished_at: savedAt } = restored;
   show(flags, restored, () =>
     wrap(
-      `restored ${restored.name} on node ${restored.node_name}, from the backup of ${formatMoment(restored.backup_finished_at)}`,
+      `restored ${[restored.name, ...(restoredWith ?? [])].join(', ')} on node ${restored.node_name}, from the backup of ${formatMoment(savedAt)}`,
     ),
   );
-  await noteOthers(client, restored, restored.name === name);
+  if (restoredWith === undefined && others.length > 0)
+    throw new CliError(
+      EXIT.FAILED,
+      `the master runs an older release, and restored only ${name}: restore ${others.join(', ')} with --at ${savedAt}`,
+    );
 }
 
-/**
- * Says that the function's other volumes may not fit the restored one.
- * @param isOwnCopy false if the files are those of another volume, whose function's other volumes are unknown
- */
-async function noteOthers(
-  client: ApiClient,
-  restored: ListedVolume & { readonly backup_finished_at: string },
-  isOwnCopy: boolean,
-): Promise<void> {
-  const { name, tenant, function_name: functionName, backup_finished_at: at } = restored;
-  if (!functionName) return;
-  // The restore has succeeded, so a failure to list something must not make the command fail.
-  const others = (await listVolumes(client).catch(() => [])).filter(
-    (each) => each.tenant === tenant && each.function_name === functionName && each.name !== name,
+/** Returns the names of the other volumes of a volume's function. */
+async function othersOf(client: ApiClient, name: string): Promise<string[]> {
+  const tenant = await tenantOfClient(client);
+  const volumes = (await listVolumes(client)).filter((each) => each.tenant === tenant);
+  const owner = volumes.find((each) => each.name === name)?.function_name;
+  return volumes.flatMap((each) =>
+    owner && each.function_name === owner && each.name !== name ? each.name : [],
   );
-  if (others.length === 0) return;
-  note(
-    `${functionName} also mounts ${nameVolumes(others)}, whose files stay at another time unless you restore them to the same backup; let ${functionName} write nothing until you have`,
-  );
-  const listed = isOwnCopy ? await client.get('/backups').catch(() => null) : null;
-  const saved = listed?.backups.find((each) => each.finished_at === at)?.volumes ?? [];
-  for (const other of others)
-    note(
-      // Where that backup lacks a volume, --at would take an earlier copy.
-      saved.some((each) => each.name === other.name && each.tenant === tenant)
-        ? `run ${volumeCommand('restore', other, '--at', at, '--force')}`
-        : `that backup may have no matching copy of ${other.name}: see "fsched backups list"`,
-    );
 }

@@ -74,10 +74,11 @@ export function openVolumes(context: Context, parts: StorageParts & ClusterParts
   const checks = new VolumeChecks({ store, log: logFor, clock });
   stateStore.onApplied((command, { ok }) => {
     if (ok && command.type === 'volume-forget') checks.forget(command.id);
-    if (!ok || command.type !== 'volume-put' || !command.keepsFiles) return;
+    if (!ok || command.type !== 'volume-put') return;
     // No removal will stop the processes that have the replaced files.
-    const { volume, replaces } = command;
-    if (replaces !== undefined && store.ids.has(replaces)) restart(volume, () => store.close(replaces));
+    for (const { volume, replaces, keepsFiles } of [command, ...(command.others ?? [])])
+      if (keepsFiles && replaces !== undefined && store.ids.has(replaces))
+        restart(volume, () => store.close(replaces));
   });
   health.add('volume-leftover', () => {
     // A node that has yet to replay its log knows no volumes.

@@ -52,7 +52,7 @@ import { MaxRunning, Profile, Task } from './task.ts';
 import { Tenant, TenantName } from './tenant.ts';
 import { ApiToken, AuditEntry, JoinToken, TokenId } from './token.ts';
 import { TRIGGER_COMMANDS } from './trigger.ts';
-import { MAX_CHECKED_VOLUMES, Volume, VolumeId } from './volume.ts';
+import { MAX_CHECKED_VOLUMES, MAX_MOUNTS, Volume, VolumeChange, VolumeId } from './volume.ts';
 import { Webhook, WebhookId } from './webhook.ts';
 
 export const Command = Type.Union([
@@ -103,6 +103,9 @@ export const Command = Type.Union([
   variant('api-token-put', { token: ApiToken, replaces: nullable(TokenId) }),
   /** Revokes a join token or an API token. */
   variant('token-revoke', { id: TokenId, atMs: moment() }),
+  /** Revokes the join tokens, and makes the API tokens unconfirmed. Both need the feature `unconfirmedTokens`. */
+  variant('tokens-suspend', { atMs: moment() }),
+  variant('token-confirm', { id: TokenId }),
   variant('audit', { entry: AuditEntry }),
   /** Creates or updates a tenant. With `reusedTenantNames`, creation first removes all that the name held. */
   variant('tenant-put', { tenant: Tenant }),
@@ -286,11 +289,10 @@ export const Command = Type.Union([
    * its namesake, whose id must be `replaces`. This and the next command need the feature `volumes`.
    */
   variant('volume-put', {
-    volume: Volume,
+    ...VolumeChange.properties,
     from: nullable(Volume.properties.state),
-    replaces: Type.Optional(VolumeId),
-    /** Forgets the row that this deletes, so that its files stay on the node. Needs the feature `volumeHistory`. */
-    keepsFiles: Type.Optional(Type.Literal(true)),
+    /** These make the same step, or nothing changes. Needs the feature `jointRestores`. */
+    others: Type.Optional(listOf(VolumeChange, MAX_MOUNTS)),
   }),
   variant('volume-forget', { id: VolumeId }),
   /** Applies only if its revision is the next one. Needs the feature `scheduledBackups`. */

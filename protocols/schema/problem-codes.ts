@@ -73,10 +73,13 @@ export const PROBLEMS = {
   }),
   'deliveries-failing': cluster('Deliveries to a destination fail', { command: 'failed-events FUNCTION' }),
   'alias-shut-out': cluster('An alias points to a version that cannot use its volume'),
-  'volume-unavailable': cluster('A volume is damaged, or its node is drained, away or removed', {
-    holdMs: RESTART_MS,
-  }),
-  'volume-at-risk': cluster('A volume is nearly full, went back in time, or is missing from the last backup'),
+  'volume-unavailable': cluster(
+    'A volume is damaged or went back in time, or its node is drained, away or removed',
+    {
+      holdMs: RESTART_MS,
+    },
+  ),
+  'volume-at-risk': cluster('A volume is nearly full, or is missing from the last backup'),
   'certificate-failing': cluster('An HTTPS certificate cannot be obtained or renewed', {
     command: 'domains list',
   }),

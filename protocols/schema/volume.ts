@@ -64,6 +64,15 @@ export const Volume = Type.Object({
 });
 export type Volume = Value<typeof Volume>;
 
+/** The new row of a volume. */
+export const VolumeChange = Type.Object({
+  volume: Volume,
+  replaces: Type.Optional(VolumeId),
+  /** Forgets the row that this deletes, so that its files stay on the node. Needs the feature `volumeHistory`. */
+  keepsFiles: Type.Optional(Type.Literal(true)),
+});
+export type VolumeChange = Value<typeof VolumeChange>;
+
 const VolumeMount = Type.Object({
   name: VolumeName,
   /** Absolute, or relative to the code directory. */

@@ -78,3 +78,13 @@ export function userOf(
   );
   return users.find((task) => newestOf(task)?.id === task.id) ?? users.find(({ staged }) => staged);
 }
+
+/** Returns the volume, followed by the others that its function mounts. Their files must be of one moment. */
+export function mountedWith(
+  { tenant, name }: Name,
+  state: { tasks(): readonly Task[]; taskNamed(name: string, tenant: string): Task | undefined },
+): Name[] {
+  const user = userOf({ tenant, name }, state.tasks(), (task) => state.taskNamed(task.name, tenant));
+  const names = new Set([name, ...(user?.settings?.volumes?.map((each) => each.name) ?? [])]);
+  return Array.from(names, (each) => ({ tenant, name: each }));
+}

@@ -1,4 +1,5 @@
-/** Restores volumes from the repository: one at a tenant's request, or all of them in a cluster that was restored. */
+/** Restores volumes from the repository: those of a function on request, or all in a cluster that was restored. */
+
 import {
   type Answer,
   type ApiFailure,
@@ -9,23 +10,25 @@ import {
   succeed,
 } from '../../../protocols/schema/outcome.ts';
 import type { Volume } from '../../../protocols/schema/volume.ts';
-import { labelOf } from '../../../protocols/schema/volume-advice.ts';
+import { labelOf, nameVolumes, volumeCommand } from '../../../protocols/schema/volume-advice.ts';
 import { formatIso } from '../../base/lib/format.ts';
 import { PeriodicService } from '../../base/lib/periodic.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import {
   archiveOf,
   finishedBy,
+  fittingCopies,
   isCopyOf,
   isOwn,
-  newestCopy,
   type SavedBackup,
   type SavedVolume,
   volumeKeyOf,
 } from '../../cluster/recovery/repository/catalog.ts';
 import { withRemedy } from '../../cluster/recovery/repository/restic-error.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import type { ImportRequest, VolumeTransfers } from '../volumes/transfers.ts';
+import type { Name } from '../../cluster/state/table.ts';
+import { mountedWith } from '../../cluster/state/volumes.ts';
+import type { Archive, ImportRequest, VolumeTransfers } from '../volumes/transfers.ts';
 import type { VolumeView } from '../volumes/volume-service.ts';
 import type { PlanStore } from './plan-store.ts';
 import { joinProblems } from './take-backup.ts';
@@ -37,7 +40,7 @@ export const RETRY_MS = 15_000;
 export const CATALOG_MS = 30_000;
 
 export interface VolumeRestoresDependencies {
-  readonly stateStore: Pick<StateStore, 'volumes' | 'tenants'>;
+  readonly stateStore: Pick<StateStore, 'volumes' | 'tenants' | 'tasks' | 'taskNamed'>;
   readonly plans: PlanStore;
   readonly transfers: Pick<VolumeTransfers, 'import'>;
   /** The nodes that are up. */
@@ -47,14 +50,24 @@ export interface VolumeRestoresDependencies {
 }
 
 export interface RestoreRequest extends Pick<ImportRequest, 'tenant' | 'name' | 'force' | 'signal'> {
-  /** The name of the volume that gets the files. */
-  readonly target: string;
+  /** The only volume that gets files. Without it, all volumes of the function are restored. */
+  readonly target: string | undefined;
   readonly atMs: number | undefined;
 }
 
 export interface RestoredVolume {
   readonly view: VolumeView;
   readonly savedAtMs: number;
+  /** The names of the other volumes that were restored. */
+  readonly others: readonly string[];
+}
+
+/** A volume that gets the files of a copy. */
+interface Part extends Name {
+  readonly copy: SavedVolume;
+  /** The id that the volume had when the restore began. */
+  readonly replaced: string | undefined;
+  readonly sizeBytes: number;
 }
 
 export class VolumeRestores extends PeriodicService {
@@ -113,20 +126,29 @@ export class VolumeRestores extends PeriodicService {
   }
 
   async restore({ target, atMs, ...request }: RestoreRequest): Promise<Answer<RestoredVolume>> {
+    const { stateStore } = this.#deps;
     const backups = await this.list();
     if (!backups.ok) return backups;
-    const copy = newestCopy(
-      finishedBy(backups.value, atMs),
-      volumeKeyOf(request, this.#deps.stateStore.tenants),
-    );
-    if (copy === undefined) {
+    const group = target === undefined ? mountedWith(request, stateStore) : [request];
+    const alone = `to restore only ${request.name}, add --as ${request.name}`;
+    // The owner of a deleted volume does not expect its restore to replace any files.
+    const existing = group.find((each) => stateStore.volumes.named(each) !== undefined);
+    if (existing !== undefined && existing.name !== request.name)
+      return conflict(
+        `one function mounts ${nameVolumes(group)}: replace them all with ${volumeCommand('restore', existing, '--force')}; ${alone}`,
+      );
+    const [copy, ...others] = this.#copiesOf(group, finishedBy(backups.value, atMs));
+    if (copy === undefined || others.length + 1 < group.length) {
       const when = atMs === undefined ? '' : ` that was finished by ${formatIso(atMs)}`;
+      const advice =
+        group.length > 1 ? `; one function mounts them, so one backup must have them all; ${alone}` : '';
       return notFound(
-        `there is no backup of the volume ${labelOf(request)}${when}; see "fsched backups list"`,
+        `there is no backup of ${nameVolumes(group)}${when}; see "fsched backups list"${advice}`,
       );
     }
-    const view = await this.#import(copy, { ...request, name: target });
-    return view.ok ? succeed({ view: view.value, savedAtMs: copy.atMs }) : view;
+    const view = await this.#import(copy, others, { ...request, name: target ?? request.name });
+    if (!view.ok) return view;
+    return succeed({ view: view.value, savedAtMs: copy.atMs, others: others.map(({ name }) => name) });
   }
 
   protected async tick(): Promise<void> {
@@ -157,16 +179,28 @@ export class VolumeRestores extends PeriodicService {
     if (at < 0) return ['the repository no longer has that backup: use "fsched volume restore"'];
     const problems: string[] = [];
     for (const volume of this.#pending()) {
-      const copy = newestCopy(listed.value.slice(at), volumeKeyOf(volume, stateStore.tenants));
+      // Its function does not start before all of these copies are on one node.
+      const copies = this.#copiesOf(mountedWith(volume, stateStore), listed.value.slice(at));
+      const copy = copies.find(({ name }) => name === volume.name);
       // The operator may have imported newer files meanwhile.
       if (copy === undefined || stateStore.volumes.named(volume)?.id !== volume.id) continue;
       const { tenant, name } = volume;
-      const imported = await this.#import(copy, { tenant, name, force: true, signal: this.#stopped.signal });
+      const imported = await this.#import(copy, [], {
+        tenant,
+        name,
+        force: true,
+        signal: this.#stopped.signal,
+      });
       if (imported.ok)
         logger.info({ tenant, volume: name, savedAt: formatIso(copy.atMs) }, 'volume restored');
       else problems.push(imported.error.message);
     }
     return problems;
+  }
+
+  #copiesOf(group: readonly Name[], backups: readonly SavedBackup[]): SavedVolume[] {
+    const keys = group.map((each) => volumeKeyOf(each, this.#deps.stateStore.tenants));
+    return fittingCopies(backups, keys);
   }
 
   async #readCatalog(): Promise<Answer<readonly SavedBackup[]>> {
@@ -175,37 +209,57 @@ export class VolumeRestores extends PeriodicService {
     return repository.value.catalog().then(({ backups }) => succeed(backups), unreadable);
   }
 
+  /** Gives the first copy to the wanted volume, and the others to the volumes of their own names. */
   async #import(
-    copy: SavedVolume,
+    first: SavedVolume,
+    others: readonly SavedVolume[],
     wanted: Omit<RestoreRequest, 'target' | 'atMs'>,
   ): Promise<Answer<VolumeView>> {
     const { stateStore, plans, transfers } = this.#deps;
     const signal = AbortSignal.any([wanted.signal, this.#stopped.signal]);
     const repository = plans.connect({ signal, isBackground: false });
     if (!repository.ok) return repository;
-    const read = (): AsyncIterable<Uint8Array> => repository.value.read(copy.snapshot, archiveOf(copy));
+    const read = (copy: SavedVolume): AsyncIterable<Uint8Array> =>
+      repository.value.read(copy.snapshot, archiveOf(copy));
     const { repositoryId } = plans.plan ?? {};
+    const partOf = (copy: SavedVolume, name = copy.name): Part => {
+      const volume = { tenant: wanted.tenant, name };
+      const { id: replaced, sizeBytes = 0 } = stateStore.volumes.named(volume) ?? {};
+      return { ...volume, copy, replaced, sizeBytes: Math.max(copy.sizeBytes, sizeBytes) };
+    };
+    const main = partOf(first, wanted.name);
+    const rest = others.map((copy) => partOf(copy));
+    const enlarged = new Set<Part>();
+    let lastRead = main;
     let failure: unknown;
-    async function* content(): AsyncGenerator<Uint8Array> {
+    async function* contentOf(part: Part): AsyncGenerator<Uint8Array> {
+      lastRead = part;
       try {
-        yield* read();
+        yield* read(part.copy);
       } catch (error) {
         failure = error;
         throw error;
       }
     }
-    const attempt = async (sizeBytes: number): Promise<Answer<VolumeView>> =>
-      stateStore.volumes.named(wanted)?.id === replaced?.id
-        ? transfers.import({ ...wanted, signal, sizeBytes, node: undefined, content: content() })
-        : conflict(`the volume ${labelOf(wanted)} was replaced meanwhile`);
-    const replaced = stateStore.volumes.named(wanted);
-    const sizeBytes = Math.max(copy.sizeBytes, replaced?.sizeBytes ?? 0);
+    const opened = (part: Part): Archive => ({
+      name: part.name,
+      sizeBytes: part.sizeBytes * (enlarged.has(part) ? 2 : 1),
+      content: contentOf(part),
+    });
+    const attempt = async (): Promise<Answer<VolumeView>> => {
+      const changed = [main, ...rest].find((part) => stateStore.volumes.named(part)?.id !== part.replaced);
+      if (changed !== undefined) return conflict(`the volume ${labelOf(changed)} was replaced meanwhile`);
+      const archives = { ...opened(main), others: rest.map(opened) };
+      const imported = await transfers.import({ ...wanted, ...archives, signal, node: undefined });
+      if (imported.ok || !isTooSmall(imported.error) || enlarged.has(lastRead)) return imported;
+      // A directory can exceed its size, and an image needs some of its own for the file system.
+      enlarged.add(lastRead);
+      return attempt();
+    };
     this.#readers++;
     try {
       await this.#upkeep;
-      const first = await attempt(sizeBytes);
-      // A directory can exceed its size, and an image needs some of its own for the file system.
-      const imported = !first.ok && isTooSmall(first.error) ? await attempt(2 * sizeBytes) : first;
+      const imported = await attempt();
       if (failure === undefined) return imported;
       if (!signal.aborted) await plans.setSuspect(repositoryId, true);
       return unreadable(withRemedy(failure, '--at selects an earlier backup'));

@@ -69,7 +69,7 @@ async function attach(task: Task, dependencies: AttachDependencies): ReturnType<
           existing().every(({ node }) => node === each.node),
       );
       const created = await service.create(
-        { tenant, name, sizeBytes: sizeBytes ?? VOLUME_BYTES.usual },
+        [{ wanted: { tenant, name, sizeBytes: sizeBytes ?? VOLUME_BYTES.usual } }],
         { hosts },
       );
       if (!created.ok) return withHeadline(created.error, notes);

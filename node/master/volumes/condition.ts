@@ -31,8 +31,7 @@ export interface Facts extends Partial<Omit<VolumeReport, 'id'>> {
   readonly isUnsaved?: boolean;
 }
 
-export const stopsFunction = ({ status }: Condition): boolean =>
-  status === 'damaged' || status.startsWith('node-');
+export const stopsFunction = ({ status }: Condition): boolean => status !== 'ready' && status !== 'full';
 
 export const awayWarning = (volume: Volume): string =>
   `the volume ${labelOf(volume)} is on node ${volume.nodeName}, which does not respond: start that node; if it cannot run again, ${rescueAdvice(volume)}`;

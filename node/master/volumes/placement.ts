@@ -10,14 +10,23 @@ import { overQuota, type StorageState } from '../access/storage-quota.ts';
 export type Host = Pick<CapacityNotice, 'node' | 'name' | 'sandboxLacks' | 'spareDiskBytes'>;
 export type Wanted = Pick<Volume, 'tenant' | 'name' | 'sizeBytes'>;
 
-/** Returns the host with the most room. A volume of the same name is replaced, so it does not count. */
-export function placeVolume(wanted: Wanted, hosts: readonly Host[], state: StorageState): Answer<Host> {
+/**
+ * Returns the host with the most room. A volume of the same name is replaced, so it does not count.
+ * @param beside the volumes that are being created together with it, on the node that it needs too
+ */
+export function placeVolume(
+  wanted: Wanted,
+  hosts: readonly Host[],
+  state: StorageState,
+  beside: readonly Volume[] = [],
+): Answer<Host> {
   const { tenant, name, sizeBytes } = wanted;
-  const replaced = state.volumes.named(wanted);
+  const replaced = [wanted, ...beside].flatMap((each) => state.volumes.named(each) ?? []);
   const own = state.volumes
     .all()
     .filter(
-      (each) => each.state !== 'deleted' && each !== replaced && isWithin(each.tenant, topTenantOf(tenant)),
+      (each) =>
+        each.state !== 'deleted' && !replaced.includes(each) && isWithin(each.tenant, topTenantOf(tenant)),
     );
   if (own.length >= MAX_VOLUMES_PER_TENANT)
     return conflict(
@@ -26,7 +35,7 @@ export function placeVolume(wanted: Wanted, hosts: readonly Host[], state: Stora
   const excess = overQuota(state, tenant, (level) => ({
     volumeBytes:
       sizeBytes -
-      (replaced?.sizeBytes ?? 0) +
+      sumOf(replaced, (each) => each.sizeBytes) +
       sumOf(own, (each) => (each.state === 'creating' && isWithin(each.tenant, level) ? each.sizeBytes : 0)),
   }));
   if (excess !== null)
@@ -40,7 +49,7 @@ export function placeVolume(wanted: Wanted, hosts: readonly Host[], state: Stora
       ? (spareDiskBytes - sumOf(own, (each) => (each.node === node ? each.sizeBytes : 0))) / 2
       : spareDiskBytes;
   const [best] = hosts
-    .filter((each) => !each.sandboxLacks?.writableLayer)
+    .filter((each) => !each.sandboxLacks?.writableLayer && beside.every(({ node }) => node === each.node))
     .sort((a, b) => roomOn(b) - roomOn(a));
   if (best !== undefined && roomOn(best) >= sizeBytes) return succeed(best);
   const [first] = hosts;

@@ -8,16 +8,21 @@ import type { Name } from '../../cluster/state/table.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { type AttachDependencies, suits } from './attach.ts';
 import type { VolumeJob } from './volume-job.ts';
-import type { VolumeView } from './volume-service.ts';
+import type { NewVolume, VolumeView } from './volume-service.ts';
 
 /** Each has a copy of its archive on a node's disk. */
 export const MAX_TRANSFERS_PER_TENANT = 2;
 
-export interface ImportRequest extends Name {
+export interface Archive extends Pick<Name, 'name'> {
   readonly content: AsyncIterable<Uint8Array>;
+  readonly sizeBytes: number | undefined;
+}
+
+export interface ImportRequest extends Name, Archive {
+  /** These volumes of the tenant are replaced at the same moment, or none is. */
+  readonly others?: readonly Archive[];
   /** A node's name or id. */
   readonly node: string | undefined;
-  readonly sizeBytes: number | undefined;
   readonly force: boolean;
   readonly signal: AbortSignal;
 }
@@ -92,20 +97,34 @@ export class VolumeTransfers {
 
   async import({
     tenant,
-    name,
-    content,
     node,
-    sizeBytes,
     force,
     signal,
+    others = [],
+    ...first
   }: ImportRequest): Promise<Answer<VolumeView>> {
     const { stateStore, service } = this.#deps;
+    const { name } = first;
     using cleanup = new DisposableStack();
     const admitted = this.#admit({ tenant, name }, cleanup);
-    if (!admitted.ok) return admitted;
-    const replaces = stateStore.volumes.named({ tenant, name });
-    if (replaces !== undefined && !force)
-      return conflict(`the volume ${name} exists: add --force (force=true) to replace all its files`);
+    const supported =
+      admitted.ok && others.length > 0 ? requireFeature('jointRestores', this.#deps) : admitted;
+    if (!supported.ok) return supported;
+    const volumes = [first, ...others].map(({ name, sizeBytes, content }): NewVolume => {
+      const replaces = stateStore.volumes.named({ tenant, name });
+      return {
+        wanted: { tenant, name, sizeBytes: sizeBytes ?? replaces?.sizeBytes ?? VOLUME_BYTES.usual },
+        replaces,
+        fill: (job) => send(content, job).catch(() => badRequest('the archive ended early')),
+      };
+    });
+    const existing = volumes.flatMap(({ replaces }) => replaces?.name ?? []);
+    if (existing.length > 0 && !force)
+      return conflict(
+        existing.length === 1
+          ? `the volume ${existing[0]} exists: add --force (force=true) to replace all its files`
+          : `the volumes ${existing.join(', ')} exist: add --force (force=true) to replace all their files`,
+      );
     const named = await service.hosts((each) =>
       node === undefined ? !stateStore.isDrained(each.node) : [each.name, each.node].includes(node),
     );
@@ -117,11 +136,7 @@ export class VolumeTransfers {
       (each) => stateStore.volumes.named({ tenant, name: each.name })?.node,
     );
     const near = able.filter((each) => homes.includes(each.node));
-    const fill = (job: VolumeJob) => send(content, job).catch(() => badRequest('the archive ended early'));
-    const created = await service.create(
-      { tenant, name, sizeBytes: sizeBytes ?? replaces?.sizeBytes ?? VOLUME_BYTES.usual },
-      { hosts: near.length > 0 ? near : able, replaces, signal, fill },
-    );
+    const created = await service.create(volumes, { hosts: near.length > 0 ? near : able, signal });
     return created.ok ? succeed(await service.view(created.value)) : created;
   }
 

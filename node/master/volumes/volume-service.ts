@@ -7,7 +7,7 @@ import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, conflict, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { Volume, VolumeUsage } from '../../../protocols/schema/volume.ts';
+import type { Volume, VolumeChange, VolumeUsage } from '../../../protocols/schema/volume.ts';
 import { Mutex } from '../../base/lib/mutex.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
@@ -41,11 +41,15 @@ export interface VolumeView extends Condition {
   readonly problem?: string;
 }
 
+export interface NewVolume {
+  readonly wanted: Wanted;
+  readonly replaces?: Volume | undefined;
+  readonly fill?: (job: VolumeJob) => Promise<Answer<unknown>>;
+}
+
 export interface Creation {
   readonly hosts: readonly Host[];
-  readonly replaces?: Volume | undefined;
   readonly signal?: AbortSignal;
-  readonly fill?: (job: VolumeJob) => Promise<Answer<unknown>>;
 }
 
 /** The files of a volume in another status cannot be exported, or may have writes that no other copy has. */
@@ -152,7 +156,7 @@ export class VolumeService {
     };
   }
 
-  /** Ends the warning that a volume went back in time. */
+  /** Lets a function use its volume although that went back in time. */
   async accept(name: Name): Promise<Answer<VolumeView>> {
     const supported = requireFeature('volumeHistory', this.#deps);
     const found = supported.ok ? this.find(name) : supported;
@@ -164,18 +168,53 @@ export class VolumeService {
       : conflict(`nothing was accepted: ${view.warning}`);
   }
 
-  /** The volume appears, or replaces its namesake, only once it is complete. */
-  async create(wanted: Wanted, { hosts, replaces, signal, fill }: Creation): Promise<Answer<Volume>> {
-    const { stateStore, random, clock, propose } = this.#deps;
+  /**
+   * The volumes appear on one node, or replace their namesakes, in one log entry once all are complete. Resolves with
+   * the first. Several need the feature `jointRestores`.
+   */
+  async create(volumes: readonly NewVolume[], { hosts, signal }: Creation): Promise<Answer<Volume>> {
+    using cleanup = new DisposableStack();
+    const rows: Volume[] = [];
+    for (const { wanted, fill } of volumes) {
+      const row = await this.#place(wanted, rows, hosts, cleanup);
+      if (!row.ok) return row;
+      using job = this.open(row.value, signal);
+      const created = await job.ask({ type: 'create' });
+      const filled = created.ok && fill ? await fill(job) : created;
+      if (!filled.ok) return filled;
+      rows.push(row.value);
+    }
+    const [first, ...others] = await Array.fromAsync(rows, (row, at) =>
+      this.#readying(row, volumes[at]?.replaces),
+    );
+    if (first === undefined) throw new RangeError('no volume is wanted');
+    const ready = await this.#put(first.volume, 'creating', {
+      ...first,
+      ...(others.length > 0 && { others }),
+    });
+    // A node that is away may have newer data than the archive, so it keeps its files.
+    for (const { replaces } of ready.ok ? volumes : [])
+      if (replaces && !(await this.#remove(replaces)))
+        await this.#deps.propose({ type: 'volume-forget', id: replaces.id });
+    return ready;
+  }
+
+  /** Commits the row of a new volume. Unless that is ready when `cleanup` is disposed, it is removed. */
+  #place(
+    wanted: Wanted,
+    beside: readonly Volume[],
+    hosts: readonly Host[],
+    cleanup: DisposableStack,
+  ): Promise<Answer<Volume>> {
+    const { stateStore, random, clock } = this.#deps;
     const id = random.id();
     this.#busy.add(id);
-    using cleanup = new DisposableStack();
     cleanup.defer(() => {
       this.#busy.delete(id);
       void this.#remove({ id });
     });
-    const row = await this.#placing.take(async () => {
-      const host = placeVolume(wanted, hosts, stateStore);
+    return this.#placing.take(async () => {
+      const host = placeVolume(wanted, hosts, stateStore, beside);
       if (!host.ok) return host;
       const { node, name: nodeName } = host.value;
       return this.#put(
@@ -183,23 +222,19 @@ export class VolumeService {
         null,
       );
     });
-    if (!row.ok) return row;
-    const job = cleanup.use(this.open(row.value, signal));
-    const created = await job.ask({ type: 'create' });
-    const filled = created.ok && fill ? await fill(job) : created;
-    if (!filled.ok) return filled;
+  }
+
+  async #readying(row: Volume, replaces: Volume | undefined): Promise<VolumeChange> {
+    const { stateStore } = this.#deps;
     const keepsFiles =
       replaces !== undefined &&
       supports(stateStore.featureLevel, 'volumeHistory') &&
       !REPLACEABLE.includes((await this.view(stateStore.volumes.get(replaces) ?? replaces)).status);
-    const ready = await this.#put({ ...row.value, state: 'ready' }, 'creating', {
+    return {
+      volume: { ...row, state: 'ready' },
       ...(replaces && { replaces: replaces.id }),
       ...(keepsFiles && { keepsFiles }),
-    });
-    // A node that is away may have newer data than the archive, so it keeps its files.
-    if (ready.ok && replaces && !(await this.#remove(replaces)))
-      await propose({ type: 'volume-forget', id: replaces.id });
-    return ready;
+    };
   }
 
   async grow(volume: Volume, sizeBytes: number): Promise<Answer<Volume>> {
@@ -224,7 +259,7 @@ export class VolumeService {
   async #put(
     volume: Volume,
     from: Volume['state'] | null,
-    more: { readonly replaces?: string; readonly keepsFiles?: true } = {},
+    more: Partial<VolumeChange> & { readonly others?: readonly VolumeChange[] } = {},
   ): Promise<Answer<Volume>> {
     const outcome = await this.#deps.propose({
       type: 'volume-put',

@@ -21,7 +21,7 @@ type Name = Pick<Volume, 'tenant' | 'name'>;
 
 export interface NodeVolumesDependencies extends AccessQueueDependencies {
   readonly self: string;
-  readonly store: Pick<VolumeStore, 'open' | 'initialize'>;
+  readonly store: Pick<VolumeStore, 'open' | 'initialize' | 'readMark'>;
   readonly named: (name: Name) => Volume | undefined;
   readonly runTool: RunTool;
   readonly whileFrozen: WhileFrozen;
@@ -30,6 +30,7 @@ export interface NodeVolumesDependencies extends AccessQueueDependencies {
 /** A process that has volumes, or is getting them one after another. */
 interface Writer {
   readonly keys: Set<string>;
+  readonly mounted: Volume[];
   /** The pid of its program once that runs. While it waits for a volume, it cannot write to those that it has. */
   state: 'waiting' | 'starting' | number;
 }
@@ -56,7 +57,7 @@ export class NodeVolumes {
     const instances =
       job.kind === 'worker' || job.kind === 'command' ? undefined : policy.scaling.maxInstances;
     const mayUseReplaced = job.kind === 'command' && job.mayUseReplaced;
-    const writer = this.#writers.get(workload) ?? { keys: new Set(), state: 'waiting' };
+    const writer = this.#writers.get(workload) ?? { keys: new Set(), mounted: [], state: 'waiting' };
     writer.state = 'waiting';
     const leaveQueue = await this.#queueOf(wanted).take({ taskId, instances, user, mayUseReplaced }, kill);
     if (leaveQueue === null && !kill.aborted) return fail(VERSION_REPLACED);
@@ -77,7 +78,14 @@ export class NodeVolumes {
       const volume = named(wanted);
       if (volume?.node !== self)
         throw new Error(volume ? `it is on node ${volume.nodeName}` : 'it was deleted');
+      // A restore replaces all volumes of a function at once, perhaps between two of these calls.
+      const stale = writer.mounted.find((each) => named(each)?.id !== each.id);
+      if (stale !== undefined) throw new Error(`the volume ${stale.name} was replaced meanwhile`);
+      writer.mounted.push(volume);
       const storage = await store.open(volume);
+      // Writes to old files could not be merged with the newer ones, so one of the two would be lost.
+      if ((await store.readMark(volume)) < (volume.mark ?? 0))
+        throw new Error('it went back in time; see "fsched volume list"');
       const { source } = storage;
       const fill = async (): Promise<void> =>
         void (seed && (await runTool('seed', { volume, from: seed, to: source, kill })));

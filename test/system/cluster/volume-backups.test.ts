@@ -66,11 +66,12 @@ test('backups of volumes', { skip }, async (t) => {
     assert.ok(rows > 0 && (uploads === rows || uploads === rows + 1), `${rows} rows, ${uploads} uploads`);
   });
 
-  await t.test('are restored one at a time, with the command for the others', async () => {
-    const { stderr } = await user.run('volume', 'restore', 'db', '--force', '--yes');
-    const [, command = ''] =
-      /"fsched (volume restore uploads [^"]*)"/.exec(stderr.replace(/\s+/g, ' ')) ?? [];
-    assert.match(await user.ok(...command.split(' '), '--yes'), /restored uploads/);
+  await t.test('are restored together', async () => {
+    const ids = async (): Promise<string[]> =>
+      (await user.json('volume', 'list')).volumes.map(({ id }: { id: string }) => id);
+    const before = await ids();
+    assert.match(await user.ok('volume', 'restore', 'db', '--force', '--yes'), /restored db, uploads/);
+    assert.equal((await ids()).filter((id) => !before.includes(id)).length, 2);
   });
 
   const assertSeeds = async () =>

@@ -102,12 +102,13 @@ test('health is true about a volume, and no advice destroys it', async (t) => {
     },
   );
 
-  await t.test('the warning outlasts writes and restarts, until it is accepted', async () => {
-    assert.equal(await sh('touch order3; sync .; ls'), 'order1\norder3\n.\n');
+  await t.test('its function stays down across restarts, until that is accepted', async () => {
+    assert.notEqual((await master.post('/functions/shop/invoke', { sh: 'touch /data/fork' })).status, 200);
     await home.kill('SIGKILL');
     await home.start();
     await eventually('the status', async () => (await volume()).status === 'went-back');
     await user.ok('volume', 'accept', 'orders');
+    assert.equal(await sh('touch order3; sync .; ls'), 'order1\norder3\n.\n');
     assert.equal((await volume()).status, 'ready');
     await untilHealthy();
   });

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
+import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
+import type { Command } from 'commander';
 import { registerVolumeRestore } from '../../../cli/commands/volume-restore.ts';
 import { runCommand } from './run-command.ts';
 
@@ -8,6 +10,7 @@ const listed = (name: string, function_name: string | null = 'shop', tenant = 'r
   name,
   tenant,
   function_name,
+  status: 'damaged',
 });
 const VOLUMES = [
   listed('db'),
@@ -18,40 +21,46 @@ const VOLUMES = [
   listed('copy', null),
 ];
 
-/** Resolves with the notes. */
-async function restore(t: TestContext, words: string, saved = VOLUMES, listStatus = 200): Promise<string> {
-  const [name, , target = name] = words.split(' ');
-  const restored = { ...VOLUMES.find((each) => each.name === target), backup_finished_at: AT };
-  const backups = [
-    { finished_at: '2026-01-02T03:00:00.000Z', volumes: VOLUMES },
-    { finished_at: AT, volumes: saved },
-  ];
-  const { stderr } = await runCommand(t, registerVolumeRestore, `restore ${words} --json`, {
+/** Runs a restore at a terminal whose user refuses. Resolves with what was printed, and the error if it failed. */
+async function restore(t: TestContext, words: string, result: object = { restored_with: [] }) {
+  const [name] = words.split(' ');
+  const stdin = Object.assign(Readable.from(['n\n']), { isTTY: true });
+  const { mock } = t.mock.getter(process, 'stdin', () => stdin);
+  let printed = '';
+  const register = (program: Command): void => {
+    const write = (text: string): void => {
+      printed += text;
+    };
+    Object.assign(process.stderr, { isTTY: true, write });
+    Object.assign(process.stdout, { write });
+    registerVolumeRestore(program);
+  };
+  const error = await runCommand(t, register, `restore ${words}`, {
+    'GET /whoami': [200, { tenant: 'red' }],
     'GET /volumes': [200, { volumes: VOLUMES }],
-    'GET /backups': [listStatus, { backups }],
-    [`POST /volumes/${name}/restore`]: [200, restored],
-  });
-  return stderr;
+    [`POST /volumes/${name}/restore`]: [200, { name, node_name: 'a', backup_finished_at: AT, ...result }],
+  }).then(
+    () => null,
+    ({ message }: Error) => message,
+  );
+  mock.restore();
+  return { printed, error };
 }
 
-test("a restore gives the command for each of the function's other volumes", async (t) => {
-  assert.deepEqual((await restore(t, 'db')).match(/"fsched .*?"/g), [
-    `"fsched volume restore uploads --at ${AT} --force --tenant red"`,
-  ]);
+test("the question names all of the function's volumes, even if the wanted one is damaged", async (t) => {
+  const { printed, error } = await restore(t, 'db --force');
+  assert.match(printed, /the volumes db, uploads, which/);
+  assert.match(error ?? '', /^nothing was changed.*--as db/);
 });
 
-test('a restore has no note if no function mounts the volume together with another', async (t) => {
-  assert.equal(await restore(t, 'blog-db'), '');
-  assert.equal(await restore(t, 'db --as copy'), '');
+test('nothing is asked about volumes that the restore leaves alone', async (t) => {
+  for (const words of ['blog-db --force', 'loose --force', 'db --as db --force', 'db'])
+    assert.equal((await restore(t, words)).error, null, words);
 });
 
-test('a restore gives no command that may restore other files', async (t) => {
-  const notes = {
-    lacking: await restore(t, 'db', [listed('db'), listed('uploads', 'shop', 'blue')]),
-    renamed: await restore(t, 'blog-db --as db'),
-    unlisted: await restore(t, 'db', VOLUMES, 409),
-  };
-  for (const [name, note] of Object.entries(notes))
-    assert.match(note, /uploads.*"fsched backups list"/, name);
-  assert.doesNotMatch(Object.values(notes).join(), /volume restore/);
+test('the result names all volumes, and is a failure if an older master has restored only one', async (t) => {
+  const { printed, error } = await restore(t, 'db --force --yes', { restored_with: ['uploads'] });
+  assert.equal(error, null);
+  assert.match(printed, /restored db, uploads on/);
+  assert.match((await restore(t, 'db --force --yes', {})).error ?? '', /restore uploads with --at 2026/);
 });

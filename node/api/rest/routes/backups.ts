@@ -94,7 +94,7 @@ export function backupRoutes(app: App, { backend }: RouteContext): void {
     operationId: 'promoteCluster',
     summary: 'Make a restored cluster the real one',
     description:
-      'Its backups, heartbeats and messages about problems resume. Any other cluster is unchanged.',
+      'Its backups, triggers, heartbeats and messages about problems resume. Any other cluster is unchanged.',
     config: { ...config, subject: () => 'restored cluster', waitsFor: () => 'backup' },
     response: { 200: PromotionAnswer, ...masterErrors(409, 422) },
     handler: async () =>
@@ -145,7 +145,8 @@ export function backupRoutes(app: App, { backend }: RouteContext): void {
   route('POST', '/volumes/:name/restore', {
     operationId: 'restoreVolume',
     summary: 'Restore a volume from a backup',
-    description: 'It works as an import does. After a failure, the volume is unchanged.',
+    description:
+      "Without `as`, all volumes of the volume's function are replaced at once, from one backup. After a failure, none has changed.",
     config: {
       ...OPERATES_TENANT,
       subject: (request) => auditSubject(request, { name: request.body.as ?? request.params.name }),
@@ -156,7 +157,7 @@ export function backupRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: RestoreAnswer, ...masterErrors(404, 409) },
     handler: async (request, reply) => {
       const { name } = request.params;
-      const { at, as: target = name, force = false } = request.body;
+      const { at, as: target, force = false } = request.body;
       const atMs = at === undefined ? undefined : Date.parse(at);
       if (Number.isNaN(atMs)) unwrap(badRequest('"at" must be a time such as 2026-01-31T12:00:00Z'));
       const wanted = {
@@ -167,11 +168,11 @@ export function backupRoutes(app: App, { backend }: RouteContext): void {
         force,
         signal: clientSignal(reply),
       };
-      const { view, savedAtMs } = shownTo(
+      const { view, savedAtMs, others } = shownTo(
         request,
         await backend.withBackups(({ restores }) => restores.restore(wanted)),
       );
-      return { ...presentVolume(view), backup_finished_at: formatIso(savedAtMs) };
+      return { ...presentVolume(view), backup_finished_at: formatIso(savedAtMs), restored_with: [...others] };
     },
   });
 }

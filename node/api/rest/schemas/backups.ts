@@ -129,7 +129,11 @@ export const BackupList = documented('BackupList', {
 export const RestoreBody = documented('VolumeRestore', {
   properties: {
     at: Type.Optional(time('Use the newest backup that was finished by then. Default: the newest.')),
-    as: Type.Optional({ ...VolumeName, description: 'The volume that gets the files. Default: the same.' }),
+    as: Type.Optional({
+      ...VolumeName,
+      description:
+        "The only volume that gets files, which may be the same. Default: the volume and its function's others.",
+    }),
     force: Type.Optional(Type.Boolean({ description: 'Replace all files of an existing volume.' })),
   },
   examples: [{ at: AT, as: 'shop-data-old' }],
@@ -137,7 +141,13 @@ export const RestoreBody = documented('VolumeRestore', {
 
 export const RestoreAnswer = documented('RestoredVolume', {
   description: 'A volume, and the backup that its files are from.',
-  properties: { ...VolumeAnswer.properties, backup_finished_at: time('When that backup was finished.') },
+  properties: {
+    ...VolumeAnswer.properties,
+    backup_finished_at: time('When that backup was finished.'),
+    restored_with: Type.Optional(
+      Type.Array(VolumeName, { description: "The function's other volumes that were restored." }),
+    ),
+  },
   examples: (VolumeAnswer as { examples?: object[] }).examples?.map((each) => ({
     ...each,
     backup_finished_at: AT,

@@ -46,7 +46,7 @@ export const VolumeAnswer = Type.Object(
     node_id: text('The node that has its files.'),
     node_name: text('The name of that node.'),
     status: oneOf(VOLUME_STATUSES, {
-      description: 'Its function runs only while this is ready, full or went-back.',
+      description: 'Its function runs only while this is ready or full.',
     }),
     problem: nullable(text('What is wrong with it, and the remedy.')),
     size_bytes: VolumeBytes,

@@ -176,12 +176,19 @@ export function chooseBackup(backups: readonly SavedBackup[], atMs?: number): Sa
 export const isCopyOf = (saved: VolumeKey, { tenant, name, tenantSinceMs }: VolumeKey): boolean =>
   saved.name === name && saved.tenant === tenant && saved.tenantSinceMs === tenantSinceMs;
 
-/** A backup lacks a volume whose node was away, so the newest copy may be in an earlier one. */
-export function newestCopy(backups: readonly SavedBackup[], key: VolumeKey): SavedVolume | undefined {
-  return backups
-    .values()
-    .flatMap(({ volumes }) => volumes)
-    .find((each) => isCopyOf(each, key));
+/**
+ * Returns copies that fit each other, in the order of the keys: those of the newest backup that has the most of them.
+ * That may be an earlier one, because a backup lacks a volume whose node was away. A volume that the chosen backup
+ * lacks gets no copy, because one from another time would give its function mixed data.
+ */
+export function fittingCopies(backups: readonly SavedBackup[], keys: readonly VolumeKey[]): SavedVolume[] {
+  let best: SavedVolume[] = [];
+  for (const { volumes } of backups) {
+    if (best.length === keys.length) break;
+    const copies = keys.flatMap((key) => volumes.find((each) => isCopyOf(each, key)) ?? []);
+    if (copies.length > best.length) best = copies;
+  }
+  return best;
 }
 
 export interface Retention {
@@ -199,7 +206,7 @@ export function expiredBackups(
   backups: readonly SavedBackup[],
   { keepMs, nowMs, volumes }: Retention,
 ): SavedBackup[] {
-  const needed = new Set(volumes.map((key) => newestCopy(backups, key)));
+  const needed = new Set(volumes.flatMap((key) => fittingCopies(backups, [key])));
   const last = backups.filter(({ isComplete }) => isComplete).slice(0, MIN_KEPT);
   const isKept = (each: SavedBackup): boolean =>
     nowMs - each.atMs <= keepMs ||

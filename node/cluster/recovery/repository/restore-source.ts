@@ -1,4 +1,5 @@
 /** A backup in a repository, as the source of `restore`. The new master imports its volumes. */
+
 import { writeFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import type { BackupPlan, RepositoryCredentials } from '../../../../protocols/schema/backup-plan.ts';
@@ -7,6 +8,7 @@ import type { Volume } from '../../../../protocols/schema/volume.ts';
 import { formatIso } from '../../../base/lib/format.ts';
 import { KeyRing } from '../../../base/secrets/key-ring.ts';
 import { BACKUP_OWNER, seal } from '../../../base/secrets/sealing.ts';
+import { mountedWith } from '../../state/volumes.ts';
 import { readBackup } from '../backup-file.ts';
 import { RecoveryError } from '../recover.ts';
 import type { PlannedVolume, RestoreSource } from '../restore.ts';
@@ -14,8 +16,8 @@ import {
   archiveOf,
   chooseBackup,
   finishedBy,
+  fittingCopies,
   KEY_FILE,
-  newestCopy,
   type SavedBackup,
   type SavedVolume,
   STATE_FILE,
@@ -46,8 +48,8 @@ async function withVerdicts(
 ): Promise<readonly SavedBackup[]> {
   if (chosen === undefined || chosen.isComplete !== undefined) return backups;
   const { stateStore } = await readBackup(repository.read(chosen.state, STATE_FILE));
-  if (stateStore.volumes.ready().every((each) => newestCopy([chosen], volumeKeyOf(each, stateStore.tenants))))
-    return backups;
+  const keys = stateStore.volumes.ready().map((each) => volumeKeyOf(each, stateStore.tenants));
+  if (fittingCopies([chosen], keys).length === keys.length) return backups;
   const completeMs = stateStore.backupPlan?.complete?.endedAtMs ?? 0;
   const hasFailed = (each: SavedBackup): boolean =>
     each === chosen ||
@@ -110,7 +112,10 @@ export async function sourceIn(
         revision: old.revision + 1,
       };
       const planned = async ({ tenant, name, sizeBytes }: Volume): Promise<PlannedVolume> => {
-        const copy = newestCopy(backups, volumeKeyOf({ tenant, name }, stateStore.tenants));
+        const keys = mountedWith({ tenant, name }, stateStore).map((each) =>
+          volumeKeyOf(each, stateStore.tenants),
+        );
+        const copy = fittingCopies(backups, keys).find((each) => each.name === name);
         // The operator may give up other copies once a restore succeeds, so the first read is not left to the node.
         const problem = copy && (await problemOf(repository, copy));
         return {

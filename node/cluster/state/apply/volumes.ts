@@ -1,30 +1,45 @@
 /** Commands for volumes. */
+
 import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
-import type { Volume } from '../../../../protocols/schema/volume.ts';
+import type { Volume, VolumeChange } from '../../../../protocols/schema/volume.ts';
+import type { State } from '../registry.ts';
 import { EXISTS, IN_USE, NOT_FOUND, STALE } from '../results.ts';
 import { keyOfFunction } from '../task-versions.ts';
+import type { ApplyResult } from '../types.ts';
 import { userOf } from '../volumes.ts';
 import { changed, type Handlers } from './handler.ts';
 
+type From = Volume['state'] | null;
+
+function refusalOf(state: State, { volume, replaces }: VolumeChange, from: From): ApplyResult | null {
+  const { volumes, tasks, tenants, versions } = state;
+  if (!versions.supports('volumes') || (volumes.get(volume)?.state ?? null) !== from) return STALE;
+  if (from === null && volume.tenant !== DEFAULT_TENANT && !tenants.get(volume.tenant)) return NOT_FOUND;
+  const isDeleted = from === 'ready' && volume.state === 'deleted';
+  if (isDeleted && userOf(volume, tasks.all(), (task) => tasks.newest(keyOfFunction(task)))) return IN_USE;
+  const appears = from !== 'ready' && volume.state === 'ready';
+  return appears && volumes.named(volume)?.id !== replaces ? EXISTS : null;
+}
+
+function store({ volumes, versions }: State, { volume, keepsFiles }: VolumeChange, from: From): void {
+  const put = (row: Volume): void => {
+    if (row.state === 'deleted' && keepsFiles && versions.supports('volumeHistory')) volumes.delete(row);
+    else volumes.put(row);
+  };
+  const namesake = from !== 'ready' && volume.state === 'ready' ? volumes.named(volume) : undefined;
+  if (namesake !== undefined) put({ ...namesake, state: 'deleted' });
+  // The proposer's copy of the row may have an earlier mark.
+  const mark = volumes.get(volume)?.mark;
+  put({ ...volume, ...(mark !== undefined && { mark }) });
+}
+
 export const VOLUME_HANDLERS = {
-  'volume-put': (state, { volume, from, replaces, keepsFiles }) => {
-    const { volumes, tasks, tenants, versions } = state;
-    if (!versions.supports('volumes') || (volumes.get(volume)?.state ?? null) !== from) return STALE;
-    if (from === null && volume.tenant !== DEFAULT_TENANT && !tenants.get(volume.tenant)) return NOT_FOUND;
-    const isDeleted = from === 'ready' && volume.state === 'deleted';
-    if (isDeleted && userOf(volume, tasks.all(), (task) => tasks.newest(keyOfFunction(task)))) return IN_USE;
-    const put = (row: Volume): void => {
-      if (row.state === 'deleted' && keepsFiles && versions.supports('volumeHistory')) volumes.delete(row);
-      else volumes.put(row);
-    };
-    if (from !== 'ready' && volume.state === 'ready') {
-      const namesake = volumes.named(volume);
-      if (namesake?.id !== replaces) return EXISTS;
-      if (namesake !== undefined) put({ ...namesake, state: 'deleted' });
-    }
-    // The proposer's copy of the row may have an earlier mark.
-    const mark = volumes.get(volume)?.mark;
-    put({ ...volume, ...(mark !== undefined && { mark }) });
+  'volume-put': (state, { from, others = [], ...first }) => {
+    if (others.length > 0 && !state.versions.supports('jointRestores')) return STALE;
+    const changes = [first, ...others];
+    const refusal = changes.map((change) => refusalOf(state, change, from)).find(Boolean);
+    if (refusal) return refusal;
+    for (const change of changes) store(state, change, from);
     return changed(state, 'tasks');
   },
 

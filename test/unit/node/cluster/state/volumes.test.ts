@@ -74,3 +74,19 @@ test('a version runs only where all its volumes are', () => {
   assert.deepEqual([volumes.areOn(mounting(), NODE_B), volumes.describe(TASK)], [false, null]);
   assert.match(volumes.describe(both) ?? '', /data is on node a.*gone was deleted/);
 });
+
+test('several volumes are replaced together or not at all', () => {
+  const replaceBoth = (level: number, secondId: string) => {
+    const { run, volumes } = setUp(level);
+    for (const name of ['a', 'b']) {
+      run(putVolume({ id: `old-${name}`, name }));
+      run(putVolume({ id: `new-${name}`, name, state: 'creating' }));
+    }
+    const others = [{ volume: aVolume({ id: 'new-b', name: 'b' }), replaces: secondId }];
+    const code = run({ ...putVolume({ id: 'new-a', name: 'a' }, 'creating'), replaces: 'old-a', others });
+    return `${code} ${volumes.ready().map(({ id }) => id)}`;
+  };
+  assert.equal(replaceBoth(SUPPORTED_LEVEL, 'old-b'), 'OK new-a,new-b');
+  assert.equal(replaceBoth(SUPPORTED_LEVEL, 'another'), 'EXISTS old-a,old-b');
+  assert.equal(replaceBoth(10, 'old-b'), 'STALE old-a,old-b');
+});

@@ -6,17 +6,20 @@ import {
   type RestoreRequest,
 } from '../../../../../node/master/backups/volume-restores.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { aPrincipal } from '../../../../support/builders/calls.ts';
 import { peerId } from '../../../../support/builders/entities.ts';
 import { putTenant } from '../../../../support/builders/tenants.ts';
+import { mounting } from '../../../../support/builders/volumes.ts';
 import { startRest } from '../../api/rest/harness.ts';
+import { NODE_A } from '../runs/scheduling-fixture.ts';
 import { codeOf, problemOf } from '../volumes/fixture.ts';
 import { backupCluster } from './fixture.ts';
 
 const GONE = peerId('gone');
 
-async function setUp() {
-  const cluster = backupCluster();
+async function setUp(level?: number) {
+  const cluster = backupCluster(level);
   cluster.apply(putTenant('acme'));
   cluster.addVolume();
   cluster.addVolume({ id: 'v2', tenant: 'acme', name: 'books' });
@@ -28,7 +31,7 @@ async function setUp() {
     cluster.restores.restore({
       tenant: 'default',
       name: 'data',
-      target: 'data',
+      target: undefined,
       atMs: undefined,
       force: true,
       signal,
@@ -249,4 +252,111 @@ test('a missing backup is reported with the time that was asked for', async (t) 
     JSON.stringify(await restores.restore({ ...request, atMs }));
   assert.match(await errorAt(undefined), /no backup of the volume data; see/);
   assert.match(await errorAt(0), /no backup of the volume data that was finished by 1970-01-01T/);
+});
+
+/** The function `f` mounts `data` and `files`. Only the newest backup, which has "v3", has both. */
+async function setUpPair(level?: number) {
+  const cluster = await setUp(level);
+  const { addVolume, apply, replies, stateStore, world } = cluster;
+  addVolume({ id: 'v3', name: 'files' });
+  apply({ type: 'task-create', task: mounting({}, ['data:/data', 'files:/files']) });
+  const sizeOf = ({ name }: { name: string }): number => `${name} ${world.files}`.length;
+  replies.snapshot = ({ volume, step }) => ({
+    type: 'volume',
+    archiveBytes: sizeOf(volume),
+    otherArchiveBytes: step.type === 'snapshot' ? (step.others ?? []).map(sizeOf) : [],
+  });
+  await cluster.backUp('v3');
+  const ids = () =>
+    ['data', 'files'].map((name) => stateStore.volumes.named({ tenant: 'default', name })?.id);
+  /** Makes a backup with "v4" that lacks `files`. */
+  const backUpHalf = async () => {
+    const { snapshot } = replies;
+    replies.snapshot = (request) => {
+      const isAlone = request.step.type === 'snapshot' && request.step.others?.length === 0;
+      return isAlone && request.volume.name === 'data' ? (snapshot?.(request) ?? null) : null;
+    };
+    await cluster.backUp('v4');
+  };
+  return { ...cluster, ids, backUpHalf };
+}
+
+test("a function's volumes come from the newest backup that has them all", async () => {
+  const { restore, backUpHalf, firstMs, world } = await setUpPair();
+  await backUpHalf();
+  assert.match(
+    problemOf(await restore({ atMs: firstMs })),
+    /no backup of the volumes data, files.*--as data/,
+  );
+  assert.partialDeepStrictEqual(await restore(), { value: { others: ['files'] } });
+  assert.equal(codeOf(await restore({ target: 'data' })), 'OK');
+  assert.deepEqual(world.imported, [
+    'default/data: data v3',
+    'default/files: files v3',
+    'default/data: data v4',
+  ]);
+});
+
+test('so do those of a restored cluster', async () => {
+  const { loseNodes, backUpHalf, wait, world } = await setUpPair();
+  await backUpHalf();
+  await loseNodes('b4');
+  await wait(1000);
+  assert.deepEqual(world.imported.toSorted(), [
+    'acme/books: books v3',
+    'default/data: data v3',
+    'default/files: files v3',
+  ]);
+});
+
+test('if the second volume cannot be restored, the first stays too', async () => {
+  const { restore, replies, ids, idle, stateStore } = await setUpPair();
+  replies.unpack = ({ volume }) =>
+    volume.name === 'files' ? { type: 'refused', code: 'VOLUME', message: 'broken' } : { type: 'volume' };
+  assert.match(problemOf(await restore()), /files.*broken/);
+  await idle();
+  assert.deepEqual(ids(), ['v1', 'v3']);
+  assert.equal(stateStore.volumes.all().length, 3);
+});
+
+test('only the volume whose files do not fit gets a larger size', async () => {
+  const { restore, replies, rows, idle } = await setUpPair();
+  replies.unpack = ({ volume }) =>
+    volume.name === 'data' || volume.sizeBytes > 2 ** 24
+      ? { type: 'volume' }
+      : { type: 'refused', code: 'VOLUME', message: 'the archive does not fit' };
+  assert.equal(codeOf(await restore()), 'OK');
+  await idle();
+  assert.deepEqual(rows().toSorted(), ['books a 16 ready', 'data a 16 ready', 'files a 32 ready']);
+});
+
+test('the volumes of a lost node come back on one node, within a quota that they fill', async () => {
+  const { restore, apply, hosts, replies, stateStore } = await setUpPair();
+  for (const volume of stateStore.volumes.ready())
+    apply({ type: 'volume-put', volume: { ...volume, node: GONE }, from: 'ready' });
+  const storedBytes = 2 * 2 ** 24 + 2 ** 20;
+  apply({
+    type: 'tenant-put',
+    tenant: { name: 'default', weight: 1, createdAtMs: 1, limits: { ...NO_LIMITS, storedBytes } },
+  });
+  replies.unpack = () => {
+    Object.assign(hosts[1] ?? assert.fail(), { spareDiskBytes: 2 ** 50 });
+    return { type: 'volume' };
+  };
+  assert.equal(problemOf(await restore()), '');
+  assert.ok(stateStore.volumes.areOn(mounting({}, ['data:/data', 'files:/files']), NODE_A));
+});
+
+test("the restore of a deleted volume does not replace its function's others", async () => {
+  const { restore, apply, ids } = await setUpPair();
+  apply({ type: 'task-create', task: mounting({ id: 'next' }, ['gone:/gone', 'files:/files']) });
+  assert.match(problemOf(await restore({ name: 'gone' })), /restore files --force.*--as gone/);
+  assert.deepEqual(ids(), ['v1', 'v3']);
+});
+
+test('until all nodes are upgraded, only a single volume can be restored', async () => {
+  const { restore, ids } = await setUpPair(10);
+  assert.equal(codeOf(await restore()), 'CONFLICT');
+  assert.deepEqual(ids(), ['v1', 'v3']);
+  assert.equal(codeOf(await restore({ target: 'data' })), 'OK');
 });

@@ -51,7 +51,7 @@ const CASES = [
     status: 'went-back',
     cause: reporting({ wentBack: true }),
     remedy: /volume accept data/,
-    stops: false,
+    stops: true,
     keeps: true,
   },
   { status: 'damaged', cause: reporting({ problem: 'broken' }), remedy: ADOPT, stops: true, keeps: true },
@@ -81,7 +81,9 @@ for (const { status, cause, remedy, stops, keeps } of CASES) {
   test(`an import ${keeps ? 'keeps' : 'deletes'} the files of a volume that is ${status}`, async () => {
     const cluster = setUp();
     cause(cluster);
-    await cluster.service.create(aVolume(), { hosts: cluster.hosts.slice(1), replaces: aVolume() });
+    await cluster.service.create([{ wanted: aVolume(), replaces: aVolume() }], {
+      hosts: cluster.hosts.slice(1),
+    });
     await cluster.clock.block(SWEEP_MS);
     assert.deepEqual(cluster.rows(), ['data b 16 ready']);
     assert.equal(cluster.steps.includes('remove'), !keeps);

@@ -28,7 +28,10 @@ test('the sweep removes what an earlier master left, but no volume that is ready
   service.start();
   apply(putVolume());
   apply(putVolume({ id: 'left', state: 'creating' }));
-  await service.create(aVolume({ name: 'new' }), { hosts, fill: () => clock.block(SWEEP_MS).then(succeed) });
+  await service.create(
+    [{ wanted: aVolume({ name: 'new' }), fill: () => clock.block(SWEEP_MS).then(succeed) }],
+    { hosts },
+  );
   assert.deepEqual(
     [rows(), steps, open.size],
     [['data a 16 ready', 'new a 16 ready'], ['create', 'remove'], 0],
@@ -41,7 +44,7 @@ test('a node that is away during an import is never told to delete its files', a
   const { service, apply, replies, rows, hosts } = volumeCluster();
   apply(putVolume());
   replies.remove = () => null;
-  await service.create(aVolume(), { hosts: hosts.slice(1), replaces: aVolume() });
+  await service.create([{ wanted: aVolume(), replaces: aVolume() }], { hosts: hosts.slice(1) });
   assert.deepEqual(rows(), ['data b 16 ready']);
 });
 
@@ -50,10 +53,16 @@ test('a refused change names its cause, and leaves nothing', async () => {
   apply(putVolume());
   apply({ type: 'task-create', task: mounting() });
   assert.match(problemOf(await service.delete(aVolume())), /^f uses/);
-  assert.match(problemOf(await service.create(aVolume(), { hosts })), /changed meanwhile/);
-  assert.match(problemOf(await service.create(aVolume({ tenant: 'red' }), { hosts })), /tenant/);
+  assert.match(problemOf(await service.create([{ wanted: aVolume() }], { hosts })), /changed meanwhile/);
+  assert.match(
+    problemOf(await service.create([{ wanted: aVolume({ tenant: 'red' }) }], { hosts })),
+    /tenant/,
+  );
   refuse('create');
-  assert.match(problemOf(await service.create(aVolume(), { hosts, fill: unexpected })), /broken/);
+  assert.match(
+    problemOf(await service.create([{ wanted: aVolume(), fill: unexpected }], { hosts })),
+    /broken/,
+  );
   await settled();
   assert.deepEqual(rows(), ['data a 16 ready']);
 });

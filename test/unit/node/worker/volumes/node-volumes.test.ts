@@ -27,6 +27,7 @@ function setUp() {
       await work();
     },
     store: {
+      readMark: async () => 0,
       initialize: (_volume, fill) => fill(),
       open: async ({ id }) => ({
         source: id,
@@ -204,4 +205,12 @@ test('a process that waited for one freeze also waits for the next, if that begi
     copy.resolve();
   }
   assert.ok(await granted(waiting));
+});
+
+test('a process does not get one volume from before a restore and another from after it', async () => {
+  const { rows, process } = setUp();
+  const take = process();
+  assert.equal((await granted(take('data')))?.source, 'v1');
+  rows[0] = aVolume({ id: 'restored' });
+  assert.equal((await take('files')).ok, false);
 });

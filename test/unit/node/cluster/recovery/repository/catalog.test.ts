@@ -7,7 +7,7 @@ import {
   expiredBackups,
   expiredIn,
   finishedBy,
-  newestCopy,
+  fittingCopies,
   type Part,
   tagsOf,
   volumeKeyOf,
@@ -77,16 +77,16 @@ test('the newest copy is in the newest finished backup that has the volume', () 
     onDay(4, STATE, VOLUME),
     onDay(5, VOLUME, KEYS),
   );
-  assert.equal(newestCopy(backups, KEY)?.snapshot, 'volume2');
+  assert.equal(fittingCopies(backups, [KEY])[0]?.snapshot, 'volume2');
   assert.equal(
-    newestCopy(finishedBy(backups, 2 * DAY_MS), KEY)?.snapshot,
+    fittingCopies(finishedBy(backups, 2 * DAY_MS), [KEY])[0]?.snapshot,
     'volume2',
     'the time as it is shown',
   );
-  assert.equal(newestCopy(finishedBy(backups, 2 * DAY_MS - 1), KEY)?.snapshot, 'volume1');
+  assert.equal(fittingCopies(finishedBy(backups, 2 * DAY_MS - 1), [KEY])[0]?.snapshot, 'volume1');
   assert.equal(finishedBy(backups).length, 3);
   for (const other of [{ name: 'other' }, { tenant: 'acme' }, { tenantSinceMs: 1 }])
-    assert.equal(newestCopy(backups, { ...KEY, ...other }), undefined);
+    assert.equal(fittingCopies(backups, [{ ...KEY, ...other }])[0], undefined);
 });
 
 test("a volume's key has the creation of its tenant, except of the default one", () => {
@@ -123,7 +123,10 @@ test('the parts of an unfinished backup expire after a day', () => {
 
 test('a backup of a clock that was ahead does not stay the newest', () => {
   const ahead = onDay(1, STATE, VOLUME, KEYS).map((each) => ({ ...each, time: '2099-01-01T00:00:00Z' }));
-  assert.equal(newestCopy(read(ahead, onDay(2, STATE, VOLUME, KEYS)).backups, KEY)?.snapshot, 'volume2');
+  assert.equal(
+    fittingCopies(read(ahead, onDay(2, STATE, VOLUME, KEYS)).backups, [KEY])[0]?.snapshot,
+    'volume2',
+  );
 });
 
 const daysOf = (...keys: Part[]) => read(...keys.map((each, day) => onDay(day, STATE, each))).backups;
