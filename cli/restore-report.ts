@@ -53,7 +53,6 @@ export function describeRestore(restored: Restored, how: Circumstances): string[
       : []),
     ...describeGaps(restored),
     ...restored.volumes.map(describeVolume),
-    'tokens    any revoked after the backup are valid again: see "fsched token list"',
     ...describeOptions(restored, how),
     `directory ${how.dataDir}`,
     ...(setAside === undefined ? [] : [`moved     the unused node that was there to ${setAside}`]),

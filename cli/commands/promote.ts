@@ -7,8 +7,8 @@ import { awaitBackup } from './backups.ts';
 const MORE = `
 After "fsched restore" or "fsched recover", the original may still run, so the
 new cluster makes no backups, and sends no heartbeats or messages about
-problems. This resumes them, and waits for the first backup. A rehearsal cannot
-be promoted.`;
+problems. After a restore, its triggers take no messages. This resumes them all,
+and waits for the first backup. A rehearsal cannot be promoted.`;
 
 export function registerPromote(program: Command): void {
   withApiOptions(program.command('promote'), { patient: true })

@@ -94,6 +94,7 @@ function describe(recovery: Recovery, start: string | null): readonly string[] {
 export const describeCluster = (id: string, start: string, isRehearsal = false): readonly string[] => [
   '',
   `The node is now a single-node cluster with id ${id}.`,
+  'It refuses the API tokens of the original until "fsched token confirm".',
   'Start it without --join:',
   `  ${start}`,
   ...(isRehearsal

@@ -9,7 +9,7 @@ import type { ModelHost } from '../../predictor/model-host.ts';
 import type { LocalBlobStore } from '../../protocols/blob/index.ts';
 import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
 import { type Answer, conflict, notFound, succeed } from '../../protocols/schema/outcome.ts';
-import { isRehearsal } from '../../protocols/schema/restoration.ts';
+import { holdsTriggers, isRehearsal } from '../../protocols/schema/restoration.ts';
 import { isTerminal, type Run } from '../../protocols/schema/run.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { TokenId } from '../../protocols/schema/token.ts';
@@ -528,7 +528,7 @@ export class Master {
         if (!isRehearsal(this.#deps.stateStore)) this.certificates.want(from, request);
         return { type: 'ok' };
       case 'source-sync':
-        return isRehearsal(this.#deps.stateStore)
+        return holdsTriggers(this.#deps.stateStore)
           ? { type: 'source-sync', orders: [] }
           : this.sources.coordinator.sync(from, request);
       case 'given-back':

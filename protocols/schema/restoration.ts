@@ -66,8 +66,14 @@ export const Restoration = Type.Object({
   takenAtMs: moment(),
   /** Those of the original's nodes. */
   nodeOptions: NodeOptions,
+  /** See `holdsTriggers`. A copy that an earlier release restored keeps consuming. Needs the feature `heldTriggers`. */
+  holdsTriggers: Type.Optional(Type.Literal(true)),
 });
 export type Restoration = Value<typeof Restoration>;
 
 export const isRehearsal = ({ restoration }: { readonly restoration: Restoration | null }): boolean =>
   restoration?.role === 'rehearsal';
+
+/** Whether triggers leave their queues alone, because the original would lose the messages that they take. */
+export const holdsTriggers = ({ restoration }: { readonly restoration: Restoration | null }): boolean =>
+  restoration?.role === 'rehearsal' || (restoration?.role === 'copy' && restoration.holdsTriggers === true);

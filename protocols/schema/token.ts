@@ -95,11 +95,13 @@ export const ApiToken = Type.Object({
   /** With the scope `invoke`: the only functions that the token may call. */
   calls: Type.Optional(Callees),
   accessKey: Type.Optional(AccessKeyVerifier),
+  /** The cluster was restored or recovered, and may have lost its revocation. Needs the feature `unconfirmedTokens`. */
+  isUnconfirmed: Type.Optional(Type.Literal(true)),
 });
 export type ApiToken = Value<typeof ApiToken>;
 
 /** Only an `active` token is accepted. */
-export const TOKEN_STATES = ['active', 'used_up', 'expired', 'revoked'] as const;
+export const TOKEN_STATES = ['active', 'used_up', 'expired', 'revoked', 'unconfirmed'] as const;
 export type TokenState = (typeof TOKEN_STATES)[number];
 
 /** The length limit of an audit subject, in characters. */

@@ -442,6 +442,7 @@ export interface AccessBackend extends Principals {
   /** Creates a token. `by` names the caller. */
   createToken(request: TokenRequest, by: string): Promise<Answer<IssuedToken>>;
   rotateToken(id: TokenId, by: string): Promise<Answer<IssuedToken>>;
+  confirmToken(id: TokenId): Promise<Answer<TokenView>>;
   revokeToken(id: TokenId): Promise<Answer<TokenView>>;
   /** Records an action in the audit trail before it is executed. */
   record(event: AuditEvent): Promise<Answer<void>>;

@@ -123,6 +123,7 @@ export class TokenAuthenticator {
   #principalOf(token: ApiToken): Outcome<Principal, TokenRejection> {
     const fault = faultOf(token, this.#deps.clock.nowMs());
     if (fault === 'REVOKED' || fault === 'EXPIRED') return fail(fault);
+    if (token.isUnconfirmed) return fail('UNCONFIRMED');
     const { id, name, scope, tenant = null, calls } = token;
     return succeed({ scope, tokenId: id, who: name, trusted: false, tenant, ...(calls && { calls }) });
   }

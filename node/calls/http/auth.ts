@@ -51,6 +51,7 @@ const FAULTS: Readonly<Record<Exclude<TokenRejection, 'UNDECIDED'>, string>> = {
   UNKNOWN_TOKEN: `the token is not valid for this cluster: ${TRY}`,
   REVOKED: `the token was revoked: ask a cluster administrator for a new one (${tokenRecipe()})`,
   EXPIRED: 'the token has expired: ask a cluster administrator for a new one (fsched token rotate)',
+  UNCONFIRMED: 'the cluster was restored: ask an administrator to confirm the token (fsched token confirm)',
 };
 
 /**

@@ -27,7 +27,7 @@ export interface Principal {
  * Why a token was rejected. Telling the caller leaks nothing, because a token's id can be derived only from the whole
  * token. `UNDECIDED`: the token may be too new to have replicated, and too many requests are already waiting.
  */
-export type TokenRejection = 'UNKNOWN_TOKEN' | 'REVOKED' | 'EXPIRED' | 'UNDECIDED';
+export type TokenRejection = 'UNKNOWN_TOKEN' | 'REVOKED' | 'EXPIRED' | 'UNCONFIRMED' | 'UNDECIDED';
 
 /**
  * The scope that a route requires. `anyone` needs no token but rejects an invalid one. `probe` skips authentication

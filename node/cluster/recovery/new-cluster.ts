@@ -49,7 +49,10 @@ export async function foundNewCluster(store: LogStore, newCluster: NewCluster, a
   });
 }
 
-/** Records the action in the audit trail, and removes the other members so that they cannot rejoin by themselves. */
+/**
+ * Records the action in the audit trail, and removes the other members so that they cannot rejoin by themselves. It
+ * suspends all tokens, because the entries that this log lacks may have revoked any of them.
+ */
 function commandsOf(
   { node, clusterId, newClusterId, removed, action, storage, commands = [] }: NewCluster,
   atMs: number,
@@ -66,6 +69,7 @@ function commandsOf(
     { type: 'audit', entry },
     ...removed.map(({ id }): Command => ({ type: 'member-remove', id, atMs })),
     { type: 'feature-level', level: SUPPORTED_LEVEL, members: [node] },
+    { type: 'tokens-suspend', atMs },
     ...(storage === null ? [] : [{ type: 'blob-storage-set', storage } as const]),
     ...commands,
   ];

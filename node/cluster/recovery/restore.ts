@@ -102,7 +102,10 @@ export async function restore(
     const newClusterId = ports.random.id();
     const role = isRehearsal ? 'rehearsal' : 'copy';
     const commands: Command[] = [
-      { type: 'restoration-put', restoration: { role, clusterId: newClusterId, takenAtMs, nodeOptions } },
+      {
+        type: 'restoration-put',
+        restoration: { role, clusterId: newClusterId, takenAtMs, nodeOptions, holdsTriggers: true },
+      },
       ...(completed ? [{ type: 'backup-plan-put', plan: completed.plan } as const] : []),
       ...(isRehearsal ? closingNetworks(backup.stateStore, ports.clock.nowMs()) : []),
     ];

@@ -82,6 +82,22 @@ export class TokenTable implements Table {
     this.#api.set(token.id, { ...token, calls });
   }
 
+  /** Expiry does not count, because the clock of a machine that has just been set up may be wrong. */
+  suspend(atMs: number): void {
+    for (const token of this.#join.values()) if (faultOf(token, 0) === null) this.revoke(token.id, atMs);
+    for (const token of this.#api.values())
+      if (token.revokedAtMs === null) this.#api.set(token.id, { ...token, isUnconfirmed: true });
+  }
+
+  /** Returns false for an unknown id. */
+  confirm(id: TokenId): boolean {
+    const known = this.#api.get(id);
+    if (known === undefined) return false;
+    const { isUnconfirmed: _, ...token } = known;
+    this.#api.set(id, token);
+    return true;
+  }
+
   /** Returns false for an unknown id. */
   revoke(id: TokenId, atMs: number): boolean {
     const join = this.#join.get(id);

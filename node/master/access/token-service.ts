@@ -1,4 +1,4 @@
-/** Creates, rotates and revokes tokens. A token's text is returned once to the caller, and is never stored. */
+/** Creates, rotates, confirms and revokes tokens. A token's text is returned once to the caller, and never stored. */
 
 import { type AccessKey, issueAccessKey } from '../../../protocols/proof/access-keys.ts';
 import { apiTokenHash, joinKey, tokenId } from '../../../protocols/proof/token-keys.ts';
@@ -39,6 +39,8 @@ const STATES: Readonly<Record<TokenFault, TokenState>> = {
   UNKNOWN_TOKEN: 'revoked',
 };
 
+const LIVE: readonly TokenState[] = ['active', 'unconfirmed'];
+
 /** Older nodes cannot read a token with one of these scopes. */
 const FEATURE_OF_SCOPE: Partial<Record<Scope, Feature>> = { invoke: 'invokeTokens', deploy: 'deployTokens' };
 
@@ -63,7 +65,7 @@ export class TokenService {
 
   /** @param createdBy the display name of the caller */
   async create(request: TokenRequest, createdBy: string): Promise<Answer<IssuedToken>> {
-    const live = this.list().filter(({ kind, state }) => kind === request.kind && state === 'active');
+    const live = this.list().filter(({ kind, state }) => kind === request.kind && LIVE.includes(state));
     if (live.length >= MAX_LIVE_TOKENS) {
       const message = `the limit of ${MAX_LIVE_TOKENS} such tokens is reached; revoke unused ones (fsched token list)`;
       return conflict(message);
@@ -109,9 +111,23 @@ export class TokenService {
     return this.#put(request, createdBy, { replaces: id, manages });
   }
 
-  async revoke(id: TokenId): Promise<Answer<TokenView>> {
+  revoke(id: TokenId): Promise<Answer<TokenView>> {
+    return this.#change({ type: 'token-revoke', id, atMs: this.#deps.clock.nowMs() });
+  }
+
+  /** Makes a token valid again after a restore or a recovery. Idempotent. */
+  async confirm(id: TokenId): Promise<Answer<TokenView>> {
+    const known = this.#find(id);
+    if (known === null) return unknown(id);
+    if (!LIVE.includes(known.state))
+      return conflict(`the token ${id} is ${known.state.replace('_', ' ')}: create a new one instead`);
+    return known.state === 'active' ? succeed(known) : this.#change({ type: 'token-confirm', id });
+  }
+
+  async #change(command: Extract<Command, { type: `token-${string}` }>): Promise<Answer<TokenView>> {
+    const { id } = command;
     if (this.#find(id) === null) return unknown(id);
-    const outcome = await this.#deps.propose({ type: 'token-revoke', id, atMs: this.#deps.clock.nowMs() });
+    const outcome = await this.#deps.propose(command);
     if (!outcome.ok) return unavailable(outcome.error);
     const known = this.#find(id);
     return known === null ? unknown(id) : succeed(known);
@@ -169,7 +185,11 @@ export class TokenService {
 
   #view(stored: StoredToken): TokenView {
     const fault = faultOf(stored.token, this.#deps.clock.nowMs());
-    return { ...stored, state: fault === null ? 'active' : STATES[fault] };
+    if (fault !== null) return { ...stored, state: STATES[fault] };
+    return {
+      ...stored,
+      state: stored.kind === 'api' && stored.token.isUnconfirmed ? 'unconfirmed' : 'active',
+    };
   }
 }
 

@@ -1,7 +1,12 @@
 /** What a restored cluster holds back, because the original may still run, and the options that it lacks. */
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
-import { isRehearsal, type RecordedOption, type Restoration } from '../../../protocols/schema/restoration.ts';
+import {
+  holdsTriggers,
+  isRehearsal,
+  type RecordedOption,
+  type Restoration,
+} from '../../../protocols/schema/restoration.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { labelOf } from '../../../protocols/schema/volume-advice.ts';
@@ -16,6 +21,8 @@ export const REHEARSAL =
   'this cluster is a rehearsal, which sends nothing outside: for a real one, restore again without --rehearsal';
 const SILENT =
   'this cluster was restored or recovered, so it tells no monitor: if it replaces the original, run "fsched promote"';
+const HELD =
+  'this cluster was restored, so its triggers take no messages, and it tells no monitor: if it replaces the original, run "fsched promote"';
 const MAX_NAMED = 3;
 
 type Origin = Pick<StateStore, 'restoration' | 'backupPlan'>;
@@ -52,10 +59,12 @@ export async function endSilence(deps: RestorationDependencies): Promise<Answer<
 
 /** The warning about paused backups says the same, and silence is harmless without monitors. */
 export function silenceWarning(
-  stateStore: Origin & Pick<StateStore, 'webhooks'>,
+  stateStore: Origin & Pick<StateStore, 'webhooks' | 'triggers' | 'eventSources'>,
   clusterId: string | null,
 ): string | null {
   if (isRehearsal(stateStore)) return REHEARSAL;
+  const hasTriggers = stateStore.triggers.all().length > 0 || !stateStore.eventSources.isEmpty;
+  if (hasTriggers && holdsTriggers(stateStore)) return HELD;
   const plan = stateStore.backupPlan;
   if (!isSilent(stateStore, clusterId) || (plan?.cron && isPaused(plan, clusterId))) return null;
   return stateStore.webhooks.forNotifications().length > 0 ? SILENT : null;

@@ -452,7 +452,11 @@ function drawAccessCommand(random: Prng, node: string, atMs: number): Command {
       token: apiTokenOf(token(0), made),
       replaces: random.chance(0.5) ? null : tokenId(token(40)),
     }),
-    () => ({ type: 'token-revoke', id: tokenId(token(40)), atMs }),
+    () => {
+      const id = tokenId(token(40));
+      if (atMs % 16 === 0) return { type: 'tokens-suspend', atMs };
+      return atMs % 4 === 0 ? { type: 'token-confirm', id } : { type: 'token-revoke', id, atMs };
+    },
     () => ({
       type: 'tenant-put',
       tenant: { name: tenantAt(atMs), weight: 1, limits: NO_LIMITS, createdAtMs: atMs },

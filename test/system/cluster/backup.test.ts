@@ -36,10 +36,12 @@ test('a backup file', async (t) => {
   await t.test(
     'is taken through a follower, and restored elsewhere with its secrets and unfinished runs',
     async () => {
+      const { id: tokenId, token } = await api().ok('POST', '/tokens', { kind: 'api' });
       assert.match(
         await user.ok('backup', 'file'),
         /: 3 tasks and 3 runs\nincludes {2}\d+ stored files .*\nencrypted secrets of teller; /,
       );
+      await user.ok('token', 'revoke', tokenId);
       await first.upload('later.sh', 'echo later\n');
       assert.match(
         await user.ok('restore', 'file', '--data-dir', cluster.nextDataDir),
@@ -47,6 +49,8 @@ test('a backup file', async (t) => {
       );
       await copyFile(join(first.dataDir, 'cluster-key'), join(cluster.nextDataDir, 'cluster-key'));
       user.node = await cluster.add();
+      const headers = { authorization: `Bearer ${token}` };
+      assert.equal((await user.node.fetch('/whoami', { headers })).status, 401);
       assert.equal((await api().ok('GET', '/tasks')).tasks.length, 3);
       assert.equal(await fileOf((await submit(TELL)).run_id), 'abracadabra');
       await eventually('the unfinished run to execute again', async () => {

@@ -47,6 +47,9 @@ test('a cluster recovers from damaged logs and from the loss of its majority', a
 
   await t.test('the last of three voters recovers alone, and a new node joins it', async () => {
     await user.fails(11, ...recover, '--yes');
+    const { id, token } = (await left.post('/tokens', { kind: 'api' })).json;
+    const statusOfToken = async () =>
+      (await left.fetch('/whoami', { headers: { authorization: `Bearer ${token}` } })).status;
     for (const node of cluster.up) if (node !== left) await node.kill('SIGKILL');
     await eventually(
       'a node without a master',
@@ -65,6 +68,9 @@ test('a cluster recovers from damaged logs and from the loss of its majority', a
     await left.start();
     assert.equal((await left.post('/submit?wait=300', { function_name: 'f4' })).json.result.stdout, '4\n');
     assert.partialDeepStrictEqual((await left.get('/audit')).json.entries, [{ action: 'recover' }]);
+    assert.equal(await statusOfToken(), 401, 'the lost voters may have revoked it');
+    await user.ok('token', 'confirm', id);
+    assert.equal(await statusOfToken(), 200);
     // A lost voter returns. It has no majority, and the recovered cluster does not admit it.
     const lost = await (cluster.nodes[1] ?? assert.fail()).start();
     assert.equal((await left.get('/cluster')).json.members.length, 1);

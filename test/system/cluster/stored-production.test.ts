@@ -49,6 +49,12 @@ testOnLoopback('the production settings of earlier releases', options, async (t)
         'the import of the volume',
         async () => (await user.json('volume', 'list', '--tenant', 'billing')).volumes[0]?.status === 'ready',
       );
+      const tokens: { id: string; state: string }[] = (await user.json('token', 'list')).tokens;
+      await user.ok(
+        'token',
+        'confirm',
+        ...tokens.flatMap(({ id, state }) => (state === 'unconfirmed' ? id : [])),
+      );
       await assertProduction(user, recorded);
     });
   }

@@ -313,7 +313,7 @@ test('RabbitMQ triggers run functions for queued messages', {
 
       await user.ok('restore', 'backup', '--data-dir', cluster.nextDataDir);
       await copyFile(keyFile, join(cluster.nextDataDir, 'cluster-key'));
-      await cluster.add();
+      assert.equal((await (await cluster.add()).post('/cluster/promote', {})).status, 200);
       await channel.assertQueue('restored');
       send('bulk', '"back"', { replyTo: 'restored' });
       assert.equal(jsonOf(await next('restored')).value, 'back');

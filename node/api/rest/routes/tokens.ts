@@ -84,6 +84,17 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
+  route('POST', '/tokens/:id/confirm', {
+    operationId: 'confirmToken',
+    summary: 'Confirm a token after a restore',
+    description:
+      'A restored or recovered cluster refuses the API tokens of the original, which may have revoked them since. This accepts one again.',
+    config: { scope, subject: ({ params }) => params.id },
+    params: TokenParams,
+    response: { 200: TokenAnswer, ...masterErrors(404, 409) },
+    handler: async ({ params }) => presentToken(unwrap(await backend.confirmToken(params.id))),
+  });
+
   route('DELETE', '/tokens/:id', {
     operationId: 'revokeToken',
     summary: 'Revoke a token',

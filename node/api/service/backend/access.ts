@@ -14,6 +14,7 @@ export function accessBackend(deps: BackendDependencies, access: MasterAccess): 
     tokens: () => deps.master()?.tokens.list() ?? [],
     createToken: (request, by) => access.runAndPropagate((master) => master.tokens.create(request, by)),
     rotateToken: (id, by) => access.runAndPropagate((master) => master.tokens.rotate(id, by)),
+    confirmToken: (id) => access.runAndPropagate((master) => master.tokens.confirm(id)),
     revokeToken: (id) => access.runAndPropagate((master) => master.tokens.revoke(id)),
     record: (event) => access.run((master) => master.record(event)),
 

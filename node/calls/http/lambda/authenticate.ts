@@ -14,6 +14,10 @@ const REMEDY = `use credentials from "${tokenRecipe(['--aws'])}"`;
 const FAULTS: Readonly<Record<Exclude<TokenRejection, 'UNDECIDED'>, readonly [string, string]>> = {
   UNKNOWN_TOKEN: ['UnrecognizedClientException', `this cluster did not issue the access key; ${REMEDY}`],
   REVOKED: ['UnrecognizedClientException', `the access key's token was revoked; ${REMEDY}`],
+  UNCONFIRMED: [
+    'UnrecognizedClientException',
+    'the cluster was restored; confirm the access key\'s token with "fsched token confirm"',
+  ],
   EXPIRED: [
     'ExpiredTokenException',
     'the access key\'s token has expired; renew it with "fsched token rotate"',

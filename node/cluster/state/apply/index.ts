@@ -51,6 +51,15 @@ const HANDLERS: Handlers = {
   'api-token-put': (state, command) => (state.tokens.putApi(command) ? changed(state, 'members') : EXISTS),
   'token-revoke': (state, command) =>
     state.tokens.revoke(command.id, command.atMs) ? changed(state, 'members') : NOT_FOUND,
+  'tokens-suspend': (state, { atMs }) => {
+    if (!state.versions.supports('unconfirmedTokens')) return STALE;
+    state.tokens.suspend(atMs);
+    return changed(state, 'members');
+  },
+  'token-confirm': (state, { id }) => {
+    if (!state.versions.supports('unconfirmedTokens')) return STALE;
+    return state.tokens.confirm(id) ? changed(state, 'members') : NOT_FOUND;
+  },
   audit: (state, command) => {
     state.audit.put(command.entry);
     return OK;

@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type Answer, conflict, fail, succeed, unprocessable } from '../../../../protocols/schema/outcome.ts';
 import { ofTrigger, type Problem } from '../../../../protocols/schema/problem.ts';
+import { holdsTriggers } from '../../../../protocols/schema/restoration.ts';
 import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import type { Trigger, TriggerSettings } from '../../../../protocols/schema/trigger.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
@@ -47,7 +48,8 @@ export class TriggerService {
 
   start(): void {
     this.#unsubscribe = this.#deps.stateStore.onApplied(({ type }) => {
-      if (type === 'trigger-put' || type === 'trigger-delete' || type === 'tenant-delete') this.#reconcile();
+      if (/^((trigger|restoration)-put|(trigger|tenant|task)-delete|feature-level)$/.test(type))
+        this.#reconcile();
     });
     this.#reconcile();
   }
@@ -138,8 +140,10 @@ export class TriggerService {
 
   #reconcile(): void {
     const { triggers } = this.#deps.stateStore;
+    if (holdsTriggers(this.#deps.stateStore)) return;
     for (const [id, consumer] of this.#consumers) {
-      if (triggers.get(id)) continue;
+      // The deletion of a function renames it in its triggers.
+      if (triggers.get(id)?.settings.functionName === consumer.functionName) continue;
       consumer.stop();
       this.#consumers.delete(id);
     }

@@ -43,7 +43,7 @@ test('a failed backup is a short warning and a metric, and a restore passes over
   assert.partialDeepStrictEqual(await copy.first.api.ok('PUT', '/backups/plan', PLAN), settings);
 });
 
-test('a rehearsal sends nothing, a copy works but tells no monitor, and a promoted copy does', async () => {
+test('a rehearsal sends nothing, a copy takes no messages and tells no monitor, and a promoted copy does', async () => {
   using cluster = await SimulatedCluster.of(1);
   const { first, time, world } = cluster;
   await first.api.deploy('mailer', HANDLER, { on_success: `${QUEUES}/destination`, environment: KEYS });
@@ -94,11 +94,12 @@ test('a rehearsal sends nothing, a copy works but tells no monitor, and a promot
   assert.match(await warningsOf(rehearsal), /is a rehearsal/);
 
   const copy = await restore(false);
-  assert.deepEqual([...contacts].sort(), ['authority', 'broker', 'destination', 'runs', 'source']);
+  assert.deepEqual([...contacts].sort(), ['authority', 'destination', 'runs']);
   assert.notEqual((await copy.api.ok('GET', '/schedules/often')).last_run, null);
-  assert.match(await warningsOf(copy), /tells no monitor.*fsched promote/);
+  assert.match(await warningsOf(copy), /triggers take no messages.*fsched promote/);
   await copy.api.ok('POST', '/cluster/promote');
-  await time.until('the monitors', () => contacts.has('heartbeat') && contacts.has('problems'), 2 * WHILE_MS);
+  const held = ['heartbeat', 'problems', 'broker', 'source'];
+  await time.until('the monitors and queues', () => held.every((each) => contacts.has(each)), 2 * WHILE_MS);
   assert.doesNotMatch(await warningsOf(copy), /promote/);
 });
 
@@ -113,4 +114,34 @@ test("health names the original's options that restored functions lack", async (
   await copy.stop();
   copy.flags = { ...copy.flags, allowNetwork: 'off' };
   await untilWarns(await copy.start(), /--allow-network on \(for mailer\)/);
+});
+
+test('a restored cluster accepts no token of the original until an administrator confirms it', async () => {
+  using cluster = await SimulatedCluster.of(2);
+  const { api } = cluster.first;
+  const create = (kind: string) => api.ok('POST', '/tokens', { kind });
+  const leaked = await create('api');
+  const kept = await create('api');
+  const rotated = await create('api');
+  const join = await create('join');
+  await api.ok('PUT', '/backups/plan', PLAN);
+  await untilHas(cluster.first, '/backups/plan', { state: 'waiting' });
+  for (const { id } of [leaked, join]) await api.ok('DELETE', `/tokens/${id}`);
+
+  const [{ first: copy }] = await cluster.restore(ACCESS);
+  const statusOf = async (token: string) => (await copy.as({ token }).request('GET', '/whoami')).status;
+  await copy.api.ok('DELETE', '/backups/plan');
+  await copy.api.ok('POST', '/cluster/promote');
+  for (const token of [leaked.token, kept.token, ...cluster.nodes.map(({ apiToken }) => apiToken)])
+    assert.equal(await statusOf(token), 401);
+  const { tokens } = await copy.api.ok('GET', '/tokens');
+  const stateOf = ({ id }: { id: string }) => tokens.find((each: { id: string }) => each.id === id).state;
+  assert.deepEqual({ api: stateOf(kept), join: stateOf(join) }, { api: 'unconfirmed', join: 'revoked' });
+
+  const confirm = ({ id }: { id: string }) => copy.api.request('POST', `/tokens/${id}/confirm`);
+  assert.equal((await confirm(kept)).json.state, 'active');
+  assert.equal(await statusOf(kept.token), 200);
+  assert.equal(await statusOf((await copy.api.ok('POST', `/tokens/${rotated.id}/rotate`)).token), 200);
+  for (const revoked of [rotated, join]) assert.equal((await confirm(revoked)).status, 409);
+  assert.equal(await statusOf(leaked.token), 401);
 });

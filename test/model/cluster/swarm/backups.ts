@@ -95,6 +95,13 @@ export class BackupChecks {
       `it chose that of ${takenAtMs}, and not ${completeMs}`,
     );
     const { stateStore } = copy.first.parts;
+    expect(
+      stateStore.tokens
+        .apiTokens()
+        .every(({ isUnconfirmed, revokedAtMs }) => isUnconfirmed || revokedAtMs !== null),
+      'a restored cluster accepts no token of the original',
+      JSON.stringify(stateStore.tokens.apiTokens()),
+    );
     await time.until('the restored volumes', () => stateStore.backupPlan?.restoring === null, 300_000);
 
     const endMs = Math.max(takenAtMs, ...volumes.map(({ savedAtMs }) => savedAtMs ?? 0));

@@ -210,6 +210,7 @@ export const RECIPES: Readonly<Record<string, Recipe | string>> = {
     ...d.of({ scope: 'invoke', calls: [`${d.anyTenant()}/a`] }, { scope: 'read', ttl_seconds: 60 }),
   })),
   'POST /tokens/{id}/rotate': plain,
+  'POST /tokens/{id}/confirm': plain,
 };
 
 /** By the first part of the path, and the parameter's name. */

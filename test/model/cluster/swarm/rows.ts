@@ -22,7 +22,9 @@ const READERS: Readers = {
   member: ({ member }) => [member.id, true, 'admin'],
   drained: ({ id }) => [id, true, 'operate'],
   tenant: ({ tenant }) => [tenant.name, tenant, 'admin'],
-  'api-token': ({ token }) => (token.revokedAtMs === null ? [token.id, token, 'admin'] : null),
+  // A restore suspends a token, and the deletion of a function or tenant narrows it.
+  'api-token': ({ token: { isUnconfirmed: _suspended, calls: _narrowed, ...token } }) =>
+    token.revokedAtMs === null ? [token.id, token, 'admin'] : null,
   'join-token': ({ token }) => (token.revokedAtMs === null ? [token.id, true, 'admin'] : null),
   'domain-grant': ({ grant }) => [grant.pattern, grant, 'admin'],
   'backup-plan': ({ plan }) => ['', [plan.address, plan.cron, plan.timezone, plan.keepSeconds], 'admin'],

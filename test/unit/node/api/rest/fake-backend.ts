@@ -507,6 +507,9 @@ export class FakeBackend implements RestBackend {
     const known = await this.revokeToken(id);
     return known.ok ? succeed({ ...known.value, text: SECRET_TOKEN }) : known;
   }
+  confirmToken(id: string): Promise<Answer<TokenView>> {
+    return this.revokeToken(id);
+  }
   async revokeToken(id: string): Promise<Answer<TokenView>> {
     const known = this.known.find(({ token }) => token.id === id);
     return known ? succeed(known) : fail({ code: 'NOT_FOUND', message: `there is no token ${id}` });

@@ -235,6 +235,7 @@ test('responses match their documented schemas', async () => {
     ['GET', '/tokens', '/tokens'],
     ['POST', '/tokens', '/tokens', { kind: 'api' }],
     ['POST', '/tokens', '/tokens', { kind: 'join', uses: null, ttl_seconds: null }],
+    ['POST', '/tokens/{id}/confirm', `/tokens/${tokenId('a token of a person')}/confirm`],
     ['POST', '/tokens/{id}/rotate', `/tokens/${tokenId('a token of a person')}/rotate`],
     ['DELETE', '/tokens/{id}', `/tokens/${tokenId('a token to join by')}`],
     ['GET', '/audit', '/audit?limit=5&since=2025-01-31T12:00:00Z'],

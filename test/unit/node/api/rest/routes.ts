@@ -122,6 +122,7 @@ export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {
   'POST /submit': 'submit',
   'POST /tokens': 'admin',
   'POST /tokens/{id}/rotate': 'admin',
+  'POST /tokens/{id}/confirm': 'admin',
   'POST /triggers': 'operate',
   'POST /volumes/{name}/accept': 'operate',
   'POST /volumes/{name}/export': 'operate',

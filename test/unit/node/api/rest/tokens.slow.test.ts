@@ -102,6 +102,7 @@ describe('the audit trail', () => {
     ['POST', '/predictor/model/train', undefined, 'POST /predictor/model/train', 'the model'],
     ['POST', '/tokens', { kind: 'api', scope: 'admin', name: 'ci' }, 'POST /tokens', 'api admin "ci"'],
     ['POST', `/tokens/${ID}/rotate`, undefined, 'POST /tokens/:id/rotate', ID],
+    ['POST', `/tokens/${ID}/confirm`, undefined, 'POST /tokens/:id/confirm', ID],
     ['DELETE', `/tokens/${ID}`, undefined, 'DELETE /tokens/:id', ID],
   ];
 

@@ -7,7 +7,7 @@ import { MasterAccess } from '../../../../../node/api/service/backend/master-acc
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 
-for (const change of ['createToken', 'revokeToken', 'rotateToken', 'deleteTenant'] as const)
+for (const change of ['createToken', 'confirmToken', 'revokeToken', 'rotateToken', 'deleteTenant'] as const)
   test(`${change} waits for every member`, async () => {
     const confirmations: (() => void)[] = [];
     const commit = async () => succeed(undefined);
