@@ -68,6 +68,9 @@ export function registerToken(program: Command): void {
   withApiOptions(token.command('rotate <id>'))
     .description('replace a token with a new one that has the same properties')
     .action(rotate);
+  withApiOptions(token.command('confirm <id...>'))
+    .description('accept tokens again after a restore or recovery')
+    .action(confirmTokens);
 }
 
 interface CreateFlags extends ApiFlags {
@@ -188,6 +191,15 @@ async function revoke(wanted: string, flags: ApiFlags): Promise<void> {
 async function rotate(wanted: string, flags: ApiFlags): Promise<void> {
   const { id } = await find(wanted, flags);
   reveal(flags, await makeClient(flags).post('/tokens/{id}/rotate', { path: { id } }));
+}
+
+async function confirmTokens(wanted: readonly string[], flags: ApiFlags): Promise<void> {
+  const found = await Array.fromAsync(wanted, (text) => find(text, flags));
+  const client = makeClient(flags);
+  const tokens = await Array.fromAsync(found, ({ id }) =>
+    client.post('/tokens/{id}/confirm', { path: { id } }),
+  );
+  show(flags, { tokens }, () => tokens.map(({ id, name }) => `token ${id} (${name}) is valid`));
 }
 
 async function find(text: string, flags: ApiFlags): Promise<Token> {
