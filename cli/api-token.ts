@@ -3,10 +3,12 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { orNull } from '../node/base/lib/or-null.ts';
-import { isLoopback } from '../node/base/net/addresses.ts';
+import { isLoopback, unbracket } from '../node/base/net/addresses.ts';
+import { listAddresses } from '../node/base/os/interfaces.ts';
 import { readSmallFileSync } from '../node/base/os/small-file.ts';
 import { SocketOwners } from '../node/base/os/socket-owners.ts';
 import { defaultDataDir, type Environment, readHost } from '../node/daemon/config/config.ts';
+import { parseSwitch } from '../node/daemon/config/values.ts';
 import { listenersOf, nodeIn } from '../node/daemon/doctor/listeners.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { note } from './output.ts';
@@ -23,17 +25,32 @@ export interface TokenSources {
   readonly stored?: string | undefined;
 }
 
-/** @throws CliError if an explicitly configured token cannot be read */
-export async function findToken(
-  api: URL,
-  { file, environment, stored }: TokenSources,
-): Promise<string | null> {
+/** @throws CliError if an explicitly configured token cannot be read, or would cross the network unencrypted */
+export async function findToken(api: URL, sources: TokenSources): Promise<string | null> {
+  const token = givenToken(sources);
+  if (token === null) return isLoopback(api.hostname) ? localNodeToken(api, sources.environment) : null;
+  requireSafeLink(api, sources.environment);
+  return token;
+}
+
+function givenToken({ file, environment, stored }: TokenSources): string | null {
   if (file !== null) return readToken('--api-token-file', file);
   const { FSCHED_API_TOKEN: given, FSCHED_API_TOKEN_FILE: named } = environment;
   if (given) return checkToken('FSCHED_API_TOKEN', given.trim());
-  if (named) return readToken('FSCHED_API_TOKEN_FILE', named);
-  if (stored !== undefined) return stored;
-  return isLoopback(api.hostname) ? localNodeToken(api, environment) : null;
+  return named ? readToken('FSCHED_API_TOKEN_FILE', named) : (stored ?? null);
+}
+
+/** @throws CliError if a token for this address would leave the machine unencrypted, without the user's consent */
+export function requireSafeLink(api: URL, environment: Environment): void {
+  if (api.protocol === 'https:' || isLoopback(api.hostname)) return;
+  // A node that listens on all addresses prints the unspecified one, which leads to this machine.
+  if (['0.0.0.0', '::', ...listAddresses()].includes(unbracket(api.hostname))) return;
+  const consent = parseSwitch(environment.FSCHED_ALLOW_PLAIN_HTTP || 'off');
+  if (consent.ok && consent.value) return;
+  throw new CliError(
+    EXIT.USAGE,
+    `the token would reach ${api.origin} unencrypted: use https://, or set FSCHED_ALLOW_PLAIN_HTTP=on if a VPN or a private network protects the connection`,
+  );
 }
 
 export function readToken(what: string, path: string): string {

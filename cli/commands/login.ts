@@ -1,9 +1,8 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import { isLoopback } from '../../node/base/net/addresses.ts';
 import { ApiClient } from '../api-client.ts';
 import { caFileOption, durationMs, QUERY_TIMEOUT } from '../api-command.ts';
-import { checkToken, readToken } from '../api-token.ts';
+import { checkToken, readToken, requireSafeLink } from '../api-token.ts';
 import { askHidden } from '../confirm.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { note, show } from '../output.ts';
@@ -82,8 +81,7 @@ function checkUrl(text: string): void {
   // Do not echo the argument, because the user may have typed the token itself.
   if (url === null || !/^https?:\/\//i.test(text) || url.username !== '' || url.password !== '')
     throw new CliError(EXIT.USAGE, 'expected a URL without credentials, such as https://api.example.com');
-  if (url.protocol === 'http:' && !isLoopback(url.hostname))
-    note('warning: http:// sends the token unencrypted; use https:// outside a trusted network');
+  requireSafeLink(url, process.env);
 }
 
 async function readGivenToken({ apiTokenFile: file = '-' }: LoginFlags): Promise<string> {

@@ -30,7 +30,8 @@ const OPTION_GROUPS: OptionGroups = {
   'Forming a cluster':
     '--listen --announce --join --token-file --founding-token-ttl --mdns --allow-dial --label',
   'HTTP and TLS': `--https --https-listen --acme-directory --api-domain --function-domain --function-public-url
-    --api-token-file --tls-cert --tls-key --allowed-host --trusted-proxy --proxy-timeout --rate-limit --gateways`,
+    --api-token-file --tls-cert --tls-key --allow-plain-http --allowed-host --trusted-proxy --proxy-timeout
+    --rate-limit --gateways`,
   'Sandbox and builds': `--sandbox --sandbox-network --allow-network --run-as --run-uids --work-dir --builds
     --build-network --build-time-limit-ms --allow-registry`,
   Limits: `--time-limit-ms --memory-limit --cpu-limit --process-limit --open-file-limit --disk-limit --file-limit

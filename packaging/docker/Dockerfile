@@ -7,6 +7,8 @@ RUN apt-get update \
   && apt-get install --yes --no-install-recommends /tmp/fsched_*.deb ca-certificates iproute2 nftables npm python3 python3-pip restic rsync valgrind \
   && rm -rf /var/lib/apt/lists/* /tmp/fsched_*.deb
 
+# The API listens beyond loopback, so the node needs FSCHED_TLS_CERT and FSCHED_TLS_KEY, FSCHED_TRUSTED_PROXY, or
+# FSCHED_ALLOW_PLAIN_HTTP=on as in compose.yaml.
 ENV FSCHED_CONFIG=/etc/fsched/config.json \
   FSCHED_LISTEN=/ip4/0.0.0.0/tcp/8300 \
   FSCHED_REST=0.0.0.0:8200

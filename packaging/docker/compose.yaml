@@ -12,6 +12,8 @@ x-node: &node
   # Sandboxes need their own namespaces, mounts and network, which Docker's default profiles forbid.
   cap_add: [SYS_ADMIN, NET_ADMIN, SYS_PTRACE]
   security_opt: ["apparmor=unconfined", "seccomp=unconfined"]
+  # The API is published on this machine's loopback only.
+  environment: { FSCHED_ALLOW_PLAIN_HTTP: "on" }
   secrets: [join-token]
   stop_grace_period: 90s
   restart: unless-stopped

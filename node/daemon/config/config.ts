@@ -61,6 +61,8 @@ export interface NodeConfig {
   readonly allowedHost: readonly string[];
   /** Networks (CIDR) or addresses of the reverse proxies whose forwarded headers count. @default [] */
   readonly trustedProxy: readonly string[];
+  /** Whether REST may listen beyond loopback without TLS or a trusted proxy. @default false */
+  readonly allowPlainHttp: boolean;
   /**
    * The read timeout of a reverse proxy, in ms. `auto` assumes nginx's default for HTTP/1.0 requests, and null means
    * no timeout. @default auto
@@ -260,6 +262,7 @@ export const FIXED_DEFAULTS = {
   apiDomain: null,
   allowedHost: [],
   trustedProxy: [],
+  allowPlainHttp: false,
   proxyTimeout: 'auto',
   rateLimit: 200,
   gateways: 'auto',

@@ -6,6 +6,7 @@
 import { dirname, resolve } from 'node:path';
 import { parseJson } from '../../../protocols/input/text.ts';
 import { memberSource } from '../../base/lib/json-source.ts';
+import { formatHostPort, isLoopback } from '../../base/net/addresses.ts';
 import { isPublicDomain } from '../../base/net/domain-names.ts';
 import { readSmallFile } from '../../base/os/small-file.ts';
 import { deletesData, findAmbiguity } from './ambiguity.ts';
@@ -204,6 +205,13 @@ export function withImplied(config: NodeConfig): NodeConfig {
   };
 }
 
+/** Whether tokens would reach REST unencrypted, over a network for which the operator has not vouched. */
+function exposesTokens({ rest, tlsCert, tlsKey, trustedProxy, allowPlainHttp }: NodeConfig): boolean {
+  // A proxy on another machine terminates TLS, and the operator has chosen the network behind it.
+  const hasRemoteProxy = trustedProxy.some((network) => !isLoopback(network.replace(/\/\d+$/, '')));
+  return !isLoopback(rest.host) && (tlsCert ?? tlsKey) === null && !hasRemoteProxy && !allowPlainHttp;
+}
+
 /** Checks the constraints that involve several options. */
 function conflicts(config: NodeConfig): readonly ConfigError[] {
   const { tlsCert, tlsKey, electionTimeoutMs, heartbeatMs } = config;
@@ -212,6 +220,11 @@ function conflicts(config: NodeConfig): readonly ConfigError[] {
     const [given, missing] = tlsKey === null ? ['--tls-cert', '--tls-key'] : ['--tls-key', '--tls-cert'];
     const message = `${given} requires ${missing}: TLS needs both a certificate and its key`;
     found.push(new ConfigError('CONFLICT', ['tlsCert', 'tlsKey'], message));
+  }
+  if (exposesTokens(config)) {
+    const message = `--rest ${formatHostPort(config.rest)} would take tokens and secrets unencrypted from other machines: add --tls-cert and --tls-key, or name your TLS proxy with --trusted-proxy; if a VPN or a private network protects the API, add --allow-plain-http ("allowPlainHttp": true in a configuration file)`;
+    const keys = ['rest', 'tlsCert', 'tlsKey', 'trustedProxy', 'allowPlainHttp'];
+    found.push(new ConfigError('CONFLICT', keys, message));
   }
   for (const key of ['httpsListen', 'acmeDirectory', 'apiDomain'] as const)
     if (!config.https && config[key] !== FIXED_DEFAULTS[key]) {

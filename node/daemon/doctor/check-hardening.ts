@@ -90,10 +90,11 @@ async function checkRest({ rest, tlsCert, tlsKey }: NodeConfig, clock: Clock): P
       return finding(what, 'failed', error.message);
     }
   }
-  if (isLoopback(rest.host)) return finding(what, 'ok', 'not needed: REST listens on loopback only');
-  const message =
-    'tokens and output cross the network unencrypted: set --tls-cert and --tls-key, or listen on loopback behind a TLS proxy';
-  return finding(what, 'missing', message);
+  // The configuration is refused unless the operator has named such a protection.
+  const reason = isLoopback(rest.host)
+    ? 'REST listens on loopback only'
+    : 'the options say that a proxy or the network protects REST';
+  return finding(what, 'ok', `not needed: ${reason}`);
 }
 
 function checkLimits({ memoryLimit, processLimit, openFileLimit }: NodeConfig): Finding {

@@ -110,6 +110,7 @@ export class SimulatedNode {
       rest: `${address}:${API_PORT}`,
       functionUrls: `${address}:${URL_PORT}`,
       ...(this.flags.https && { httpsListen: address }),
+      allowPlainHttp: 'on',
       gateways: '0',
       llc: 'unenforced',
       allowNetwork: 'on',

@@ -41,7 +41,7 @@ testOnLoopback("the cluster's own machines", options, async (t) => {
 
   user.write({ token: (await user.json('token', 'create', '--join', '--role', 'worker')).token });
   const join = ['--join', node.meshTarget, '--token-file', `${user.directory}/token`];
-  const ports = ['--listen', `${PRIVATE_LINK.far}:8300`, '--rest', '0.0.0.0:8200'];
+  const ports = ['--listen', `${PRIVATE_LINK.far}:8300`, '--rest', '0.0.0.0:8200', '--allow-plain-http'];
   const member = await cluster.add([...join, ...ports], undefined, machine.command);
   await user.ok('drain', member.name);
 

@@ -57,6 +57,8 @@ export class Networks implements Disposable {
 
   constructor(count: number) {
     this.#count = count;
+    // The CLI reaches the nodes over these links.
+    process.env.FSCHED_ALLOW_PLAIN_HTTP = 'on';
     ip('link add mesh type bridge');
     ip(`address add ${MESH_SUBNET}.254/24 dev mesh`);
     for (const address of SERVICE_ADDRESSES) ip(`address add ${address}/32 dev mesh`);
@@ -86,6 +88,7 @@ export class Networks implements Disposable {
       `/ip4/${meshAddressOf(node)}/tcp/${MESH_PORT}`,
       '--rest',
       `${doorAddressOf(node)}:8200`,
+      '--allow-plain-http',
     ];
   }
 

@@ -136,6 +136,13 @@ export const NETWORK_OPTIONS: readonly NodeOption[] = [
   ),
   option('tlsKey', 'FILE', 'private key (PEM) of --tls-cert', parseFile),
   option(
+    'allowPlainHttp',
+    'on|off',
+    'serve REST beyond loopback without TLS, because a VPN or a private network protects it',
+    parseSwitch,
+    { default: 'off', bare: 'on' },
+  ),
+  option(
     'allowedHost',
     'NAME',
     'additional host name of the REST API, such as that of a reverse proxy; repeatable',

@@ -43,6 +43,20 @@ describe('loadConfig', () => {
     assert.deepEqual([config.name, config.memoryLimit], ['host', 8 * 2 ** 30]);
   });
 
+  test('REST beyond loopback needs TLS, a proxy on another machine, or consent', async () => {
+    for (const rest of ['0.0.0.0:8200', '[::]:8200', '10.0.0.1:8200', 'node.test:8200'])
+      await refuses({ flags: { rest } }, 'CONFLICT', /--allow-plain-http/);
+    const rest = '0.0.0.0:8200';
+    for (const flags of [{ trustedProxy: ['127.0.0.0/8', '::1'] }, { https: 'accept-terms' }])
+      await refuses({ flags: { rest, ...flags } }, 'CONFLICT', /--allow-plain-http/);
+    for (const flags of [
+      { tlsCert: 'cert.pem', tlsKey: 'key.pem' },
+      { trustedProxy: ['10.0.1.0/24'] },
+      { allowPlainHttp: 'on' },
+    ])
+      assert.equal((await load({ flags: { rest, ...flags } })).rest.host, '0.0.0.0');
+  });
+
   test('loadConfig ignores an XDG_STATE_HOME that is not absolute', async () => {
     const config = await load({ environment: { XDG_STATE_HOME: 'state' } });
     assert.equal(config.dataDir, '/home/me/.local/state/fsched');
@@ -85,6 +99,7 @@ describe('loadConfig', () => {
       apiDomain: 'API.example.com',
       allowedHost: 'a.example,b.example',
       trustedProxy: '10.0.0.0/24,2001:db8::1',
+      allowPlainHttp: 'on',
       rateLimit: 'none',
       gateways: '0',
       llc: 'emulated',
@@ -166,6 +181,7 @@ describe('loadConfig', () => {
       apiDomain: 'api.example.com',
       allowedHost: ['a.example', 'b.example'],
       trustedProxy: ['10.0.0.0/24', '2001:db8::1'],
+      allowPlainHttp: true,
       rateLimit: null,
       gateways: 0,
       llc: 'emulated',

@@ -60,7 +60,7 @@ test('the recorded options give the same configuration again', async () => {
 });
 
 test("defaults, implied values and a machine's own options are not recorded", async () => {
-  assert.deepEqual(recordedOptionsOf(await load({ name: 'a', rest: '0.0.0.0:1', rateLimit: '200' })), {});
+  assert.deepEqual(recordedOptionsOf(await load({ name: 'a', rest: '127.0.0.1:1', rateLimit: '200' })), {});
   const https = { https: 'accept-terms', functionDomain: 'example.org' };
   assert.deepEqual(recordedOptionsOf(await load(https)), https);
 });

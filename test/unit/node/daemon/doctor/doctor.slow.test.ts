@@ -190,10 +190,7 @@ describe('the doctor', () => {
     }
   });
 
-  test('doctor warns about unencrypted REST and insecure settings', async () => {
-    const beyond = await withoutTools({ rest: { host: '0.0.0.0', port: 0 } });
-    assert.equal(beyond('REST over HTTPS').state, 'missing');
-    assert.match(beyond('REST over HTTPS').message, /--tls-cert/);
+  test('doctor warns about insecure settings', async () => {
     const broken = await withoutTools({ tlsCert: '/nowhere', tlsKey: '/nowhere' });
     assert.equal(broken('REST over HTTPS').state, 'failed');
     const fine = await withoutTools();
