@@ -32,8 +32,8 @@ const OPTION_GROUPS: OptionGroups = {
   'HTTP and TLS': `--https --https-listen --acme-directory --api-domain --function-domain --function-public-url
     --api-token-file --tls-cert --tls-key --allow-plain-http --allowed-host --trusted-proxy --proxy-timeout
     --rate-limit --gateways`,
-  'Sandbox and builds': `--sandbox --sandbox-network --allow-network --run-as --run-uids --work-dir --builds
-    --build-network --build-time-limit-ms --allow-registry`,
+  'Sandbox and builds': `--sandbox --sandbox-network --allow-network --share-with --run-as --run-uids --work-dir
+    --builds --build-network --build-time-limit-ms --allow-registry`,
   Limits: `--time-limit-ms --memory-limit --cpu-limit --process-limit --open-file-limit --disk-limit --file-limit
     --output-limit-bytes --queue-limit --max-upload-bytes --max-file-bytes --drain-timeout`,
   'Cache and memory bandwidth': `--llc --llc-geometry --observe --cache-time-sharing --pool-bandwidth --run-bandwidth

@@ -16,6 +16,7 @@ import { readOpenFilesLimit } from '../base/os/open-files.ts';
 import { connectionsFor } from '../calls/http/connections.ts';
 import type { TlsFiles } from '../calls/http/tls.ts';
 import { linkWarning } from '../calls/routing/node-links.ts';
+import { describeWithheld } from '../master/functions/sandbox-warnings.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { NodeConfig } from './config/config.ts';
 import type { Context } from './context.ts';
@@ -128,6 +129,11 @@ export function createApi(
       createGateways: gatewayFactory(context, parts),
     },
   );
+  health.add('network-withheld', () => {
+    const { stateStore } = parts;
+    if (!executor.sandboxed || !executor.allowsNetwork || stateStore.tenants.isEmpty) return null;
+    return describeWithheld(stateStore.tasks(), { sharedWith: [...config.shareWith] }, stateStore.tenants);
+  });
   health.add('tls-expiring', () => rest.certificateWarning());
   health.add('gateway-fallback', () => rest.gateways.healthWarning);
   const namesOf = (nodes: readonly NodeId[]): string[] =>

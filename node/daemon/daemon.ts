@@ -113,10 +113,6 @@ async function buildParts(context: Context) {
   const onOutput = (sha256: string): void => sync.pendingOutputs.add(sha256);
   const isMaster = (): boolean => masterRole.master() !== null;
   const announce = (): void => peers.gossiper.publish();
-  // Whether the cluster was created by a release without the build proxy. A node that has not yet applied its own
-  // admission cannot know this. The result is then false, which is safer because builds then use the proxy.
-  const predatesProxy = (): boolean =>
-    cluster.stateStore.foundedLevel === undefined && cluster.stateStore.member(cluster.mesh.id) !== undefined;
   const forProbes = () => ({ ...context.ports, ...invocations, urlOf: api.rest.functionUrlOf });
   const later: LaterParts = {
     clusterId: () => membership.clusterId(),
@@ -139,7 +135,6 @@ async function buildParts(context: Context) {
   const storage = await openStorage(context, {
     ensureBlob,
     onOutput,
-    predatesProxy,
     revisionOf,
     acquireVolume,
     networkPolicy: {

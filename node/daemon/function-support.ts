@@ -10,7 +10,6 @@ import type { BlobStore } from '../cluster/store/blobs/blob-store.ts';
 import { BundleCache } from '../code/bundle/cache.ts';
 import type { Bundles } from '../code/bundle/types.ts';
 import { openBuilder } from '../code/environments/builder.ts';
-import { proxyUseOf } from '../code/environments/proxy/build-network.ts';
 import { type BuildRoutes, Dialer } from '../code/environments/proxy/dialer.ts';
 import { BuildProxy } from '../code/environments/proxy/server.ts';
 import { ImageStore, type Images } from '../code/images/image-store.ts';
@@ -24,7 +23,10 @@ import type { Environment, NodeConfig } from './config/config.ts';
 import type { System } from './system.ts';
 
 interface FunctionSupportOptions
-  extends Pick<NodeConfig, 'dataDir' | 'bundleCacheBytes' | 'builds' | 'buildNetwork' | 'maxFileBytes'> {
+  extends Pick<
+    NodeConfig,
+    'dataDir' | 'bundleCacheBytes' | 'builds' | 'buildNetwork' | 'shareWith' | 'maxFileBytes'
+  > {
   readonly searchPath: string;
   /** The daemon's variables, from which builds take registry, proxy and CA settings. */
   readonly environment: Environment;
@@ -37,8 +39,6 @@ interface FunctionSupportDependencies extends Pick<FunctionServices, 'guardLoopb
   readonly ensureBlob: (sha256: string) => Promise<boolean>;
   /** Called for each blob that a run has produced. */
   readonly onOutput: (sha256: string) => void;
-  /** Whether the cluster was created by a release that had no build proxy. */
-  readonly predatesProxy: () => boolean;
   readonly permitFor: PermitFor;
   readonly shortage: () => string | null;
   readonly clock: Clock;
@@ -93,6 +93,10 @@ export class FunctionSupport implements AsyncDisposable {
     return this.#services;
   }
 
+  get sharedWith(): readonly string[] {
+    return this.#options.shareWith;
+  }
+
   get offers(): Required<InterpreterOffers> {
     const { python, node } = defaultsOf(this.#runtimes);
     return {
@@ -142,6 +146,7 @@ export class FunctionSupport implements AsyncDisposable {
       runtimes,
       builder,
       buildProxy,
+      sharedWith: this.sharedWith,
       blobs: { ingest: (...output) => this.#storeOutput(...output) },
       blobPath,
       maxFileBytes,
@@ -156,7 +161,7 @@ export class FunctionSupport implements AsyncDisposable {
 
   #buildProxy(): FunctionServices['buildProxy'] {
     return {
-      use: () => proxyUseOf(this.#options.buildNetwork, this.#deps.predatesProxy()),
+      mode: this.#options.buildNetwork,
       create: (tenant, routes) => new BuildProxy(this.#dialer(tenant, routes)),
     };
   }

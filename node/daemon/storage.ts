@@ -13,7 +13,7 @@ import { LoopbackGuard } from '../base/os/loopback-guard.ts';
 import { lacksDescriptors } from '../base/os/open-files.ts';
 import { SocketOwners } from '../base/os/socket-owners.ts';
 import { KeyRing } from '../base/secrets/key-ring.ts';
-import { buildNetworkWarning } from '../code/environments/proxy/build-network.ts';
+import { NEEDS_SANDBOX } from '../code/environments/proxy/build-network.ts';
 import { EphemeralTracker } from '../worker/exec/ephemeral/tracker.ts';
 import type { ProcessExecutorOptions } from '../worker/exec/process-executor.ts';
 import { chooseRunAs } from '../worker/isolation/run-user.ts';
@@ -34,13 +34,12 @@ interface LaterStages {
   readonly networkPolicy: NetworkPolicy & Pick<OutboundDependencies, 'isExempt'>;
   readonly ensureBlob: (sha256: string) => Promise<boolean>;
   readonly onOutput: (sha256: string) => void;
-  readonly predatesProxy: () => boolean;
   readonly revisionOf: (taskId: string) => number;
 }
 
 export async function openStorage(
   context: Context,
-  { ensureBlob, onOutput, predatesProxy, revisionOf, acquireVolume, networkPolicy }: LaterStages,
+  { ensureBlob, onOutput, revisionOf, acquireVolume, networkPolicy }: LaterStages,
 ) {
   const { config, options, system, stack, clock, log, health, onChange } = context;
 
@@ -82,7 +81,6 @@ export async function openStorage(
       blobs: blobStore,
       ensureBlob,
       onOutput,
-      predatesProxy,
       permitFor: outbound.permitFor,
       revisionOf,
       shortage: () => reserve.shortage,
@@ -101,7 +99,7 @@ export async function openStorage(
   health.add('launcher-missing', () => slowness);
   health.add('sandbox-impaired', () => executor.healthWarning);
   health.add('builds-unconfined', () =>
-    buildNetworkWarning(config, { predatesProxy: predatesProxy(), sandboxed: executor.sandboxed }),
+    config.builds && config.buildNetwork === 'proxy' && !executor.sandboxed ? NEEDS_SANDBOX : null,
   );
   health.add('disk-uncounted', () => disk.watch?.healthWarning);
   return {

@@ -34,6 +34,7 @@ import { Platforms } from './function.ts';
 import { AnyCode, MAX_PROBLEM_LENGTH } from './problem.ts';
 import { NodeOptions } from './restoration.ts';
 import { MAX_OFFERED_INTERPRETERS, OfferedInterpreter } from './runtime-version.ts';
+import { MAX_SHARED_WITH } from './tenant.ts';
 
 export const Hold = oneOf(['partition', 'pool', 'counted'], {
   description:
@@ -197,6 +198,11 @@ export const CapacityNotice = Type.Refine(
       allowsNetwork: Type.Optional(Type.Boolean()),
       /** Whether functions that set no `network` are on the node's network. Older versions omit this field. */
       sharesNetwork: Flag,
+      /**
+       * The node's `--share-with`, which limits the two fields above to some tenants. Absent if they hold for all
+       * tenants: without a sandbox, and in older versions.
+       */
+      sharedWith: Type.Optional(listOf(name(128), MAX_SHARED_WITH)),
       sandboxLacks: Type.Optional(SandboxLacks),
       /**
        * The architecture of the container images that the node can run, such as amd64. Absent if it cannot run images.

@@ -114,6 +114,21 @@ export function topTenantOf(name: string): string {
 export const isWithin = (name: string, ancestor: string): boolean =>
   name === ancestor || name.startsWith(`${ancestor}.`);
 
+/** The most tenants that a node's `--share-with` can name. */
+export const MAX_SHARED_WITH = 32;
+
+/**
+ * Whether a tenant may use what is a node's own: its whole network, and its registry credentials. Sub-tenants do not
+ * inherit this, because their tokens may be in other hands.
+ * @param sharedWith the node's `--share-with`: tenant names, or `*` for all
+ */
+export const isSharedWith = (tenant: string, sharedWith: readonly string[]): boolean =>
+  tenant === DEFAULT_TENANT || sharedWith.includes(tenant) || sharedWith.includes('*');
+
+/** How a tenant without network rules gets network access. */
+export const networkAdvice = (tenant: string): string =>
+  `have an admin list its destinations, as in "fsched tenants set ${tenant} --network public,127.0.0.1:5432", or start nodes with --allow-network${tenant === DEFAULT_TENANT ? '' : ` --share-with ${tenant}`}`;
+
 /** A name, with the tenant in which it is looked up. */
 export interface QualifiedName {
   readonly tenant: string;

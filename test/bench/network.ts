@@ -60,7 +60,7 @@ let answers = 0;
 lab.names
   .set('same.test', '10.0.3.5')
   .set('new.test', () => `10.8.${(++answers >> 8) & 255}.${answers & 255}`);
-await using cluster = await TestCluster.create([...AS_SHIPPED, '--allow-network']);
+await using cluster = await TestCluster.create([...AS_SHIPPED, '--allow-network', '--share-with', 'open']);
 const node = await cluster.add([], undefined, lab.command);
 await cluster.master();
 using user = new FunctionUser(node);

@@ -81,5 +81,6 @@ try {
   console.error(
     `cannot ${job.step.stage} the ${settings.command ? 'code' : 'dependencies'}: ${(error as Error).message}`,
   );
+  if (job.advice !== undefined) console.error(job.advice);
   process.exitCode = 1;
 }

@@ -55,14 +55,19 @@ export async function openBuilder({ searchPath, env, runtimes }: BuilderOptions)
   const tools = await findTools(searchPath, runtimes.node?.executable ?? defaultNode());
   const compiler = await findCompiler(searchPath, env.HOME);
   return {
-    command({ step, entry, codeDirectory, workDirectory, isProxied = false, command }) {
+    command({ step, entry, codeDirectory, workDirectory, isProxied = false, command, withheldFrom }) {
       const runtime = runtimes[step.runtime];
       if (runtime === undefined)
         return fail(`this node has no ${step.runtime} runtime: install it and restart the node`);
       if (runtime.platform !== step.platform)
         return fail(`the build is for ${step.platform}, but this node has ${runtime.platform}`);
       try {
-        const settings = new OperatorSettings(env, homeOf(workDirectory), isProxied);
+        const settings = new OperatorSettings(
+          env,
+          homeOf(workDirectory),
+          isProxied,
+          withheldFrom === undefined,
+        );
         const missing = command && missingToolchain(command.text, searchPath);
         if (missing)
           return fail(
@@ -71,6 +76,7 @@ export async function openBuilder({ searchPath, env, runtimes }: BuilderOptions)
         const installers = command
           ? configureAll(runtimes, tools, settings)
           : { installer: CONFIGURE[step.runtime](runtime, tools, settings) };
+        const { variables, files } = settings.forBuild();
         const job: BuildJob = {
           step,
           entry,
@@ -80,6 +86,9 @@ export async function openBuilder({ searchPath, env, runtimes }: BuilderOptions)
           ...installers,
           interpreter: runtime.executable,
           relay: isProxied ? programPath('relay-program.mjs') : null,
+          ...(settings.hasWithheld && {
+            advice: `this build did not get the node's registry credentials: if it needs them, use the project's own, or have the nodes started with --share-with ${withheldFrom}`,
+          }),
         };
         const program = programPath('build-program.mjs');
         const needed = [
@@ -95,11 +104,7 @@ export async function openBuilder({ searchPath, env, runtimes }: BuilderOptions)
         return succeed({
           words: [defaultNode(), program, JSON.stringify(job)],
           variables: {
-            [SETTINGS_VARIABLE]: JSON.stringify({
-              variables: settings.variables,
-              files: settings.files,
-              command,
-            }),
+            [SETTINGS_VARIABLE]: JSON.stringify({ variables, files, command }),
           },
           readOnly: [...new Set([...needed, ...settings.readOnly])],
           routes: { registries: [...settings.registries], upstream: settings.upstream },

@@ -26,6 +26,8 @@ export interface BuildRequest {
   readonly workDirectory: string;
   /** Whether the build can reach the network only through the node's proxy. @default false */
   readonly isProxied?: boolean;
+  /** The build's tenant, if it must not get the credentials in the operator's settings. */
+  readonly withheldFrom?: string;
   readonly command?: CommandRequest;
 }
 
@@ -41,6 +43,8 @@ export interface BuildJob extends Omit<BuildRequest, 'command'> {
   readonly searchPath: string;
   /** The path of the proxy's relay program, or null if the build uses the host's network. */
   readonly relay: string | null;
+  /** What to add to the error if the build fails. */
+  readonly advice?: string;
 }
 
 export interface InstallerSettings {

@@ -1,7 +1,7 @@
 /**
  * Collects the operator's registry, proxy and CA settings for a build. Only settings on an allow list are passed on.
  * The values of the settings are copied, because the build runs as another user and cannot read the daemon's home
- * directory.
+ * directory. A build runs foreign code that can read them, so credentials are left out unless the build may have them.
  */
 
 import { readFileSync, realpathSync, statSync } from 'node:fs';
@@ -15,14 +15,16 @@ import type { InstallerSettings } from './job.ts';
 import { RELAY_VARIABLES } from './proxy/relay-address.ts';
 
 const PROXY_VARIABLE = /^(?:https?|all|no)_proxy$/i;
+const CREDENTIAL_FILES = ['SSL_CLIENT_CERT', 'NETRC'];
+/** The user and password of a URL. Installers accept a password with an unescaped `@`. */
+const URL_LOGIN = /(?<=:\/\/)[^\s/]*@/g;
 const FILE_VARIABLES = [
+  ...CREDENTIAL_FILES,
   'SSL_CERT_FILE',
-  'SSL_CLIENT_CERT',
   'REQUESTS_CA_BUNDLE',
   'CURL_CA_BUNDLE',
   'NODE_EXTRA_CA_CERTS',
   'GIT_SSL_CAINFO',
-  'NETRC',
 ];
 /**
  * Files up to this size are copied through an environment variable. A larger file, such as a complete CA bundle, is
@@ -30,7 +32,7 @@ const FILE_VARIABLES = [
  */
 const MAX_COPIED_BYTES = 16 * 1024;
 
-export class OperatorSettings implements InstallerSettings {
+export class OperatorSettings {
   readonly variables: Record<string, string> = {};
   readonly files: Record<string, string> = {};
   readonly readOnly = new Set<string>();
@@ -44,16 +46,19 @@ export class OperatorSettings implements InstallerSettings {
   /** The environment of the daemon. */
   readonly env: NodeJS.ProcessEnv;
   readonly #buildHome: string;
+  readonly #hasCredentials: boolean;
+  #hasWithheld = false;
   readonly #copies = new Map<string, string>();
 
-  constructor(env: NodeJS.ProcessEnv, buildHome: string, isProxied: boolean) {
+  constructor(env: NodeJS.ProcessEnv, buildHome: string, isProxied: boolean, hasCredentials = true) {
+    this.#hasCredentials = hasCredentials;
     this.upstream = upstreamOf(env);
     this.isProxied = isProxied;
     if (isProxied) Object.assign(this.variables, RELAY_VARIABLES);
     this.env = env;
     this.#buildHome = buildHome;
     for (const [name, value] of Object.entries(env)) {
-      if (!value) continue;
+      if (!value || (CREDENTIAL_FILES.includes(name) && this.withholds())) continue;
       if (PROXY_VARIABLE.test(name) && !isProxied) this.variables[name] = value;
       else if (FILE_VARIABLES.includes(name)) this.variables[name] = this.file(value);
       else if (name === 'SSL_CERT_DIR')
@@ -63,6 +68,32 @@ export class OperatorSettings implements InstallerSettings {
           .map((path) => this.location(path))
           .join(':');
     }
+  }
+
+  /** Whether a credential has been left out. */
+  get hasWithheld(): boolean {
+    return this.#hasWithheld;
+  }
+
+  /** Call this for each credential that is not part of a URL, and leave it out if the result is true. */
+  withholds(): boolean {
+    this.#hasWithheld = !this.#hasCredentials;
+    return this.#hasWithheld;
+  }
+
+  /** Returns the variables and files that the build gets. */
+  forBuild(): InstallerSettings {
+    const pass = (texts: Readonly<Record<string, string>>): Record<string, string> =>
+      Object.fromEntries(
+        Object.entries(texts).map(([name, text]) => [name, this.#withoutLogins(name, text)]),
+      );
+    return { variables: pass(this.variables), files: pass(this.files) };
+  }
+
+  #withoutLogins(name: string, text: string): string {
+    // A proxy may be written without a scheme.
+    const login = /_proxy$/i.test(name) && !text.includes('://') ? /^.*@/ : URL_LOGIN;
+    return text.replace(login, (found) => (this.withholds() ? '' : found));
   }
 
   /** Overrides the proxy environment variables with an installer's own proxy settings. Empty settings are ignored. */

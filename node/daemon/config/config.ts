@@ -119,10 +119,7 @@ export interface NodeConfig {
   readonly blobCacheBytes: number;
   /** Whether this node builds the dependencies of functions. @default true */
   readonly builds: boolean;
-  /**
-   * The network that builds can reach. `auto` uses the proxy, unless the node has no sandbox or the cluster was
-   * created by an earlier release. @default auto
-   */
+  /** The network that builds can reach. `auto` uses the proxy, unless the node has no sandbox. @default auto */
   readonly buildNetwork: BuildNetwork;
   /** Time limit of each step of a dependency build. @default 900000 */
   readonly buildTimeLimitMs: number;
@@ -156,6 +153,8 @@ export interface NodeConfig {
   readonly sandboxNetwork: boolean;
   /** Whether functions that request network access get it. `sandboxNetwork` implies it. @default false */
   readonly allowNetwork: boolean;
+  /** The tenants besides `default` that get this node's network and registry credentials, or `*`. @default [] */
+  readonly shareWith: readonly string[];
   /**
    * A run's memory limit in bytes. If null, a run can exhaust the memory that the node and other runs need. @default
    * 80 % of the machine's memory
@@ -301,6 +300,7 @@ export const FIXED_DEFAULTS = {
   sandbox: 'auto',
   sandboxNetwork: false,
   allowNetwork: false,
+  shareWith: [],
   cpuLimit: null,
   processLimit: 512,
   openFileLimit: 1024,

@@ -131,7 +131,7 @@ function checkNetwork({
     return finding(
       what,
       'missing',
-      'a tenant without network rules can ask for the whole network of this machine: set rules (fsched tenants set --network), and remove --allow-network',
+      'functions of the tenant default and of --share-with can ask for the whole network of this machine: set rules (fsched tenants set --network), and remove --allow-network',
     );
   if (allowDial.length > 0) {
     const message = `callers and members can make this node connect to ${allowDial.join(', ')}: remove --allow-dial unless members, webhooks or brokers are there`;
@@ -143,11 +143,9 @@ function checkNetwork({
       'missing',
       "dependency builds can access this machine's network: use --build-network proxy",
     );
-  const exception =
-    builds && buildNetwork === 'auto' ? '; in an upgraded cluster, builds need --build-network proxy' : '';
   return finding(
     what,
     'ok',
-    `sandboxed programs reach only what their tenant's network rules allow, and --allow-dial is not set${exception}`,
+    "sandboxed programs reach only what their tenant's network rules allow, and --allow-dial is not set",
   );
 }

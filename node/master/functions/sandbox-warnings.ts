@@ -4,9 +4,15 @@ import { isServer, wantsLayer } from '../../../protocols/schema/function.ts';
 import { type Answer, conflict, succeed } from '../../../protocols/schema/outcome.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { networkAdvice, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { TenantTable } from '../../cluster/state/tenants.ts';
-import { type NetworkObstacle, type NetworkOffer, whyNoNetwork } from '../scheduler/filters/platform.ts';
+import {
+  isOnNetwork,
+  isWithheld,
+  type NetworkObstacle,
+  type NetworkOffer,
+  whyNoNetwork,
+} from '../scheduler/filters/platform.ts';
 
 const MAX_NAMED = 5;
 const CONSEQUENCES = {
@@ -32,17 +38,21 @@ export function requireNetwork(
       `no node can run ${task.name}: ${byCause(nodes, (node) => causeOf(node)?.message ?? null).join('; ')}`,
     );
   return conflict(
-    `${task.name} needs network access, which no node allows: have an admin list its destinations, as in "fsched tenants set ${tenantOf(task)} --network public,127.0.0.1:5432", or start nodes with --allow-network`,
+    `${task.name} needs network access, which no node allows: ${networkAdvice(tenantOf(task))}`,
   );
 }
 
 export function sandboxWarnings(task: Task, nodes: readonly Node[], tenants: Tenants): string[] {
   const causeOf = (node: Node): NetworkObstacle | null => whyNoNetwork(task, node, tenants);
   const hosts = nodes.filter((node) => causeOf(node) === null);
-  const exposing = hosts.filter(({ sharesNetwork }) => task.settings?.network ?? sharesNetwork);
+  const exposing = hosts.filter((node) => isOnNetwork(task, node, tenants));
+  const closed = `it has no network access, because --sandbox-network is not for its tenant: ${networkAdvice(tenantOf(task))}`;
   return [
     ...warnAbout('writableLayer', wantsLayer(task) ? hosts : []),
     ...warnAbout('privatePort', isServer(task) && hasBehaviour(task, 'privatePort') ? exposing : []),
+    ...byCause(task.settings?.network === undefined ? hosts : [], (node) =>
+      node.sharesNetwork && isWithheld(task, node, tenants) ? closed : null,
+    ),
     ...byCause(nodes, (node) => {
       const cause = causeOf(node);
       return cause === null || cause.code === 'NOT_ALLOWED'
@@ -59,10 +69,28 @@ export function unconfinedTenants(
   tenants: Tenants,
 ): string[] {
   const onNetwork = tasks.filter(
-    (task) => (task.settings?.network ?? node.sharesNetwork) && whyNoNetwork(task, node, tenants) === null,
+    (task) => isOnNetwork(task, node, tenants) && whyNoNetwork(task, node, tenants) === null,
   );
   const names = [...new Set(onNetwork.map(tenantOf))].sort();
   return names.length < 2 ? [] : names.filter((tenant) => !tenants.hasNetworkRules({ tenant }));
+}
+
+/**
+ * Describes the functions that a node with `--allow-network` refuses because of their tenant, or returns null. A deploy
+ * cannot create them, but an upgrade, a restore or the removal of rules can.
+ * @param tasks all versions, oldest first
+ */
+export function describeWithheld(
+  tasks: readonly Pick<Task, 'name' | 'settings' | 'tenant'>[],
+  node: NetworkOffer,
+  tenants: Tenants,
+): string | null {
+  const newest = new Map(tasks.map((task) => [`${tenantOf(task)}/${task.name}`, task]));
+  const refused = [...newest].filter(([, task]) => task.settings?.network && isWithheld(task, node, tenants));
+  const [first] = refused;
+  if (first === undefined) return null;
+  const names = listed(refused.map(([name]) => name));
+  return `${names} cannot run here, because --allow-network is not for their tenant: ${networkAdvice(tenantOf(first[1]))}`;
 }
 
 export const layerWarnings = (nodes: readonly Node[]): string[] => warnAbout('opt', nodes);
@@ -74,9 +102,12 @@ const warnAbout = (feature: keyof typeof CONSEQUENCES, nodes: readonly Node[]): 
 
 /** Returns one line for each cause, with the names of its nodes. */
 function byCause(nodes: readonly Node[], causeOf: (node: Node) => string | null): string[] {
-  return [...Map.groupBy(nodes, causeOf)].flatMap(([cause, same]) => {
-    const names = same.slice(0, MAX_NAMED).map(({ name }) => name);
-    const more = same.length > MAX_NAMED ? ` and ${same.length - MAX_NAMED} more` : '';
-    return cause === null ? [] : [`on ${names.join(', ')}${more}, ${cause}`];
-  });
+  return [...Map.groupBy(nodes, causeOf)].flatMap(([cause, same]) =>
+    cause === null ? [] : [`on ${listed(same.map(({ name }) => name))}, ${cause}`],
+  );
+}
+
+function listed(names: readonly string[]): string {
+  const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : '';
+  return names.slice(0, MAX_NAMED).join(', ') + more;
 }

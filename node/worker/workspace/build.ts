@@ -6,7 +6,7 @@
 import { join } from 'node:path';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import { variableOf } from '../../../protocols/schema/secret.ts';
-import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
+import { DEFAULT_TENANT, isSharedWith } from '../../../protocols/schema/tenant.ts';
 import { runsOn, systemOf } from '../../base/lib/system-platform.ts';
 import type { CommandRequest } from '../../code/environments/job.ts';
 import { SOCKET_NAME } from '../../code/environments/proxy/relay-address.ts';
@@ -38,7 +38,7 @@ export const buildStep: StepFactory = (run, services) => {
   let proxy: BuildProxy | undefined;
   return {
     async prepare(plan) {
-      const { builder, buildProxy, maxFileBytes } = services.functions();
+      const { builder, buildProxy, maxFileBytes, sharedWith } = services.functions();
       if (builder === null)
         return notStarted(
           'dependency builds are turned off on this node; start it with --builds on, or vendor the dependencies',
@@ -56,6 +56,7 @@ export const buildStep: StepFactory = (run, services) => {
         );
       const entry = run.process.entry ?? run.process.fileName;
       const isProxied = plan.access.network === false;
+      const tenant = run.policy.tenant?.name ?? DEFAULT_TENANT;
       const own = step.stage === 'build' ? commandOf(interpreter.value, plan, run) : null;
       const command = (await builder(installed)).command({
         step,
@@ -63,11 +64,12 @@ export const buildStep: StepFactory = (run, services) => {
         codeDirectory: plan.codeDirectory,
         workDirectory: cwd,
         isProxied,
+        ...(!isSharedWith(tenant, sharedWith) && { withheldFrom: tenant }),
         ...(own && { codeDirectory: sourceOf(run), command: own }),
       });
       if (!command.ok) return notStarted(command.error);
       if (isProxied) {
-        proxy = buildProxy.create(run.policy.tenant?.name ?? DEFAULT_TENANT, command.value.routes);
+        proxy = buildProxy.create(tenant, command.value.routes);
         await proxy.listen(join(temporaryDirectoryOf(run), SOCKET_NAME), run.owner);
       }
       plan.program = command.value.words;

@@ -6,7 +6,7 @@ import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import type { BundleLease, Bundles, EntryCache } from '../../code/bundle/types.ts';
 import type { Builder } from '../../code/environments/builder.ts';
-import type { ProxyUse } from '../../code/environments/proxy/build-network.ts';
+import type { BuildNetwork } from '../../code/environments/proxy/build-network.ts';
 import type { BuildRoutes } from '../../code/environments/proxy/dialer.ts';
 import type { BuildProxy } from '../../code/environments/proxy/server.ts';
 import type { Images } from '../../code/images/image-store.ts';
@@ -36,7 +36,12 @@ export interface FunctionServices {
   readonly runtimes: () => readonly Installation[];
   /** Returns the dependency builder for an interpreter. The field is null if the operator has turned builds off. */
   readonly builder: ((interpreter: Installation) => Promise<Pick<Builder, 'command'>>) | null;
-  readonly buildProxy: { use(): ProxyUse; create(tenant: string, routes: BuildRoutes): BuildProxy };
+  readonly buildProxy: {
+    readonly mode: BuildNetwork;
+    create(tenant: string, routes: BuildRoutes): BuildProxy;
+  };
+  /** See `isSharedWith`. */
+  readonly sharedWith: readonly string[];
   readonly blobs: Pick<WritableBlobStore, 'ingest'>;
   /** Returns the path of a blob, fetching it if needed. Resolves with null if no member has the blob. */
   readonly blobPath: (sha256: string) => Promise<string | null>;

@@ -36,7 +36,7 @@ testOnLoopback('network rules on three nodes', options, async (t) => {
   const restart = async (node: DaemonProcess): Promise<void> => {
     await node.kill('SIGTERM');
     node.bundle = BUNDLE;
-    await node.start();
+    await node.start(['--share-with', '*']);
     await eventually(`${node.name} to be ready`, async () => (await node.fetch('/readyz')).ok);
   };
   const slow = ['benchmark', 'exec', 'release'];
@@ -62,7 +62,7 @@ testOnLoopback('network rules on three nodes', options, async (t) => {
     );
   });
 
-  await t.test('without rules the tenants work as before, and doctor names them', async () => {
+  await t.test('with --share-with the tenants work as before, and doctor names them', async () => {
     await check(false, slow);
     const { stdout } = await user.run('doctor', '--data-dir', user.node.dataDir, ...flags);
     assert.match(stdout, /missing .*tenants without network rules .*: acme, beta/);

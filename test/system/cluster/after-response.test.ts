@@ -22,6 +22,8 @@ describe('a server finishes its work without another request', { concurrency: tr
       await using sink = await FakeNode.start({});
       await using cluster = await TestCluster.of(1, [
         '--allow-network',
+        '--share-with',
+        '*',
         '--function-urls',
         '127.0.0.1:0',
         '--gateways',

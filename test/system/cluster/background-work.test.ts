@@ -48,7 +48,7 @@ async function startSink() {
 
 test('background work and health checks on one node', async (t) => {
   using sink = await startSink();
-  await using cluster = await TestCluster.of(1, ['--allow-network']);
+  await using cluster = await TestCluster.of(1, ['--allow-network', '--share-with', '*']);
   using user = new FunctionUser(cluster.first);
   user.write(SHOP);
   const ticksOf = (revision: string) => sink.seen.filter((url) => url === `/tick/${revision}`).length;

@@ -81,7 +81,6 @@ testOnLoopback('a build reaches only public addresses and registries', options, 
   for (const refused of [`${PRIVATE}:80`, `${PRIVATE}:443`, `${LISTED}:81`])
     assert.match(stderr, new RegExp(`--allow-registry\\s+${refused}\\b`));
   assert.ok(stderr.includes(`${new URL(node.rest).host} is the cluster's API: keep it closed`), stderr);
-  assert.doesNotMatch((await node.get('/healthz')).json.troubles.join(), /--build-network/);
 
   assert.match((await deploy('2.0.0')).stderr, /--build-network\s+host/);
 

@@ -86,6 +86,8 @@ const cluster = await TestCluster.of(2, [
   '--gateways',
   '2',
   '--allow-network',
+  '--share-with',
+  '*',
   '--function-urls',
   '127.0.0.1:0',
 ]);

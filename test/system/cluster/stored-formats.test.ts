@@ -56,7 +56,6 @@ for (const [commit, formats] of Object.entries(FORMATS)) {
     assert.equal(node.peer, fixture.peer);
     assert.equal((await node.get('/cluster')).json.cluster_id, fixture.clusterId);
     await assertServes(node, fixture);
-    assert.match((await node.get('/healthz')).json.troubles.join(), /--build-network/);
     if (WITH_SECRET.includes(commit)) assert.equal((await submit(node, 3)).result.stdout, 'sealed');
     if (!WITH_HANDLER.includes(commit)) return;
     assert.equal((await node.post('/functions/double/invoke', { n: 21 })).json, 42);

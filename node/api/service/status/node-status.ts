@@ -51,9 +51,10 @@ export interface NodeStatusReporterDependencies extends ClusterViewDependencies 
   readonly attempts: Pick<AttemptService, 'capacity' | 'held'>;
   readonly profilers: Pick<ProfilerSet, 'names'>;
   readonly interpreters: Pick<Interpreters, 'missing'>;
-  readonly functions: { readonly offers: InterpreterOffers };
+  readonly functions: { readonly offers: InterpreterOffers; readonly sharedWith: readonly string[] };
   readonly executor: {
     readonly allowsNetwork: boolean;
+    readonly sandboxed: boolean;
     readonly runsImages?: boolean;
     readonly sandboxNotice?: Pick<CapacityNotice, 'sharesNetwork' | 'sandboxLacks'>;
     readonly limitStatus: LimitStatus | null;
@@ -114,6 +115,7 @@ export class NodeStatusReporter {
       missingInterpreters: this.#deps.interpreters.missing,
       ...this.#deps.functions.offers,
       allowsNetwork: this.#deps.executor.allowsNetwork,
+      ...(this.#deps.executor.sandboxed && { sharedWith: [...this.#deps.functions.sharedWith] }),
       ...this.#deps.executor.sandboxNotice,
       ...(this.#deps.executor.runsImages && { imageArchitecture: OWN_ARCHITECTURE }),
       ...(blobStore && { blobStore }),

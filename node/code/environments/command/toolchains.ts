@@ -30,9 +30,11 @@ const VERSION_VARIABLE = /^(?:RUSTUP_TOOLCHAIN|(?:RB|PY|NOD|J)ENV_VERSION|(?:ASD
 
 const GO_KEY = /^GO(?:PROXY|SUMDB|NOPROXY|NOSUMDB|PRIVATE|INSECURE|FLAGS|TOOLCHAIN)$/;
 const CARGO_VARIABLE = /^CARGO_(?:REGISTRIES|REGISTRY|HTTP|NET)_/;
+const CARGO_CREDENTIAL = /(?:token|secret.key|credential.providers?)$/i;
 const CARGO_TABLES = ['source', 'registries', 'registry', 'http', 'net'];
 /** Bundler's mirrors and certificates, and credentials, whose keys are host names with `__` for each dot. */
 const BUNDLER_KEY = /^BUNDLE_(?:MIRROR__|SSL_|(?!BUILD__|LOCAL__|GEM__)[A-Z0-9]+__)/;
+const BUNDLER_PUBLIC_KEY = /^BUNDLE_(?:MIRROR__|SSL_(?:CA_CERT|VERIFY_MODE)$)/;
 
 /**
  * Returns a toolchain that the command needs and the search path lacks, or null. The command needs its first program,
@@ -124,6 +126,9 @@ function addCargoSettings(settings: OperatorSettings): void {
     delete variables.CARGO_HTTP_PROXY;
     delete http.proxy;
   }
+  for (const table of [variables, tableAt(config, 'registry'), ...sources.map((each) => tableAt(each))])
+    for (const key of Object.keys(table))
+      if (CARGO_CREDENTIAL.test(key) && settings.withholds()) delete table[key];
   settings.files['.cargo/config.toml'] = stringify(config);
   Object.assign(settings.variables, variables);
 }
@@ -131,7 +136,8 @@ function addCargoSettings(settings: OperatorSettings): void {
 function addBundlerSettings(settings: OperatorSettings): void {
   const file = settings.read(settings.env.BUNDLE_USER_CONFIG || '~/.bundle/config');
   const pairs = [...pairsIn(file, /^"?(BUNDLE_\S+?)"?: +"?(.*?)"?$/gm), ...Object.entries(settings.env)];
-  const lines = Object.entries(matching(pairs, BUNDLER_KEY)).map(([key, value]) => {
+  const lines = Object.entries(matching(pairs, BUNDLER_KEY)).flatMap(([key, value]) => {
+    if (!BUNDLER_PUBLIC_KEY.test(key) && settings.withholds()) return [];
     if (key.startsWith('BUNDLE_MIRROR__')) settings.addRegistry(value);
     return `${key}: ${JSON.stringify(/^BUNDLE_SSL_\w+_CERT$/.test(key) ? settings.file(value) : value)}\n`;
   });

@@ -1,13 +1,19 @@
 /** Passes the operator's Maven installation and settings to a build. */
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { orNull } from '../../../base/lib/or-null.ts';
 import { RELAY } from '../proxy/relay-address.ts';
 import type { OperatorSettings } from '../settings.ts';
 
 /** The system files that a Maven installation links to on Debian and Fedora. */
-const SYSTEM_SETTINGS = ['/etc/maven', '/etc/m2.conf'];
+const SYSTEM_DIRECTORY = '/etc/maven';
+const SYSTEM_FILE = '/etc/m2.conf';
 const USER_SETTINGS = '.m2/settings.xml';
+const SECURITY_SETTINGS = '.m2/settings-security.xml';
+/** The elements of settings.xml that hold credentials. Plugins read theirs from a profile's properties. */
+const CREDENTIALS = /<(server|username|password|properties)(?:\s[^>]*)?(?<!\/)>.*?<\/\1\s*>/gs;
+/** A system property such as `-Dhttps.proxyPassword` or `-Djavax.net.ssl.keyStore`, whose value may be quoted. */
+const CREDENTIAL_OPTION = /-D[^\s=]*(?:user|pass|token|secret|key|auth)[^\s=]*=(?:"[^"]*"|'[^']*'|\S)*/gi;
 const SCHEMES = ['http', 'https'] as const;
 const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
 
@@ -83,21 +89,31 @@ function withRelay(xml: string): string {
     .replace('</settings', `<proxies>${proxies.join('')}</proxies></settings`);
 }
 
+/** Returns the system's Maven files, without a settings.xml whose credentials are not for this build. */
+function systemFiles(settings: OperatorSettings): string[] {
+  const xml = withoutComments(settings.read(join(SYSTEM_DIRECTORY, 'settings.xml')));
+  if (xml.search(CREDENTIALS) < 0 || !settings.withholds()) return [SYSTEM_DIRECTORY, SYSTEM_FILE];
+  const others = readdirSync(SYSTEM_DIRECTORY).filter((name) => !name.startsWith('settings'));
+  return [...others.map((name) => join(SYSTEM_DIRECTORY, name)), SYSTEM_FILE];
+}
+
 /** Gives the build access to the Maven installation and its settings. `maven` is the real path of `mvn`. */
 export function addMavenSettings(settings: OperatorSettings, maven: string): void {
-  for (const path of [join(maven, '../..'), ...SYSTEM_SETTINGS.filter(existsSync)])
+  for (const path of [join(maven, '../..'), ...systemFiles(settings).filter(existsSync)])
     settings.readOnly.add(path);
-  for (const name of [USER_SETTINGS, '.m2/settings-security.xml']) {
-    const text = settings.read(`~/${name}`);
-    if (text !== '') settings.files[name] = text;
-  }
-  const options = [proxyProperties(settings.variables).join(' '), settings.env.MAVEN_OPTS ?? ''];
+  const credential = (text: string): string => (settings.withholds() ? '' : text);
+  const user = withoutComments(settings.read(`~/${USER_SETTINGS}`));
+  const passed = user.replace(CREDENTIALS, credential);
+  if (passed !== '') settings.files[USER_SETTINGS] = passed;
+  const masterPassword = settings.read(`~/${SECURITY_SETTINGS}`);
+  if (masterPassword !== '' && !settings.withholds()) settings.files[SECURITY_SETTINGS] = masterPassword;
+  const given = (settings.env.MAVEN_OPTS ?? '').replace(CREDENTIAL_OPTION, credential);
+  const options = [proxyProperties(settings.variables).join(' '), given];
   // The last definition of a property wins.
   settings.variables.MAVEN_OPTS = (settings.isProxied ? options.reverse() : options).join(' ');
   if (!settings.isProxied) return;
-  const user = withoutComments(settings.files[USER_SETTINGS] ?? '');
   const all = user + withoutComments(settings.read(join(maven, '../../conf/settings.xml')));
   for (const url of elements(all, 'url')) settings.addRegistry(textOf(url));
   readUpstream(settings, all);
-  settings.files[USER_SETTINGS] = withRelay(user);
+  settings.files[USER_SETTINGS] = withRelay(passed);
 }

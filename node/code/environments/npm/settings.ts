@@ -5,6 +5,7 @@ import type { OperatorSettings } from '../settings.ts';
 /** The npmrc keys that are passed to a build. Keys that start with `//` hold the credentials of one registry. */
 const KEYS =
   /^(?:\/\/.+:\w+|(?:@.+:)?registry|replace-registry-host|(?:https-|no)?proxy|ca(?:\[\]|file)?|cert|key|strict-ssl|fetch-[\w-]+|maxsockets|offline|ignore-scripts|before|min-release-age)$/;
+const CREDENTIAL_KEYS = /^(?:\/\/|cert$|key$)/;
 const PROXY_KEYS = /^(?:https-|no)?proxy$/;
 const FILE_KEYS = /(?:^|:)(?:ca|cert|key)file$/;
 /** Debian installs npm's own dependencies here. Only Debian's build of Node searches this directory by default. */
@@ -40,6 +41,7 @@ export function addNpmSettings(settings: OperatorSettings, npmDirectory: string)
     if (/(?:^|:)registry$/.test(key)) settings.addRegistry(text);
     // Allow each host that has credentials, because a registry may serve its tarballs from another host.
     else if (key.startsWith('//')) settings.addRegistry(`https:${key.replace(/\/?:\w+$/, '')}`);
+    if (CREDENTIAL_KEYS.test(key) && settings.withholds()) return [];
     if (settings.isProxied && PROXY_KEYS.test(key)) {
       proxies.set(key, /^(?:false|null)$/.test(text) ? '' : text);
       return [];

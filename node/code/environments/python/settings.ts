@@ -34,8 +34,9 @@ const UV_KEYS = [
   'only-binary',
 ];
 const UV_LOCATION_VARIABLE = /^UV_(?:INDEX|DEFAULT_INDEX|INDEX_URL|EXTRA_INDEX_URL|FIND_LINKS)$/;
+const UV_CREDENTIAL = /^UV_INDEX_\w+_(?:USERNAME|PASSWORD)$/;
 const UV_VARIABLE =
-  /^UV_(?:INDEX_\w+_(?:USERNAME|PASSWORD)|INDEX_STRATEGY|INSECURE_HOST|NATIVE_TLS|SYSTEM_CERTS|OFFLINE|HTTP_\w+|EXCLUDE_NEWER)$/;
+  /^UV_(?:INDEX_STRATEGY|INSECURE_HOST|NATIVE_TLS|SYSTEM_CERTS|OFFLINE|HTTP_\w+|EXCLUDE_NEWER)$/;
 
 const wordsOf = (text = ''): string[] => text.match(/\S+/g) ?? [];
 const configHome = ({ env }: OperatorSettings): string => env.XDG_CONFIG_HOME || '~/.config';
@@ -76,7 +77,7 @@ export function addPipSettings(settings: OperatorSettings, interpreter: string):
   );
   for (const key of PIP_KEYS) {
     let value = merged.get(key);
-    if (!value) continue;
+    if (!value || (key === 'client-cert' && settings.withholds())) continue;
     if (key === 'proxy' && settings.isProxied) {
       settings.preferUpstream({ http: value, https: value });
       continue;
@@ -98,7 +99,8 @@ export function addPipSettings(settings: OperatorSettings, interpreter: string):
 export function addUvSettings(settings: OperatorSettings): void {
   const { env, variables } = settings;
   for (const [name, value] of Object.entries(env)) {
-    if (value && UV_VARIABLE.test(name)) variables[name] = value;
+    if (value && (UV_VARIABLE.test(name) || (UV_CREDENTIAL.test(name) && !settings.withholds())))
+      variables[name] = value;
     if (value && UV_LOCATION_VARIABLE.test(name))
       variables[name] = value.replace(/[^\s,]+/g, (word) => settings.location(word));
   }

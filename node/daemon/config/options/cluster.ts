@@ -121,7 +121,7 @@ export const CLUSTER_OPTIONS: readonly NodeOption[] = [
   option(
     'buildNetwork',
     'MODE',
-    'what builds reach: proxy (public addresses and your registries), host (all that the node reaches) or auto (proxy in new clusters)',
+    'what builds reach: proxy (public addresses and your registries), host (all that the node reaches) or auto (proxy if there is a sandbox)',
     parseChoice(['auto', 'proxy', 'host']),
   ),
   option(

@@ -19,7 +19,7 @@ import {
   parseUidRange,
 } from '../values.ts';
 import { type NodeOption, option } from './option.ts';
-import { MIN_DISK_BYTES, parseDirectory, TIB } from './parsers.ts';
+import { MIN_DISK_BYTES, parseDirectory, parseTenants, TIB } from './parsers.ts';
 
 /** The lowest allowed memory limit. A language runtime does not start with less memory. */
 const MIN_MEMORY_BYTES = 16 * 1024 ** 2;
@@ -64,16 +64,29 @@ export const EXECUTION_OPTIONS: readonly NodeOption[] = [
     'run programs in a sandbox: auto (if available), on or off',
     parseChoice(['auto', 'on', 'off']),
   ),
-  option('sandboxNetwork', 'on|off', 'give sandboxed programs network access', parseSwitch, {
-    default: 'off',
-    bare: 'on',
-  }),
+  option(
+    'sandboxNetwork',
+    'on|off',
+    'like --allow-network, and also for functions that do not request it',
+    parseSwitch,
+    {
+      default: 'off',
+      bare: 'on',
+    },
+  ),
   option(
     'allowNetwork',
     'on|off',
-    'give the whole network to functions that request it, if their tenant has no network rules; --sandbox-network implies this',
+    "give this machine's whole network to functions of the tenant default that request it, unless it has network rules",
     parseSwitch,
     { default: 'off', bare: 'on' },
+  ),
+  option(
+    'shareWith',
+    'TENANT',
+    "give this tenant, or * for all, what only default gets: the node's registry credentials, and its network under --allow-network or --build-network host; repeatable",
+    parseTenants,
+    { repeats: true },
   ),
   option(
     'memoryLimit',

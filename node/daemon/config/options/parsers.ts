@@ -5,6 +5,7 @@ import { MAX_URL_LENGTH } from '../../../../protocols/schema/certificate.ts';
 import { isValid } from '../../../../protocols/schema/check.ts';
 import { MAX_ADVERTISED_ADDRESSES, MAX_LABELS, NodeLabel } from '../../../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
+import { MAX_SHARED_WITH, TenantName } from '../../../../protocols/schema/tenant.ts';
 import { isHost, unbracket } from '../../../base/net/addresses.ts';
 import { parseNetwork } from '../../../base/net/dial-rules.ts';
 import { parseRegistry } from '../../../base/net/endpoints.ts';
@@ -89,6 +90,16 @@ export function parseLabels(value: unknown): Outcome<readonly string[], string> 
   return wrong === undefined
     ? succeed(items)
     : fail(`expected a label such as gpu or gpu=a100, not ${JSON.stringify(wrong)}`);
+}
+
+export function parseTenants(value: unknown): Outcome<readonly string[], string> {
+  const items = itemsOf(value);
+  if (items.length > MAX_SHARED_WITH)
+    return fail(`expected at most ${MAX_SHARED_WITH} tenants, or * for all`);
+  const wrong = items.find((item) => item !== '*' && !isValid(TenantName, item));
+  return wrong === undefined
+    ? succeed(items)
+    : fail(`expected a tenant such as acme, or * for all, not ${JSON.stringify(wrong)}`);
 }
 
 export function parseHostNames(value: unknown): Outcome<readonly string[], string> {

@@ -3,6 +3,7 @@
 import { NO_CALLS } from '../../../../protocols/schema/callers.ts';
 import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
+import { isSharedWith, tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { type InterpreterOffers, platformOn, requirementOf } from '../../../base/lib/interpreter-choice.ts';
 import { fitsSystem } from '../../../base/lib/system-platform.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
@@ -11,7 +12,10 @@ import type { Demand } from '../demand.ts';
 import type { Filter } from '../types.ts';
 import { excluding } from './basic.ts';
 
-export type NetworkOffer = Pick<CapacityNotice, 'allowsNetwork' | 'sharesNetwork' | 'sandboxLacks'>;
+export type NetworkOffer = Pick<
+  CapacityNotice,
+  'allowsNetwork' | 'sharesNetwork' | 'sharedWith' | 'sandboxLacks'
+>;
 type Capabilities = InterpreterOffers & NetworkOffer & Pick<CapacityNotice, 'imageArchitecture'>;
 type Tenants = Pick<StateStore['tenants'], 'hasNetworkRules'>;
 
@@ -27,18 +31,30 @@ export const NOT_ALLOWED: NetworkObstacle = {
   message: 'the node does not allow network access',
 };
 
+type NetworkUser = Pick<Task, 'settings' | 'tenant'>;
+
+/** Whether the node keeps its network from the function's tenant, which has no rules either. */
+export const isWithheld = (task: NetworkUser, { sharedWith }: NetworkOffer, tenants: Tenants): boolean =>
+  sharedWith !== undefined && !isSharedWith(tenantOf(task), sharedWith) && !tenants.hasNetworkRules(task);
+
+/** Whether the function would be on the node's network if it ran there. */
+export const isOnNetwork = (task: NetworkUser, node: NetworkOffer, tenants: Tenants): boolean =>
+  task.settings?.network ?? (node.sharesNetwork === true && !isWithheld(task, node, tenants));
+
 /** Why the node cannot give a function the connections that it needs, or null if it can. */
 export function whyNoNetwork(
-  task: Pick<Task, 'settings' | 'tenant'>,
-  { allowsNetwork, sharesNetwork, sandboxLacks: lacks = {} }: NetworkOffer,
+  task: NetworkUser,
+  node: NetworkOffer,
   tenants: Tenants,
 ): NetworkObstacle | null {
   const { network, calls = [] } = task.settings ?? {};
-  const isOnNetwork = network ?? sharesNetwork;
-  const ofCalls = lacks.calls ?? (isOnNetwork ? lacks.privatePort : undefined);
+  const { allowsNetwork, sandboxLacks: lacks = {} } = node;
+  const hasNetwork = isOnNetwork(task, node, tenants);
+  const ofCalls = lacks.calls ?? (hasNetwork ? lacks.privatePort : undefined);
   if (calls.length > 0 && ofCalls !== undefined)
     return { code: 'NO_CALLS', message: `${NO_CALLS}: ${ofCalls}` };
-  if (!isOnNetwork) return null;
+  if (!hasNetwork) return null;
+  if (isWithheld(task, node, tenants)) return NOT_ALLOWED;
   if (!tenants.hasNetworkRules(task)) return network === true && allowsNetwork !== true ? NOT_ALLOWED : null;
   return lacks.networkRules === undefined
     ? null
@@ -76,12 +92,13 @@ export class NodeFitness {
 
   update(notice: Capabilities & { readonly node: NodeId }): void {
     const { node, platforms = {}, interpreters, allowsNetwork = false, imageArchitecture } = notice;
-    const { sharesNetwork, sandboxLacks = {} } = notice;
+    const { sharesNetwork, sharedWith, sandboxLacks = {} } = notice;
     const capabilities = {
       platforms,
       allowsNetwork,
       sandboxLacks,
       ...(sharesNetwork && { sharesNetwork }),
+      ...(sharedWith && { sharedWith }),
       ...(interpreters && { interpreters }),
       ...(imageArchitecture && { imageArchitecture }),
     };

@@ -49,7 +49,15 @@ export class Site implements AsyncDisposable {
     const cluster = this.#stack.use(await TestCluster.create());
     this.#files = cluster.nextDataDir;
     writeFileSync(`${this.#files}.json`, JSON.stringify({ rateLimit: 100_000 }));
-    const flags = ['--function-urls', '127.0.0.1:0', '--allow-network', '--config', `${this.#files}.json`];
+    const flags = [
+      '--function-urls',
+      '127.0.0.1:0',
+      '--allow-network',
+      '--share-with',
+      '*',
+      '--config',
+      `${this.#files}.json`,
+    ];
     flags.push('--gateways', String(this.place.gateways));
     if (this.place.hasTls) {
       const authority = this.#stack.use(new Authority());

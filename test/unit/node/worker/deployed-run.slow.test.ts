@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemOf } from '../../../../node/base/lib/system-platform.ts';
-import type { ProxyUse } from '../../../../node/code/environments/proxy/build-network.ts';
+import type { BuildNetwork } from '../../../../node/code/environments/proxy/build-network.ts';
 import type { FunctionServices } from '../../../../node/worker/workspace/step.ts';
 import { LOCK_FILE } from '../../../../protocols/schema/function.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
@@ -192,15 +192,15 @@ test('a build has no network, secrets or task variables', { skip: NO_SANDBOX }, 
   assert.match((await build(node, 'other')).error ?? '', /the build is for other/);
 });
 
-const proxy = (use: ProxyUse) => ({ builder, buildProxy: { use: () => use, create: () => assert.fail() } });
+const proxy = (mode: BuildNetwork) => ({ builder, buildProxy: { mode, create: () => assert.fail() } });
 
 test("a build has the host's network if the proxy is off", { skip: NO_SANDBOX }, async () => {
-  await using node = await functionBench({ isolation }, proxy('off'));
+  await using node = await functionBench({ isolation }, proxy('host'));
   assert.equal((await build(node)).result?.isolation?.network, true);
 });
 
 test('a node that requires the build proxy refuses builds if it has no sandbox', async () => {
-  await using node = await functionBench({}, proxy('required'));
+  await using node = await functionBench({}, proxy('proxy'));
   assert.match((await build(node)).error ?? '', /--build-network proxy/);
 });
 

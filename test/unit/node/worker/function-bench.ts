@@ -55,7 +55,6 @@ export async function functionBench(
       blobs,
       ensureBlob: (sha256) => blobs.has(sha256),
       shortage: () => null,
-      predatesProxy: () => false,
       permitFor,
       revisionOf: () => 2,
       onOutput: () => undefined,

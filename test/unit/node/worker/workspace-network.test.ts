@@ -19,6 +19,8 @@ import { aLaunch } from '../../../support/builders/workloads.ts';
 const BUILD = { build: { stage: 'build' } };
 const ON = { network: true };
 const RULED = { tenant: { name: 'shop', weights: [1], hasNetworkRules: true } };
+const OF_SHOP = { tenant: { name: 'shop', weights: [1] } };
+const OFF = { network: false };
 const CONFINED = {
   isConfined: true,
   privatePort: PRIVATE_PORT_ON_NODE,
@@ -34,7 +36,8 @@ async function prepare(
     sandboxed = true,
     sandboxNetwork = false,
     allowsNetwork = false,
-    proxy = 'preferred',
+    proxy = 'auto',
+    sharedWith = [] as readonly string[],
     lacks = {},
     firewallLack = '',
     context = {},
@@ -62,7 +65,7 @@ async function prepare(
       isolator: { sandboxed, allowsNetwork, sharesNetwork, lacks },
       firewall: { hasRules: () => hasRules, admit },
       resolverFiles: { pathOf: async (isConfined: boolean) => (isConfined ? 'confined' : 'host') },
-      functions: () => ({ buildProxy: { use: () => proxy }, guardLoopback }),
+      functions: () => ({ buildProxy: { mode: proxy }, sharedWith, guardLoopback }),
     } as unknown as WorkspaceServices,
   );
   const plan = { access: {}, control: new ProcessControl() } as LaunchPlan;
@@ -79,9 +82,20 @@ describe("a process's network", () => {
     ['a function can opt out', { network: false }, { sandboxNetwork: true }, { network: false }, false],
     ['the firewall knows unconfined processes too', ON, { allowsNetwork: true }, OPEN, true],
     ['a build prefers the proxy', BUILD, {}, { network: false }, false],
-    ['a build is on the network without a proxy', BUILD, { proxy: 'off' }, OPEN, true],
+    ['a build is on the network without a proxy', BUILD, { proxy: 'host' }, OPEN, true],
     ['a build is on the network without a sandbox', BUILD, { sandboxed: false }, ON, true],
-    ['a build under rules stays off it', BUILD, { proxy: 'off', hasRules: true }, { network: false }, false],
+    ['a build under rules stays off it', BUILD, { proxy: 'host', hasRules: true }, { network: false }, false],
+    ['--sandbox-network is not for other tenants', OF_SHOP, { sandboxNetwork: true }, OFF, true],
+    ['--build-network host is not for them', { ...BUILD, ...OF_SHOP }, { proxy: 'host' }, OFF, false],
+    [
+      '--share-with names one',
+      { ...ON, ...OF_SHOP },
+      { allowsNetwork: true, sharedWith: ['shop'] },
+      OPEN,
+      true,
+    ],
+    ['--share-with names all', { ...BUILD, ...OF_SHOP }, { proxy: 'host', sharedWith: ['*'] }, OPEN, true],
+    ['every tenant has it without a sandbox', OF_SHOP, { sandboxed: false }, {}, true],
   ] as const)
     test(title, async () => {
       const { result, plan, admit } = await prepare(networkStep, order, node);
@@ -93,18 +107,20 @@ describe("a process's network", () => {
   test('a process does not start if the node cannot keep it within its network', async () => {
     for (const [order, node, cause] of [
       [ON, {}, /--allow-network/],
+      [{ ...ON, ...OF_SHOP }, { allowsNetwork: true, sharedWith: ['other'] }, /tenants set shop --network/],
+      [RULED, { sandboxNetwork: true }, /not received/],
       [{ network: false }, { sandboxed: false }, /--sandbox on/],
       [ON, { hasRules: true, firewallLack: 'no nftables' }, /network rules: no nftables/],
-      [{ ...ON, ...RULED }, { allowsNetwork: true }, /not received/],
-      [{ ...BUILD, ...RULED }, { proxy: 'off' }, /not received/],
+      [{ ...ON, ...RULED }, { allowsNetwork: true, sharedWith: ['shop'] }, /not received/],
+      [{ ...BUILD, ...RULED }, { proxy: 'host', sharedWith: ['shop'] }, /not received/],
       [BUILD, { hasRules: true, sandboxed: false }, /network rules: it has no sandbox/],
-      [BUILD, { proxy: 'required', sandboxed: false }, /sandbox/],
+      [BUILD, { proxy: 'proxy', sandboxed: false }, /sandbox/],
     ] as const)
       assert.match((await prepare(networkStep, order, node)).result, cause);
   });
 
   test("a resident process starts although its dispatch is older than the rules' removal", async () => {
-    const node = { allowsNetwork: true, context: { resident: {} } };
+    const node = { allowsNetwork: true, sharedWith: ['shop'], context: { resident: {} } };
     assert.equal((await prepare(networkStep, { ...ON, ...RULED }, node)).result, 'prepared');
   });
 

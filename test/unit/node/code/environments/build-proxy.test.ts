@@ -5,10 +5,6 @@ import { isIP } from 'node:net';
 import { describe, test } from 'node:test';
 import { ForbiddenHost, type Permit } from '../../../../../node/base/net/permit.ts';
 import { upstreamFor } from '../../../../../node/base/net/upstream-proxy.ts';
-import {
-  buildNetworkWarning,
-  proxyUseOf,
-} from '../../../../../node/code/environments/proxy/build-network.ts';
 import { Dialer } from '../../../../../node/code/environments/proxy/dialer.ts';
 import { aPermit } from '../../../../support/builders/permits.ts';
 
@@ -110,21 +106,4 @@ describe('the route of a build', () => {
     assert.equal(upstreamFor({ ...settings, noProxy: '*' }, new URL('http://x.test')), null);
     assert.throws(() => upstreamFor({ ...settings, http: 'ftp://x.test' }, new URL('http://y.test')));
   });
-});
-
-test('builds use the proxy in new clusters, and a node warns if its builds bypass the proxy', () => {
-  for (const [buildNetwork, predatesProxy, sandboxed, use, advice] of [
-    ['auto', false, true, 'preferred', undefined],
-    ['auto', true, true, 'off', '--build-network proxy'],
-    ['auto', false, false, 'preferred', '--sandbox on'],
-    ['proxy', true, true, 'required', undefined],
-    ['proxy', true, false, 'required', '--sandbox on'],
-    ['host', false, false, 'off', undefined],
-  ] as const) {
-    assert.equal(proxyUseOf(buildNetwork, predatesProxy), use);
-    const warningOf = (builds: boolean) =>
-      buildNetworkWarning({ builds, buildNetwork }, { predatesProxy, sandboxed });
-    assert.equal(warningOf(true)?.match(/with (--\S+ \w+)/)?.[1], advice);
-    assert.equal(warningOf(false), null);
-  }
 });

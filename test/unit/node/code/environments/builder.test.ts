@@ -4,7 +4,11 @@ import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { parse } from 'smol-toml';
 import { openBuilder } from '../../../../../node/code/environments/builder.ts';
-import { type InstallerSettings, SETTINGS_VARIABLE } from '../../../../../node/code/environments/job.ts';
+import {
+  type BuildRequest,
+  type InstallerSettings,
+  SETTINGS_VARIABLE,
+} from '../../../../../node/code/environments/job.ts';
 import type { Runtime } from '../../../../../protocols/schema/function.ts';
 import { directoryWith, type FileContents, writeFiles } from '../../../../support/builders/directories.ts';
 
@@ -15,6 +19,7 @@ async function commandFor(
   env = {},
   platform = 'here',
   isProxied = false,
+  request: Partial<BuildRequest> = {},
 ) {
   const HOME = directoryWith(t, {
     'bin/uv': '\x7fELF',
@@ -32,6 +37,7 @@ async function commandFor(
     codeDirectory: '/code',
     workDirectory: '/run',
     isProxied,
+    ...request,
   });
   if (!command.ok) throw new Error(command.error);
   const settings: InstallerSettings = JSON.parse(command.value.variables[SETTINGS_VARIABLE] ?? '');
@@ -143,6 +149,75 @@ describe('a proxied build', () => {
     const { hosts, https, files } = await proxied(t, 'java', { '.m2/settings.xml': xml });
     assert.deepEqual([hosts, https], [['a.test:81'], 'http://u:a%26b@maven.upstream:8080']);
     assert.match(files['.m2/settings.xml'] ?? '', /a\.test:81.*<port>3128</s);
+  });
+});
+
+describe("the operator's credentials", () => {
+  const files = {
+    '.pip/pip.conf':
+      '[global]\nindex-url = https://u:secret1@pip.test/simple\nclient-cert = ~/pip.pem\nproxy = u:secret2@proxy.test:1',
+    'pip.pem': 'secret3',
+    '.config/uv/uv.toml': '[[index]]\nurl = "https://u:a@secret4@uv.test/simple"',
+    '.npmrc':
+      'registry=https://u:secret5@npm.test\n//npm.test/:_authToken=secret6\n//npm.test/:keyfile=~/npm.pem\nkey=secret7',
+    'npm.pem': 'secret8',
+    '.netrc': 'machine git.test password secret9',
+    'client.pem': 'secret10',
+    '.m2/settings.xml': `<settings><servers><server><configuration>secret11</configuration></server></servers>
+      <proxies><proxy><host>proxy.test</host><password>secret12</password></proxy></proxies>
+      <profiles><profile><properties><gpg>secret13</gpg></properties></profile></profiles>
+      <mirrors><mirror><url>https://maven.test/all</url></mirror></mirrors></settings>`,
+    '.m2/settings-security.xml': 'secret14',
+    '.cargo/config.toml':
+      '[registry]\ntoken = "secret15"\n[registries.x]\nindex = "sparse+https://cargo.test/"\ntoken = "secret16"',
+    '.bundle/config': 'BUNDLE_GEMS__TEST: "u:secret17"\nBUNDLE_MIRROR__ALL: "https://u:secret18@gems.test"',
+  };
+  const env = {
+    NETRC: '~/.netrc',
+    SSL_CLIENT_CERT: '~/client.pem',
+    BUNDLE_SSL_CLIENT_CERT: '~/client.pem',
+    UV_INDEX_X_PASSWORD: 'secret19',
+    GOPROXY: 'https://first.test,https://secret20@go.test|direct',
+    CARGO_REGISTRIES_X_TOKEN: 'secret21',
+    MAVEN_OPTS: '-Xmx1g -Dhttps.proxyPassword="a secret22"',
+    ALL_PROXY: 'http://u:secret23@proxy.test',
+  };
+  const command = {
+    text: 'true',
+    treeDirectory: '/tree',
+    shell: { variables: {}, readOnly: [] },
+    variables: {},
+  };
+  /** Returns all that a build command can read. */
+  async function visibleTo(
+    t: TestContext,
+    request: Partial<BuildRequest>,
+    isProxied = false,
+  ): Promise<string> {
+    const built = await commandFor(t, 'python', files, env, 'here', isProxied, { command, ...request });
+    return JSON.stringify([built.words, built.variables, built.files, built.readOnly]);
+  }
+
+  test('reach a build that may have them', async (t) => {
+    const visible = await visibleTo(t, {});
+    assert.equal(new Set(visible.match(/secret\d+/g)).size, 23);
+    assert.doesNotMatch(visible, /--share-with/);
+  });
+
+  test("reach no other tenant's build, which still learns of the registries", async (t) => {
+    for (const isProxied of [false, true]) {
+      const visible = await visibleTo(t, { withheldFrom: 'acme' }, isProxied);
+      assert.deepEqual(visible.match(/secret\d+/g), null);
+      for (const host of ['pip', 'uv', 'npm', 'maven', 'cargo', 'gems', 'first', 'go'])
+        assert.ok(visible.includes(`https://${host}.test`), host);
+      assert.match(visible, /-Xmx1g/);
+      assert.match(visible, /--share-with acme/);
+    }
+  });
+
+  test('are not mentioned if there are none', async (t) => {
+    const { words } = await commandFor(t, 'node', {}, {}, 'here', true, { withheldFrom: 'acme' });
+    assert.doesNotMatch(words.join(), /--share-with/);
   });
 });
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
+  describeWithheld,
   requireNetwork,
   sandboxWarnings,
   unconfinedTenants,
@@ -38,6 +39,7 @@ test('handlers and earlier revisions get no warning about what they would not us
 
 const WITH_RULES = { hasNetworkRules: () => true };
 const ON_NETWORK = { ...handlerTask('f'), tenant: 'shop', settings: { network: true } };
+const NOBODY: string[] = [];
 const lacking = (name: string, networkRules = 'no nftables') => ({ name, sandboxLacks: { networkRules } });
 
 test('a deploy is refused only if no node can give the function its network, with the remedy or each cause', () => {
@@ -45,6 +47,11 @@ test('a deploy is refused only if no node can give the function its network, wit
     [[], NO_RULES, /tenants set shop --network/],
     [[lacking('a')], NO_RULES, /tenants set shop --network/],
     [[{ name: 'a' }, { name: 'b', allowsNetwork: true }], NO_RULES, /^accepted$/],
+    [
+      [{ name: 'a', allowsNetwork: true, sharedWith: NOBODY }],
+      NO_RULES,
+      /tenants set shop .*--share-with shop$/,
+    ],
     [[], WITH_RULES, /^accepted$/],
     [[lacking('a'), { name: 'b' }], WITH_RULES, /^accepted$/],
     [[lacking('a'), lacking('b', 'no root'), lacking('c')], WITH_RULES, /on a, c, .*nftables; on b, .*root$/],
@@ -59,6 +66,27 @@ test('a deploy names up to five of the nodes that cannot enforce its rules', () 
     sandboxWarnings(ON_NETWORK, [{ name: 'able' }, ...[...names].map((name) => lacking(name))], WITH_RULES);
   assert.match(warningsOn('abcde').join('\n'), /^on a, b, c, d, e, it will not run, .*no nftables$/);
   assert.match(warningsOn('abcdefg').join('\n'), /^on a, b, c, d, e and 2 more, /);
+});
+
+test('a deploy says that --sandbox-network gives its tenant nothing', () => {
+  const nodes = [{ name: 'a', allowsNetwork: true, sharesNetwork: true as const, sharedWith: NOBODY }];
+  const plain = { ...handlerTask('f'), tenant: 'shop' };
+  assert.match(sandboxWarnings(plain, nodes, NO_RULES).join(), /^on a, .*tenants set shop --network/);
+  assert.deepEqual(sandboxWarnings(plain, nodes, WITH_RULES), []);
+  assert.deepEqual(sandboxWarnings({ ...plain, tenant: 'default' }, nodes, NO_RULES), []);
+  assert.deepEqual(sandboxWarnings({ ...plain, settings: { network: false } }, nodes, NO_RULES), []);
+});
+
+test('a node names the functions whose newest version needs a network that it withholds', () => {
+  const node = { sharedWith: NOBODY };
+  const others = [
+    { ...ON_NETWORK, tenant: 'default' },
+    { ...ON_NETWORK, name: 'g' },
+    { name: 'g', tenant: 'shop' },
+  ];
+  assert.equal(describeWithheld(others, node, NO_RULES), null);
+  assert.match(describeWithheld([...others, ON_NETWORK], node, NO_RULES) ?? '', /^shop\/f cannot run/);
+  assert.equal(describeWithheld([ON_NETWORK], node, WITH_RULES), null);
 });
 
 test("tenants without rules are named once several tenants are on the node's network", () => {

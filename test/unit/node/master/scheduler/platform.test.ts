@@ -49,6 +49,24 @@ for (const [title, settings, node, hasRules, cause] of [
     );
   });
 
+test("a node's network is for the tenant default, and for those that it is shared with", () => {
+  const { stateStore, apply } = stateWithTask();
+  const fitness = new NodeFitness({ stateStore });
+  const nodes = { reserved: [], named: ['acme'], open: ['*'], unsandboxed: undefined };
+  for (const [node, sharedWith] of Object.entries(nodes))
+    fitness.update({ node, allowsNetwork: true, ...SHARING, ...(sharedWith && { sharedWith }) });
+  const unfit = (tenant: string, settings: object) => {
+    const id = `${tenant}-${Object.keys(settings)}`;
+    apply({ type: 'task-create', task: { ...TASK, id, name: id, tenant, settings } });
+    return [...fitness.unfitFor({ taskId: id })];
+  };
+  assert.deepEqual(unfit('default', ON), []);
+  assert.deepEqual(unfit('acme', ON), ['reserved']);
+  assert.deepEqual(unfit('acme.web', ON), ['reserved', 'named']);
+  assert.deepEqual(unfit('default.guest', ON), ['reserved', 'named']);
+  assert.deepEqual(unfit('acme.web', {}), []);
+});
+
 test("the nodes that can run a plain task follow its tenant's rules and the nodes' firewalls", () => {
   const { stateStore, apply } = stateWithTask();
   const fitness = new NodeFitness({ stateStore });
