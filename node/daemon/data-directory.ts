@@ -22,7 +22,7 @@ import { canMeasure } from '../worker/quota/disk-usage.ts';
 import { DiskWatch } from '../worker/quota/disk-watch.ts';
 import type { NodeConfig } from './config/config.ts';
 import type { Context } from './context.ts';
-import { loadApiToken, warnIfOpen } from './preflight.ts';
+import { loadApiToken, protectDirectory, protectToken } from './preflight.ts';
 
 export interface Disk {
   readonly reserve: DiskReserve;
@@ -32,10 +32,12 @@ export interface Disk {
 
 /** Sets up the disk reserve. Call this before anything is written to the data directory. */
 export async function openDisk(
-  { dataDir, diskReserve, diskLimit, fileLimit }: NodeConfig,
+  { dataDir, workDir, diskReserve, diskLimit, fileLimit }: NodeConfig,
   ports: { readonly clock: Clock; readonly onChange: () => void; readonly logger: Logger },
 ): Promise<Disk> {
   await makeDirectory(dataDir);
+  // The users of runs must be able to reach a work directory inside it.
+  if (!workDir?.startsWith(`${dataDir}/`)) await protectDirectory(dataDir);
   const parts = { ...ports, readSpace };
   const ballast = new Ballast({ path: join(dataDir, 'ballast') }, parts);
   await ballast.start();
@@ -80,7 +82,7 @@ export async function openDataDirectory(
   }
   const token = await readJoinToken(config, store, logger);
   const apiToken = await loadApiToken(apiTokenFile(config), config.apiTokenFile === null, system.random);
-  await warnIfOpen(apiTokenFile(config), 'API token', logger);
+  await protectToken(apiTokenFile(config), 'API token', logger);
   const blobStore = stack.use(
     new BlobStore(
       { directory: join(config.dataDir, 'blobs') },
@@ -120,7 +122,7 @@ async function readJoinToken(
     const file = tokenFile ?? ownFile;
     const token = await loadToken(file, targets.length === 0 && tokenFile === null);
     if (!token.ok) throw new StartError('TOKEN', token.error.message);
-    await warnIfOpen(file, 'join token', logger);
+    await protectToken(file, 'join token', logger);
     return token.value;
   }
   // A node that created a cluster may still join a different cluster, as long as its own cluster is unused. If such a
@@ -130,7 +132,7 @@ async function readJoinToken(
   for (const file of files) {
     const token = file === null ? null : await loadToken(file, false);
     if (file === null || !token?.ok) continue;
-    await warnIfOpen(file, 'join token', logger);
+    await protectToken(file, 'join token', logger);
     return token.value;
   }
   return null;

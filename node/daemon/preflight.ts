@@ -1,8 +1,9 @@
 /** Startup checks. Each error tells the operator what to do. */
 
-import { stat } from 'node:fs/promises';
+import { chmod, stat } from 'node:fs/promises';
 import { tokenProblem } from '../../protocols/schema/token.ts';
 import { MOVE_AWAY } from '../../protocols/schema/volume-advice.ts';
+import { succeeds } from '../base/lib/or-null.ts';
 import type { Logger, Random } from '../base/lib/ports.ts';
 import { StartError } from '../base/lib/start-error.ts';
 import { writeDurably } from '../base/os/durable-file.ts';
@@ -44,12 +45,23 @@ export async function loadApiToken(file: string, isOwn: boolean, random: Random)
   );
 }
 
-/** Warns if other users can access a token file. A missing file is ignored. */
-export async function warnIfOpen(file: string, what: string, logger: Logger): Promise<void> {
-  const mode = await stat(file).then(
-    (found) => found.mode & 0o777,
-    () => 0,
-  );
-  if ((mode & 0o077) === 0) return;
-  logger.warn({ file, mode: mode.toString(8) }, `other users can access the ${what}: chmod 600 ${file}`);
+/**
+ * Makes a token file private if every user can access it, as a shell's `>` leaves it. Warns if its group has been given
+ * access, or if the mode cannot be changed. A missing file is ignored.
+ */
+export async function protectToken(file: string, what: string, logger: Logger): Promise<void> {
+  const found = await stat(file).catch(() => null);
+  if (!found?.isFile() || (found.mode & 0o077) === 0) return;
+  if ((found.mode & 0o007) !== 0 && (await succeeds(chmod(file, found.mode & 0o700)))) return;
+  const mode = (found.mode & 0o777).toString(8);
+  logger.warn({ file, mode }, `other users can access the ${what}: chmod 600 ${file}`);
+}
+
+/**
+ * Makes a data directory private if every user can list it, as `mkdir` leaves it. They could otherwise read the code in
+ * the bundle cache. A sticky directory such as /tmp is shared on purpose, and stays as it is.
+ */
+export async function protectDirectory(directory: string): Promise<void> {
+  const { mode } = await stat(directory);
+  if ((mode & 0o1004) === 0o004) await succeeds(chmod(directory, 0o700));
 }

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, constants, openSync } from 'node:fs';
+import { chmodSync, closeSync, constants, mkdirSync, openSync, statSync, writeFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { BUNDLE } from '../../support/daemon-process.ts';
+import { BUNDLE, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 
 let folder: string;
@@ -25,6 +25,18 @@ function isRead(path: string): boolean {
     return false;
   }
 }
+
+test('a node makes a data directory and a token file private that everyone could read', async () => {
+  await using cluster = await TestCluster.create();
+  const token = join(folder, 'open-token');
+  writeFileSync(token, 'ab'.repeat(32));
+  chmodSync(token, 0o644);
+  mkdirSync(cluster.nextDataDir);
+  chmodSync(cluster.nextDataDir, 0o755);
+  const node = await cluster.add(['--api-token-file', token]);
+  assert.equal(statSync(node.dataDir).mode & 0o777, 0o700);
+  assert.equal(statSync(token).mode & 0o777, 0o600);
+});
 
 for (const option of ['token-file', 'api-token-file', 'config']) {
   test(`a node still handles signals while --${option} is a FIFO without a writer`, async () => {
