@@ -23,6 +23,12 @@ export const LimitStatus = Type.Object(
       }),
     ),
     swap_bytes: Type.Optional(whole({ description: 'The swap to which idle instances are paged out.' })),
+    plain_swap: Type.Optional(
+      Type.Boolean({
+        description:
+          'Whether some swap is neither zram nor encrypted. Instances with secrets are then not paged out.',
+      }),
+    ),
     no_paging: Type.Optional(
       sentence({ description: 'Why idle instances are not paged out, and what to do.' }),
     ),

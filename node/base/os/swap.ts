@@ -3,17 +3,20 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { readProcFile as read } from './procfs.ts';
+import { hasPlainSwap } from './swap-devices.ts';
 
 export interface Swap {
   readonly totalBytes: number;
   readonly freeBytes: number;
+  /** Whether pages can reach a disk unencrypted. The kernel chooses the device, so one such device is enough. */
+  readonly isPlain: boolean;
 }
 
 const ADD_SWAP =
   'add it with "apt install zram-tools" and PERCENT=50 in /etc/default/zramswap, or on an encrypted disk with "fallocate -l 8G /swapfile && chmod 600 /swapfile && mkswap /swapfile && swapon /swapfile"';
 
 /** A failure says why memory cannot be paged out on request, and what would allow it. */
-export function readSwap(cgroup: string, proc = '/proc'): Outcome<Swap, string> {
+export function readSwap(cgroup: string, proc = '/proc', sys = '/sys'): Outcome<Swap, string> {
   const meminfo = read(join(proc, 'meminfo'));
   const bytesOf = (name: string): number =>
     1024 * Number(new RegExp(`^${name}:\\s*(\\d+)`, 'm').exec(meminfo)?.[1] ?? 0);
@@ -31,5 +34,5 @@ export function readSwap(cgroup: string, proc = '/proc'): Outcome<Swap, string> 
     totalBytes = Math.min(totalBytes, limit);
     freeBytes = Math.min(freeBytes, Math.max(0, limit - Number(read(join(group, 'memory.swap.current')))));
   }
-  return succeed({ totalBytes, freeBytes });
+  return succeed({ totalBytes, freeBytes, isPlain: hasPlainSwap(proc, sys) });
 }

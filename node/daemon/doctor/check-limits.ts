@@ -46,13 +46,17 @@ export async function checkLimits(
 }
 
 /** A node of an earlier release reports neither field. */
-export function describePaging({ swap_bytes: bytes, no_paging: reason }: Partial<LimitStatus>): Finding[] {
+export function describePaging({
+  swap_bytes: bytes,
+  plain_swap: isPlain,
+  no_paging: reason,
+}: Partial<LimitStatus>): Finding[] {
   if (bytes !== undefined)
     return [
       finding(
         'swap',
         'ok',
-        `idle instances are paged out to ${formatBytes(bytes)} of swap, secrets included`,
+        `idle instances are paged out to ${formatBytes(bytes)} of swap${isPlain ? '; those with secrets are stopped instead, because not all of it is zram or encrypted' : ''}`,
       ),
     ];
   const gain = 'idle instances beyond half of the memory are stopped; in swap, they would stay ready';

@@ -1,5 +1,6 @@
 /** Decides whether an idle process that must give up its memory is paged out or stopped, and shares the swap. */
 import type { Clock } from '../../base/lib/ports.ts';
+import type { Swap } from '../../base/os/swap.ts';
 import type { Executor } from '../process/executor.ts';
 import { EVICTED } from '../process/faults.ts';
 import type { Families } from './families.ts';
@@ -21,6 +22,10 @@ interface SwapDependencies {
   readonly clock: Clock;
 }
 
+/** Secrets must not reach a disk unencrypted. */
+const mayUse = (swap: Swap | null | undefined, { workload }: HandlerProcess): swap is Swap =>
+  swap != null && !(swap.isPlain && workload.process.secrets.length > 0);
+
 export class SwapSpace {
   readonly #deps: SwapDependencies;
   readonly #swap: ScarceResource<HandlerProcess>;
@@ -28,7 +33,7 @@ export class SwapSpace {
   /** When each version may be paged again. The verdict must outlive the process that it stops. */
   readonly #slowUntilMs = new Map<string, number>();
   /** As of the last sweep. */
-  #hasSwap = false;
+  #lastSwap: Swap | null = null;
 
   constructor(dependencies: SwapDependencies) {
     const { processes, families, clock } = dependencies;
@@ -47,9 +52,10 @@ export class SwapSpace {
   }
 
   /** Whether the process gives way after its tenant's others, because its owner has asked for prompt calls. */
-  spares({ workload: { policy } }: HandlerProcess): boolean {
+  spares(process: HandlerProcess): boolean {
+    const { policy } = process.workload;
     const hasTarget = (policy.maxSlowdown ?? policy.guaranteedWays) !== undefined;
-    return this.#hasSwap && (hasTarget || policy.scaling.minInstances > 0);
+    return mayUse(this.#lastSwap, process) && (hasTarget || policy.scaling.minInstances > 0);
   }
 
   /** Begins to page an idle process out. Returns false if it must be stopped instead. */
@@ -57,7 +63,7 @@ export class SwapSpace {
     const { executor, families, clock } = this.#deps;
     if (!process.mayPageOut || this.#wakesSlowly(process)) return false;
     const swap = executor.readSwap?.();
-    if (!swap) return false;
+    if (!mayUse(swap, process)) return false;
     const bytes = families.memoryOf(process);
     const neededBytes = this.#leaving.values().reduce((sum, each) => sum + each.bytes, bytes);
     if (swap.freeBytes - neededBytes < swap.totalBytes * MIN_FREE_SHARE) return false;
@@ -82,7 +88,11 @@ export class SwapSpace {
   sweep(): void {
     const { executor, processes, clock } = this.#deps;
     const swap = executor.readSwap?.();
-    this.#hasSwap = Boolean(swap);
+    this.#lastSwap = swap ?? null;
+    // A process that was paged out may use swap again by itself, and plain swap may have been added since.
+    for (const process of processes())
+      if (process.workload.process.secrets.length > 0 && !mayUse(swap, process))
+        process.resident?.paging?.forbid();
     for (const [taskId, untilMs] of this.#slowUntilMs)
       if (untilMs <= clock.monotonicMs()) this.#slowUntilMs.delete(taskId);
     if (!swap) return;

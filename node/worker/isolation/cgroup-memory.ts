@@ -18,8 +18,9 @@ const numberAfter = (text: string, label: string): number =>
 
 export class CgroupMemory {
   readonly directory: string;
-  /** Null if the cgroup has no limit, and may swap anyway. */
+  /** Null if the cgroup has no limit. It may then swap at any time, unless that has been forbidden. */
   limitBytes: number | null = null;
+  #swap: 'unrestricted' | 'forbidden' | 'on-request' = 'unrestricted';
 
   constructor(directory: string) {
     this.directory = directory;
@@ -55,7 +56,8 @@ export class CgroupMemory {
 
   /** Lets all of its memory go to swap. */
   openSwap(): void {
-    this.#limitSwap(this.limitBytes);
+    if (this.#swap === 'forbidden') this.#swap = 'on-request';
+    this.#limitSwap(this.limitBytes ?? 'max');
   }
 
   /**
@@ -63,11 +65,18 @@ export class CgroupMemory {
    * need not kill one. `memory.max` alone no longer enforces the limit.
    */
   closeSwap(): void {
-    this.#limitSwap(this.#swapBytes());
+    if (this.#swap !== 'forbidden') this.#limitSwap(this.#swapBytes());
   }
 
-  #limitSwap(bytes: number | null): void {
-    if (this.limitBytes !== null)
+  /** Lets no further page go to swap until `openSwap`. The pages that are there stay. */
+  forbidSwap(): void {
+    if (this.#swap === 'forbidden') return;
+    this.#swap = 'forbidden';
+    this.#limitSwap(0);
+  }
+
+  #limitSwap(bytes: number | 'max'): void {
+    if (this.limitBytes !== null || this.#swap !== 'unrestricted')
       orNull(() => writeFileSync(join(this.directory, 'memory.swap.max'), String(bytes), { flag: 'r+' }));
   }
 

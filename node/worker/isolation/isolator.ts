@@ -252,7 +252,11 @@ export class Isolator implements AsyncDisposable {
    */
   createGroup(
     name: string,
-    requested: { readonly memoryBytes?: number; readonly cpuLimit?: number } = {},
+    requested: {
+      readonly memoryBytes?: number;
+      readonly cpuLimit?: number;
+      readonly secrets?: readonly unknown[];
+    } = {},
   ): RunCgroup | null {
     const quotas = [requested.cpuLimit, this.#options.limits.cpus].filter((quota) => quota != null);
     const limits = {

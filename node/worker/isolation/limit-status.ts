@@ -29,5 +29,7 @@ export function statusWithoutCgroups(
 
 export const NO_CGROUPS_TO_PAGE = 'paging needs cgroups';
 
-export const pagingStatus = (swap: Outcome<Swap, string>): Pick<LimitStatus, 'swap_bytes' | 'no_paging'> =>
-  swap.ok ? { swap_bytes: swap.value.totalBytes } : { no_paging: swap.error };
+export const pagingStatus = (
+  swap: Outcome<Swap, string>,
+): Pick<LimitStatus, 'swap_bytes' | 'plain_swap' | 'no_paging'> =>
+  swap.ok ? { swap_bytes: swap.value.totalBytes, plain_swap: swap.value.isPlain } : { no_paging: swap.error };

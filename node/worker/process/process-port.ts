@@ -133,6 +133,8 @@ export interface Paging {
   readonly recentWakesMs: readonly number[];
   /** Resolves with false if most of the memory has stayed, although the process was not thawed. Never rejects. */
   pageOut(): Promise<boolean>;
+  /** Lets no further page go to swap until the next `pageOut`. */
+  forbid(): void;
 }
 
 export interface ResidentProcess

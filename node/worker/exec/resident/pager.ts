@@ -18,7 +18,10 @@ const WAITING_SHARE = 0.2;
 const NEGLIGIBLE_BYTES = 1024 ** 2;
 
 interface PagerDependencies {
-  readonly memory: Pick<CgroupMemory, 'directory' | 'read' | 'stalledMs' | 'openSwap' | 'closeSwap'>;
+  readonly memory: Pick<
+    CgroupMemory,
+    'directory' | 'read' | 'stalledMs' | 'openSwap' | 'closeSwap' | 'forbidSwap'
+  >;
   readonly tools: Pick<PageTools, 'pageOut' | 'prefetch'>;
   /** Called before the first page goes to swap. */
   readonly onSwap: () => void;
@@ -78,6 +81,10 @@ export class Pager implements Paging {
     this.#hasWorkingSet = isPaged;
     this.#workingSet = list;
     return isPaged;
+  }
+
+  forbid(): void {
+    this.#deps.memory.forbidSwap();
   }
 
   /** Call this when the process is thawed. */

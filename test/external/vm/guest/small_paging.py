@@ -47,12 +47,15 @@ class Paging(unittest.TestCase):
 
         total_mib = int(Path("/proc/meminfo").read_text().split()[1]) // 1024
         names = [f"f{at}" for at in range(3 * total_mib // HEAP_MIB + 1)]
+        deploy("keyed", {"handler.py": HANDLER}, memory_bytes=LIMIT_MIB * MIB, secrets={"KEY": "aGlkZGVu"})
+        keyed = call("keyed")["token"]
         tokens = []
         for name in names:
             kept = {"min_instances": 1} if name == names[0] else {}
             deploy(name, {"handler.py": HANDLER}, memory_bytes=LIMIT_MIB * MIB, max_instances=1, **kept)
             tokens.append(call(name)["token"])
         wait_until("a page-out", lambda: instance_of(names[1]).get("paged"))
+        self.assertNotEqual(call("keyed")["token"], keyed, "an instance with secrets went to plain swap")
         self.assertNotIn("paged", instance_of(names[0]), "the oldest has --min-instances")
         self.assertGreater(instance_of(names[1])["memory_bytes"], HEAP_MIB * MIB)
 

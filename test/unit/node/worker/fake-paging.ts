@@ -6,7 +6,14 @@ export const MIB = 1024 ** 2;
 
 export function pagerOf(clock: FakeClock, mib = 100) {
   const group = { residentBytes: mib * MIB, swappedBytes: 0, kernelBytes: MIB };
-  const seen = { stalledMs: 0, isSwapOpen: false, isWaking: false, watches: 0, prefetched: [] as string[] };
+  const seen = {
+    stalledMs: 0,
+    isSwapOpen: false,
+    isForbidden: false,
+    isWaking: false,
+    watches: 0,
+    prefetched: [] as string[],
+  };
   const requests: { lists: boolean; cancel: AbortSignal; end(list: Buffer | null): void }[] = [];
   const pager = new Pager({
     clock,
@@ -18,6 +25,7 @@ export function pagerOf(clock: FakeClock, mib = 100) {
       stalledMs: () => seen.stalledMs,
       openSwap: () => void Object.assign(seen, { isSwapOpen: true }),
       closeSwap: () => void Object.assign(seen, { isSwapOpen: false }),
+      forbidSwap: () => void Object.assign(seen, { isForbidden: true }),
     },
     tools: {
       pageOut: (_, lists, cancel) => new Promise((end) => requests.push({ lists, cancel, end })),

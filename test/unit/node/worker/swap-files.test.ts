@@ -1,5 +1,6 @@
 /** The kernel's files about swap, as plain files. `test:vm` has the real ones. */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { describeState, describeWakes } from '../../../../node/api/ui/shared/call-text.ts';
@@ -13,10 +14,19 @@ import { usedBytesOf } from '../../../../node/worker/quota/memory-usage.ts';
 import { scratch } from '../../../support/builders/directories.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 
+const swaps = (...devices: string[]): string =>
+  [
+    'Filename Type Size Used Priority',
+    ...devices.map((name) => `/dev/${name}\tpartition\t8\t2\t-2`),
+    '',
+  ].join('\n');
+
 function swapWith(changes: Record<string, string | null>) {
   const files = {
     'proc/meminfo': 'SwapCached: 1 kB\nSwapTotal:   8 kB\nSwapFree:   6 kB\n',
     'proc/sys/vm/swappiness': '60\n',
+    'proc/swaps': swaps('zram0'),
+    'sys/class/block/zram0/backing_dev': 'none\n',
     'service/memory.swap.max': 'max\n',
     'service/memory.swap.current': '1000\n',
     'service/runs/memory.swap.max': 'max\n',
@@ -28,14 +38,14 @@ function swapWith(changes: Record<string, string | null>) {
       Object.entries(files).flatMap(([name, text]) => (text === null ? [] : [[name, text]])),
     ),
   );
-  return readSwap(root.at('service/runs'), root.at('proc'));
+  return readSwap(root.at('service/runs'), root.at('proc'), root.at('sys'));
 }
 
 test("the swap is the least of the machine's and of each enclosing cgroup's", () => {
-  assert.deepEqual(swapWith({}), { ok: true, value: { totalBytes: 8192, freeBytes: 6144 } });
+  assert.deepEqual(swapWith({}), { ok: true, value: { totalBytes: 8192, freeBytes: 6144, isPlain: false } });
   assert.deepEqual(swapWith({ 'service/memory.swap.max': '4000\n' }), {
     ok: true,
-    value: { totalBytes: 4000, freeBytes: 3000 },
+    value: { totalBytes: 4000, freeBytes: 3000, isPlain: false },
   });
 });
 
@@ -49,11 +59,60 @@ test('doctor names what prevents paging, and its remedy', () => {
       .map(({ state, message }) => `${state}: ${message}`)
       .join();
   assert.match(said({}), /^ok: idle instances are paged out to 8.* of swap/);
+  assert.doesNotMatch(said({}), /secrets/);
+  assert.match(said({ 'proc/swaps': swaps('sda2') }), /those with secrets are stopped/);
   assert.match(said({ 'proc/meminfo': 'SwapTotal: 0 kB' }), /^missing: .*stay ready.* no swap: .*swapon/);
   assert.match(said({ 'proc/sys/vm/swappiness': '0\n' }), /vm\.swappiness is 0/);
   assert.match(said({ 'service/runs/memory.reclaim': null }), /Linux 5\.19/);
   assert.match(said({ 'service/memory.swap.max': '0\n' }), /service may not use swap/);
   assert.deepEqual(describePaging({}), []);
+});
+
+test('swap is plain unless each device is zram or lies on dm-crypt', () => {
+  const LUKS = 'CRYPT-LUKS2-0123-root\n';
+  const devices = {
+    'sda/sda2/partition': '2\n',
+    'zram1/backing_dev': '/dev/sda3\n',
+    'zram2/size': '8\n',
+    'dm-0/dm/uuid': LUKS,
+    'dm-1/dm/uuid': 'CRYPT-PLAIN-swap\n',
+    'dm-2/dm/uuid': 'CRYPT-INTEGRITY-swap\n',
+    'dm-3/dm/uuid': 'LVM-0123\n',
+    'dm-3/slaves/dm-0/dm/uuid': LUKS,
+    'dm-4/slaves/dm-0/dm/uuid': LUKS,
+    'dm-4/slaves/sdb/size': '8\n',
+  };
+  const files = Object.fromEntries(
+    Object.entries(devices).map(([name, text]) => [`sys/class/block/${name}`, text]),
+  );
+  for (const [what, names, isPlain] of [
+    ['zram', ['zram0'], false],
+    ['zram of a kernel without writeback', ['zram2'], false],
+    ['LUKS', ['dm-0'], false],
+    ['a random key', ['dm-1'], false],
+    ['LVM on LUKS, beside zram', ['zram0', 'dm-3'], false],
+    ['zram with a backing device', ['zram1'], true],
+    ['a disk', ['sda'], true],
+    ['a disk beside zram', ['zram0', 'sda'], true],
+    ['integrity without encryption', ['dm-2'], true],
+    ['LVM that is only partly on LUKS', ['dm-4'], true],
+    ['an unknown device', ['nbd0'], true],
+    ['an unreadable list', [], true],
+  ] as const)
+    assert.partialDeepStrictEqual(
+      swapWith({ ...files, 'proc/swaps': swaps(...names) }),
+      { value: { isPlain } },
+      what,
+    );
+});
+
+test('a swap file is judged by the device of its file system', () => {
+  using root = scratch({ 'swap file': '' });
+  const device = execFileSync('stat', ['-c', '%Hd:%Ld', root.path], { encoding: 'utf8' }).trim();
+  const listed = { 'proc/swaps': `${swaps()}${root.at('swap\\040file')} file 8 2 -2\n` };
+  const on = (uuid: string) => swapWith({ ...listed, [`sys/dev/block/${device}/dm/uuid`]: uuid });
+  assert.partialDeepStrictEqual(on('CRYPT-LUKS1-0123-root'), { value: { isPlain: false } });
+  assert.partialDeepStrictEqual(on('LVM-0123'), { value: { isPlain: true } });
 });
 
 const GROUP = {
@@ -99,6 +158,21 @@ test('a cgroup with a limit may swap up to it, and then keeps only the swap that
   assert.equal(allowed(), '999');
   memory.closeSwap();
   assert.equal(allowed(), '500');
+});
+
+test('a cgroup whose swap is forbidden gets some only for a page-out, even without a limit', () => {
+  using root = scratch(GROUP);
+  const memory = new CgroupMemory(root.path);
+  const allowedAfter = (step: 'forbidSwap' | 'openSwap' | 'closeSwap'): string => {
+    writeFileSync(root.at('memory.swap.max'), '');
+    memory[step]();
+    return readFileSync(root.at('memory.swap.max'), 'utf8') || 'unchanged';
+  };
+  assert.equal(allowedAfter('forbidSwap'), '0');
+  assert.equal(allowedAfter('openSwap'), 'max');
+  assert.equal(allowedAfter('closeSwap'), '500');
+  assert.equal(allowedAfter('forbidSwap'), '0');
+  assert.equal(allowedAfter('closeSwap'), 'unchanged');
 });
 
 test('the limit counts the pages in swap', async () => {

@@ -22,7 +22,7 @@ const START_MS = 200;
 
 function nodeWith(swapMib: number | null = 4000) {
   const clock = new FakeClock();
-  const machine = { availableMib: 1000, swapMib, freeSwapMib: swapMib ?? 0, releaseMs: 0 };
+  const machine = { availableMib: 1000, swapMib, freeSwapMib: swapMib ?? 0, releaseMs: 0, isPlain: false };
   const release = async (): Promise<void> => {
     if (machine.releaseMs > 0) await pause(clock, machine.releaseMs);
   };
@@ -38,7 +38,11 @@ function nodeWith(swapMib: number | null = 4000) {
       readSwap: () =>
         machine.swapMib === null
           ? null
-          : { totalBytes: machine.swapMib * MIB, freeBytes: machine.freeSwapMib * MIB },
+          : {
+              totalBytes: machine.swapMib * MIB,
+              freeBytes: machine.freeSwapMib * MIB,
+              isPlain: machine.isPlain,
+            },
       async launchResident(order, listener, kill) {
         const parts = pagerOf(clock, 99);
         const program = new FakeResident(order, listener, kill);
@@ -100,6 +104,32 @@ test('idle processes beyond half of the memory are paged out, the longest idle f
   assert.equal(node.those('leaving'), 'c', 'what stays of the paged ones counts too');
   assert.equal(node.those('stopped'), '');
   assert.equal(node.pool.healthWarning, null);
+});
+
+const WITH_SECRET = { secrets: [{ name: 'KEY', value: Buffer.from('hidden') }] };
+
+test('with plain swap, those with secrets are stopped instead', async () => {
+  const node = nodeWith();
+  node.machine.isPlain = true;
+  await node.start('a', WITH_SECRET);
+  await node.start('bcdefg');
+  await node.sweep();
+  assert.equal(node.those('stopped'), 'a');
+  assert.equal(node.those('leaving'), 'b');
+});
+
+test('secrets are paged to private swap, and get no further swap once plain swap is added', async () => {
+  const node = nodeWith();
+  await node.start('a', WITH_SECRET);
+  await node.start('bcdefg');
+  await node.sweep();
+  for (const name of 'ab') await node.pagerOf(name).finish();
+  assert.equal(node.those('paged'), 'ab');
+  assert.equal(node.pagerOf('a').seen.isForbidden, false);
+  node.machine.isPlain = true;
+  await node.sweep();
+  assert.equal(node.pagerOf('a').seen.isForbidden, true);
+  assert.equal(node.pagerOf('b').seen.isForbidden, false);
 });
 
 test('they are stopped without swap, if it is nearly full, or if they must stay awake', async () => {

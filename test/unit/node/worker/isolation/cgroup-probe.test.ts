@@ -4,8 +4,14 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { USUAL_PATH } from '../../../../../node/base/os/search-path.ts';
+import { CgroupMemory } from '../../../../../node/worker/isolation/cgroup-memory.ts';
 import { CgroupTree } from '../../../../../node/worker/isolation/cgroup-tree.ts';
+import { detectExecChain } from '../../../../../node/worker/isolation/exec-chain.ts';
+import { Isolator } from '../../../../../node/worker/isolation/isolator.ts';
+import { MemoryWatch } from '../../../../../node/worker/isolation/memory-watch.ts';
 import { openIsolation } from '../../../../../node/worker/isolation/open-isolation.ts';
+import { resolveIdentity } from '../../../../../node/worker/isolation/run-user.ts';
+import { oneUser } from '../../../../../node/worker/isolation/run-users.ts';
 import { PLAIN, UNLIMITED } from '../../../../../node/worker/isolation/types.ts';
 import { LauncherClient } from '../../../../../node/worker/launcher/launcher-client.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
@@ -44,4 +50,28 @@ test('a node whose programs cannot join a cgroup keeps its sandbox and reports w
   assert.deepEqual([memory, cpus, isolator.sandboxed], ['sampled', 'none', !NO_SANDBOX]);
   assert.match(warning, /could not be put into its cgroup/);
   assert.match(isolator.healthWarning ?? '', /--cpu-limit is not enforced/);
+});
+
+test('the cgroup of a process with secrets may not swap, even without a memory limit', async (t) => {
+  const own = directoryWith(t, { 'cgroup.controllers': 'memory pids' });
+  const tree = await CgroupTree.open({ tag: 'x', own }, systemClock);
+  assert.ok(tree.ok);
+  const forbidden = t.mock.method(CgroupMemory.prototype, 'forbidSwap');
+  const identity = await resolveIdentity(null);
+  const parts = {
+    launcher: null,
+    chain: await detectExecChain('/nowhere'),
+    identity,
+    users: oneUser({ name: 'a', uid: 1, gid: 1 }),
+    sandbox: null,
+    cgroups: tree.value,
+    cgroupFailure: null,
+    memoryWatch: new MemoryWatch(systemClock),
+    clock: systemClock,
+  };
+  await using isolator = new Isolator(PLAIN, parts, { root: own, notes: [] });
+  isolator.createGroup('plain', { secrets: [] });
+  assert.equal(forbidden.mock.callCount(), 0);
+  isolator.createGroup('keyed', { secrets: [{ name: 'KEY' }] });
+  assert.equal(forbidden.mock.callCount(), 1);
 });
