@@ -136,6 +136,7 @@ async function buildParts(context: Context) {
     ensureBlob,
     onOutput,
     revisionOf,
+    taskOf: (taskId) => cluster.stateStore.task(taskId),
     acquireVolume,
     networkPolicy: {
       rulesOf: (tenant) => cluster.stateStore.tenants.networkRulesOf(tenant),

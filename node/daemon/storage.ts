@@ -4,6 +4,7 @@
  */
 
 import { join } from 'node:path';
+import type { Task } from '../../protocols/schema/task.ts';
 import {
   type NetworkPolicy,
   type OutboundDependencies,
@@ -35,11 +36,12 @@ interface LaterStages {
   readonly ensureBlob: (sha256: string) => Promise<boolean>;
   readonly onOutput: (sha256: string) => void;
   readonly revisionOf: (taskId: string) => number;
+  readonly taskOf: (taskId: string) => Task | undefined;
 }
 
 export async function openStorage(
   context: Context,
-  { ensureBlob, onOutput, revisionOf, acquireVolume, networkPolicy }: LaterStages,
+  { ensureBlob, onOutput, revisionOf, taskOf, acquireVolume, networkPolicy }: LaterStages,
 ) {
   const { config, options, system, stack, clock, log, health, onChange } = context;
 
@@ -60,6 +62,7 @@ export async function openStorage(
       logger: log('worker'),
       disk: disk.watch,
       ephemeral,
+      taskOf,
       acquireVolume,
       networkPolicy,
       observe: (program) => cache.observer?.watch(program),

@@ -393,6 +393,7 @@ export class Master {
               argv,
               timeLimitMs,
               idempotencyKey,
+              ...(owner.untrusted && { untrusted: true }),
               ...qualifierOf(found.value, name, dependencies.stateStore.featureLevel),
             })
           : found;

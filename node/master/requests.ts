@@ -12,8 +12,10 @@ import type { ProfilerName, Variable } from '../../protocols/schema/task.ts';
 import type { QualifiedName } from '../../protocols/schema/tenant.ts';
 import type { ApiToken, AuditEntry, MemberRole } from '../../protocols/schema/token.ts';
 import type { TraceParent } from '../../protocols/schema/trace.ts';
+import type { Trust } from '../../protocols/schema/trust.ts';
 import type { Webhook } from '../../protocols/schema/webhook.ts';
 import type { CallRequest } from './inputs/function-call.ts';
+import type { Authorize } from './access/effects.ts';
 
 export interface UploadFields {
   readonly name: string | null;
@@ -32,9 +34,7 @@ export interface UploadFields {
   readonly settings?: FunctionSettings;
 }
 
-import type { Authorize } from './access/effects.ts';
-
-export interface Upload {
+export interface Upload extends Trust {
   readonly fileName: string;
   /** The owner. If absent, it is the default tenant. */
   readonly tenant?: string;
@@ -49,7 +49,7 @@ export interface Upload {
   readonly authorize?: Authorize;
 }
 
-export interface ExecuteRequest extends Omit<CallRequest, 'after'> {
+export interface ExecuteRequest extends Omit<CallRequest, 'after'>, Trust {
   readonly taskId: string;
   /** The task must belong to this tenant or one of its sub-tenants. Null or absent allows any tenant. */
   readonly within?: string | null;
@@ -79,6 +79,7 @@ export interface BenchmarkRequest extends ExecuteRequest {
 
 export interface SubmitRequest
   extends RunOptions,
+    Trust,
     Pick<RunSpec, 'traceparent' | 'callers'>,
     Pick<CallRequest, 'inputs' | 'outputs'> {
   /** Reject a plain program, which has no return value. */

@@ -23,6 +23,7 @@ const PARTS = {
     'memoryBytes',
     'cpuLimit',
     'volumes',
+    'untrusted',
   ],
   limits: ['timeLimitMs', 'alwaysOn', 'warm', 'tenant', 'lowPriority', 'registryCredentials'],
   ways: ['ways', 'sensitive', 'exclusive'],

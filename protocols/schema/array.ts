@@ -22,6 +22,7 @@ import { RunChoice, RunSpec, TERMINAL_STATES } from './run.ts';
 import { RunOptions } from './run-options.ts';
 import { SealedSecrets } from './secret.ts';
 import { TenantName } from './tenant.ts';
+import { Untrusted } from './trust.ts';
 
 export const MAX_ARRAY_ITEMS = 100_000;
 /** The size limit for the parameters of all items of one array together. */
@@ -52,6 +53,7 @@ const RunTemplate = Type.Object({
   maxSlowdown: nullable(RunChoice.properties.maxSlowdown),
   timeLimitMs: Type.Optional(nullable(TimeLimitMs)),
   within: Type.Optional(TenantName),
+  untrusted: Untrusted,
 });
 
 export const ArraySpec = Type.Object({

@@ -43,6 +43,7 @@ import { MAX_SECRET_VARIABLES, MAX_SECRETS, Secret } from './secret.ts';
 import { ArchivePath, Measure, Variables, Warm } from './task.ts';
 import { Tenant, TenantName } from './tenant.ts';
 import { TraceParent } from './trace.ts';
+import { Untrusted } from './trust.ts';
 
 /** Identifies one attempt of a run, and the term of the master that assigned it. */
 const fence = { runId: RunId, attempt: Attempt, term: Term };
@@ -72,6 +73,8 @@ export const Dispatch = Type.Object({
   /** Present if the function may call others. */
   identity: Type.Optional(Type.Object({ name: FunctionName, calls: Callees })),
   callers: Type.Optional(CallChain),
+  /** The mark of the task or of the run. */
+  untrusted: Untrusted,
   graceMs: FunctionSettings.properties.graceMs,
   healthPath: FunctionSettings.properties.healthPath,
   volumes: FunctionSettings.properties.volumes,

@@ -204,6 +204,8 @@ export const CapacityNotice = Type.Refine(
        */
       sharedWith: Type.Optional(listOf(name(128), MAX_SHARED_WITH)),
       sandboxLacks: Type.Optional(SandboxLacks),
+      /** The node cannot make a sandbox, and so runs only trusted work. Older versions omit this field. */
+      trustedOnly: Flag,
       /**
        * The architecture of the container images that the node can run, such as amd64. Absent if it cannot run images.
        */

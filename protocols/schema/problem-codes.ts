@@ -63,6 +63,7 @@ export const PROBLEMS = {
   'route-broken': application(
     'The function, version or alias that a route, an authorizer or a URL calls does not exist',
   ),
+  'sandbox-missing': application('No node has the sandbox that a function needs'),
   'outside-rules': application(
     "A destination, trigger, issuer or registry is outside its tenant's network rules",
   ),

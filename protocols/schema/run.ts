@@ -48,6 +48,7 @@ import { HandlerCalls, Reuse } from './simulation.ts';
 import { Measure } from './task.ts';
 import { TenantName } from './tenant.ts';
 import { TraceParent } from './trace.ts';
+import { Untrusted } from './trust.ts';
 
 export const Mode = oneOf(['INOP', 'BENCHMARKED', 'ASSISTED'], {
   description:
@@ -403,6 +404,8 @@ export const RunSpec = Type.Object({
   traceparent: Type.Optional(TraceParent),
   /** Present if a function has submitted the run. Needs the feature `functionIdentity`. */
   callers: Type.Optional(CallChain),
+  /** Only for what the request has chosen. The task has a mark of its own. */
+  untrusted: Untrusted,
   createdAtMs: moment(),
 });
 /** A run's requirements. Except for `VersionFields`, they are fixed when it is accepted. */

@@ -17,6 +17,7 @@ import {
 import { ArgumentVector } from './function.ts';
 import { RecurringOptions } from './run-options.ts';
 import { TenantName } from './tenant.ts';
+import { Untrusted } from './trust.ts';
 
 export const ScheduleId = id('schedule');
 
@@ -54,6 +55,8 @@ export const Schedule = Type.Object({
   eventBridge: Type.Optional(Type.Literal(true)),
   /** Each run executes this instead of the function. Needs the feature `scheduledCommands`. */
   argv: Type.Optional(ArgumentVector),
+  /** The mark of `argv`. */
+  untrusted: Untrusted,
   /** The slowdown target of the schedule's runs. Null selects the default limit. */
   maxSlowdown: nullable(MaxSlowdown),
   /** The time limit of the schedule's runs. If absent, the function's time limit applies. */

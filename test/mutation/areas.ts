@@ -137,6 +137,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/calls/http/callees.ts',
       'node/cluster/state/{ended-references,apply/tenant-references}.ts',
       'node/master/access/effects.ts',
+      'node/master/access/trusted-code.ts',
       'node/master/functions/ended-references.ts',
       'node/master/projects/project-effects.ts',
     ],
@@ -428,7 +429,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   paging: {
     sources: [
-      'node/base/os/swap.ts',
+      'node/base/os/{swap,swap-devices}.ts',
       'node/worker/exec/resident/pager.ts',
       'node/worker/handlers/swap-space.ts',
       'node/worker/isolation/cgroup-memory.ts',

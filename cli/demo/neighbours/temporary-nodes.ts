@@ -103,6 +103,12 @@ export class TemporaryNodes implements AsyncDisposable {
     writeFileSync(configFile, '{}');
     await daemon.start();
     const readLog = () => readFileSync(daemon.logFile, 'utf8');
+    // The experiment's neighbours are other tenants, but all of their code is its own.
+    if (readLog().includes('"sandbox":"none"')) {
+      await daemon.stop();
+      if (this.#stack.disposed) throw new Error(`the ${name} was interrupted`);
+      await daemon.start(['--sandbox', 'off']);
+    }
     return {
       rest: daemon.ready.rest,
       apiToken: readToken(`the ${name}`, join(daemon.dataDir, 'api-token')),

@@ -18,6 +18,7 @@ import { tenantAccessOf } from '../../calls/http/tenancy.ts';
 import type { Upload, UploadFields } from '../../master/requests.ts';
 import type { RestBackend } from './backend.ts';
 import { uploadTooLarge } from './body-limits.ts';
+import { trustOf } from './routes/caller.ts';
 import { needsFields, toNeeds } from './schemas/fields.ts';
 import { parseSecrets } from './schemas/secrets.ts';
 import { parseVariables } from './schemas/variables.ts';
@@ -70,6 +71,7 @@ export async function receiveUpload(
       creating = backend.createTask({
         fileName,
         tenant,
+        ...trustOf(request),
         content,
         ...hooks,
         fields() {

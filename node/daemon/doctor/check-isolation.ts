@@ -4,6 +4,7 @@ import { chmod, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { SandboxLacks } from '../../../protocols/schema/capacity.ts';
+import { TRUSTED_ONLY } from '../../../protocols/schema/trust.ts';
 import { orNull, succeeds } from '../../base/lib/or-null.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { formatUidRange } from '../../base/os/uid-range.ts';
@@ -134,7 +135,10 @@ async function checkSandbox(
       'enable user namespaces, or in a container grant SYS_ADMIN and NET_ADMIN';
     const why = bubblewrap.ok || refused !== '' ? `${refused}${allow}` : 'install bubblewrap';
     const state = config.sandbox === 'on' ? 'failed' : 'missing';
-    const reach = "they can access this machine's files and network with their user's permissions";
+    const reach =
+      config.sandbox === 'off'
+        ? "with --sandbox off, any tenant's code can access this machine's files and network"
+        : TRUSTED_ONLY;
     return [
       finding('sandbox', state, `programs run without a sandbox: ${why} (${reach})`),
       ...describeLacks(lacksAll('there is no sandbox')),

@@ -18,6 +18,7 @@ import { pause } from '../../base/lib/pause.ts';
 import { type ArrayView, bytesOf, rangeItem, specBytes } from '../../cluster/state/array-view.ts';
 import { STALE_KEY } from '../access/secret-service.ts';
 import { isTenant, unknownTenant } from '../access/tenants.ts';
+import { shapesCode, trustOfRun } from '../access/trusted-code.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { resolveFunction } from '../names.ts';
 import { unavailable } from '../propose.ts';
@@ -81,11 +82,14 @@ export class ArrayIntake {
       size,
       range,
       items,
+      untrusted: _,
       ...template
     } = request;
     if (!isTenant(stateStore, tenant)) return unknownTenant(tenant);
     const task = resolveFunction(stateStore, { tenant, name: functionName });
     if (!task.ok) return task;
+    const trust = trustOfRun(task.value, shapesCode(task.value, request), this.#deps);
+    if (!trust.ok) return trust;
     const alias = stateStore.aliasNamed(functionName, tenant);
     const isNumbered = alias === undefined && functionName !== task.value.name;
     const id = random.id();
@@ -96,7 +100,7 @@ export class ArrayIntake {
       tenant,
       size,
       range,
-      template,
+      template: { ...template, ...trust.value },
       idempotencyKey,
       digest,
       functionName: task.value.name,

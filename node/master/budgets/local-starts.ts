@@ -56,7 +56,9 @@ export function createLocalStarts(
     if (stateStore.isDrained(self)) return fail('the node is drained');
     if (!stateStore.volumes.areOn(task, self)) return fail(`${stateStore.volumes.describe(task)}`);
     if (!canRun(task, notice, stateStore.tenants))
-      return fail('the node lacks its runtime, a build of its dependencies, its image or network access');
+      return fail(
+        'the node lacks its runtime, a build of its dependencies, its image, a sandbox or network access',
+      );
     const { cpus = 0, memoryBytes = 0 } = task.needs ?? {};
     const domain = notice.domains.find((each) => each.cpus.length >= cpus);
     if (domain === undefined) return fail('the node has too few CPUs in one LLC domain');

@@ -1,7 +1,7 @@
 /**
  * Resolves and installs dependencies, and runs build commands. Each step is an ordinary run, so it is placed, limited, logged and cancelled
  * like any other run. Results are reused within a tenant only: a build executes that tenant's code and another tenant
- * cannot trust the result.
+ * cannot trust the result. Neither can a version that may run without a sandbox trust the build of an untrusted one.
  */
 import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
@@ -20,6 +20,8 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { hasTrustedOnlyNode } from '../access/trusted-code.ts';
+import type { ClusterState } from '../cluster/feature-level.ts';
 import { logTail, readOutput } from '../runs/run-log-tail.ts';
 import { findProduct, hashOf, type ProductStore, retainProduct } from './build-products.ts';
 import { warningsIn } from './build-warnings.ts';
@@ -31,8 +33,8 @@ export interface BuildServiceOptions {
   readonly buildTimeLimitMs: number;
 }
 
-export interface BuildServiceDependencies extends ProductStore {
-  readonly stateStore: Pick<StateStore, 'task' | 'tasks' | 'files' | 'featureLevel'>;
+export interface BuildServiceDependencies extends ProductStore, ClusterState {
+  readonly stateStore: Pick<StateStore, 'task' | 'tasks' | 'files' | 'featureLevel' | 'members'>;
   readonly admit: (spec: RunSpec) => Promise<Answer<Run>>;
   readonly finished: (runId: string, signal: AbortSignal) => Promise<Answer<Run>>;
   readonly blobStore: Pick<BlobTransferStore, 'open'>;
@@ -61,6 +63,11 @@ interface RunningStep {
   readonly product: Promise<Answer<Product>>;
 }
 
+type Owner = Pick<Task, 'tenant' | 'untrusted'>;
+
+const productKey = ({ untrusted }: Owner, key: string): string =>
+  untrusted ? hashOf('untrusted', key) : key;
+
 export class BuildService {
   readonly #options: BuildServiceOptions;
   readonly #deps: BuildServiceDependencies;
@@ -80,7 +87,7 @@ export class BuildService {
    * Returns the latest dependencies built from this manifest. Builds of the same function are preferred, so that a
    * redeploy keeps its package versions.
    */
-  find(task: Pick<Task, 'name' | 'tenant'>, runtime: Runtime, manifest: string): Dependencies | undefined {
+  find(task: Owner & Pick<Task, 'name'>, runtime: Runtime, manifest: string): Dependencies | undefined {
     const matching = this.#built(task, runtime).filter(
       ({ dependencies }) => dependencies.manifest === manifest,
     );
@@ -113,10 +120,11 @@ export class BuildService {
 
   /** Returns the code that a build with this key produced for the tenant, if a version or a failed deployment has it. */
   findCode(owner: Task, key: string): BlobRef | undefined {
-    const version = this.#deps.stateStore
-      .tasks()
-      .findLast((task) => task.deployment?.built?.key === key && tenantOf(task) === tenantOf(owner));
-    return findProduct(this.#deps, owner, key) ?? (version && { sha256: version.sha256, size: version.size });
+    const version = this.#reusable(owner).findLast((task) => task.deployment?.built?.key === key);
+    return (
+      findProduct(this.#deps, owner, productKey(owner, key)) ??
+      (version && { sha256: version.sha256, size: version.size })
+    );
   }
 
   /** @param key a hash of all inputs of the build, including the platform */
@@ -124,12 +132,18 @@ export class BuildService {
     return this.#step(order, 'build', key, { command, outputs: [CODE_FILE] });
   }
 
-  #built(owner: Pick<Task, 'tenant'>, runtime: Runtime): { name: string; dependencies: Dependencies }[] {
-    return this.#deps.stateStore.tasks().flatMap((task) => {
+  /** The versions whose builds the owner may reuse. */
+  #reusable(owner: Owner): Task[] {
+    const needsTrust = !owner.untrusted && hasTrustedOnlyNode(this.#deps);
+    return this.#deps.stateStore
+      .tasks()
+      .filter((task) => tenantOf(task) === tenantOf(owner) && !(needsTrust && task.untrusted));
+  }
+
+  #built(owner: Owner, runtime: Runtime): { name: string; dependencies: Dependencies }[] {
+    return this.#reusable(owner).flatMap((task) => {
       const dependencies = task.deployment?.dependencies;
-      return dependencies?.runtime === runtime && tenantOf(task) === tenantOf(owner)
-        ? [{ name: task.name, dependencies }]
-        : [];
+      return dependencies?.runtime === runtime ? [{ name: task.name, dependencies }] : [];
     });
   }
 
@@ -137,10 +151,11 @@ export class BuildService {
   async #step(
     order: BuildOrder,
     stage: BuildStep['stage'],
-    key: string,
+    inputsKey: string,
     fields: Partial<Pick<RunSpec, 'command' | 'inputs' | 'outputs'>>,
   ): Promise<Answer<BlobRef>> {
     const { task, runtime, platform } = order;
+    const key = productKey(task, inputsKey);
     const retained = order.upgrade ? undefined : findProduct(this.#deps, task, key);
     if (retained !== undefined) return succeed(retained);
     const id = `${tenantOf(task)}\n${key}`;

@@ -9,12 +9,14 @@ import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { printable } from '../../../protocols/schema/text.ts';
+import type { Trust } from '../../../protocols/schema/trust.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import { shellLine } from '../../base/lib/shell-quote.ts';
 import { isShutOut } from '../../calls/routing/successor.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { asUnavailable } from '../../cluster/store/history/lookup.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
+import { trustOfRun } from '../access/trusted-code.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { checkCommand } from '../inputs/command.ts';
 import { hashOf } from './build-products.ts';
@@ -30,14 +32,15 @@ export interface CommandServiceDependencies extends ClusterState {
   readonly random: Random;
 }
 
-export interface ExecRequest {
+export interface ExecRequest extends Trust {
   readonly task: Task;
   readonly argv: readonly string[];
   readonly timeLimitMs: number | null;
   readonly idempotencyKey: string;
 }
 
-interface CommandOrder extends Pick<RunSpec, 'timeLimitMs' | 'mayUseReplaced' | 'priority' | 'qualifier'> {
+interface CommandOrder
+  extends Pick<RunSpec, 'timeLimitMs' | 'mayUseReplaced' | 'priority' | 'qualifier' | 'untrusted'> {
   readonly purpose: 'release' | 'exec';
   readonly argv: readonly string[];
   /** The text that listings show. */
@@ -59,7 +62,13 @@ export class CommandService {
   }
 
   /** Submits a one-off command. A repeated request returns the run of the first. */
-  async exec({ task, argv, timeLimitMs, idempotencyKey: sent }: ExecRequest): Promise<Answer<Run>> {
+  async exec({
+    task,
+    argv,
+    timeLimitMs,
+    idempotencyKey: sent,
+    untrusted,
+  }: ExecRequest): Promise<Answer<Run>> {
     const supported = requireFeature('oneOffCommands', this.#deps);
     if (!supported.ok) return supported;
     const refusal = checkCommand(task, argv);
@@ -79,6 +88,7 @@ export class CommandService {
       command: describeCommand(argv),
       timeLimitMs: limitMs,
       idempotencyKey,
+      ...(untrusted && { untrusted }),
       ...(isReplaced && ({ mayUseReplaced: true } as const)),
     };
     const run = known.value ? succeed(known.value) : await this.submit(task, { ...order, purpose: 'exec' });
@@ -95,7 +105,7 @@ export class CommandService {
     argv,
     timeLimitMs,
     idempotencyKey,
-    ...qualified
+    ...rest
   }: ExecRequest & Pick<RunSpec, 'qualifier'>): Promise<Answer<Run>> {
     const known = checkCommand(task, argv) ?? (await this.find(idempotencyKey));
     if (!known.ok) return known;
@@ -107,7 +117,7 @@ export class CommandService {
       timeLimitMs: timeLimitMs ?? DEFAULT_EXEC_TIME_LIMIT_MS,
       idempotencyKey,
       priority: 0,
-      ...qualified,
+      ...rest,
     });
   }
 
@@ -118,11 +128,17 @@ export class CommandService {
       .then((runs) => succeed(runs.get(idempotencyKey)), asUnavailable);
   }
 
-  submit(task: Task, { purpose, timeLimitMs, argv, ...order }: CommandOrder): Promise<Answer<Run>> {
+  async submit(
+    task: Task,
+    { purpose, timeLimitMs, argv, untrusted, ...order }: CommandOrder,
+  ): Promise<Answer<Run>> {
+    const trust = trustOfRun(task, untrusted === true, this.#deps);
+    if (!trust.ok) return trust;
     const memoryBytes = task.needs?.memoryBytes;
     return this.#deps.admit({
       ...stageSpec(task, purpose, timeLimitMs, this.#deps),
       ...order,
+      ...trust.value,
       argv: [...argv],
       ...(memoryBytes !== undefined && { needs: { memoryBytes } }),
     });

@@ -7,6 +7,7 @@ import type { Dependencies, Runtime } from '../../../protocols/schema/function.t
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { isTrusted } from '../../../protocols/schema/trust.ts';
 import { platformOn, requirementOf } from '../../base/lib/interpreter-choice.ts';
 import { PeriodicService } from '../../base/lib/periodic.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
@@ -34,7 +35,7 @@ export interface PlatformBuildsDependencies {
 
 /** The platforms of the nodes that the function may use, the most common first. */
 export function platformsFor(
-  task: Pick<Task, 'settings' | 'deployment' | 'tenant'>,
+  task: Pick<Task, 'settings' | 'deployment' | 'tenant' | 'untrusted'>,
   runtime: Runtime,
   {
     nodes,
@@ -43,7 +44,10 @@ export function platformsFor(
 ): readonly string[] {
   const { deployment } = task;
   const usable = nodes().filter(
-    (node) => whyNoNetwork(task, node, stateStore.tenants) === null && fitsSystem(deployment, node),
+    (node) =>
+      (!node.trustedOnly || isTrusted(task)) &&
+      whyNoNetwork(task, node, stateStore.tenants) === null &&
+      fitsSystem(deployment, node),
   );
   const requirement = requirementOf(deployment) ?? { runtime, versions: '' };
   const groups = Map.groupBy(

@@ -27,6 +27,7 @@ import { limitEffects } from '../access/effects.ts';
 import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
 import { overQuota } from '../access/storage-quota.ts';
 import { isTenant, unknownTenant, watchDeletion } from '../access/tenants.ts';
+import { withTrust } from '../access/trusted-code.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import type { DiskShares } from '../files/disk-shares.ts';
 import { refuseUpload } from '../files/file-service.ts';
@@ -76,9 +77,13 @@ export interface TaskServiceDependencies {
 
 type TaskDraft = Omit<Task, 'id'>;
 
-/** Whether two drafts have the same code and settings, ignoring secrets and the function's concurrency limit. */
+/**
+ * Whether `one` has the code and settings of `other`, ignoring secrets and the function's concurrency limit. An
+ * untrusted version cannot replace a trusted one.
+ */
 export const isSameVersion = (one: TaskDraft, other: TaskDraft): boolean =>
   changedParts(one, other).length === 0 &&
+  (!one.untrusted || other.untrusted === true) &&
   one.deployment?.revision === other.deployment?.revision &&
   isDeepStrictEqual([one.warm, one.needs, one.settings], [other.warm, other.needs, other.settings]);
 
@@ -126,7 +131,7 @@ export class TaskService {
     }
     const obstacle = warm === 0 ? null : whyNotWarmable(start, secrets.length > 0);
     if (obstacle !== null) return badRequest(obstacle);
-    const draft: TaskDraft = {
+    const given: TaskDraft = {
       name: name ?? functionNameOf(upload.fileName),
       fileName: upload.fileName,
       sha256: stored.value.sha256,
@@ -142,6 +147,9 @@ export class TaskService {
       ...(warm > 0 && { warm }),
       ...(tenant !== DEFAULT_TENANT && { tenant }),
     };
+    const marked = withTrust(given, [upload], this.#deps);
+    if (!marked.ok) return marked;
+    const draft = marked.value;
     const valid = this.validate(draft);
     if (!valid.ok) return valid;
     const file = entry ?? upload.fileName;

@@ -3,6 +3,7 @@ import { isSuperseded, isUnpublished } from '../../../protocols/schema/lambda.ts
 import { type Answer, badRequest, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Trust } from '../../../protocols/schema/trust.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import { conditions } from '../cluster/feature-level.ts';
 import type { FileService } from '../files/file-service.ts';
@@ -26,7 +27,7 @@ import {
 const SWEEP_PERIOD_MS = 30_000;
 const FILE_NAME = 'function.zip';
 
-export interface VersionChange {
+export interface VersionChange extends Trust {
   readonly configuration: Partial<Configuration>;
   /** A zip archive. An image is part of the configuration. */
   readonly code?: AsyncIterable<Uint8Array> | undefined;
@@ -76,7 +77,7 @@ export class VersionWriter {
   async create(target: Target, change: VersionChange): Promise<Answer<Found>> {
     const { stateStore, files, deploys } = this.#deps;
     const { tenant, name } = target;
-    const { configuration, code, publish = false } = change;
+    const { configuration, code, publish = false, untrusted } = change;
     const exists = conflict(`the function ${name} already exists; update it instead`);
     if (stateStore.taskNamed(name, tenant)) return exists;
     const file = code && (await files.upload(tenant, code));
@@ -88,6 +89,7 @@ export class VersionWriter {
       secrets: secretsOf(configuration),
       upgrade: false,
       ignoresConfigFile: true,
+      ...(untrusted && { untrusted }),
       amend: (task) => ({ ...task, lambda: lambdaMetadataOf(null, configuration, publish) }),
     };
     const deployed = await deploys.deploy(request, undefined, writeIfNewest(target, null, this.#deps));
@@ -171,7 +173,7 @@ export class VersionWriter {
 
   async #write(
     latest: Task,
-    { configuration, publish = false }: VersionChange,
+    { configuration, publish = false, untrusted }: VersionChange,
     sha256: string,
   ): Promise<Answer<Task>> {
     const hasNewCode = sha256 !== latest.sha256;
@@ -194,6 +196,7 @@ export class VersionWriter {
           removedSecrets: removed.secrets,
           mayKeepSecrets: true,
           keepsMounts: true,
+          ...(untrusted && { untrusted }),
           // Deployment tools change the configuration before the code, so the handler need not load between the two
           // changes.
           verify: hasNewCode || configuration.image !== undefined,

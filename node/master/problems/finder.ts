@@ -19,13 +19,15 @@ import { functionKey } from '../../base/lib/function-reference.ts';
 import { type Cancel, type Clock, certainMs } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { failedEventCounts } from '../../cluster/store/history/failed-events.ts';
+import type { ClusterState } from '../cluster/feature-level.ts';
 import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
 import { scheduleIdOf } from '../scheduler/demand.ts';
 import { type AskOutcomes, type Finding, findFailingCalls, nameOf, servingIds, UNPROVEN } from './calls.ts';
 import { findLoops, findOverdue, hasOutcome, ofRuns, ofSchedule, type Present } from './runs.ts';
 import { findLostSites } from './sites.ts';
+import { findUntrusted } from './trusted-code.ts';
 
-export interface ProblemFinderDependencies {
+export interface ProblemFinderDependencies extends ClusterState {
   readonly stateStore: StateStore;
   readonly askOutcomes: AskOutcomes;
   readonly scheduler: Pick<SchedulingLoop, 'waitOf'>;
@@ -139,7 +141,7 @@ export class ProblemFinder {
 
     found.push(...findOverdue(active, (id) => stateStore.task(id), present));
     found.push(...findLoops([...active, ...finished], () => stateStore.tasks(), present.nowMs));
-    found.push(...findLostSites(stateStore));
+    found.push(...findLostSites(stateStore), ...findUntrusted(this.#deps));
     this.#found = found;
   }
 

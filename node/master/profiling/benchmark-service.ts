@@ -20,6 +20,7 @@ import { type Measure, PROFILERS, type Profile, type ProfilePoint } from '../../
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { LlcGeometry } from '../../llc/geometry.ts';
 import { measuredGeometry, TRAITS } from '../../llc/profiler-traits.ts';
+import { shapesCode } from '../access/trusted-code.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { type ProposerDependencies, unavailable } from '../propose.ts';
 import type { BenchmarkRequest } from '../requests.ts';
@@ -172,7 +173,8 @@ export class BenchmarkService {
    */
   #domains(request: SizedBenchmark): readonly DomainOffer[] {
     const { domains, statusCache, stateStore } = this.#deps;
-    const task = stateStore.task(request.taskId) ?? {};
+    const stored = stateStore.task(request.taskId);
+    const task = { ...stored, ...(stored && shapesCode(stored, request) && { untrusted: true as const }) };
     const all = domains();
     const open = all.filter(({ takesRuns }) => takesRuns !== false);
     const fit = open.filter(({ node }) =>

@@ -7,7 +7,7 @@ import { compilesAtRunTime, MAX_AUTO_SIMULATION_S } from './profiler-choice.ts';
 /** The model extrapolates well from a measured size to sizes within this factor. */
 const NEAR_FACTOR = 4;
 
-export type Unprofiled = Pick<RunSpec, 'taskId' | 'command' | 'inputSize' | 'timeLimitMs'>;
+export type Unprofiled = Pick<RunSpec, 'taskId' | 'command' | 'inputSize' | 'timeLimitMs' | 'untrusted'>;
 
 export interface ProfilingHistory {
   readonly profiles: (taskId: string) => readonly Profile[];
@@ -26,8 +26,8 @@ export function nextToProfile(
     return isSimulable(run.spec, known) && isFar(run.spec, known) && !hasFailed(run.spec);
   });
   if (found === undefined) return null;
-  const { taskId, command, inputSize, timeLimitMs } = found.spec;
-  return { taskId, command, inputSize, timeLimitMs };
+  const { taskId, command, inputSize, timeLimitMs, untrusted } = found.spec;
+  return { taskId, command, inputSize, timeLimitMs, ...(untrusted && { untrusted }) };
 }
 
 /** Whether the run was short and a benchmark would reproduce it. A benchmark passes only the input size. */

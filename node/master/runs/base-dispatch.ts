@@ -60,6 +60,7 @@ export function baseDispatch(
     ...(spec.needs?.cpus !== undefined && { cpuLimit: spec.needs.cpus }),
     ...(task.entry !== undefined && { entry: task.entry }),
     ...(task.environment !== undefined && !isBuild && { environment: task.environment }),
+    ...((task.untrusted ?? spec.untrusted) && { untrusted: true }),
     ...fields.value,
     ...tenantSettings(spec, stateStore),
   };

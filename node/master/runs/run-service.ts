@@ -14,12 +14,14 @@ import {
 import { pickRunOptions } from '../../../protocols/schema/run-options.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Trust } from '../../../protocols/schema/trust.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import { isTenant, unknownTenant } from '../access/tenants.ts';
+import { shapesCode, trustOfRun } from '../access/trusted-code.ts';
 import type { ArchiveWriter } from '../archive/writer.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { type CallRequest, type FunctionCall, prepareCall } from '../inputs/function-call.ts';
@@ -246,12 +248,14 @@ export class RunService {
     return await this.#deps.scheduler.admit({ ...spec, ...plan, purpose: 'benchmark' });
   }
 
-  #prepare(task: Task, request: CallRequest, maxEventBytes?: number): Answer<FunctionCall> {
+  #prepare(task: Task, request: CallRequest & Trust, maxEventBytes?: number): Answer<FunctionCall & Trust> {
     const supported =
       (request.inputs ?? request.outputs) === undefined ? null : requireFeature('functions', this.#deps);
-    return supported?.ok === false
-      ? supported
-      : prepareCall(this.#deps.stateStore, task, request, maxEventBytes);
+    if (supported?.ok === false) return supported;
+    const call = prepareCall(this.#deps.stateStore, task, request, maxEventBytes);
+    if (!call.ok) return call;
+    const trust = trustOfRun(task, shapesCode(task, request), this.#deps);
+    return trust.ok ? succeed({ ...call.value, ...trust.value }) : trust;
   }
 
   #plan(
@@ -267,7 +271,7 @@ export class RunService {
 
   #spec(
     task: Task,
-    { sizeGuess, ...call }: FunctionCall,
+    { sizeGuess, ...call }: FunctionCall & Trust,
     request: SpecFields,
     share: CacheAllocation,
   ): RunSpec {

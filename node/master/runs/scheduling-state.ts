@@ -125,6 +125,7 @@ export class SchedulingState {
       waivers: this.waivers,
       slotsLeft: (demand) => this.#slotsLeft(demand),
       health: this.health,
+      trustedOnly: this.health.trustedOnly,
       poison,
       nameOf: this.nameOf,
       offers: () => this.offers.current(),

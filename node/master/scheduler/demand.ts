@@ -49,7 +49,7 @@ interface History {
   readonly deaths?: readonly NodeId[];
 }
 
-export interface Demand extends WayDemand, RunOptions, History, Pick<RunSpec, 'asyncEvent'> {
+export interface Demand extends WayDemand, RunOptions, History, Pick<RunSpec, 'asyncEvent' | 'untrusted'> {
   /** The id of the run or of the budget block. It is unique across both kinds. */
   readonly id: string;
   readonly purpose: 'run' | 'instance' | 'benchmark' | 'build' | 'release' | 'exec';

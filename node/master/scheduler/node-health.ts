@@ -11,6 +11,7 @@ import { ContentionTracker } from './filters/contention.ts';
 import { FailingRuns, type FailingRunsDependencies } from './filters/failing-runs.ts';
 import { NodeFitness } from './filters/platform.ts';
 import { RuntimeFilter } from './filters/runtime.ts';
+import { TrustedOnlyNodes } from './filters/trusted-code.ts';
 import { SlowNodes } from './scores/slow-nodes.ts';
 
 export interface NodeHealthDependencies extends Pick<FailingRunsDependencies, 'suitableNodes'> {
@@ -21,6 +22,7 @@ export interface NodeHealthDependencies extends Pick<FailingRunsDependencies, 's
 
 export class NodeHealth {
   readonly platforms: NodeFitness;
+  readonly trustedOnly: TrustedOnlyNodes;
   readonly runtimes: RuntimeFilter;
   readonly ejections: Ejections;
   readonly runs: FailingRuns;
@@ -31,6 +33,7 @@ export class NodeHealth {
   /** @param interpreters the programs that nodes report as missing */
   constructor(interpreters: readonly string[], dependencies: NodeHealthDependencies) {
     this.platforms = new NodeFitness(dependencies);
+    this.trustedOnly = new TrustedOnlyNodes(dependencies);
     this.runtimes = new RuntimeFilter(interpreters, dependencies.clock);
     this.ejections = new Ejections(dependencies);
     this.runs = new FailingRuns({ ...dependencies, ejections: this.ejections });
@@ -41,11 +44,13 @@ export class NodeHealth {
 
   heard(notice: CapacityNotice): void {
     this.platforms.update(notice);
+    this.trustedOnly.heard(notice);
     this.runtimes.heard(notice);
   }
 
   remove(node: NodeId): void {
     this.platforms.remove(node);
+    this.trustedOnly.heard({ node });
     this.runtimes.heard({ node });
   }
 

@@ -19,6 +19,7 @@ import { platform } from './filters/platform.ts';
 import { poisonRuns } from './filters/poison-runs.ts';
 import { alreadyTried, interpreter, startFailures } from './filters/runtime.ts';
 import { copyLoad, lastReservation, lastSlot } from './filters/schedule-copies.ts';
+import { trustedCode } from './filters/trusted-code.ts';
 import { volumeSlots, volumes } from './filters/volumes.ts';
 import { bandwidth } from './scores/bandwidth.ts';
 import { affinity, callLoad, idleCores, spread } from './scores/basic.ts';
@@ -29,6 +30,7 @@ import type { Filter, Score } from './types.ts';
 export const PLUGINS: readonly (Filter | Score)[] = [
   drain,
   pinned,
+  trustedCode,
   volumes,
   labels,
   cpuCount,

@@ -12,7 +12,7 @@ import { explain } from './explain.ts';
 import { describeWait } from './explanation-text.ts';
 import { planQueue, type Queue, type Step } from './plan.ts';
 import { placedChoice } from './sizing.ts';
-import { passing, relax, Stack } from './stack.ts';
+import { type Check, passing, relax, Stack } from './stack.ts';
 import type { ClusterView, Filter, Reserved, Reserver } from './types.ts';
 
 export const STARVATION_MS = 10_000;
@@ -79,8 +79,12 @@ export class Scheduler implements Reserver {
     const offers = this.#cluster.offers();
     const filters = relax(this.#stack.filters(demand), offers);
     const nearest = offers.nearest(demand, passing(filters, 'static', 'soft'));
-    const more = filters.flatMap(({ plugin, test }) =>
-      plugin.waitText && nearest && !test(nearest) ? plugin.waitText : [],
+    const isObstacle = ({ plugin, test }: Check): boolean =>
+      nearest
+        ? !test(nearest)
+        : plugin.kind === 'static' && !offers.some((each) => each.takesRuns !== false && test(each));
+    const more = filters.flatMap((check) =>
+      check.plugin.waitText && isObstacle(check) ? check.plugin.waitText : [],
     );
     const why = [describeWait(demand, nearest, this.#nameOf, this.#resources), ...more].join('; ');
     return { why, mayFitLater: nearest !== null };

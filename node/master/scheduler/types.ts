@@ -77,6 +77,7 @@ export interface ClusterView {
     readonly slow: { readonly isEmpty: boolean; has(node: NodeId): boolean };
     readonly contention: { limitsFor(demand: Demand): ((node: NodeId) => number) | null };
   };
+  readonly trustedOnly?: { refusing: NodesFor };
   readonly poison?: { excludedNodes: NodesFor };
 }
 
@@ -136,7 +137,8 @@ export interface Filter extends Plugin<Accepts> {
    */
   readonly isSelective?: true;
   /**
-   * Text added to a waiting demand's explanation if this filter rejects the domain where the demand would fit soonest.
+   * Text added to a waiting demand's explanation if this filter rejects the domain where the demand would fit soonest,
+   * or if it is a static filter and rejects every domain.
    */
   readonly waitText?: string;
 }

@@ -15,6 +15,7 @@ import type { Random } from '../../base/lib/ports.ts';
 import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { limitRefusal } from '../access/cluster-limits.ts';
+import { trustOfRun } from '../access/trusted-code.ts';
 import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
 import { checkCommand } from '../inputs/command.ts';
 import { prepareCall } from '../inputs/function-call.ts';
@@ -56,7 +57,10 @@ export class ScheduleService {
     return this.#creations.take(tenantOf(request), () => this.#create(request, createdBy));
   }
 
-  async #create(request: ScheduleRequest, createdBy: string): Promise<Answer<ScheduleView>> {
+  async #create(
+    { untrusted, ...request }: ScheduleRequest,
+    createdBy: string,
+  ): Promise<Answer<ScheduleView>> {
     const { stateStore, random, clock, propose } = this.#deps;
     const name = { tenant: tenantOf(request), name: request.name };
     const same = resolveSchedule(stateStore, name);
@@ -64,8 +68,13 @@ export class ScheduleService {
     const refusal =
       checkSchedule(request, clock.nowMs()) ?? checkCommandSchedule(request) ?? this.#checkState(request);
     if (refusal) return refusal;
+    const task = resolveFunction(stateStore, { ...name, name: request.functionName });
+    const isShaped = untrusted === true && request.argv !== undefined;
+    const trust = task.ok ? trustOfRun(task.value, isShaped, this.#deps) : task;
+    if (!trust.ok) return trust;
     const schedule: Schedule = {
       ...request,
+      ...trust.value,
       id: random.id(),
       createdAtMs: clock.nowMs(),
       createdBy,

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { LimitStatus } from '../../../protocols/schema/limits.ts';
 import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
 import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import { type TtlCache, ttlCache } from '../../base/lib/ttl-cache.ts';
 import type { NetworkPolicy } from '../../base/net/outbound-policy.ts';
@@ -31,6 +32,7 @@ import { type Executor, NO_USERS, type UserFailure } from '../process/executor.t
 import { InstanceApis } from '../process/instance-apis.ts';
 import { type LaunchedProcess, type LaunchFailure, type LaunchSpec, usesBundle } from '../process/launch.ts';
 import type { ProcessListener, ResidentProcess } from '../process/process-port.ts';
+import { refuseUntrusted } from '../process/trusted-code.ts';
 import type { DiskWatch } from '../quota/disk-watch.ts';
 import { readMemoryBytes } from '../quota/memory-usage.ts';
 import { loadsCode } from '../warm/shims.ts';
@@ -77,6 +79,8 @@ export interface ProcessExecutorDependencies extends IsolationDependencies {
   readonly native?: LauncherClient | null;
   /** Enforces the disk limits of runs. @default null: disk use is not watched */
   readonly disk?: DiskWatch | null;
+  /** Looks a task up in the node's copy of the cluster state. */
+  readonly taskOf?: (taskId: string) => Task | undefined;
   readonly acquireVolume?: WorkspaceServices['acquireVolume'];
   /** @default no tenant has network rules */
   readonly networkPolicy?: NetworkPolicy;
@@ -220,7 +224,7 @@ export class ProcessExecutor implements Executor {
   }
 
   /** The fields of the node's capacity notice that describe its sandbox. */
-  get sandboxNotice(): Pick<CapacityNotice, 'sharesNetwork' | 'sandboxLacks'> {
+  get sandboxNotice(): Pick<CapacityNotice, 'sharesNetwork' | 'sandboxLacks' | 'trustedOnly'> {
     if (this.#ready === null) return {};
     const { isolator, firewall } = this.#ready;
     const sandboxLacks = {
@@ -230,6 +234,7 @@ export class ProcessExecutor implements Executor {
     return {
       ...(isolator.sharesNetwork({}) && { sharesNetwork: true }),
       ...(Object.keys(sandboxLacks).length > 0 && { sandboxLacks }),
+      ...(isolator.isTrustedOnly && { trustedOnly: true }),
     };
   }
 
@@ -374,6 +379,8 @@ export class ProcessExecutor implements Executor {
     launch: LaunchSpec<AttemptJob>,
     kill: AbortSignal,
   ): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
+    const refusal = this.#refusalOf(launch);
+    if (refusal !== null) return refusal;
     const pool = mayBeWarm(launch) && this.#ready?.capabilities.has('warm') ? this.#warm : null;
     const launched = (await pool?.launch(launch, kill)) ?? (await this.#launch(launch, kill));
     if (!launched.ok) return launched;
@@ -388,7 +395,15 @@ export class ProcessExecutor implements Executor {
     kill: AbortSignal,
   ): Promise<Outcome<ResidentProcess, LaunchFailure>> {
     if (this.#ready === null) throw new Error('the launcher was not started');
+    const refusal = this.#refusalOf(launch);
+    if (refusal !== null) return Promise.resolve(refusal);
     return launchResident(launch, listener, kill, { ...this.#ready, starts: this.#starts });
+  }
+
+  #refusalOf(launch: LaunchSpec): Outcome<never, LaunchFailure> | null {
+    return this.#ready?.isolator.isTrustedOnly
+      ? refuseUntrusted(launch, this.#deps.taskOf?.(launch.taskId))
+      : null;
   }
 
   /**

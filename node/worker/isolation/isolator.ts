@@ -138,6 +138,11 @@ export class Isolator implements AsyncDisposable {
     return this.#parts.sandbox !== null;
   }
 
+  /** Whether there is no sandbox although the operator has not turned it off. */
+  get isTrustedOnly(): boolean {
+    return !this.sandboxed && this.#options.sandbox !== 'off';
+  }
+
   /**
    * Whether container images can run. They need the launcher's sandbox: with bubblewrap, the helpers that drop
    * privileges start inside the sandbox, and an image does not contain them.
@@ -264,7 +269,10 @@ export class Isolator implements AsyncDisposable {
       memoryBytes: this.memoryLimitBytes(requested.memoryBytes),
       cpus: quotas.length === 0 ? null : Math.min(...quotas),
     };
-    return this.#parts.cgroups?.create(name, limits) ?? null;
+    const group = this.#parts.cgroups?.create(name, limits) ?? null;
+    // Otherwise the kernel itself may swap a process that has no memory limit.
+    if (requested.secrets?.length) group?.memory.forbidSwap();
+    return group;
   }
 
   /** Reads the swap to which idle instances can be paged out, or says why there is none. */

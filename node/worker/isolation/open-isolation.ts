@@ -5,6 +5,7 @@ import { chmod, lstat, mkdir, realpath, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { fail, messageOf, type Outcome } from '../../../protocols/schema/outcome.ts';
+import { TRUSTED_ONLY } from '../../../protocols/schema/trust.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { formatUidRange } from '../../base/os/uid-range.ts';
 import { resolveProgram } from '../command.ts';
@@ -166,7 +167,7 @@ async function openSandboxed(trial: Trial): Promise<Isolator | null> {
     const message = `--sandbox on: ${why}; fix that, or use --sandbox auto or off.`;
     throw new IsolationError('SANDBOX', message, { cause: refused });
   }
-  notes.push(`programs run without a sandbox: ${why}`);
+  notes.push(`programs run without a sandbox: ${why}; ${TRUSTED_ONLY}`);
   return null;
 }
 

@@ -35,7 +35,7 @@ export class SimulatedNode {
   readonly dataDir: string;
   readonly time: Timeline;
   readonly api = new Caller(this);
-  readonly faults: ProcessFaults = { toolError: null, intercept: null };
+  readonly faults: ProcessFaults = { toolError: null, lacksSandbox: false, intercept: null };
   /** A change applies at the next start. */
   flags: Flags;
   /** How far the machine's wall clock is ahead, from the next start on. */

@@ -5,7 +5,6 @@ import { MAX_ARRAY_ITEMS } from '../../../../protocols/schema/array.ts';
 import { memberSource } from '../../../base/lib/json-source.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { traceOf } from '../../../calls/http/request-trace.ts';
-import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import type { ArrayRequest } from '../../../master/arrays/intake.ts';
 import { idempotencyKey } from '../request-state.ts';
 import {
@@ -64,7 +63,7 @@ export function arrayRoutes(app: App, { backend, clock }: RouteContext): void {
     body: ArrayBody,
     response: { 202: ArrayStatus, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
-      const { parameters, ...shared } = toSubmission(request.body, tenantAccessOf(request), clock.nowMs());
+      const { parameters, ...shared } = toSubmission(request.body, request, clock.nowMs());
       const asked = {
         ...shared,
         ...toContent(request.body, parameters),

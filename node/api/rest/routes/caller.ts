@@ -2,6 +2,7 @@
 import type { FastifyRequest } from 'fastify';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
+import type { Trust } from '../../../../protocols/schema/trust.ts';
 import { calleeOf, checkConsent, needsConsent } from '../../../calls/http/callees.ts';
 import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import type { SubmitRequest } from '../../../master/requests.ts';
@@ -41,6 +42,10 @@ export async function admittedCallee(
 }
 
 export const callerName = ({ principal }: FastifyRequest): string => principal?.who ?? 'nobody';
+
+/** Belongs in every request that can choose what a node executes. */
+export const trustOf = ({ principal }: FastifyRequest): Trust =>
+  principal?.scope === 'admin' ? {} : { untrusted: true };
 
 /** Names an object of the caller's tenant in the audit trail. */
 export function auditSubject(request: FastifyRequest, { name }: { readonly name: string }): string {

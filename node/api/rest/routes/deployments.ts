@@ -29,6 +29,7 @@ import {
 } from '../schemas/deployments.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
+import { trustOf } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -54,7 +55,7 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
   async function deploy(version: VersionRequest, request: FastifyRequest, reply: FastifyReply) {
     const key = idempotencyKey(request) ?? request.id;
     const waitMs = limitWait(request, preferredWaitMs(request), clock);
-    const outcome = unwrap(await backend.deploy(version, key, waitMs));
+    const outcome = unwrap(await backend.deploy({ ...version, ...trustOf(request) }, key, waitMs));
     return 'stage' in outcome ? stillDeploying(outcome, reply) : presentDeployment(outcome, functionUrlOf);
   }
 
@@ -114,7 +115,7 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
     response: { 200: PlanAnswer, ...masterErrors(404, 409, 422, 507) },
     handler: async (request) => {
       const { ephemeral, lostVolumes, keptUrl, ...plan } = unwrap(
-        await backend.planDeployment(versionOf(request, request.body)),
+        await backend.planDeployment({ ...versionOf(request, request.body), ...trustOf(request) }),
       );
       return {
         ...plan,

@@ -8,7 +8,7 @@ import { DEFAULT_EXEC_TIME_LIMIT_MS, describeCommand } from '../../../master/fun
 import { idempotencyKey } from '../request-state.ts';
 import { documented, masterErrors, toMs } from '../schemas/fields.ts';
 import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
-import { auditSubject } from './caller.ts';
+import { auditSubject, trustOf } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -46,7 +46,9 @@ export function execRoutes(app: App, { backend }: RouteContext): void {
       const { task } = unwrap(backend.functionNamed(qualify(request, request.params.name)));
       const timeLimitMs = toMs(seconds);
       const key = idempotencyKey(request) ?? request.id;
-      const run = unwrap(await backend.execCommand({ task, argv, timeLimitMs, idempotencyKey: key }));
+      const run = unwrap(
+        await backend.execCommand({ task, argv, timeLimitMs, idempotencyKey: key, ...trustOf(request) }),
+      );
       reply.code(202);
       return presentRunDetail((await backend.runView(run.spec.id)) ?? { run, stdout: null, stderr: null });
     },

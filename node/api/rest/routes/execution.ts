@@ -9,7 +9,7 @@ import { isTerminal, type Run } from '../../../../protocols/schema/run.ts';
 import { ApiError, failureToError, noMaster, unwrap } from '../../../calls/http/errors.ts';
 import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
 import { traceOf } from '../../../calls/http/request-trace.ts';
-import { type TenantAccess, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import type { ExecuteRequest, SubmitRequest } from '../../../master/requests.ts';
 import type { RestBackend } from '../backend.ts';
 import { POLL_GRACE_MS, PolledJobs } from '../polled-jobs.ts';
@@ -38,6 +38,7 @@ import { presentResult } from '../schemas/run-result.ts';
 import { toSecrets } from '../schemas/secrets.ts';
 import { presentBestTime } from '../schemas/tasks.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
+import { trustOf } from './caller.ts';
 import { type App, type RouteContext, waitsWith } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -67,25 +68,30 @@ function toRequest(
     timeLimitMs: toMs(limit),
     idempotencyKey: idempotencyKey(request),
     within: tenantAccessOf(request).within,
+    ...trustOf(request),
     ...traceOf(request),
   };
 }
 
 export const toSubmission = (
   body: SubmitBodyJson,
-  { own: tenant, within }: TenantAccess,
+  request: FastifyRequest,
   nowMs: number,
-): Omit<SubmitRequest, 'idempotencyKey'> => ({
-  tenant,
-  ...(within !== null && { within }),
-  functionName: body.function_name,
-  parameters: body.parameters ?? null,
-  secrets: toSecrets(body.secrets),
-  maxSlowdown: body.max_slowdown ?? null,
-  timeLimitMs: toMs(body.time_limit_seconds),
-  ...toRunOptions(body, nowMs),
-  ...toFiles({ ...body, inputs: [...(body.inputs ?? []), ...parentInputs(body)] }),
-});
+): Omit<SubmitRequest, 'idempotencyKey'> => {
+  const { own: tenant, within } = tenantAccessOf(request);
+  return {
+    ...trustOf(request),
+    tenant,
+    ...(within !== null && { within }),
+    functionName: body.function_name,
+    parameters: body.parameters ?? null,
+    secrets: toSecrets(body.secrets),
+    maxSlowdown: body.max_slowdown ?? null,
+    timeLimitMs: toMs(body.time_limit_seconds),
+    ...toRunOptions(body, nowMs),
+    ...toFiles({ ...body, inputs: [...(body.inputs ?? []), ...parentInputs(body)] }),
+  };
+};
 
 /** A submitted run is an asynchronous event, unlike an item of an array. */
 const toEvent: typeof toSubmission = (body, ...rest) => ({
@@ -210,7 +216,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
     querystring: SubmitQuery,
     response: { 200: RunDetail, 202: Accepted, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
-      const asked = toEvent(request.body, tenantAccessOf(request), clock.nowMs());
+      const asked = toEvent(request.body, request, clock.nowMs());
       const run = unwrap(
         await backend.submit({ ...asked, ...traceOf(request), idempotencyKey: idempotencyKey(request) }),
       );
@@ -232,11 +238,10 @@ export function executionRoutes(app: App, context: RouteContext): void {
     handler: async (request, reply) => {
       const { runs } = request.body;
       const key = idempotencyKey(request);
-      const reach = tenantAccessOf(request);
       // Convert all runs before submitting any, so that a batch that gets a 400 creates no runs.
       const submissions = runs.map((body, at) => {
         try {
-          return toEvent(body, reach, clock.nowMs());
+          return toEvent(body, request, clock.nowMs());
         } catch (error) {
           if (!(error instanceof ApiError)) throw error;
           throw new ApiError(error.code, `runs[${at}]: ${error.message}; this request created no runs`);

@@ -21,7 +21,7 @@ import {
   toProjectRequest,
 } from '../schemas/projects.ts';
 import { limitWait } from '../wait-limit.ts';
-import { visibleTo } from './caller.ts';
+import { trustOf, visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 import { mayReadSecrets, stillDeploying, UNFINISHED } from './deployments.ts';
@@ -83,7 +83,7 @@ export function projectRoutes(app: App, context: RouteContext): void {
       const waitMs = limitWait(request, preferredWaitMs(request), clock);
       const outcome = unwrap(
         await backend.deployProject(
-          { ...wanted, authorize, mayKeepSecrets: mayReadSecrets(request) },
+          { ...wanted, ...trustOf(request), authorize, mayKeepSecrets: mayReadSecrets(request) },
           key,
           waitMs,
         ),

@@ -16,7 +16,7 @@ import {
   ScheduleParams,
   toScheduleRequest,
 } from '../schemas/schedules.ts';
-import { callerName, visibleTo } from './caller.ts';
+import { callerName, trustOf, visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -68,7 +68,7 @@ export function scheduleRoutes(app: App, context: RouteContext): void {
       await authorize(request, 'add', body.name, body.command);
       checkNesting(body.parameters, '"parameters"');
       const wanted = toScheduleRequest(body, bodyText ?? '', tenantAccessOf(request).own);
-      const made = await backend.createSchedule(wanted, callerName(request));
+      const made = await backend.createSchedule({ ...wanted, ...trustOf(request) }, callerName(request));
       return reply.code(201).send(presentSchedule(unwrap(made)));
     },
   });

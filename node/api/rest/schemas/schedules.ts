@@ -69,6 +69,7 @@ const {
   timeLimitMs: _limit,
   eventBridge: _event,
   argv: _argv,
+  untrusted: _untrusted,
   ...told
 } = Schedule.properties;
 const ScheduleObject = named('Schedule', {
@@ -127,7 +128,16 @@ export const ScheduleList = documented('ScheduleList', {
 
 export function presentSchedule(view: ScheduleView): ScheduleJson {
   const { schedule, paused, nextAtMs, lastRun, lastRunState, lastSkipped, trouble } = view;
-  const { id: _, tenantScoped: _scoped, parameters, eventBridge, argv, timeLimitMs, ...rest } = schedule;
+  const {
+    id: _,
+    tenantScoped: _scoped,
+    untrusted: _untrusted,
+    parameters,
+    eventBridge,
+    argv,
+    timeLimitMs,
+    ...rest
+  } = schedule;
   return {
     ...toJson({ ...rest, tenant: tenantOf(schedule) }),
     parameters: parameters === null ? null : JSON.parse(parameters),

@@ -90,6 +90,7 @@ const {
   startStatus,
   staged: _staged,
   lambda: _lambda,
+  untrusted: _untrusted,
   ...shownProperties
 } = TaskNoun.properties;
 const { id, ...taskProperties } = jsonProperties(shownProperties);
@@ -112,6 +113,11 @@ const Task = named('Task', {
     ),
   ),
   ...FunctionFields.properties,
+  untrusted: Type.Optional(
+    flag(
+      'True if its code or settings come from a caller without the scope `admin`, so that it needs a sandbox. Absent otherwise, and outside the default tenant, where every version needs one.',
+    ),
+  ),
   start_status: Type.Optional(jsonOf(startStatus)),
   version: integer('Version of the function, as used in NAME@VERSION.'),
 });

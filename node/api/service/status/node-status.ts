@@ -56,7 +56,7 @@ export interface NodeStatusReporterDependencies extends ClusterViewDependencies 
     readonly allowsNetwork: boolean;
     readonly sandboxed: boolean;
     readonly runsImages?: boolean;
-    readonly sandboxNotice?: Pick<CapacityNotice, 'sharesNetwork' | 'sandboxLacks'>;
+    readonly sandboxNotice?: Pick<CapacityNotice, 'sharesNetwork' | 'sandboxLacks' | 'trustedOnly'>;
     readonly limitStatus: LimitStatus | null;
   };
   readonly host: Pick<ModelHost, 'info'>;

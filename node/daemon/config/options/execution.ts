@@ -61,7 +61,7 @@ export const EXECUTION_OPTIONS: readonly NodeOption[] = [
   option(
     'sandbox',
     'MODE',
-    'run programs in a sandbox: auto (if available), on or off',
+    "run programs in a sandbox: on, off or auto (if there is none, only an administrator's code runs)",
     parseChoice(['auto', 'on', 'off']),
   ),
   option(

@@ -4,6 +4,7 @@ import { NO_CALLS } from '../../../../protocols/schema/callers.ts';
 import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { isSharedWith, tenantOf } from '../../../../protocols/schema/tenant.ts';
+import { isTrusted } from '../../../../protocols/schema/trust.ts';
 import { type InterpreterOffers, platformOn, requirementOf } from '../../../base/lib/interpreter-choice.ts';
 import { fitsSystem } from '../../../base/lib/system-platform.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
@@ -16,7 +17,7 @@ export type NetworkOffer = Pick<
   CapacityNotice,
   'allowsNetwork' | 'sharesNetwork' | 'sharedWith' | 'sandboxLacks'
 >;
-type Capabilities = InterpreterOffers & NetworkOffer & Pick<CapacityNotice, 'imageArchitecture'>;
+type Capabilities = InterpreterOffers & NetworkOffer & Pick<CapacityNotice, 'imageArchitecture' | 'trustedOnly'>;
 type Tenants = Pick<StateStore['tenants'], 'hasNetworkRules'>;
 
 const NONE: ReadonlySet<NodeId> = new Set();
@@ -62,11 +63,12 @@ export function whyNoNetwork(
 }
 
 export function canRun(
-  task: Pick<Task, 'deployment' | 'settings' | 'tenant'>,
+  task: Pick<Task, 'deployment' | 'settings' | 'tenant' | 'untrusted'>,
   node: Capabilities,
   tenants: Tenants,
 ): boolean {
   const { deployment } = task;
+  if (node.trustedOnly && !isTrusted(task)) return false;
   if (whyNoNetwork(task, node, tenants) !== null) return false;
   if (!fitsSystem(deployment, node)) return false;
   if (deployment?.image !== undefined)

@@ -11,6 +11,7 @@ import {
   type LaunchSpec,
   notStarted,
 } from '../../../../node/worker/process/launch.ts';
+import { refuseUntrusted } from '../../../../node/worker/process/trusted-code.ts';
 import { ARCHIVE, MIRRORED } from '../../../../node/worker/volumes/tool-scripts.ts';
 import { storeValue } from '../../../../node/worker/workspace/handler.ts';
 import { variablesOf } from '../../../../node/worker/workspace/variables.ts';
@@ -25,6 +26,8 @@ const START_MS = 20;
 export interface ProcessFaults {
   /** What the tools that copy and pack volumes print before they fail. */
   toolError: string | null;
+  /** Whether the machine cannot make a sandbox. A change applies at the next start. */
+  lacksSandbox: boolean;
   /** Runs in place of each process that starts, unless it returns false. */
   intercept: ((process: SimulatedProcess, launch: LaunchSpec) => boolean) | null;
 }
@@ -53,7 +56,7 @@ export class SimulatedExecutor implements NodeExecutor {
   readonly launcherPath = undefined;
   readonly connectsAsDaemon = false;
   readonly sandboxed = true;
-  readonly sandboxNotice = {};
+  readonly sandboxNotice: NodeExecutor['sandboxNotice'];
   readonly allowsNetwork = true;
   readonly runsImages = true;
   /** The processes that have not ended, by pid. */
@@ -69,6 +72,7 @@ export class SimulatedExecutor implements NodeExecutor {
   ) {
     this.#node = node;
     this.#deps = deps;
+    this.sandboxNotice = node.faults.lacksSandbox ? { trustedOnly: true } : {};
     this.usage = new UsageMeter(deps);
   }
 
@@ -123,6 +127,9 @@ export class SimulatedExecutor implements NodeExecutor {
     run: (process: Process, source: string) => void,
   ): Promise<Outcome<Process, LaunchFailure>> {
     const { clock, acquireVolume = missing } = this.#deps;
+    const refusal =
+      this.sandboxNotice.trustedOnly && refuseUntrusted(launch, this.#deps.taskOf?.(launch.taskId));
+    if (refusal) return refusal;
     using held = new DisposableStack();
     const source = await this.#read(launch, kill);
     if (!source.ok) return source;

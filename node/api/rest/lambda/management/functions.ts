@@ -115,6 +115,7 @@ async function create(call: Call): Promise<object> {
       : { runtime: required('Runtime', fields.Runtime), handler: required('Handler', fields.Handler) }),
   };
   const change = {
+    ...call.trust,
     configuration,
     code: isImage ? undefined : codeOf(call, fields.Code.ZipFile),
     publish: fields.Publish,
@@ -158,7 +159,7 @@ async function updateCode(call: Call): Promise<object> {
   const content = isImage
     ? { configuration: { image: required('ImageUri', fields.ImageUri || undefined) } }
     : { configuration: {}, code: codeOf(call, fields.ZipFile) };
-  const change = { ...content, publish: fields.Publish };
+  const change = { ...call.trust, ...content, publish: fields.Publish };
   const options = { revisionId: fields.RevisionId, isDryRun: fields.DryRun };
   const found = resultOf(await call.service.update(target, change, options));
   return found.isLatest ? present(call, found, null) : presentVersion(call, found);
@@ -169,7 +170,7 @@ async function updateConfiguration(call: Call): Promise<object> {
   const target = functionOf(call);
   refuseUnsupported(fields, target.name);
   checkPackageType(isImageFunction(call), fields);
-  const change = { configuration: toConfiguration(fields) };
+  const change = { ...call.trust, configuration: toConfiguration(fields) };
   return present(
     call,
     resultOf(await call.service.update(target, change, { revisionId: fields.RevisionId })),

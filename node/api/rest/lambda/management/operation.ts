@@ -4,6 +4,7 @@ import { explain, isValid } from '../../../../../protocols/schema/check.ts';
 import type { Value } from '../../../../../protocols/schema/fields.ts';
 import type { Answer } from '../../../../../protocols/schema/outcome.ts';
 import { printable } from '../../../../../protocols/schema/text.ts';
+import type { Trust } from '../../../../../protocols/schema/trust.ts';
 import { ApiError, unwrap } from '../../../../calls/http/errors.ts';
 import { LambdaError } from '../../../../calls/http/lambda/errors.ts';
 import type { NamedFailure, Target } from '../../../../master/lambda/lookup.ts';
@@ -22,6 +23,7 @@ export interface Call {
   readonly region: string;
   /** The caller's display name. */
   readonly by: string;
+  readonly trust: Trust;
   readonly params: Readonly<Record<string, string | undefined>>;
   readonly query: URLSearchParams;
   readonly body: Readonly<Record<string, unknown>>;

@@ -6,7 +6,7 @@ import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { noMaster, unwrap } from '../../../../calls/http/errors.ts';
 import { isRead } from '../../../../calls/http/http-headers.ts';
 import { tenantAccessOf } from '../../../../calls/http/tenancy.ts';
-import { callerName } from '../../routes/caller.ts';
+import { callerName, trustOf } from '../../routes/caller.ts';
 import type { App, RouteContext } from '../../routes/context.ts';
 import { ALIAS_OPERATIONS } from './aliases.ts';
 import { EVENT_CONFIG_OPERATIONS } from './event-configs.ts';
@@ -104,6 +104,7 @@ function callOf({ functionUrlOf }: RouteContext, request: FastifyRequest): Omit<
     tenant,
     region,
     by: callerName(request),
+    trust: trustOf(request),
     params: request.params as Call['params'],
     query,
     urlAt: (label) => functionUrlOf({ name: label, tenant }),

@@ -49,6 +49,8 @@ export function setUp(t: TestContext) {
   const systems: Record<string, string> = {};
   /** The versions of Python on each node. Without any, a node reports only its platforms. */
   const pythons: string[] = [];
+  /** The nodes that cannot make a sandbox. */
+  const trustedOnly = new Set<string>();
   /** The runs that WORKER says it is executing; null while it does not respond. */
   const worker: { executing: string[] | null } = { executing: [] };
   /** A submitted run enters the run table once `committed` has resolved. */
@@ -67,6 +69,7 @@ export function setUp(t: TestContext) {
         statusOf(
           noticeOf(node, {
             platforms: { python: platforms[node] ?? '', ...(systems[node] && { node: systems[node] }) },
+            ...(trustedOnly.has(node) && { trustedOnly: true }),
             ...(pythons.length > 0 && {
               interpreters: pythons.map((version) => ({
                 runtime: 'python',
@@ -231,6 +234,7 @@ export function setUp(t: TestContext) {
     answers,
     systems,
     pythons,
+    trustedOnly,
     worker,
     admission,
     faults,

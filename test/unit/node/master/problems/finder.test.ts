@@ -10,6 +10,7 @@ function setUp() {
   const nodes = { requests: 0 };
   const finder = new ProblemFinder({
     stateStore,
+    statusCache: { get: () => undefined },
     clock: new FakeClock(),
     scheduler: { waitOf: () => assert.fail('no run is queued') },
     async askOutcomes() {

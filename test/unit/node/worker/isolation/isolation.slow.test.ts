@@ -264,6 +264,17 @@ describe('the sandbox', () => {
     assert.deepEqual([report.stdout, report.result?.isolation?.sandbox], ['1\n', 'none']);
   });
 
+  test('without a sandbox, untrusted work starts only with --sandbox off', async () => {
+    await using auto = await bench({ sandbox: 'auto' }, { searchPath: '/nowhere' });
+    await using off = await bench({ sandbox: 'off' });
+    for (const work of [{ untrusted: true as const }, { tenant: { name: 'acme', weights: [1] } }]) {
+      const refused = await auto.run('console.log(1)', work);
+      assert.equal(refused.stdout, '');
+      assert.match(refused.error ?? '', /--sandbox off/);
+      assert.equal((await off.run('console.log(1)', work)).stdout, '1\n');
+    }
+  });
+
   test('the sandbox error names the step that failed if a container lacks a needed capability', {
     skip: NEEDS_ROOT || !HAS_LAUNCHER,
   }, async (t) => {
