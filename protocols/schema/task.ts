@@ -31,6 +31,7 @@ import { SealedSecrets } from './secret.ts';
 import { HandlerCalls, Hierarchy, Reuse } from './simulation.ts';
 import { TenantName } from './tenant.ts';
 import { PLAIN_PATH } from './text.ts';
+import { Untrusted } from './trust.ts';
 
 export const MAX_WARM = 16;
 export const Warm = whole({
@@ -132,6 +133,7 @@ export const Task = Type.Object(
      */
     staged: Type.Optional(Type.Literal(true)),
     lambda: Type.Optional(LambdaVersion),
+    untrusted: Untrusted,
   },
   { description: 'An uploaded program. It is immutable, except for its concurrency limit.' },
 );

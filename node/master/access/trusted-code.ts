@@ -26,7 +26,7 @@ export const hasTrustedOnlyNode = ({ stateStore, statusCache }: ClusterState): b
 /** Why no node runs an untrusted version, and the remedies. */
 export const whyUntrusted = (version: Version): string =>
   tenantOf(version) === DEFAULT_TENANT
-    ? `its code or settings come from a caller without the scope admin, and ${TRUSTED_ONLY}; deploy it afresh as an administrator, or give a node a sandbox: ${SANDBOX_REMEDY}`
+    ? `its code or settings come from a caller without the scope admin, and ${TRUSTED_ONLY}; deploy it with --reset as an administrator, or give a node a sandbox: ${SANDBOX_REMEDY}`
     : `it belongs to the tenant ${tenantOf(version)}, and ${TRUSTED_ONLY}; ${SANDBOX_REMEDY}`;
 
 /** Returns the mark for the log. Unmarked work would pass as trusted, so it waits for the upgrade where that matters. */

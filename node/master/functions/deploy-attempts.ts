@@ -99,7 +99,7 @@ async function attemptWithOptionalBuild(
   // The draft already has the settings of the project's files and of the previous version.
   const { build: _build, ...config } = pendingBuild.config;
   const unbuilt = await draftComplete(
-    { ...request, config, secrets, ignoresConfigFile: true },
+    { ...request, config, secrets, ignoresConfigFile: true, ...(task.untrusted && { untrusted: true }) },
     { ...draft, given: task.given },
     deps,
   );

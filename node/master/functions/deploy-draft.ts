@@ -10,6 +10,7 @@ import { type Secret, variableOf } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { volumeAdvice } from '../../code/images/volume-advice.ts';
+import { withTrust } from '../access/trusted-code.ts';
 import { destinationProblem } from '../async-events/check-destinations.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { findUpload } from '../inputs/run-inputs.ts';
@@ -83,11 +84,12 @@ export async function draftComplete(
     'changes' in request ? request.changes.volumes === null : request.removed?.includes('volumes');
   const mounted = withVolumes(amended, previous, detaches === true);
   if (!mounted.ok) return badRequest(mounted.error);
+  // An update carries the mark of its base. A rollback may also take the secrets of the newest version.
+  const hasStoredSecrets = 'changes' in request && previous !== undefined && previous.secrets.length > 0;
+  const marked = withTrust(mounted.value, [request, own, hasStoredSecrets ? previous : undefined], deps);
+  if (!marked.ok) return marked;
   const isRecorded = given !== undefined && supports(deps.stateStore.featureLevel, 'keptSettings');
-  const task: Task = {
-    ...mounted.value,
-    ...(isRecorded && { given: recordOf(given, mounted.value, secrets) }),
-  };
+  const task: Task = { ...marked.value, ...(isRecorded && { given: recordOf(given, marked.value, secrets) }) };
   const valid = validate(task, secrets, deps);
   if (!valid.ok) return valid;
   const [moved] = 'keepsMounts' in request ? lostMounts(previous, task) : [];
@@ -121,7 +123,7 @@ async function fromUpload(
   revisionFor: RevisionFor,
   deps: DraftDependencies,
 ): Promise<Answer<Sketch>> {
-  const { tenant, sha256, fileName, config, secrets, ignoresConfigFile = false } = request;
+  const { tenant, sha256, fileName, config, secrets, untrusted, ignoresConfigFile = false } = request;
   const code = sha256 !== undefined && fileName !== undefined ? { sha256, fileName } : undefined;
   if (config.image !== undefined) return fromImage(request, config.image, code, deps);
   if (code === undefined)
@@ -129,7 +131,7 @@ async function fromUpload(
   const file = findUpload(deps.stateStore, tenant, code.sha256);
   if (!file.ok) return file;
   const stored = { ...file.value, fileName: code.fileName };
-  return sketchCode({ tenant, config, secrets }, stored, { ignoresConfigFile, revisionFor }, deps);
+  return sketchCode({ tenant, config, secrets, untrusted }, stored, { ignoresConfigFile, revisionFor }, deps);
 }
 
 async function fromImage(

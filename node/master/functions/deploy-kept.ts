@@ -80,6 +80,8 @@ export async function completeRequest(
   const kept = [...new Set([...opened, ...partsIn(settings)]), ...secrets.value.map(partOfSecret)];
   const complete: DeployRequest = {
     ...request,
+    // Besides the kept parts, detection may take the start command from these versions.
+    ...((previous.untrusted ?? lasting?.value.task.untrusted) && { untrusted: true }),
     config: withKept(config, mentioned, settings),
     secrets: [...secrets.value, ...request.secrets].sort((a, b) => (a.name < b.name ? -1 : 1)),
   };

@@ -6,6 +6,7 @@ import type { FunctionConfig, SettingsPatch } from '../../../protocols/schema/fu
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import type { Trust } from '../../../protocols/schema/trust.ts';
 import type { Authorize } from '../access/effects.ts';
 import type { CarryOver, ProfileSource } from '../profiling/carry-over.ts';
 import type { EVIDENCE, Evidence, Kind } from './detection/candidate.ts';
@@ -17,7 +18,7 @@ export interface Code {
   readonly fileName: string;
 }
 
-interface CommonRequest {
+interface CommonRequest extends Trust {
   readonly tenant: string;
   /** Whether to load the handler before the version goes live. @default true */
   readonly verify?: boolean | undefined;

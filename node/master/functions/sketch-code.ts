@@ -27,7 +27,7 @@ export async function withBuiltCode(
   const { sha256, size, fileName } = source;
   const built = { ...origin, source: { sha256, size, fileName } };
   const sketch = await sketchCode(
-    { tenant: tenantOf(source), config: { ...pendingBuild.config, name: source.name }, secrets },
+    { tenant: tenantOf(source), config: { ...pendingBuild.config, name: source.name }, secrets, untrusted: source.untrusted },
     { ...file, fileName: CODE_FILE },
     { ignoresConfigFile: true, revisionFor: () => revisionOf(source), built },
     deps,
@@ -66,9 +66,16 @@ export async function withBuiltCode(
   });
 }
 
+interface CodeRequest {
+  readonly tenant: string;
+  readonly config: FunctionConfig;
+  readonly secrets: readonly Secret[];
+  readonly untrusted?: true | undefined;
+}
+
 /** @param options `built` is present if the code is the result of the build command */
 export async function sketchCode(
-  { tenant, config, secrets }: { tenant: string; config: FunctionConfig; secrets: readonly Secret[] },
+  { tenant, config, secrets, untrusted }: CodeRequest,
   code: Code & BlobRef,
   { built, ...options }: { ignoresConfigFile: boolean; revisionFor: RevisionFor; built?: CodeBuild },
   deps: DraftDependencies,
@@ -80,8 +87,10 @@ export async function sketchCode(
       ...options,
       isBuilt: built !== undefined,
       previousOf: (name) => {
-        const newest = deps.stateStore.taskNamed(name, tenant);
-        return { newest, lasting: newest && lastingVersion(newest, deps.stateStore) };
+        // An administrator who starts afresh must not get a command that another caller chose.
+        const usable = (task: Task | undefined): Task | undefined => (task?.untrusted && !untrusted ? undefined : task);
+        const newest = usable(deps.stateStore.taskNamed(name, tenant));
+        return { newest, lasting: usable(newest && lastingVersion(newest, deps.stateStore)) };
       },
     },
     deps,

@@ -136,8 +136,8 @@ export class ProjectService {
     uncommitted: AsyncDisposableStack,
     onProgress?: OnProgress,
   ): Promise<{ readonly prepared: readonly Prepared[]; readonly failures: readonly ApiFailure[] }> {
-    const { tenant, upgrade, verify, jobId, authorize, mayKeepSecrets = false } = request;
-    const common = { tenant, upgrade, verify, jobId, authorize, mayKeepSecrets };
+    const { tenant, upgrade, verify, jobId, authorize, untrusted, mayKeepSecrets = false } = request;
+    const common = { tenant, upgrade, verify, jobId, authorize, mayKeepSecrets, ...(untrusted && { untrusted }) };
     const failures: ApiFailure[] = [];
     const prepared = await pMap(
       request.functions,

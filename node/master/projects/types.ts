@@ -28,7 +28,7 @@ export interface ProjectSource {
 
 /** The whole project. Anything that only an earlier deployment had is removed, except for functions. */
 export interface ProjectRequest
-  extends Pick<DeployRequest, 'tenant' | 'upgrade' | 'verify' | 'jobId' | 'mayKeepSecrets'> {
+  extends Pick<DeployRequest, 'tenant' | 'upgrade' | 'verify' | 'jobId' | 'mayKeepSecrets' | 'untrusted'> {
   readonly name: string;
   readonly functions: readonly ProjectFunction[];
   readonly schedules: readonly ProjectSchedule[];
