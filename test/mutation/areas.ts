@@ -140,12 +140,14 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/master/access/trusted-code.ts',
       'node/master/functions/ended-references.ts',
       'node/master/projects/project-effects.ts',
+      'node/worker/process/trusted-code.ts',
     ],
     moreTests: [
       'node/api/rest/{effects,exec}',
       'node/cluster/state/tenant-references',
       'node/master/functions/permissions',
       'node/master/projects/effects',
+      'node/worker/trusted-code',
     ],
   },
   latency: {

@@ -70,11 +70,10 @@ export function shapesCode(task: Task, { untrusted, command, inputs = [], secret
  */
 export function trustOfRun(task: Version, isShaped: boolean, cluster: ClusterState): Answer<Trust> {
   // With this code, triggers and schedules keep their work until a node can run it.
-  if (!isTrusted(task))
-    return runsOnlyTrusted(cluster)
-      ? fail({ code: 'UNAVAILABLE', message: `no node may run ${task.name}: ${whyUntrusted(task)}` })
-      : succeed({});
-  if (!isShaped) return succeed({});
+  if (!isTrusted(task) && runsOnlyTrusted(cluster))
+    return fail({ code: 'UNAVAILABLE', message: `no node may run ${task.name}: ${whyUntrusted(task)}` });
+  // The version's own mark is not enough, because the work may pass to a later version.
+  if (!isShaped || tenantOf(task) !== DEFAULT_TENANT) return succeed({});
   return runsOnlyTrusted(cluster)
     ? conflict(
         `no node may run ${task.name} with a command, undeclared input files or replaced secrets from a caller without the scope admin: ${TRUSTED_ONLY}; ${SANDBOX_REMEDY}`,
