@@ -796,7 +796,7 @@ export type DeployRequest = {
     allow_headers?: Array<string> | undefined;
     /** Headers that a page may read. */
     expose_headers?: Array<string> | undefined;
-    /** Whether a page may send cookies. */
+    /** Whether a page may send cookies. Each origin must then name a host or a domain. */
     allow_credentials?: boolean | undefined;
     /** How long a browser may cache a preflight response. */
     max_age_seconds?: number | undefined;
@@ -1866,7 +1866,7 @@ export type FunctionUpdate = {
     allow_headers?: Array<string> | undefined;
     /** Headers that a page may read. */
     expose_headers?: Array<string> | undefined;
-    /** Whether a page may send cookies. */
+    /** Whether a page may send cookies. Each origin must then name a host or a domain. */
     allow_credentials?: boolean | undefined;
     /** How long a browser may cache a preflight response. */
     max_age_seconds?: number | undefined;
@@ -1953,6 +1953,8 @@ export type Health = {
     cache_time_sharing?: boolean | undefined;
     /** The swap to which idle instances are paged out. */
     swap_bytes?: number | undefined;
+    /** Whether some swap is neither zram nor encrypted. Instances with secrets are then not paged out. */
+    plain_swap?: boolean | undefined;
     /** Why idle instances are not paged out, and what to do. */
     no_paging?: string | undefined;
     /** Which limits are not enforced, why, and what to do. */
@@ -2501,7 +2503,7 @@ export type ProjectDeployment = {
         allow_headers?: Array<string> | undefined;
         /** Headers that a page may read. */
         expose_headers?: Array<string> | undefined;
-        /** Whether a page may send cookies. */
+        /** Whether a page may send cookies. Each origin must then name a host or a domain. */
         allow_credentials?: boolean | undefined;
         /** How long a browser may cache a preflight response. */
         max_age_seconds?: number | undefined;
@@ -2517,6 +2519,8 @@ export type ProjectDeployment = {
       /** Time without calls until an instance stops. */
       idle_timeout_seconds?: number | undefined;
     } | undefined;
+    /** True if its code or settings come from a caller without the scope `admin`, so that it needs a sandbox. Absent otherwise, and outside the default tenant, where every version needs one. */
+    untrusted?: boolean | undefined;
     /** answered: a deploy chose this start without flags, and it has answered. temporary: a flag has replaced such a start, to which the next deploy without flags returns. Absent otherwise. */
     start_status?: "answered" | "temporary" | undefined;
     /** Version of the function, as used in NAME@VERSION. */
@@ -2681,7 +2685,7 @@ export type ProjectRequest = {
       allow_headers?: Array<string> | undefined;
       /** Headers that a page may read. */
       expose_headers?: Array<string> | undefined;
-      /** Whether a page may send cookies. */
+      /** Whether a page may send cookies. Each origin must then name a host or a domain. */
       allow_credentials?: boolean | undefined;
       /** How long a browser may cache a preflight response. */
       max_age_seconds?: number | undefined;
@@ -2781,7 +2785,7 @@ export type ProjectRequest = {
         allow_headers?: Array<string> | undefined;
         /** Headers that a page may read. */
         expose_headers?: Array<string> | undefined;
-        /** Whether a page may send cookies. */
+        /** Whether a page may send cookies. Each origin must then name a host or a domain. */
         allow_credentials?: boolean | undefined;
         /** How long a browser may cache a preflight response. */
         max_age_seconds?: number | undefined;
@@ -2797,7 +2801,7 @@ export type ProjectRequest = {
       allow_headers?: Array<string> | undefined;
       /** Headers that a page may read. */
       expose_headers?: Array<string> | undefined;
-      /** Whether a page may send cookies. */
+      /** Whether a page may send cookies. Each origin must then name a host or a domain. */
       allow_credentials?: boolean | undefined;
       /** How long a browser may cache a preflight response. */
       max_age_seconds?: number | undefined;
@@ -2908,6 +2912,8 @@ export type ReplayRequest = {
 export type RestoredVolume = Volume & {
   /** When that backup was finished. */
   backup_finished_at: string;
+  /** The function's other volumes that were restored. */
+  restored_with?: Array<string> | undefined;
 };
 
 export type Result = {
@@ -3064,7 +3070,7 @@ export type RouteSet = {
       allow_headers?: Array<string> | undefined;
       /** Headers that a page may read. */
       expose_headers?: Array<string> | undefined;
-      /** Whether a page may send cookies. */
+      /** Whether a page may send cookies. Each origin must then name a host or a domain. */
       allow_credentials?: boolean | undefined;
       /** How long a browser may cache a preflight response. */
       max_age_seconds?: number | undefined;
@@ -3080,7 +3086,7 @@ export type RouteSet = {
     allow_headers?: Array<string> | undefined;
     /** Headers that a page may read. */
     expose_headers?: Array<string> | undefined;
-    /** Whether a page may send cookies. */
+    /** Whether a page may send cookies. Each origin must then name a host or a domain. */
     allow_credentials?: boolean | undefined;
     /** How long a browser may cache a preflight response. */
     max_age_seconds?: number | undefined;
@@ -3154,7 +3160,7 @@ export type RouteSetRequest = {
       allow_headers?: Array<string> | undefined;
       /** Headers that a page may read. */
       expose_headers?: Array<string> | undefined;
-      /** Whether a page may send cookies. */
+      /** Whether a page may send cookies. Each origin must then name a host or a domain. */
       allow_credentials?: boolean | undefined;
       /** How long a browser may cache a preflight response. */
       max_age_seconds?: number | undefined;
@@ -3170,7 +3176,7 @@ export type RouteSetRequest = {
     allow_headers?: Array<string> | undefined;
     /** Headers that a page may read. */
     expose_headers?: Array<string> | undefined;
-    /** Whether a page may send cookies. */
+    /** Whether a page may send cookies. Each origin must then name a host or a domain. */
     allow_credentials?: boolean | undefined;
     /** How long a browser may cache a preflight response. */
     max_age_seconds?: number | undefined;
@@ -3798,7 +3804,7 @@ export type Task = {
       allow_headers?: Array<string> | undefined;
       /** Headers that a page may read. */
       expose_headers?: Array<string> | undefined;
-      /** Whether a page may send cookies. */
+      /** Whether a page may send cookies. Each origin must then name a host or a domain. */
       allow_credentials?: boolean | undefined;
       /** How long a browser may cache a preflight response. */
       max_age_seconds?: number | undefined;
@@ -3814,6 +3820,8 @@ export type Task = {
     /** Time without calls until an instance stops. */
     idle_timeout_seconds?: number | undefined;
   } | undefined;
+  /** True if its code or settings come from a caller without the scope `admin`, so that it needs a sandbox. Absent otherwise, and outside the default tenant, where every version needs one. */
+  untrusted?: boolean | undefined;
   /** answered: a deploy chose this start without flags, and it has answered. temporary: a flag has replaced such a start, to which the next deploy without flags returns. Absent otherwise. */
   start_status?: "answered" | "temporary" | undefined;
   /** Version of the function, as used in NAME@VERSION. */
@@ -3936,7 +3944,7 @@ export type Token = {
   /** Token kind. api: authenticates API requests. join: admits nodes to the cluster. */
   kind: "api" | "join";
   name: string;
-  state: "active" | "used_up" | "expired" | "revoked";
+  state: "active" | "used_up" | "expired" | "revoked" | "unconfirmed";
   scope: "invoke" | "read" | "submit" | "deploy" | "operate" | "admin" | null;
   tenant: string | null;
   /** The functions that may be called: NAME, NAME@ALIAS, NAME@VERSION or NAME@*, after TENANT/ for a function of another tenant. */
@@ -4140,7 +4148,7 @@ export type Volume = {
   node_id: string;
   /** The name of that node. */
   node_name: string;
-  /** Its function runs only while this is ready, full or went-back. */
+  /** Its function runs only while this is ready or full. */
   status: "ready" | "full" | "went-back" | "node-drained" | "node-away" | "node-removed" | "damaged";
   problem: string | null;
   /** The size limit in bytes. */
@@ -4170,7 +4178,7 @@ export type VolumePlanRequest = {
 export type VolumeRestore = {
   /** Use the newest backup that was finished by then. Default: the newest. */
   at?: string | undefined;
-  /** The volume that gets the files. Default: the same. */
+  /** The only volume that gets files, which may be the same. Default: the volume and its function's others. */
   as?: string | undefined;
   /** Replace all files of an existing volume. */
   force?: boolean | undefined;
@@ -5712,7 +5720,7 @@ export type Paths = {
     };
   };
   "/cluster/promote": {
-    /** Make a restored cluster the real one. Its backups, heartbeats and messages about problems resume. Any other cluster is unchanged. */
+    /** Make a restored cluster the real one. Its backups, triggers, heartbeats and messages about problems resume. Any other cluster is unchanged. */
     post: {
       parameters: {};
       responses: {
@@ -5737,7 +5745,7 @@ export type Paths = {
     };
   };
   "/volumes/{name}/restore": {
-    /** Restore a volume from a backup. It works as an import does. After a failure, the volume is unchanged. */
+    /** Restore a volume from a backup. Without `as`, all volumes of the volume's function are replaced at once, from one backup. After a failure, none has changed. */
     post: {
       parameters: {
         path: {
@@ -6121,6 +6129,20 @@ export type Paths = {
       };
       responses: {
         201: JsonBody<NewToken>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/tokens/{id}/confirm": {
+    /** Confirm a token after a restore. A restored or recovered cluster refuses the API tokens of the original, which may have revoked them since. This accepts one again. */
+    post: {
+      parameters: {
+        path: {
+          /** Token id. It is derived from the token and is not secret. */
+          id: string;
+        };
+      };
+      responses: {
+        200: JsonBody<Token>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };

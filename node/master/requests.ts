@@ -14,8 +14,8 @@ import type { ApiToken, AuditEntry, MemberRole } from '../../protocols/schema/to
 import type { TraceParent } from '../../protocols/schema/trace.ts';
 import type { Trust } from '../../protocols/schema/trust.ts';
 import type { Webhook } from '../../protocols/schema/webhook.ts';
-import type { CallRequest } from './inputs/function-call.ts';
 import type { Authorize } from './access/effects.ts';
+import type { CallRequest } from './inputs/function-call.ts';
 
 export interface UploadFields {
   readonly name: string | null;

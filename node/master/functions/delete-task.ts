@@ -11,6 +11,7 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 import { userOf } from '../../cluster/state/volumes.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { revivedBy } from './lost-volumes.ts';
+import { hasSameSecrets } from './version-secrets.ts';
 
 /**
  * The maximum rounds of cancelling runs and retrying the deletion. A client may submit runs as fast as they are
@@ -59,9 +60,24 @@ function requireOwnVolumes(stateStore: DeleteTaskDependencies['stateStore'], tas
 export function requireNoAlias(stateStore: DeleteTaskDependencies['stateStore'], id: string): Answer<void> {
   const task = stateStore.task(id);
   const names = task ? stateStore.aliasesUsing(task).map(referenceOf) : [];
-  if (names.length === 0) return task ? requireOwnVolumes(stateStore, task) : succeed(undefined);
+  if (names.length === 0)
+    return task
+      ? (revivalRefusal(stateStore, task) ?? requireOwnVolumes(stateStore, task))
+      : succeed(undefined);
   const message = `task ${id} is in use by ${names.join(', ')}; move or delete the alias first ("fsched alias")`;
   return fail({ code: 'CONFLICT', message });
+}
+
+/** Deleting the newest version makes the previous one serve as it was stored, unlike a rollback. */
+function revivalRefusal(stateStore: DeleteTaskDependencies['stateStore'], task: Task): Answer<never> | null {
+  const revived = revivedBy(task.id, stateStore.versionsOf(task.name, tenantOf(task)));
+  if (revived === undefined) return null;
+  const opens = revived.settings?.url === 'public' && task.settings?.url !== 'public';
+  return opens || !hasSameSecrets(revived, task)
+    ? conflict(
+        `${task.name}@${revived.version} would serve again, with ${opens ? 'a public URL' : 'earlier secrets'}: first run "fsched rollback ${task.name}"`,
+      )
+    : null;
 }
 
 /** An asynchronous event was accepted for the function, so it becomes a failed event, which can be replayed. */

@@ -89,7 +89,10 @@ export async function draftComplete(
   const marked = withTrust(mounted.value, [request, own, hasStoredSecrets ? previous : undefined], deps);
   if (!marked.ok) return marked;
   const isRecorded = given !== undefined && supports(deps.stateStore.featureLevel, 'keptSettings');
-  const task: Task = { ...marked.value, ...(isRecorded && { given: recordOf(given, marked.value, secrets) }) };
+  const task: Task = {
+    ...marked.value,
+    ...(isRecorded && { given: recordOf(given, marked.value, secrets) }),
+  };
   const valid = validate(task, secrets, deps);
   if (!valid.ok) return valid;
   const [moved] = 'keepsMounts' in request ? lostMounts(previous, task) : [];

@@ -12,6 +12,7 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { patchConfig } from './deploy-changes.ts';
 import type { UpdateRequest } from './deploy-types.ts';
 import { kindOf } from './detection/candidate.ts';
+import { secretOrigins } from './version-secrets.ts';
 
 /** A stored version, and those of its parts that a flag or an update gave. */
 export interface Origin {
@@ -121,7 +122,7 @@ export function passesOnTheSame(one: Task | undefined, other: Task | undefined):
   if ([one, other].some((task) => task !== undefined && task.given === undefined)) return false;
   const passedOn = (task: Task | undefined): unknown => ({
     settings: task ? pickParts(configOf(task), (part) => task.given?.includes(part) === true) : {},
-    secrets: task?.secrets.map(({ name }) => `${task.secretsFrom ?? task.id} ${name}`) ?? [],
+    secrets: task ? secretOrigins(task) : [],
   });
   return isDeepStrictEqual(passedOn(one), passedOn(other));
 }

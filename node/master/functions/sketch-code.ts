@@ -27,7 +27,12 @@ export async function withBuiltCode(
   const { sha256, size, fileName } = source;
   const built = { ...origin, source: { sha256, size, fileName } };
   const sketch = await sketchCode(
-    { tenant: tenantOf(source), config: { ...pendingBuild.config, name: source.name }, secrets, untrusted: source.untrusted },
+    {
+      tenant: tenantOf(source),
+      config: { ...pendingBuild.config, name: source.name },
+      secrets,
+      untrusted: source.untrusted,
+    },
     { ...file, fileName: CODE_FILE },
     { ignoresConfigFile: true, revisionFor: () => revisionOf(source), built },
     deps,
@@ -88,7 +93,8 @@ export async function sketchCode(
       isBuilt: built !== undefined,
       previousOf: (name) => {
         // An administrator who starts afresh must not get a command that another caller chose.
-        const usable = (task: Task | undefined): Task | undefined => (task?.untrusted && !untrusted ? undefined : task);
+        const usable = (task: Task | undefined): Task | undefined =>
+          task?.untrusted && !untrusted ? undefined : task;
         const newest = usable(deps.stateStore.taskNamed(name, tenant));
         return { newest, lasting: usable(newest && lastingVersion(newest, deps.stateStore)) };
       },

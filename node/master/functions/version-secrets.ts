@@ -1,5 +1,6 @@
-/** Finds the stored secrets that an update or a rollback passes to the new version. */
+/** Opens and compares the stored secrets of versions. */
 
+import { isDeepStrictEqual } from 'node:util';
 import { type Answer, conflict, fail } from '../../../protocols/schema/outcome.ts';
 import { type Secret, variableOf } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -19,6 +20,13 @@ export function openSecrets(
   );
 }
 
+/** Identifies each secret's value by the version that was given it. A comparison of values could confirm a guess. */
+export const secretOrigins = ({ id, secretsFrom = id, secrets }: Task): string[] =>
+  secrets.map(({ name }) => `${secretsFrom} ${name}`).sort();
+
+export const hasSameSecrets = (one: Task, other: Task): boolean =>
+  isDeepStrictEqual(secretOrigins(one), secretOrigins(other));
+
 /**
  * Checks that the code of `earlier` may run with the secrets of `newest`. A secret that was removed never returns,
  * and the code must not run without it, because a handler may check its key only if that is set.
@@ -26,9 +34,7 @@ export function openSecrets(
  */
 export function checkRollback(earlier: Task, newest: Task, mayKeepSecrets: boolean): Answer<never> | null {
   const { name } = earlier;
-  const lacks = ({ secrets }: Task, wanted: Pick<Secret, 'name'>): boolean =>
-    !secrets.some((each) => each.name === wanted.name);
-  const removed = earlier.secrets.find((each) => lacks(newest, each));
+  const removed = earlier.secrets.find((each) => !newest.secrets.some((other) => other.name === each.name));
   if (removed !== undefined) {
     const variable = variableOf(removed.name);
     const flag = variable === null ? `--secret ${removed.name}` : `--secret-env ${variable}`;
@@ -36,11 +42,7 @@ export function checkRollback(earlier: Task, newest: Task, mayKeepSecrets: boole
       `that version of ${name} had the secret ${variable ?? removed.name}, which was removed since: first run "fsched update ${name} ${flag}=FILE"`,
     );
   }
-  // Values are not compared, because the answer would then confirm a guessed secret.
-  const hadAll =
-    !newest.secrets.some((each) => lacks(earlier, each)) &&
-    (earlier.secretsFrom ?? earlier.id) === (newest.secretsFrom ?? newest.id);
-  if (mayKeepSecrets || hadAll || newest.secrets.length === 0) return null;
+  if (mayKeepSecrets || hasSameSecrets(earlier, newest)) return null;
   return fail({
     code: 'FORBIDDEN',
     message: `${name} got its secrets after that version, whose code could reveal them: use a token with the scope deploy`,

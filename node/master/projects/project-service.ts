@@ -137,7 +137,15 @@ export class ProjectService {
     onProgress?: OnProgress,
   ): Promise<{ readonly prepared: readonly Prepared[]; readonly failures: readonly ApiFailure[] }> {
     const { tenant, upgrade, verify, jobId, authorize, untrusted, mayKeepSecrets = false } = request;
-    const common = { tenant, upgrade, verify, jobId, authorize, mayKeepSecrets, ...(untrusted && { untrusted }) };
+    const common = {
+      tenant,
+      upgrade,
+      verify,
+      jobId,
+      authorize,
+      mayKeepSecrets,
+      ...(untrusted && { untrusted }),
+    };
     const failures: ApiFailure[] = [];
     const prepared = await pMap(
       request.functions,

@@ -17,7 +17,9 @@ export type NetworkOffer = Pick<
   CapacityNotice,
   'allowsNetwork' | 'sharesNetwork' | 'sharedWith' | 'sandboxLacks'
 >;
-type Capabilities = InterpreterOffers & NetworkOffer & Pick<CapacityNotice, 'imageArchitecture' | 'trustedOnly'>;
+type Capabilities = InterpreterOffers &
+  NetworkOffer &
+  Pick<CapacityNotice, 'imageArchitecture' | 'trustedOnly'>;
 type Tenants = Pick<StateStore['tenants'], 'hasNetworkRules'>;
 
 const NONE: ReadonlySet<NodeId> = new Set();

@@ -99,6 +99,20 @@ test('a rollback keeps the current secrets, and gives them to other code only fo
   assert.equal(await rollBack(2), 409, 'a removed secret does not return');
 });
 
+test('deleting the newest version brings back neither an earlier secret nor a public URL', async () => {
+  using world = await setUp();
+  const { api } = world;
+  const deleteAfter = async (changes: object) => {
+    const { task_id: id } = await api.ok('PATCH', '/functions/web', changes);
+    return (await api.request('DELETE', `/tasks/${id}`)).status;
+  };
+  await api.deploy('web', GUARDED, { url: 'public', ...keyed('old') });
+  assert.equal(await deleteAfter({ cpus: 1 }), 200);
+  assert.equal(await deleteAfter(keyed('new')), 409);
+  assert.equal(await deleteAfter({ url: 'token' }), 409);
+  await api.ok('DELETE', '/functions/web');
+});
+
 test("only an operator changes a function's concurrency limit, and that is audited", async () => {
   using world = await setUp();
   const { api, as } = world;

@@ -71,7 +71,7 @@ test('a command, undeclared files and a replaced secret are more than data', () 
   assert.equal(shapesCode({ ...program, settings: { inputs: ['json.py'] } }, { ...MARK, inputs }), false);
   const keyed = {
     ...program,
-    secrets: [seal(new Uint8Array(32), 'task', { name: 'KEY', value: Buffer.from('a') })],
+    secrets: [seal(new Uint8Array(32), 'task f', { name: 'KEY', value: Buffer.from('a') })],
   };
   assert.equal(shapesCode(keyed, { ...MARK, secrets: [{ name: 'KEY' }] }), true);
   assert.equal(shapesCode(keyed, { ...MARK, secrets: [{ name: 'OTHER' }] }), false);
