@@ -58,7 +58,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   'languages and their installers': {
     sources: [
       'node/code/{runtimes,environments,manifests,plans,platforms}/**',
-      'node/code/bundle/pack.ts',
+      'node/code/bundle/{ignore-files,pack}.ts',
       'examples/**',
     ],
     tests: [

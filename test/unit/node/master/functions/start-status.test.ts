@@ -140,8 +140,10 @@ test('a Fetch project that detection has offered lasts', async (t) => {
 
 for (const more of [{}, { keepsSettings: true }])
   test(`a platform's function stops being a handler at a deploy with ${JSON.stringify(more)}`, async (t) => {
-    const { start, live, said } = setUp(t);
+    const { start, live, said, reach } = setUp(t, 10);
+    // Release 0.7.0 detected this handler, and did not record that no flag gave it.
     await start(NETLIFY, { handler: 'netlify/functions/hi.handler' });
+    reach(SUPPORTED_LEVEL);
     await start({ ...NETLIFY, edit: '' }, {}, more);
     assert.equal(live().deployment?.handler?.fetch?.platform, 'netlify');
     assert.match(said(), /no longer starts --handler/);

@@ -19,7 +19,19 @@ for (const [what, files, config, steps] of [
       if (lacksSandbox) trustedOnly.add(peerId('other'));
       assert.deepEqual(await deploy(files, config, { untrusted: true }), [1, ...steps]);
       assert.equal(live().untrusted, true);
-      assert.deepEqual(await deploy(files, config), [2, ...(lacksSandbox ? steps : [])]);
+      assert.deepEqual(await deploy(files, config, { keepsSettings: false }), [2, ...(lacksSandbox ? steps : [])]);
       assert.equal(live().untrusted, undefined);
     }
   });
+
+test("an administrator's deploy takes another caller's command only together with its mark", async (t) => {
+  const { apply, deploy, live } = setUpStages(t);
+  apply({ type: 'feature-level', level: FEATURES.trustedCode.level, members: [] });
+  const files = { 'a.js': '', 'package.json': '{"scripts": {"start": "node a.js"}}' };
+  const outline = () => ({ serve: live().settings?.serve, untrusted: live().untrusted });
+  await deploy(files, { serve: 'node a.js theirs' }, { untrusted: true });
+  await deploy(files, {});
+  assert.deepEqual(outline(), { serve: 'node a.js theirs', untrusted: true });
+  await deploy(files, {}, { keepsSettings: false });
+  assert.deepEqual(outline(), { serve: 'npm start', untrusted: undefined });
+});
