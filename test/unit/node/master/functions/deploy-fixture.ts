@@ -11,6 +11,8 @@ import type { SecretService } from '../../../../../node/master/access/secret-ser
 import type { LoadResult } from '../../../../../node/master/budgets/version-loader.ts';
 import { deleteTask } from '../../../../../node/master/functions/delete-task.ts';
 import type { Deployed, UpdateRequest } from '../../../../../node/master/functions/deploy-types.ts';
+import type { Bundles } from '../../../../../node/code/bundle/types.ts';
+import { PublicGuard } from '../../../../../node/master/functions/public-guard.ts';
 import { TaskService } from '../../../../../node/master/functions/task-service.ts';
 import { createFunctions } from '../../../../../node/master/projects/deploy-services.ts';
 import type { Propose } from '../../../../../node/master/propose.ts';
@@ -115,6 +117,9 @@ export function setUp(t: TestContext) {
       output: problem ? 'Traceback' : '',
     };
   };
+  const bundles: Bundles = {
+    acquire: async ({ sha256 }) => succeed({ directory: join(root, sha256), entries: [], release() {} }),
+  };
   /** Creates the services as a new master would. */
   const createMaster = () =>
     createFunctions(
@@ -147,10 +152,13 @@ export function setUp(t: TestContext) {
         images: NO_IMAGES,
         imageKeeper: { pullOf: () => assert.fail(), store: () => assert.fail() },
         files: { upload: async () => fail({ code: 'UNAVAILABLE', message: 'no uploads here' }) },
-        bundles: {
-          acquire: async ({ sha256 }) =>
-            succeed({ directory: join(root, sha256), entries: [], release() {} }),
-        },
+        bundles,
+        publicGuard: new PublicGuard({
+          ...common,
+          bundles,
+          load: async () => ({ type: 'loaded' }),
+          probeDebugMode: async () => ({ type: 'answered', mode: null }),
+        }),
         admit: async (wanted) => {
           if (admission.committed) await admission.committed;
           apply({ type: 'run-create', spec: wanted, assignment: assignment({ node: WORKER }) });
