@@ -135,7 +135,7 @@ export class VolumeRestores extends PeriodicService {
     const existing = group.find((each) => stateStore.volumes.named(each) !== undefined);
     if (existing !== undefined && existing.name !== request.name)
       return conflict(
-        `one function mounts ${nameVolumes(group)}: replace them all with ${volumeCommand('restore', existing, '--force')}; ${alone}`,
+        `one function mounts ${nameVolumes(group)}: replace all these volumes with ${volumeCommand('restore', existing, '--force')}; ${alone}`,
       );
     const [copy, ...others] = this.#copiesOf(group, finishedBy(backups.value, atMs));
     if (copy === undefined || others.length + 1 < group.length) {

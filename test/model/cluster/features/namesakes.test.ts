@@ -47,7 +47,9 @@ test("a deleted function's routes and authorizers fail until the routes are set 
   await api.deploy('guard', ADMITS);
   assert.deepEqual(await statuses(), { report: 502, admin: 500, site: 200 });
   assert.partialDeepStrictEqual(await summaryOf(api, 'report'), { url: null, problems: [] });
-  await untilWarns(cluster.first, /report~deleted/);
+  await cluster.time.until('the problem', async () =>
+    /route-broken.*report~deleted/.test((await api.request('GET', '/cluster')).text),
+  );
   const { routes, authorizers } = await api.ok('GET', '/routes/shop');
   assert.equal((await api.request('PUT', '/routes/shop', { routes, authorizers })).status, 404);
   await api.ok('PUT', '/routes/shop', body);

@@ -92,7 +92,7 @@ test('the status sums the consumers across restarts, and shows the worst of them
     ['disconnected: down', 'consuming: null'],
   );
   run({ type: 'task-delete', taskId: 'work', keepsVersions: true, atMs: 1 });
-  assert.match(after({}), /^stalled: there is no handler function "work~deleted"/);
+  assert.match(after({}), /^stalled: there is no handler function .*; deploy it first$/);
   await service.pause(JOBS, true);
   assert.equal(after({}), 'paused: null');
 });

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import { runKey } from '../../../../../node/master/triggers/queue/message-keys.ts';
+import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import { finish, TASK } from '../../cluster/state/fixtures.ts';
 import { REQUEST, setUp } from './queue-fixture.ts';
 
@@ -97,6 +98,7 @@ test('a trigger that cannot reply opens no new broker session, and later finishe
 
 test('a trigger starts no broker session once its function is deleted, even for a namesake', async () => {
   const { apply, service, world, pass } = await setUp();
+  assert.ok(apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: [] }).ok);
   assert.ok(apply({ type: 'task-delete', taskId: TASK.id }).ok);
   world.disconnect();
   await pass();
