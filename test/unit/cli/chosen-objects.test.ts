@@ -51,6 +51,7 @@ const CHANGES: Readonly<Record<string, readonly [args: string, shortestId: numbe
   'task limit': ['X 1', 12],
   'tenants delete': ['X', null],
   'tenants set': ['X', null],
+  'token confirm': ['X', 16],
   'token revoke': ['X', 16],
   'token rotate': ['X', 16],
   'trigger add': ['X X --amqp amqp://127.0.0.1 --queue q', null],

@@ -13,7 +13,7 @@ for (const change of ['createToken', 'confirmToken', 'revokeToken', 'rotateToken
     const commit = async () => succeed(undefined);
     const parts: Partial<Record<keyof BackendDependencies, unknown>> = {
       master: () => ({
-        tokens: { create: commit, revoke: commit, rotate: commit },
+        tokens: { create: commit, confirm: commit, revoke: commit, rotate: commit },
         tenants: { delete: commit },
       }),
       consensus: { status: () => ({ commitIndex: 7 }) },
