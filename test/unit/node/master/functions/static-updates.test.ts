@@ -39,6 +39,9 @@ test("the rules of a built site are those in the build's output, and those above
   script.built = { 'dist/index.html': '', 'dist/a/.htaccess': 'Require valid-user' };
   assert.deepEqual(await deploy({ source: '' }, config, UNVERIFIED), ['BAD_REQUEST', 'build']);
   script.built = { 'dist/index.html': '' };
-  assert.deepEqual(await deploy({ _headers: PROTECTED._headers }, config, UNVERIFIED), ['BAD_REQUEST', 'build']);
+  assert.deepEqual(await deploy({ _headers: PROTECTED._headers }, config, UNVERIFIED), [
+    'BAD_REQUEST',
+    'build',
+  ]);
   assert.deepEqual(await deploy({ 'dist/_headers': PROTECTED._headers }, config, UNVERIFIED), [1, 'build']);
 });

@@ -19,7 +19,10 @@ for (const [what, files, config, steps] of [
       if (lacksSandbox) trustedOnly.add(peerId('other'));
       assert.deepEqual(await deploy(files, config, { untrusted: true }), [1, ...steps]);
       assert.equal(live().untrusted, true);
-      assert.deepEqual(await deploy(files, config, { keepsSettings: false }), [2, ...(lacksSandbox ? steps : [])]);
+      assert.deepEqual(await deploy(files, config, { keepsSettings: false }), [
+        2,
+        ...(lacksSandbox ? steps : []),
+      ]);
       assert.equal(live().untrusted, undefined);
     }
   });
