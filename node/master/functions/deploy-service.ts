@@ -6,7 +6,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { isServer, lacksWebProcess } from '../../../protocols/schema/function.ts';
-import { type Answer, fail, succeed, withHeadline } from '../../../protocols/schema/outcome.ts';
+import { type Answer, badRequest, fail, succeed, withHeadline } from '../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -55,7 +55,7 @@ import { type EphemeralWarning, textOf } from './ephemeral-advice.ts';
 import { withFoundPort } from './found-port.ts';
 import { hookWarnings, profileWarnings, readHerokuFiles } from './heroku-files.ts';
 import { hiddenFiles } from './hidden-files.ts';
-import { aliasesOfRollback } from './pinned-aliases.ts';
+import { aliasesOfRollback, leftPublic } from './pinned-aliases.ts';
 import type { PublicGuard } from './public-guard.ts';
 import type { AccessChange } from './public-ways.ts';
 import type { ReleaseService, ReleaseServiceDependencies } from './release-service.ts';
@@ -283,6 +283,12 @@ export class DeployService {
     write?: WriteVersions,
     access?: AccessChange | null,
   ): Promise<Answer<readonly Deployed[]>> {
+    for (const { task, pending } of prepared) {
+      // A rollback must not wait for anything.
+      if ('changes' in pending.request && pending.request.from !== undefined) continue;
+      const refusal = leftPublic(this.#deps.stateStore, task, access?.aliases ?? []);
+      if (refusal !== undefined) return badRequest(refusal);
+    }
     const stage = ({ task, pending }: Prepared) => this.#stage(task, pending);
     const admitted = await this.#deps.publicGuard?.admitDeployment(prepared, stage, access);
     return admitted?.ok === false ? admitted : this.#committer.commit(prepared, write);

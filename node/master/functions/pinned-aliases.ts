@@ -44,8 +44,24 @@ export function pinnedAliases(stateStore: StateStore, task: Task, isUpdate: bool
   return [...refused.map(shutOutAdvice), ...(kept.length > 0 ? [advice] : [])];
 }
 
-const secretsOriginOf = ({ secrets, secretsFrom, id }: Task): string | null =>
-  secrets.length === 0 ? null : (secretsFrom ?? id);
+/** Returns the refusal of a version that closes its function's URL, while an alias would keep an earlier one public. */
+export function leftPublic(
+  stateStore: Pick<StateStore, 'task' | 'taskNamed' | 'aliases'>,
+  task: Task,
+  moved: readonly Alias[],
+): string | undefined {
+  const tenant = tenantOf(task);
+  const isPublic = (version?: Task): boolean => version?.settings?.url === 'public';
+  if (isPublic(task) || !isPublic(stateStore.taskNamed(task.name, tenant))) return undefined;
+  const [first, ...others] = stateStore.aliases
+    .ofFunction(task.name, tenant)
+    .filter(({ url, taskId }) => url === undefined && taskId !== null && isPublic(stateStore.task(taskId)))
+    .map(referenceOf)
+    .filter((reference) => !moved.some((each) => referenceOf(each) === reference));
+  if (first === undefined) return undefined;
+  const command = `fsched alias set ${first} --url ${task.settings?.url ?? 'none'}`;
+  return `nothing was changed, because ${[first, ...others].join(', ')} would keep a public URL; first run "${command}", or choose --url public there`;
+}
 
 /** The aliases that a rollback to this version would move. A rollback to the newest version makes no copy. */
 export function aliasesOfRollback(
@@ -55,19 +71,16 @@ export function aliasesOfRollback(
   const task = stateStore.task(taskId);
   if (task === undefined) return [];
   const isNewest = stateStore.taskNamed(task.name, tenantOf(task))?.id === taskId;
-  const copy = { ...task, id: `copy of ${taskId}`, secretsFrom: task.secretsFrom ?? taskId };
-  return aliasesOfOriginal(stateStore, isNewest ? task : copy);
+  return aliasesOfOriginal(stateStore, isNewest ? task : { ...task, id: `copy of ${taskId}` });
 }
 
 /** The aliases whose version cannot use its volume any more, and of which a rollback has made `copy`. */
 export function aliasesOfOriginal(stateStore: Pick<StateStore, 'task' | 'aliases'>, copy: Task): Alias[] {
   return stateStore.aliases.ofFunction(copy.name, tenantOf(copy)).filter(({ taskId, canary }) => {
     const own = taskId === null || canary !== undefined ? undefined : stateStore.task(taskId);
+    // The copy has the function's current secrets.
     return (
-      own !== undefined &&
-      isShutOut(own, copy) &&
-      isSameVersion(own, copy) &&
-      secretsOriginOf(own) === secretsOriginOf(copy)
+      own !== undefined && isShutOut(own, copy) && isSameVersion({ ...own, secrets: copy.secrets }, copy)
     );
   });
 }

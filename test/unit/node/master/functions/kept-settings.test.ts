@@ -7,6 +7,7 @@ import { configOf } from '../../../../../protocols/schema/function-config.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { secretVariable } from '../../../../../protocols/schema/secret.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
+import { aliasOf } from '../../../../support/builders/entities.ts';
 import { setUpStages } from './stages-fixture.ts';
 
 const KEEP = { keepsSettings: true, mayKeepSecrets: true };
@@ -58,6 +59,24 @@ test('secrets stay, but only for a caller who could read them', async (t) => {
   assert.deepEqual([live().secretsFrom, functions.service.secretsOf(live())], [id, before]);
   await deploy(HANDLER, { environment: { A: 'plain', B: 'plain' } }, KEEP);
   assert.deepEqual(functions.service.secretsOf(live()), succeed([]));
+});
+
+test('a URL is not closed while an alias would keep an earlier version public', async (t) => {
+  const { deploy, update, live, apply, said } = setUp(t);
+  await deploy(HANDLER, { url: 'token' });
+  const closed = live();
+  await update({ url: 'public' });
+  const alias = aliasOf('f', live().id);
+  apply({ type: 'alias-put', alias, replaces: null });
+  assert.deepEqual(await update({ cpus: 1 }), [3]);
+  assert.deepEqual(await update({ url: 'token' }), ['BAD_REQUEST']);
+  assert.match(said(), /"fsched alias set f@live --url token"/);
+  assert.deepEqual(await deploy(HANDLER, {}, { keepsSettings: false }), ['BAD_REQUEST']);
+  assert.match(said(), /--url none/);
+  assert.deepEqual(await update({}, { from: closed.id }), [4]);
+  await update({ url: 'public' });
+  apply({ type: 'alias-put', alias: { ...alias, url: 'public', revision: 'r2' }, replaces: alias.revision });
+  assert.deepEqual(await update({ url: 'token' }), [6]);
 });
 
 test('derived commands follow the new code, and given ones stay', async (t) => {

@@ -46,12 +46,10 @@ test('an alias follows only an exact copy of a version with a volume', () => {
   assert.equal(follows({ ...handlerTask('f'), id: 'v4' }, 'f'), false);
 });
 
-test('an alias does not follow a copy whose secrets only look the same', () => {
-  const secrets = [{ name: 'KEY', size: 1, sealed: null }];
+test('an alias follows a copy that has rotated secrets', () => {
   const { aliases } = stateOf(VERSIONS, 'f', 'v2');
-  const state = { aliases, task: (id: string) => mounting({ id, secrets }) };
-  const followers = (secretsFrom: string) =>
-    aliasesOfOriginal(state, mounting({ id: 'v4', secrets, secretsFrom })).length;
-  assert.equal(followers('v2'), 1);
-  assert.equal(followers('v3'), 0);
+  const secrets = (size: number) => [{ name: 'KEY', size, sealed: null }];
+  const state = { aliases, task: (id: string) => mounting({ id, secrets: secrets(1) }) };
+  const copy = mounting({ id: 'v4', secrets: secrets(2), secretsFrom: 'v3' });
+  assert.equal(aliasesOfOriginal(state, copy).length, 1);
 });
