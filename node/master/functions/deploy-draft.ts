@@ -99,6 +99,7 @@ export async function draftComplete(
   if (moved !== undefined)
     return badRequest(`${moved}; nothing was changed: use "fsched update", which can confirm this`);
   const lost = lostVolumes(previous, task, secrets);
+  const uncovered = volumeAdvice(sketch.value.newImage?.volumes ?? [], task);
   // An update drops only the settings that the request names.
   const replaced = 'changes' in request && request.from === undefined ? undefined : previous;
   const isChosen = 'changes' in request || sketch.value.task.settings?.runtimeRevision !== undefined;
@@ -110,11 +111,11 @@ export async function draftComplete(
     previous,
     dropped: droppedSince(replaced, task, secrets, sketch.value.pendingBuild?.expected),
     kept: keepsVolumes ? [...kept, 'volumes'] : kept,
-    lostVolumes: lost,
+    lostVolumes: previous === undefined ? uncovered : lost,
     warnings: [
       ...warnings,
       ...lost,
-      ...volumeAdvice(sketch.value.newImage?.volumes ?? [], task),
+      ...uncovered,
       ...revisionWarnings(previous, task, offered),
       ...stoppedWorkers(replaced, task),
     ],

@@ -1,6 +1,5 @@
 /**
- * Asks the nodes what stays inside a function's sandbox: ephemeral files, further ports and gunicorn's timeout. The
- * result is only advice, so a node that fails is left out.
+ * Asks the nodes what stays inside a function's sandbox: ephemeral files, further ports and gunicorn's timeout.
  */
 import {
   EPHEMERAL_LIMITS,
@@ -24,7 +23,9 @@ const TIMEOUT_MS = EPHEMERAL_REFRESH_MS + 1_000;
 const SKIP_MS = 10_000;
 
 interface Dependencies {
-  readonly stateStore: Pick<StateStore, 'featureLevel' | 'versionsOf' | 'volumes'>;
+  readonly stateStore: Pick<StateStore, 'featureLevel' | 'versionsOf' | 'volumes'> & {
+    readonly blocks: Pick<StateStore['blocks'], 'ofTask'>;
+  };
   /** The nodes that send heartbeats. */
   readonly nodes: () => readonly { readonly node: string }[];
   readonly call: Mesh['call'];
@@ -58,7 +59,21 @@ export class SandboxSurvey {
     );
     const warn = (subject: string, found: readonly EphemeralFile[]): EphemeralWarning[] =>
       found.length === 0 ? [] : [warnOfFiles(subject, found, next, stateStore.volumes)];
-    return [...warn(`${next.name}@${newest?.version}`, old), ...warn('the new version', own)];
+    const subject = `${next.name}@${newest?.version}`;
+    return [...warn(subject, old), ...warn('the new version', own), ...this.#unknown(subject, newest)];
+  }
+
+  /** A node that runs the version, and does not answer, may have such files. */
+  #unknown(subject: string, version: Task | undefined): EphemeralWarning[] {
+    const blocks = version === undefined ? [] : this.#deps.stateStore.blocks.ofTask(version.id);
+    const silent = blocks.find(({ assignment }) => this.#isSkipped(assignment.node))?.assignment.node;
+    if (silent === undefined) return [];
+    const message = `${subject} may have data outside a volume; the node ${silent} runs it, and did not answer`;
+    return [{ message, remedy: `try again in ${SKIP_MS / 1000} s`, exists: true }];
+  }
+
+  #isSkipped(node: string): boolean {
+    return this.#deps.clock.monotonicMs() < (this.#skippedUntilMs.get(node) ?? 0);
   }
 
   /** Names the ports of a loaded server that no client can reach, such as those for SSH or STUN. */
@@ -90,7 +105,7 @@ export class SandboxSurvey {
   async #ask(request: ControlRequest): Promise<ControlResponse[]> {
     const { call, clock, nodes } = this.#deps;
     const answers = nodes().map(async ({ node }) => {
-      if (clock.monotonicMs() < (this.#skippedUntilMs.get(node) ?? 0)) return [];
+      if (this.#isSkipped(node)) return [];
       const answer = await call(node, request, { timeoutMs: TIMEOUT_MS });
       if (!answer.ok) this.#skippedUntilMs.set(node, clock.monotonicMs() + SKIP_MS);
       return answer.ok ? [answer.value] : [];

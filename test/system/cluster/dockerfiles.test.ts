@@ -170,7 +170,9 @@ test('a directory with a Dockerfile', { skip }, async (t) => {
         [`${stage}/Dockerfile`]: `${dockerfile(6)}ENV NODE_ENV=production\nCOPY server /data/\nVOLUME /data /more\nCMD ["/data/server"]`,
       });
       copyFileSync(at('app/server'), at(`${stage}/server`));
-      const { stderr } = await user.run('deploy', stage, '--volume', `${stage}:/data:32M`);
+      const deploy = ['deploy', stage, '--volume', `${stage}:/data:32M`];
+      if (stage === 'build') assert.match((await user.run(...deploy)).stderr, /NAME:\/more.*--yes/s);
+      const { stderr } = await user.run(...deploy, '--yes');
       assert.match(stderr, /npm start.*with buildah.*--volume NAME:\/more/s);
       assert.match(stderr, /created the volume .* not replicated/);
       assert.doesNotMatch((await user.run('deploy', stage, '--env', 'B=7')).stderr, /npm start/);

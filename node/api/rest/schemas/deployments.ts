@@ -142,7 +142,7 @@ export const EphemeralAnswer = documented('EphemeralFiles', {
 });
 
 const LostVolumes = textList(
-  'Warnings that the function would not find its data: a volume leaves its path, or a variable no longer leads into it.',
+  'Warnings that the function would not find its data: a volume leaves its path, a variable no longer leads into it, or a new function lacks one that its image declares.',
 );
 
 export const VolumePlanAnswer = documented('VolumePlan', {

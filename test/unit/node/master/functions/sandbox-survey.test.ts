@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { VolumeTable } from '../../../../../node/cluster/state/volumes.ts';
 import { warnOfFiles } from '../../../../../node/master/functions/ephemeral-advice.ts';
 import { SandboxSurvey } from '../../../../../node/master/functions/sandbox-survey.ts';
+import type { BlockRecord } from '../../../../../protocols/schema/budget.ts';
 import type { EphemeralFile } from '../../../../../protocols/schema/ephemeral-files.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { parseMount } from '../../../../../protocols/schema/volume.ts';
@@ -37,11 +38,14 @@ test('the remedy is a quoted command that repeats the present volumes', () => {
 
 const PORTS = [2022, 8080, 20_000].map((port) => ({ port, protocol: 'tcp' as const }));
 
-function surveyOf(featureLevel: number, files: EphemeralFile[]) {
+function surveyOf(featureLevel: number, files: EphemeralFile[], runsOn = 'up') {
   const asked: string[] = [];
   const clock = new FakeClock();
+  const blocks = {
+    ofTask: (id: string) => (id === 't2' ? [{ assignment: { node: runsOn } } as BlockRecord] : []),
+  };
   const survey = new SandboxSurvey({
-    stateStore: { featureLevel, versionsOf: () => [1, 2].map(versionOf), volumes: new VolumeTable() },
+    stateStore: { featureLevel, versionsOf: () => [1, 2].map(versionOf), volumes: new VolumeTable(), blocks },
     nodes: () => [{ node: 'up' }, { node: 'down' }],
     clock,
     async call(node, { type }) {
@@ -82,6 +86,11 @@ test('an unresponsive node is asked once, and a cluster with older nodes never',
     await named();
     assert.deepEqual(asked, expected);
   }
+});
+
+test('an unresponsive node that runs the newest version may have files', async () => {
+  const { named } = surveyOf(7, [], 'down');
+  for (const _ of ['asked', 'skipped']) assert.deepEqual(await named(), [[null, true]]);
 });
 
 test('an unresponsive node is asked again later', async () => {
