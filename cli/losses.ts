@@ -23,8 +23,8 @@ export const fetchLostVolumes = (
   unlessOlder(() => client.post('/functions/{name}/volume-plan', { path: { name }, body, headers }));
 
 /** Finds the data that the newest version has written outside its volumes, and that any new version deletes. */
-export const fetchEphemeral = (client: ApiClient, name: string): Promise<Losses> =>
-  unlessOlder(() => client.get('/functions/{name}/ephemeral-files', { path: { name } }));
+export const fetchEphemeral = (client: ApiClient, name: string, headers: Headers = {}): Promise<Losses> =>
+  unlessOlder(() => client.get('/functions/{name}/ephemeral-files', { path: { name }, headers }));
 
 /** Prints the warnings, and returns whether data that still exists would be lost. */
 export function reportLosses(

@@ -649,7 +649,7 @@ export type DeployPlan = {
     /** Whether a running instance or worker still has any of the files. */
     exists: boolean;
   }> | undefined;
-  /** Warnings that the function would not find its data: a volume leaves its path, or a variable no longer leads into it. */
+  /** Warnings that the function would not find its data: a volume leaves its path, a variable no longer leads into it, or a new function lacks one that its image declares. */
   lost_volumes?: Array<string> | undefined;
   /** The commands that the project's own files give, in place of settings. */
   derived?: Array<{
@@ -4163,7 +4163,7 @@ export type VolumeList = {
 };
 
 export type VolumePlan = {
-  /** Warnings that the function would not find its data: a volume leaves its path, or a variable no longer leads into it. */
+  /** Warnings that the function would not find its data: a volume leaves its path, a variable no longer leads into it, or a new function lacks one that its image declares. */
   lost_volumes: Array<string>;
 };
 
@@ -4734,7 +4734,7 @@ export type Paths = {
     };
   };
   "/functions/{name}/ephemeral-files": {
-    /** Find data outside volumes. Nodes that do not respond are left out. */
+    /** Find data outside volumes. A node that runs the function and does not respond counts as having some. */
     get: {
       parameters: {
         path: {

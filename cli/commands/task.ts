@@ -17,6 +17,7 @@ import {
   withNeedsOptions,
   withStaleOption,
 } from '../api-command.ts';
+import type { Headers } from '../api-request.ts';
 import { makeForm } from '../api-request.ts';
 import { confirm } from '../confirm.ts';
 import { describeNeeds } from '../describe-needs.ts';
@@ -25,7 +26,7 @@ import { formatAge, formatBytes } from '../format.ts';
 import { describeFunction, settingsOf, UPLOAD_SETTINGS, withSettingsOptions } from '../function-settings.ts';
 import { type Purpose, SHORTEST_ID } from '../ids.ts';
 import { findTask, firstTasks, refuseOlderMaster, truncationNote } from '../lookup.ts';
-import { fetchLostVolumes, reportLosses } from '../losses.ts';
+import { fetchEphemeral, fetchLostVolumes, reportLosses } from '../losses.ts';
 import { note, show, showProgress } from '../output.ts';
 import { describeProfile } from '../profile-table.ts';
 import { readSecrets, type SecretFlags, secretOption } from '../secrets.ts';
@@ -151,12 +152,14 @@ async function deleteTask(
       EXIT.USAGE,
       `${wanted} is an alias: "fsched alias remove ${wanted}" deletes it, and NAME@VERSION selects a version`,
     );
-  const lost = await fetchLostVolumes(
-    client,
-    name,
-    { delete: version },
-    tenant ? { 'fsched-tenant': tenant } : {},
-  );
+  const headers: Headers = tenant ? { 'fsched-tenant': tenant } : {};
+  const { ephemeral_files: found = [] } = await fetchEphemeral(client, name, headers);
+  // The files are those of the newest version.
+  const newest = found.length > 0 && (await client.get('/functions/{name}', { path: { name }, headers }));
+  const lost = {
+    ...(await fetchLostVolumes(client, name, { delete: version }, headers)),
+    ephemeral_files: newest && newest.version === version ? found : [],
+  };
   if (reportLosses(lost, note) && !flags.yes) await confirm('delete anyway?', 'nothing was deleted');
   const answer = await client.delete('/tasks/{task_id}', {
     path: { task_id },

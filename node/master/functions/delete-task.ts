@@ -75,7 +75,7 @@ function revivalRefusal(stateStore: DeleteTaskDependencies['stateStore'], task: 
   const opens = revived.settings?.url === 'public' && task.settings?.url !== 'public';
   return opens || !hasSameSecrets(revived, task)
     ? conflict(
-        `${task.name}@${revived.version} would serve again, with ${opens ? 'a public URL' : 'earlier secrets'}: first run "fsched rollback ${task.name}"`,
+        `${task.name}@${revived.version} would serve again, with ${opens ? 'a public URL' : 'earlier secrets'}: use "fsched rollback ${task.name}" instead, or delete the earlier versions first`,
       )
     : null;
 }

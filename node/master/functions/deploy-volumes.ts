@@ -12,7 +12,7 @@ function problemOf({ name, deployment, settings }: Task, mounts: readonly Volume
   const { least, most } = VOLUME_BYTES;
   if (deployment === undefined) return `${name} was uploaded and not deployed, so it cannot have a volume`;
   if (settings?.static !== undefined)
-    return `the files of a static site never change, so it cannot have a volume: remove --volume, or run "fsched update ${name} --unset volume"`;
+    return 'the files of a static site never change, so it cannot have a volume: remove --volume, or add --unset volume';
   if (settings?.urlAlias !== undefined)
     return 'only the newest version can use a volume, so remove --url-alias';
   const odd = mounts.find(({ sizeBytes = least }) => sizeBytes < least || sizeBytes > most);

@@ -72,9 +72,16 @@ for (const [line, change] of Object.entries(CHANGES))
     }
   });
 
-test('a script needs no --yes to delete a version that takes no volume with it', async (t) => {
-  const plan = { 'POST /functions/shop/volume-plan': [200, { lost_domains: ['shop.test loses its site'] }] };
-  assert.equal((await run(t, `task delete ${ID}`, `DELETE /tasks/${ID}`, plan)).isSent, true);
+test('a script needs --yes only to delete a version that takes data with it', async (t) => {
+  for (const version of [2, 3]) {
+    const file = { message: `shop@${version} wrote data outside a volume`, remedy: null, exists: true };
+    const { isSent } = await run(t, `task delete ${ID}`, `DELETE /tasks/${ID}`, {
+      'POST /functions/shop/volume-plan': [200, { lost_volumes: [] }],
+      'GET /functions/shop': [200, { version }],
+      'GET /functions/shop/ephemeral-files': [200, { ephemeral_files: [file] }],
+    });
+    assert.equal(isSent, version !== 2);
+  }
 });
 
 test("the tenant of a named cluster does not hide a node's other volumes", async (t) => {

@@ -134,7 +134,7 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
   route('GET', '/functions/:name/ephemeral-files', {
     operationId: 'getEphemeralFiles',
     summary: 'Find data outside volumes',
-    description: 'Nodes that do not respond are left out.',
+    description: 'A node that runs the function and does not respond counts as having some.',
     config: { scope: 'read' },
     params: PlainNameParams,
     response: { 200: EphemeralAnswer, ...masterErrors(404) },
