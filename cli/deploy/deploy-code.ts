@@ -2,7 +2,7 @@
 
 import type { Deployment, DeployPlan, DeployRequest } from '../../client/index.ts';
 import { BASE_LEVEL, supports } from '../../protocols/schema/features.ts';
-import { isPart, partsIn } from '../../protocols/schema/setting-parts.ts';
+import { covers, isPart, partsIn, valuesOfParts } from '../../protocols/schema/setting-parts.ts';
 import type { ApiClient } from '../api-client.ts';
 import { confirm } from '../confirm.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
@@ -16,18 +16,26 @@ export type DeployFields = Omit<DeployRequest, 'sha256' | 'file_name'>;
 export const planDeployment = (client: ApiClient, body: DeployRequest): Promise<DeployPlan> =>
   throughElections(() => client.post('/deployments/plan', { body }));
 
-/** Marks the settings that the CLI has read from a file, so that the next deploy does not keep them. */
+/**
+ * Marks the settings that the CLI has read from a file, so that the next deploy does not keep them.
+ * @param defaultSecrets the values that secret variables have from the file. All others came from the user.
+ */
 export async function withDeclared<T extends DeployRequest>(
   client: ApiClient,
   bodies: readonly T[],
   flags: DeployFields,
+  defaultSecrets: ReadonlySet<string> = new Set(),
 ): Promise<T[]> {
   const { feature_level: level = BASE_LEVEL } = await client.get('/cluster');
   if (!supports(level, 'keptSettings')) return [...bodies];
   const given = partsIn(flags);
+  const isDeclared = (part: string, value: unknown): boolean =>
+    isPart(part) &&
+    !given.includes(part) &&
+    (!covers(['secret_environment'], part) || defaultSecrets.has(String(value)));
   return bodies.map((body) => ({
     ...body,
-    declared: partsIn(body).filter((part) => isPart(part) && !given.includes(part)),
+    declared: [...valuesOfParts(body)].filter((each) => isDeclared(...each)).map(([part]) => part),
   }));
 }
 

@@ -32,6 +32,7 @@ export interface ProjectReading {
   /** Every name that the file accepts for `--param`. */
   readonly parameters: ReadonlySet<string>;
   readonly dependsOnDeployed: boolean;
+  readonly defaultSecrets: ReadonlySet<string>;
 }
 
 /** Reads a project file into a plan, with any open questions and findings. Throws `ProjectError` if it is invalid. */
@@ -50,8 +51,8 @@ export function readProject(inputs: Inputs): ProjectReading {
     checkPlan(plan, reading);
     warnOfNotifications(plan, reading);
   }
-  const { findings, knownKeys: parameters, dependsOnDeployed } = reading;
-  return { plan, questions, findings, parameters, dependsOnDeployed };
+  const { findings, knownKeys: parameters, dependsOnDeployed, defaultSecrets } = reading;
+  return { plan, questions, findings, parameters, dependsOnDeployed, defaultSecrets };
 }
 
 /** Applies the command line's settings, and then what does not depend on the file's format. */

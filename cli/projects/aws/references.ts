@@ -67,12 +67,14 @@ function parameterValue(name: string, parameter: Section, saved: string | undefi
   if (!/^(?:String|Number|CommaDelimitedList|List<.+>|AWS::.+)$/.test(type))
     parameter.get('Type').refuse('expected String, Number, CommaDelimitedList, List<TYPE> or an AWS type');
   const secret = parameter.get('NoEcho').flag() ?? false;
-  if (secret) reading.markSecret();
   // For a Parameter Store type, the parameter's default is the name of a stored entry, not the entry's value.
   const isStored = type.startsWith('AWS::SSM::Parameter::Value');
+  const own = reading.given(name);
+  const fallback = isStored || own !== undefined ? undefined : (saved ?? parameter.get('Default').text());
+  if (secret) reading.markSecret({ isDefault: fallback !== undefined });
   const value =
-    reading.given(name) ??
-    (isStored ? undefined : (saved ?? parameter.get('Default').text())) ??
+    own ??
+    fallback ??
     reading.ask(name, isStored ? 'a value in Parameter Store' : describe(parameter), secret);
   const isListed = /List/.test(type);
   const values = isListed ? reading.settled(value).split(/\s*,\s*/) : [value];

@@ -155,6 +155,7 @@ async function run(
     client,
     bodies.map((body) => ({ ...body, secrets, keep_settings, unset })),
     fields,
+    project.defaultSecrets,
   );
   try {
     const options = { report, warn, asks: !flags.yes, onStart };

@@ -78,8 +78,11 @@ export class Reading {
   readonly optionalPaths = new Set<string>();
   /** Whether the plan depends on `inputs.deployed`. */
   dependsOnDeployed = false;
+  /** The values of the secret variables that contain a parameter's default, and not only the user's answers. */
+  readonly defaultSecrets = new Set<string>();
   readonly #findings = new Map<string, Finding>();
   #secretUses = 0;
+  #defaultUses = 0;
   #steps = 0;
   #depth = 0;
 
@@ -168,14 +171,18 @@ export class Reading {
     return true;
   }
 
-  markSecret(): void {
+  markSecret({ isDefault = false } = {}): void {
     this.#secretUses++;
+    if (isDefault) this.#defaultUses++;
   }
 
   /** Calls `read`, and reports whether a secret went into its value. */
   traced<T>(read: () => T): { readonly value: T; readonly secret: boolean } {
-    const before = this.#secretUses;
-    return { value: read(), secret: this.#secretUses > before };
+    const secrets = this.#secretUses;
+    const defaults = this.#defaultUses;
+    const value = read();
+    if (this.#defaultUses > defaults && typeof value === 'string') this.defaultSecrets.add(value);
+    return { value, secret: this.#secretUses > secrets };
   }
 
   /** Resolves one reference, and enforces the limits on the number and nesting depth of references. */

@@ -145,7 +145,7 @@ export function patchConfig(base: Task, changes: SettingsPatch): FunctionConfig 
 
 /**
  * The stored secrets that an update leaves in place. Setting or removing a variable also drops the secret variable of
- * that name.
+ * that name, and so does removing a secret file that does not exist.
  */
 export function keptSecrets<T extends Named[number]>(
   stored: readonly T[],
@@ -156,12 +156,15 @@ export function keptSecrets<T extends Named[number]>(
   }: Pick<UpdateRequest, 'changes' | 'secrets' | 'removedSecrets'>,
 ): T[] {
   const replaced = new Set([
-    ...removedSecrets,
+    ...removedSecrets.map((name) => meantSecret(name, stored)),
     ...secrets.map(({ name }) => name),
     ...Object.keys(changes.environment ?? {}).map(secretNameOf),
   ]);
   return stored.filter(({ name }) => !replaced.has(name));
 }
+
+const meantSecret = (name: string, stored: Named): string =>
+  [name, secretNameOf(name)].find((each) => stored.some((secret) => secret.name === each)) ?? name;
 
 export const secretsForbidden = (name: string): ApiFailure => ({
   code: 'FORBIDDEN',
@@ -178,7 +181,7 @@ export function needlessRemovals(base: Task, { changes, removedSecrets = [] }: U
     ...Object.entries(changes.environment ?? {}).flatMap(([name, value]) =>
       value === null ? `variable ${name}` : [],
     ),
-    ...removedSecrets.map(describeSecret),
+    ...removedSecrets.map((name) => describeSecret(meantSecret(name, base.secrets))),
   ].flatMap((part) => (present.has(part) ? [] : `${base.name} has no ${part} to remove`));
 }
 

@@ -72,9 +72,18 @@ export async function completeRequest(
     keepsStart: keepsSettings === true,
     hasEntry: await hasEntryOf(previous, request, deps),
   });
+  const isFileOpening = mentioned.url === 'public' && !own.includes('url');
+  if (isFileOpening && previous.given?.includes('url') && previous.settings?.url !== 'public')
+    return badRequest(
+      `a command has closed the URL of ${previous.name}, and its file would make it public again: change the file, or first run "fsched update ${previous.name} --url public"`,
+    );
   const doubt = doubtAboutAccess(request, previous, settings);
   if (doubt !== null) return badRequest(doubt);
-  const secrets = openKept(request, newest.value, deps);
+  // A file's default for a secret never replaces a value that the user gave.
+  const sent = request.secrets.filter(
+    (each) => !declared.includes(partOfSecret(each)) || !newest.value.given.includes(partOfSecret(each)),
+  );
+  const secrets = openKept({ ...request, secrets: sent }, newest.value, deps);
   if (!secrets.ok) return secrets;
   const opened = ACCESS.filter((key) => key in settings);
   const kept = [...new Set([...opened, ...partsIn(settings)]), ...secrets.value.map(partOfSecret)];
@@ -83,7 +92,7 @@ export async function completeRequest(
     // Besides the kept parts, detection may take the start command from these versions.
     ...((previous.untrusted ?? lasting?.value.task.untrusted) && { untrusted: true }),
     config: withKept(config, mentioned, settings),
-    secrets: [...secrets.value, ...request.secrets].sort((a, b) => (a.name < b.name ? -1 : 1)),
+    secrets: [...secrets.value, ...sent].sort((a, b) => (a.name < b.name ? -1 : 1)),
   };
   return succeed({ request: complete, previous, kept, given: [...own, ...kept] });
 }
@@ -100,6 +109,7 @@ function openKept(
   const kept = keptSecrets(task.secrets, {
     changes: { environment: Object.fromEntries(plain) },
     secrets,
+    removedSecrets: removed.flatMap((part) => /^secrets\.(.*)/s.exec(part)?.[1] ?? []),
   }).filter((secret) => given.includes(partOfSecret(secret)) && !covers(removed, partOfSecret(secret)));
   if (kept.length > 0 && !mayKeepSecrets) return fail(secretsForbidden(task.name));
   return openSecrets({ id: task.id, secrets: kept }, deps);

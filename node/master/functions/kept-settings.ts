@@ -105,12 +105,13 @@ export function givenAfter(
     ...(current ?? []),
     ...partsIn(changes).filter((part) => values.get(part) !== null),
     ...secrets.map(partOfSecret),
+    ...(changes.url === null && base.settings?.url === 'public' ? ['url'] : []),
   ];
 }
 
-/** Returns those of the given parts that the version has, sorted. */
+/** Returns those of the given parts that the version has, sorted. A URL that an update removed counts too. */
 export function recordOf(given: readonly string[], task: Task, secrets: readonly Secret[]): string[] {
-  const present = new Set([...partsIn(patchConfig(task, {})), ...secrets.map(partOfSecret), ...START]);
+  const present = new Set([...partsIn(patchConfig(task, {})), ...secrets.map(partOfSecret), ...START, 'url']);
   return [...present.intersection(new Set(given))].sort();
 }
 

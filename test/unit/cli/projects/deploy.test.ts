@@ -30,6 +30,14 @@ Resources:
 };
 const PLAN = '/deployments/plan';
 
+test("a secret counts as the file's only while it has the parameter's default", async () => {
+  const isDeclared = async (param: string[]) =>
+    (await deployed(SHOP, { level: 11, flags: { param } })).project?.functions[0]?.declared?.includes(
+      'secret_environment.PASSWORD',
+    );
+  assert.deepEqual([await isDeclared([]), await isDeclared(['Password=mine'])], [true, false]);
+});
+
 test('a deploy uploads each bundle once, plans every function, and then sends one request', async () => {
   const { steps, project, stdout, stderr, error } = await deployed(SHOP);
   assert.equal(error, undefined);

@@ -79,6 +79,50 @@ test('a URL is not closed while an alias would keep an earlier version public', 
   assert.deepEqual(await update({ url: 'token' }), [6]);
 });
 
+test('a file does not reopen a URL that an update has closed', async (t) => {
+  const { deploy, update, config } = setUp(t);
+  const files = { ...HANDLER, 'fsched.json': '{"url": "public"}' };
+  await deploy(files, {});
+  for (const url of ['token', null] as const) {
+    await update({ url });
+    await update({ cpus: url ? 1 : 2 });
+    assert.deepEqual(await deploy(files, {}), ['BAD_REQUEST']);
+    assert.deepEqual(await deploy(HANDLER, { url: 'public' }, { declared: ['url'] }), ['BAD_REQUEST']);
+    await update({ url: 'public' });
+    await deploy(files, {});
+    assert.equal(config().url, 'public');
+  }
+  await deploy({ ...HANDLER, 'fsched.json': '{"url": "token"}' }, {});
+  await deploy(files, {});
+  assert.equal(config().url, 'public');
+});
+
+test("a file's default replaces only a secret that the file gave", async (t) => {
+  const { deploy, live, functions } = setUp(t);
+  const valueAfter = async (value: string, declared: string[]) => {
+    await deploy(HANDLER, {}, { ...DEPLOYER, secrets: [secretVariable('PW', value)], declared });
+    return functions.service.secretsOf(live());
+  };
+  const ofFile = ['secret_environment.PW'];
+  await valueAfter('first', ofFile);
+  assert.deepEqual(await valueAfter('changeme', ofFile), succeed([secretVariable('PW', 'changeme')]));
+  await valueAfter('mine', []);
+  for (const _ of [1, 2])
+    assert.deepEqual(await valueAfter('changeme', ofFile), succeed([secretVariable('PW', 'mine')]));
+});
+
+test('removing a secret removes the variable of that name, unless there is such a file', async (t) => {
+  const { deploy, update, secretNames, said } = setUp(t);
+  const a = secretVariable('A', '1');
+  const b = secretVariable('B', '1');
+  await deploy(HANDLER, {}, { secrets: [{ ...a, name: 'A' }, a, b] });
+  await update({}, { removedSecrets: ['A', 'B'] });
+  assert.deepEqual(secretNames(), [a.name]);
+  assert.doesNotMatch(said(), /to remove/);
+  await deploy(HANDLER, {}, { ...DEPLOYER, removed: ['secrets.A'] });
+  assert.deepEqual(secretNames(), []);
+});
+
 test('derived commands follow the new code, and given ones stay', async (t) => {
   const { deploy, update, config } = setUp(t);
   await deploy(server('1'), { scale: { worker: 1 }, processes: { own: 'true' } });
