@@ -321,7 +321,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/code/runtimes/static/{broken-links,page-links}.ts',
       'node/master/functions/{overlooked-files,start-scripts}.ts',
       'node/code/images/volume-advice.ts',
-      'node/code/runtimes/static/{charset,detect,foreign-rules,hiding-rules,host-files,public-paths}.ts',
+      'node/code/runtimes/static/{charset,detect,foreign-rules,hiding-rules,host-files,public-paths,server-denials}.ts',
       'node/master/functions/{deploy-attempts,deploy-kept,heroku-files,inferred-origin,kept-settings,version-secrets}.ts',
       'protocols/schema/setting-parts.ts',
       'node/worker/handlers/{after-response,process-rest}.ts',

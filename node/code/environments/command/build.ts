@@ -51,7 +51,9 @@ export async function runBuildCommand(
   if (site === undefined || prefixOf(site) === '') prune();
   // A link cannot be packed without its target.
   const isGuard = (directory: string, path: string): boolean =>
-    mayGuardSite(directory, path) && lstatSync(join(tree, path)).isFile();
+    /^nginx(?:\/conf(?:\.d)?)?$/.test(path)
+      ? lstatSync(join(tree, path)).isDirectory()
+      : mayGuardSite(directory, path) && lstatSync(join(tree, path)).isFile();
   const { files, bytes } = await writeTar(tree, join(job.workDirectory, CODE_FILE), {
     gzipLevel: 1,
     excludes: (path) =>

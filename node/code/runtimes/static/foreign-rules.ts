@@ -67,11 +67,15 @@ export async function checkForeignRules(
     if (kind !== undefined) found.set(path, kind);
   }
   const restricting: string[] = [];
-  for (const path of served === undefined ? found.keys() : [])
-    if (await hidesFiles(files, path, prefix)) restricting.push(path);
-  for (const [path, { login }] of found) {
-    if (login === undefined || originalOf(path) !== path || (served ?? restricting).includes(path)) continue;
-    if ((await demandsLogin(files, path, login)) && coversPages(files, path, prefix, awaitsBuild))
+  for (const [path, { login, rules }] of found) {
+    if (originalOf(path) !== path || served?.includes(path)) continue;
+    const isIgnored = rules !== undefined && (rules !== 'redirects' || served === undefined);
+    if (
+      (isIgnored && (await hidesFiles(files, path, prefix, rules))) ||
+      (login !== undefined &&
+        (await demandsLogin(files, path, login)) &&
+        coversPages(files, path, prefix, awaitsBuild))
+    )
       restricting.push(path);
   }
   const access = `fsched does not enforce the access rules in ${listOf(restricting)}: protect the site with --url token or a route's authorizer, or start a web server with --serve`;

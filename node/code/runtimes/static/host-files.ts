@@ -11,10 +11,12 @@ export interface HostFile {
   /** For a name that content can have too: what only the host's file contains. */
   readonly content?: RegExp;
   /**
-   * Finds a demand that the site's visitors log in. That stops a public deploy, so it must be certain: a web server's
-   * configuration has none, because it may protect something else. The text has no indentation and no comment lines.
+   * Finds a demand that the site's visitors log in. That stops a public deploy, so it must be certain.
+   * The text has no indentation and no comment lines.
    */
   readonly login?: RegExp;
+  /** The syntax of rules that restrict access to some paths. They count only if the site has a file there. */
+  readonly rules?: 'server' | 'azure' | 'appEngine' | 'redirects';
   /** The file does not say how to serve a site, or `deploy` reports it elsewhere, so it matters only inside a site. */
   readonly isOnlyHidden?: true;
 }
@@ -46,8 +48,17 @@ const IN_SERVER_CODE = new RegExp(
 const HOST_FILES: readonly HostFile[] = [
   // Netlify and Cloudflare
   { path: anywhere('_headers(?:\\.txt)?'), login: /^Basic-Auth ?:/im },
-  { path: anywhere('_redirects(?:\\.txt)?'), login: / Role=| \d{3}!? (?:\S+ ){0,4}role=/ },
-  { path: anywhere('netlify\\.toml'), login: /\b(?:Basic-Auth["']? ?=|Role["']? ?= ?\[)/i },
+  {
+    path: anywhere('_redirects(?:\\.txt)?'),
+    login: / Role=| \d{3}!? (?:\S+ ){0,4}role=/,
+    rules: 'redirects',
+  },
+  {
+    path: anywhere('netlify\\.toml'),
+    login:
+      /\b(?:Basic-Auth["']? ?=|Role["']? ?= ?\[|package ?= ?["'][\w@./-]{0,128}(?:(?<!1)password|basic-?auth))/i,
+    rules: 'redirects',
+  },
   {
     path: atTop('netlify/edge-functions/.+\\.[cm]?[jt]sx?|_worker\\.js(?:/index\\.js)?'),
     login: IN_SERVER_CODE,
@@ -61,7 +72,7 @@ const HOST_FILES: readonly HostFile[] = [
   { path: atTop('functions/(?!node_modules/).+\\.[jt]s'), content: /\bonRequest/ },
   { path: atTop('_routes\\.json|wrangler\\.(?:toml|jsonc?)') },
   // Vercel
-  { path: atTop('vercel\\.(?:json|ts)') },
+  { path: atTop('vercel\\.(?:json|ts)'), rules: 'redirects' },
   { path: atTop('now\\.json'), content: /"(?:builds|routes|alias)"\s*:/ },
   {
     path: atTop('middleware\\.[cm]?[jt]s'),
@@ -77,18 +88,20 @@ const HOST_FILES: readonly HostFile[] = [
     path: atTop('(?:firestore|storage)\\.rules|database\\.rules\\.json|apphosting\\.yaml'),
     isOnlyHidden: true,
   },
-  { path: atTop('app\\.yaml'), content: /^runtime:/m },
+  { path: atTop('app\\.yaml'), content: /^runtime:/m, rules: 'appEngine' },
   // Azure Static Web Apps and IIS
-  { path: anywhere('staticwebapp\\.config\\.json') },
+  { path: anywhere('staticwebapp\\.config\\.json'), rules: 'azure' },
   {
     path: atTop('routes\\.json'),
     content: /"(?:allowedRoles|serve|platformErrorOverrides)"\s*:/,
+    rules: 'azure',
   },
-  { path: anywhere('web\\.(?:\\w+\\.)?config') },
+  { path: anywhere('web\\.(?:\\w+\\.)?config'), rules: 'server' },
   // Apache, nginx and Caddy
   {
     path: anywhere('[._]htaccess'),
     login: /^(?:Auth(?:Type (?!None)|UserFile)|Require (?:valid-user|user|group))/im,
+    rules: 'server',
   },
   { path: atTop('htaccess(?:\\.txt)?|(?:httpd|apache2?)\\.conf') },
   { path: anywhere('[^/]*\\.ht(?:passwd|digest)'), login: /:/ },
@@ -97,8 +110,9 @@ const HOST_FILES: readonly HostFile[] = [
     path: atTop(
       '(?:nginx/(?:conf(?:\\.d)?/)?[^/]+|nginx[\\w.-]*|default)\\.conf(?:\\.(?:template|erb|sigil))?',
     ),
+    rules: 'server',
   },
-  { path: atTop('Caddyfile') },
+  { path: atTop('Caddyfile'), rules: 'server' },
   // Surge. In lower case, these are the names of pages.
   { path: /^AUTH$/, login: /:/ },
   { path: /^(?:ROUTER|CORS)$/ },

@@ -24,8 +24,8 @@ export function belongsToSite(directory: string, path: string): boolean {
   return prefix.startsWith(`${path}/`) || (path.startsWith(prefix) && isPublic(path.slice(prefix.length)));
 }
 
-/** Where Cloudflare and Netlify find the code that runs before each request, relative to the project. */
-export const MIDDLEWARE_DIRECTORIES = ['functions/', 'netlify/edge-functions/'];
+/** Where a project has nginx's configuration, and the code that Cloudflare and Netlify run before each request. */
+export const MIDDLEWARE_DIRECTORIES = ['functions/', 'netlify/edge-functions/', 'nginx/'];
 const MIDDLEWARE =
   /^(?:functions\/(?!node_modules\/)(?:.+\/)?_middleware|netlify\/edge-functions\/.+)\.[cm]?[jt]sx?$/;
 
@@ -34,7 +34,7 @@ const MIDDLEWARE =
  * Such files are often at the root of a project.
  */
 export function rulesDirectoryOf(directory: string, path: string): string | undefined {
-  if (MIDDLEWARE.test(path)) return '';
+  if (MIDDLEWARE.test(path) || (path.startsWith('nginx/') && hostFileNamed(path)?.rules)) return '';
   const start = path.lastIndexOf('/') + 1;
   const parent = path.slice(0, start);
   const kind = prefixOf(directory).startsWith(parent) ? hostFileNamed(path.slice(start)) : undefined;
@@ -45,5 +45,6 @@ export function rulesDirectoryOf(directory: string, path: string): string | unde
 export function mayGuardSite(directory: string, path: string): boolean {
   const prefix = prefixOf(directory);
   const base = path.startsWith(prefix) ? prefix : rulesDirectoryOf(directory, path);
-  return base !== undefined && hostFileNamed(path.slice(base.length))?.login !== undefined;
+  const kind = base === undefined ? undefined : hostFileNamed(path.slice(base.length));
+  return (kind?.login ?? kind?.rules) !== undefined;
 }

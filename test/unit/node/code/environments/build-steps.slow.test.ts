@@ -187,9 +187,9 @@ test("a site keeps only its directory, and is pruned only if that is the project
 
 test('the build of a site retains the files that may restrict access to it', async (t) => {
   const text =
-    'mkdir -p dist/a src; touch dist/a/.htaccess netlify.toml fly.toml src/_headers; ln -s a _headers';
+    'mkdir -p dist/a src nginx/conf.d; touch nginx/conf.d/a.conf nginx/a Caddyfile dist/a/.htaccess netlify.toml fly.toml src/_headers; ln -s a _headers';
   const { packed } = await build(t, { a: '' }, text, { step: { site: 'dist' } });
-  assert.deepEqual(packed, ['dist/a/.htaccess', 'netlify.toml']);
+  assert.deepEqual(packed, ['Caddyfile', 'dist/a/.htaccess', 'netlify.toml', 'nginx/conf.d/a.conf']);
 });
 
 test("development packages add commands and a pip module, but replace none of the environment's", async (t) => {

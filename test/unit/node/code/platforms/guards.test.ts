@@ -16,6 +16,10 @@ test("a Fetch project's pages cannot be public if another host's rules guard the
     ['api', { ...VERCEL, 'public/_headers': '/*\n  Basic-Auth: a:b' }],
     ['api', { ...VERCEL, 'functions/_middleware.js': GUARD }],
     ['netlify/functions', { ...PAGE, 'netlify/functions/a.js': 'export default a', 'middleware.js': GUARD }],
+    [
+      'netlify.toml',
+      { ...PAGE, 'netlify.toml': '[[plugins]]\npackage = "netlify-plugin-password-protection"' },
+    ],
     ['wrangler.json', { ...worker('a.js'), 'public/.htpasswd': 'a:b' }],
   ] as const) {
     const checked = await checkPages(memoryFiles(files), { fetch }, false);

@@ -27,14 +27,17 @@ test("a rule that hides one of a plain site's files counts as an access rule", a
   for (const files of [
     ...lines('/staff/* /404.html 404!', '/draft / 302! # not yet', '/*.sql / 410!', '/staff / 401!'),
     ofNetlify('force = true'),
-    { 'out/staff/.htaccess': 'Require all denied' },
-    ofAzure('authenticated'),
     ofVercel({ source: '/staff/:path*', destination: '/' }),
     ofVercel({ source: '/staff/(.*)', destination: '/' }),
   ]) {
     assert.equal(await isRestricted(files), true, JSON.stringify(files));
     assert.equal(await isRestricted(files, []), false, 'a Fetch project applies its rules');
   }
+});
+
+test("a Fetch project does not apply a web server's rules, or Azure's", async () => {
+  for (const files of [{ 'out/staff/.htaccess': 'Require all denied' }, ofAzure('authenticated')])
+    for (const served of [undefined, []]) assert.equal(await isRestricted(files, served), true);
 });
 
 test('a rule that moves pages, gives way to them or covers none hides nothing', async () => {

@@ -5,7 +5,13 @@ import { memoryFiles } from '../../../../support/memory-files.ts';
 
 type Files = Record<string, string | Buffer>;
 
-const SITE = { 'index.html': '', 'staff/plan.pdf': '', 'draft.html': '', 'manifest.json': '' };
+const SITE = {
+  '.well-known/security.txt': '',
+  'index.html': '',
+  'staff/plan.pdf': '',
+  'draft.html': '',
+  'manifest.json': '',
+};
 const BASIC_AUTH = '/*\n  Basic-Auth: ann:secret';
 const DENY = "new Response('no', { status: 401 })";
 
@@ -29,8 +35,15 @@ const CASES: Readonly<Record<string, { readonly closed: string[]; readonly open:
     open: ['/* /index.html 200', '/wp-admin/* / 404!', '/a role=:role /b 301'],
   },
   'netlify.toml': {
-    closed: ['[headers.values]\n  Basic-Auth = "a:b"', redirect('/a', 'conditions = {Role = ["admin"]}')],
-    open: [redirect('/old', 'status = 404\nforce = true')],
+    closed: [
+      '[headers.values]\n  Basic-Auth = "a:b"',
+      redirect('/a', 'conditions = {Role = ["admin"]}'),
+      '[[plugins]]\n  package = "netlify-plugin-password-protection"',
+    ],
+    open: [
+      redirect('/old', 'status = 404\nforce = true'),
+      '[[plugins]]\npackage = "@netlify/plugin-lighthouse"',
+    ],
   },
   'staff/.htaccess': {
     closed: ['AuthType Basic', '<Files a>\nRequire valid-user\n</Files>'],
@@ -39,7 +52,79 @@ const CASES: Readonly<Record<string, { readonly closed: string[]; readonly open:
   '.htpasswd': { closed: ['ann:hash'], open: ['', '# user:hash'] },
   'Staticfile.auth': { closed: ['ann:hash'], open: [] },
   AUTH: { closed: ['ann:secret'], open: [] },
-  'nginx.conf': { closed: [], open: ['location /api { auth_basic "Staff"; }'] },
+  '.htaccess': {
+    closed: [
+      'Require ip 10.0.0.0/8',
+      '<Files plan.pdf>\n  Require all denied\n</Files>',
+      '<Files "*.pdf">\n<IfModule a>\nDeny from all\n</IfModule>\n</Files>',
+      '<FilesMatch "\\.(docx?|pdf)$">\nRequire local\n</FilesMatch>',
+      '<Files .env>\nDeny from all\n</Files>\nDeny from all',
+      '<Limit GET POST>\nRequire ip 10.1\n</Limit>',
+    ],
+    open: [
+      '<Files report.pdf>\nRequire all denied\n</Files>',
+      '<FilesMatch "\\.(inc|make|po|sh|.*sql|tpl(\\.php)?|yml)(~|\\.bak|\\.orig)?$|^(\\.(?!well-known).*|Entries.*|composer\\.(json|lock))$|^#.*#$">\nRequire all denied\n</FilesMatch>',
+      '<FilesMatch "^\\.">\nRequire all denied\n</FilesMatch>',
+      '<FilesMatch "(^#.*#|\\.(bak|conf|in[ci]|sh|sql|sw[op])|~)$">\nRequire all denied\n</FilesMatch>',
+      '<LimitExcept GET HEAD>\nDeny from all\n</LimitExcept>',
+      '<Limit GET POST>\norder deny,allow\ndeny from all\nallow from all\n</Limit>',
+      '<RequireAll>\nRequire all granted\nRequire not ip 10.1\n</RequireAll>',
+    ],
+  },
+  'nginx.conf': {
+    closed: [
+      'server { auth_basic "Staff"; }',
+      'server {\n location /api { proxy_pass http://a; }\n allow 10.0.0.0/8;\n deny  all;\n}',
+      'location /staff/\n{\n  auth_basic Staff; # for now\n}',
+      'location = /draft.html { deny all; }',
+      'location ~* \\.(PDF|zip)$ { deny all; }',
+      'location ~ ^/(staff|board)/ { auth_request /check; }',
+    ],
+    open: [
+      'location /api { auth_basic "Staff"; }',
+      'location /api\n{\n  deny all;\n}',
+      'location ~ /\\. { deny all; }\nlocation ~ /\\.(?!well-known).* { deny all; }',
+      'location ~* /staff/.*\\.php$ { deny all; }',
+      'location ~ "^/[a-f]{8}$" { deny all; }',
+      'server {\n # auth_basic "Staff";\n auth_basic off; # deny all;\n deny 10.0.0.1;\n}',
+      'location / { limit_except GET { deny all; } }',
+    ],
+  },
+  Caddyfile: {
+    closed: [
+      ':{$PORT} {\n\tbasic_auth {\n\t\tann hash\n\t}\n}',
+      'basicauth /staff/* {\nann hash\n}',
+      'handle_path /staff* {\nbasic_auth bcrypt {\n}\n}',
+    ],
+    open: ['basic_auth /api/* {\nann hash\n}', 'handle /api/* {\nbasic_auth {\n}\n}', '# basic_auth {\n# }'],
+  },
+  'web.config': {
+    closed: [
+      '<configuration><system.web><authorization>\n<deny\n users="?" /></authorization></system.web></configuration>',
+      '<location path="Staff" allowOverride="false"><add accessType="Deny" users="?"/></location>',
+    ],
+    open: [
+      '<!--\n<deny users="?" />\n--><allow users="*" />',
+      '<location path="api"><deny users="?" /></location>',
+    ],
+  },
+  'app.yaml': {
+    closed: [
+      'runtime: go\nhandlers:\n- url: /a\n  static_dir: staff\n  login: admin',
+      'runtime: go\nhandlers:\n  - login: "required"\n    url: /.*\n    script: auto',
+    ],
+    open: [
+      'runtime: go\nhandlers:\n- url: /cron/.*\n  script: auto\n  login: admin\n- url: /\n  static_dir: .',
+      'runtime: go\nhandlers:\n- url: /\n  static_dir: .\n  login: optional\n  # login: admin',
+    ],
+  },
+  'routes.json': {
+    closed: ['{"routes": [{"route": "/staff/*", "allowedRoles": ["authenticated"]}]}'],
+    open: [
+      '{"routes": [{"route": "/api/*", "allowedRoles": ["admin"]}]}',
+      '{"routes": [{"route": "/*", "allowedRoles": ["anonymous"]}]}',
+    ],
+  },
   'static.json': { closed: ['{"basic_auth": true}'], open: ['{"basic_auth": false}'] },
   'middleware.js': {
     closed: [
@@ -149,4 +234,11 @@ test("a subdirectory's middleware counts only if it covers a page", async () => 
   assert.equal(await isOpen('hooks', false), true);
   assert.equal(await isOpen('hooks', true), false, 'the build may make such pages');
   assert.equal(await isOpen('api', true), true);
+});
+
+test("a web server's rules count above a site, also if a build has yet to write it", async () => {
+  for (const path of ['nginx.conf', 'nginx/conf.d/default.conf']) {
+    const files = memoryFiles({ [path]: 'server { auth_basic "Staff"; }' });
+    assert.ok((await checkForeignRules(files, { static: 'out' }, true)).access, path);
+  }
 });
