@@ -120,7 +120,9 @@ function accessOf(
     ...[claim.place, ...settings].filter(isOn),
     ...service
       .plugins()
-      .filter((plugin) => /auth|waf|firewall|api-?key|whitelist|allowlist/i.test(plugin.required())),
+      .filter((plugin) =>
+        /auth|waf|firewall|api-?key|(?:white|allow)-?list|resource-?policy/i.test(plugin.required()),
+      ),
     // A resource whose id matches a framework-generated id overrides the generated resource, and can add
     // authorization.
     ...resources.flatMap(([id, resource]) =>

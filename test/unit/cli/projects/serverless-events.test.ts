@@ -54,6 +54,7 @@ test('only a resource or a setting that can restrict the API makes its routes ne
     ['resources: {Resources: {Table: {Type: AWS::DynamoDB::Table}}, extensions: {FnLogGroup: {}}}', 'public'],
     ['plugins: [serverless-offline]', 'public'],
     ['plugins: [serverless-associate-waf]', 'token'],
+    ['plugins: [serverless-resource-policy]', 'token'],
     ['resources: {Resources: {Wall: {Type: AWS::WAFv2::WebACLAssociation}}}', 'token'],
     ['resources: {Resources: {ApiGatewayMethodAGet: {Properties: {ApiKeyRequired: true}}}}', 'token'],
     ['resources: {extensions: {ApiGatewayRestApi: {Properties: {Policy: {}}}}}', 'token'],
