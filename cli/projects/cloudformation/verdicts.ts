@@ -94,8 +94,8 @@ export const FUNCTION_KEYS: Table = {
 export const unsupportedKeys = (verdict: (advice: string) => Verdict): Table => ({
   AcceleratorConfig: verdict(UNSUPPORTED.gpu),
   DurableConfig: verdict(UNSUPPORTED.durable),
-  FileSystemConfigs: verdict(UNSUPPORTED.mount),
-  TenancyConfig: verdict(UNSUPPORTED.tenancy),
+  FileSystemConfigs: refused(UNSUPPORTED.mount),
+  TenancyConfig: refused(UNSUPPORTED.tenancy),
 });
 
 export const LAYER_KEYS = all(

@@ -25,7 +25,7 @@ export const listed = (effect: string): Verdict => ({ kind: 'listed', text: effe
 /** The deploy warns and goes on. Code that depends on the key fails without it, but other code works. */
 export const warned = (advice: string): Verdict => ({ kind: 'warned', text: advice });
 
-/** The deploy stops, and the text says what to do instead. A key with which a release deployed is `warned` instead. */
+/** The deploy stops, and the text says what to do instead. Any key whose omission loses or exposes data needs this. */
 export const refused = (advice: string): Verdict => ({ kind: 'refused', text: advice });
 
 /**
@@ -54,6 +54,10 @@ export const verdictIn = (
 ): Verdict | undefined => (Object.hasOwn(table, name) ? table[name] : others);
 
 const UNKNOWN = listed('unknown to fsched, and not applied; check its spelling and indentation');
+const ACCESS_KEY = /auth(?!or(?!i[sz]))|api[_-]?key|resource[_-]?policy|(?:white|allow)[_-]?list|^private$/i;
+const MISPLACED = refused(
+  'unknown to fsched in this place, so it would restrict nothing; correct its spelling or indentation, or remove it',
+);
 const NOT_READ = listed('not applied');
 
 interface Context {
@@ -109,7 +113,9 @@ function judgeParts(section: Section, verdict: Extract<Verdict, { table: Table }
   else
     for (const key of Object.keys(value)) {
       const wasRead = section.wasRead(key);
-      judge(section.get(key), verdictIn(verdict, key) ?? UNKNOWN, { ...context, wasRead });
+      const child = section.get(key);
+      const unknown = ACCESS_KEY.test(key) && child.raw !== false ? MISPLACED : UNKNOWN;
+      judge(child, verdictIn(verdict, key) ?? unknown, { ...context, wasRead });
     }
 }
 

@@ -42,7 +42,8 @@ const TRACING = unless(
 const ENCRYPTION = listed(
   "variables are not encrypted with this key; use --secret-env for the cluster's own",
 );
-const MOUNT = warned(UNSUPPORTED.mount);
+const MOUNT = refused(UNSUPPORTED.mount);
+const TENANCY = refused(UNSUPPORTED.tenancy);
 const TRANSFORMED = refused('the event of a schedule cannot be transformed; give it as "input"');
 
 const CORS = keys(
@@ -142,7 +143,7 @@ const FUNCTION: Table = {
   ...all(NOT_APPLIED, 'snapStart recursiveLoop capacityProvider'),
   fileSystemConfig: MOUNT,
   durableConfig: warned(UNSUPPORTED.durable),
-  tenancy: warned(UNSUPPORTED.tenancy),
+  tenancy: TENANCY,
 };
 
 const PROVIDER = keys({
@@ -214,6 +215,7 @@ const OVERRIDES: Readonly<Record<GeneratedKind, Verdict>> = {
     LoggingConfig: LOGS,
     DeadLetterConfig: keys({ TargetArn: NO_EFFECT }),
     FileSystemConfigs: MOUNT,
+    TenancyConfig: TENANCY,
     // code.ts lists these, or refuses them if they could add or replace a local layer.
     Layers: NO_EFFECT,
     ...all(

@@ -237,7 +237,7 @@ export const DEPLOY_CASES: Readonly<Record<string, DeployCase>> = {
       { 'src/app.py': SEVEN },
       { properties: 'FileSystemConfigs: [{Arn: unused, LocalMountPath: /mnt/data}]' },
     ),
-    answers: { '0.2.0': '7' },
+    answers: { new: REFUSED },
   },
   'esbuild-define': {
     project: 'serverless.yml',

@@ -133,7 +133,7 @@ Resources:
     Type: AWS::Serverless::Function
     Metadata: {BuildMethod: makefile, ProjectRootDirectory: ., ContextPath: src, WorkingDirectory: src}
     Properties:
-      FileSystemConfigs: [LocalMountPath: /mnt/a]
+      DurableConfig: {ExecutionTimeout: 1}
       Events: {Get: {Type: Api, Properties: {Path: "/${path}/{id}", Method: get}}}`,
       });
       const result = await user.json(
@@ -147,7 +147,7 @@ Resources:
       assert.equal(String((await requestUrl(`${result.url}/${path}/7`)).bytes), 'made t 7');
       return result.warnings.join('\n');
     };
-    assert.match(await warnings('a'), /^Plain: .*\nFn\.FileSystemConfigs: .*$/);
+    assert.match(await warnings('a'), /^Plain: .*\nFn\.DurableConfig: .*$/);
     assert.match(await warnings('b'), /GET \/a\/\{id\} was removed\n.*GET \/b\/\{id\} is public$/);
   });
 

@@ -198,8 +198,8 @@ test('a key that changes what the code does is refused, or in SAM gets a warning
   for (const key of ['DurableConfig', 'FileSystemConfigs', 'TenancyConfig']) {
     const named = new RegExp(`^Fn.${key}: `);
     assert.throws(() => planOf(template({ Fn: lambda({ [key]: { A: 1 } }) })), refusal(named));
-    assert.match(warningsOf(template({ Fn: samFunction({ [key]: { A: 1 } }) })), named);
   }
+  assert.match(warningsOf(template({ Fn: samFunction({ DurableConfig: { A: 1 } }) })), /^Fn.DurableConfig: /);
   const logging = template({
     Fn: samFunction({ LoggingConfig: { ApplicationLogLevel: ref('A'), LogFormat: ref('B') } }),
   });

@@ -339,12 +339,12 @@ test('a name that is too long for a host label is cut, and stays unique', () => 
 });
 
 test('a warning is printed in a deploy and a dry run, and is in the JSON result', async () => {
-  const files = { 'template.yaml': sam(['FileSystemConfigs: [Arn: a]']), 'app.py': '' };
-  assert.match((await deployed(files)).stderr, /^[^\n]*warning: Fn\.FileSystemConfigs/);
-  assert.match((await deployed(files, { flags: { dryRun: true } })).stdout, /warning: Fn\.FileSystemConfigs/);
+  const files = { 'template.yaml': sam(['DurableConfig: {ExecutionTimeout: 1}']), 'app.py': '' };
+  assert.match((await deployed(files)).stderr, /^[^\n]*warning: Fn\.DurableConfig/);
+  assert.match((await deployed(files, { flags: { dryRun: true } })).stdout, /warning: Fn\.DurableConfig/);
   assert.match(
     JSON.parse((await deployed(files, { flags: { json: true } })).stdout).warnings[0],
-    /^Fn\.FileSystemConfigs/,
+    /^Fn\.DurableConfig/,
   );
 });
 

@@ -24,7 +24,7 @@ test('a function whose condition is false is left out with its events, and is li
   );
   assert.deepEqual(planOf(text).schedules, []);
   assert.deepEqual(listedIn(text), ['functions.other']);
-  assert.match(warningsOf(text, { stage: 'live' }), /other\.fileSystemConfig/);
+  assert.throws(() => planOf(text, { stage: 'live' }), refusal(/other\.fileSystemConfig/));
   assert.throws(() => planOf(serverless(['condition: None'])), refusal(/fn\.condition: .* None/));
 });
 
