@@ -4,6 +4,7 @@ import { basename, dirname, join, relative, resolve } from 'node:path';
 import { orNull } from '../../../node/base/lib/or-null.ts';
 import { ArchiveError } from '../../../node/code/bundle/member.ts';
 import { packDirectory, uploadRules } from '../../../node/code/bundle/pack.ts';
+import { looksPrivate } from '../../../node/code/bundle/private-files.ts';
 import { writeTar } from '../../../node/code/bundle/write-tar.ts';
 import { checkEnclosingWorkspace } from '../../../node/code/environments/enclosing-workspace.ts';
 import { parseJson } from '../../../protocols/input/text.ts';
@@ -11,7 +12,7 @@ import { LAYERS_DIRECTORY } from '../../../protocols/schema/function.ts';
 import { CONFIG_FILE } from '../../../protocols/schema/function-config.ts';
 import { filterArchive } from '../../deploy/source-archive.ts';
 import { ProjectError } from '../reading/document.ts';
-import { MANIFEST, selectedBy } from '../reading/patterns.ts';
+import { MANIFEST, namedBy, selectedBy } from '../reading/patterns.ts';
 import type { Code, PlannedFunction, Recipe } from '../reading/plan.ts';
 import { projectTree } from '../reading/project-tree.ts';
 import type { Finding } from '../reading/reading.ts';
@@ -126,7 +127,7 @@ export async function bundleCode(
     const source = realpathSync(resolve(root, code.path));
     if (!statSync(source).isDirectory()) return filtered(source);
     checkWorkspace(source);
-    const { excludes, isWanted } = selectionOf(source, code.patterns, project);
+    const { excludes, isWanted } = selectionOf(source, code, project);
     const packed = await packDirectory(source, archive, undefined, excludes, isWanted);
     if (!packed.ok) throw new ProjectError(packed.error);
     return archive;
@@ -172,7 +173,7 @@ async function stageCode(
   const source = realpathSync(resolve(project.root, recipe?.root ?? code.path));
   if (!statSync(source).isDirectory()) return await unpack(await filtered(source), target);
   if (recipe === undefined) checkWorkspace(source);
-  const { excludes, isWanted } = selectionOf(source, recipe?.patterns ?? code.patterns, project);
+  const { excludes, isWanted } = selectionOf(source, recipe ?? code, project);
   const isIgnored = uploadRules(source, isWanted);
   copyInto(source, target, { excludes: (...entry) => excludes(...entry) || isIgnored(...entry) });
   // serverless-python-requirements keeps only the files of a function's `module`.
@@ -187,16 +188,24 @@ function checkWorkspace(source: string): void {
 
 /**
  * Returns the filters for a bundle. The project file is excluded, so that editing one function's settings does not
- * change every function's bundle. A pattern can include it, and also a file that is left out by default, such as .env.
+ * change every function's bundle. A pattern can include it, and can name a file that is left out by default, such as .env.
  */
-function selectionOf(source: string, patterns: readonly string[], { root, file }: ProjectFiles) {
+function selectionOf(
+  source: string,
+  { patterns, privatePatterns = [] }: Pick<Extract<Code, { type: 'path' }>, 'patterns' | 'privatePatterns'>,
+  { root, file }: ProjectFiles,
+) {
   const projectFiles = new Set([file, ...TOOL_FILES].map((name) => relative(source, join(root, name))));
   const selects = selectedBy(patterns);
+  const selectsPrivate = selectedBy(privatePatterns);
+  const isNamed = namedBy(patterns);
   const inProject = (path: string): string => join(relative(root, source), path);
-  const isWanted = (path: string): boolean => selects(inProject(path)) === true;
+  const isWanted = (path: string): boolean => isNamed(inProject(path));
   const excludes: Excludes = (path, isDirectory) =>
-    (projectFiles.has(path) && (isDirectory || !isWanted(path))) ||
+    (projectFiles.has(path) && (isDirectory || !selects(inProject(path)))) ||
     basename(path) === '__pycache__' ||
-    (!MANIFEST.test(path) && selects(inProject(path), isDirectory) === false);
+    (!MANIFEST.test(path) &&
+      (selects(inProject(path), isDirectory) === false ||
+        (selectsPrivate(inProject(path)) === false && looksPrivate(source, path))));
   return { excludes, isWanted };
 }

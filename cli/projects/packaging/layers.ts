@@ -5,7 +5,7 @@ import { readEntries } from '../../../node/code/bundle/entries.ts';
 import { archiveFaultOf, BUNDLE_LIMITS, formatOf } from '../../../node/code/bundle/member.ts';
 import { uploadRules } from '../../../node/code/bundle/pack.ts';
 import { ProjectError } from '../reading/document.ts';
-import { selectedBy } from '../reading/patterns.ts';
+import { namedBy, selectedBy } from '../reading/patterns.ts';
 import type { Layer } from '../reading/plan.ts';
 import { projectTree } from '../reading/project-tree.ts';
 import type { Finding } from '../reading/reading.ts';
@@ -94,7 +94,7 @@ function exclusionsOf(
   isOutput: (path: string) => boolean,
 ): Excludes {
   const selects = selectedBy(patterns);
-  const isIgnored = layerRules(source, (path) => selects(path) === true);
+  const isIgnored = layerRules(source, namedBy(patterns));
   return (path, isDirectory) =>
     TOOL_DIRECTORIES.includes(basename(path)) ||
     (isDirectory && isOutput(path)) ||

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, realpathSync, statSync } from 'node
 import { dirname, join } from 'node:path';
 import { orNull } from '../../../node/base/lib/or-null.ts';
 import { uploadRules } from '../../../node/code/bundle/pack.ts';
-import { selectedBy } from '../reading/patterns.ts';
+import { namedBy, selectedBy } from '../reading/patterns.ts';
 import { copyFile } from './staging.ts';
 
 /** The leading `../` parts of a pattern. It is empty for `node_modules`, because the nodes install the packages. */
@@ -27,7 +27,8 @@ export function copyOutsideFiles(source: string, patterns: readonly string[], ta
 /** Returns the selected files under `top`, whose path in the patterns is `ascent`. Links are followed. */
 function selectedIn(top: string, ascent: string, patterns: readonly string[]): string[] {
   const selects = selectedBy(patterns);
-  const isIgnored = uploadRules(top, (path) => selects(ascent + path) === true);
+  const isNamed = namedBy(patterns);
+  const isIgnored = uploadRules(top, (path) => isNamed(ascent + path));
   const depthOf = (path: string): number => (path.includes('**') ? Infinity : path.split('/').length);
   const maxDepth = Math.max(...patterns.map(depthOf));
   /** @param entered the real paths of `parent` and the directories above it, to which a link may lead back */

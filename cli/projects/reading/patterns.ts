@@ -30,6 +30,15 @@ export function selectedBy(patterns: readonly string[]) {
     rules.findLast(({ matches, decides }) => (isDirectory ? decides(path) : matches(path)))?.includes;
 }
 
+/** Returns a test for the files that are included by their name, and not only by wildcards such as `src/**`. */
+export function namedBy(patterns: readonly string[]): (path: string) => boolean {
+  const selects = selectedBy(patterns);
+  const names = selectedBy(
+    patterns.filter((each) => !each.startsWith('!') && /\w/.test(posix.basename(each))),
+  );
+  return (path) => selects(path) === true && names(path) === true;
+}
+
 /**
  * The framework also searches for files with these patterns. Returns patterns that include the effects of that search:
  * it starts with `**`, and does not enter a directory that an exclusion names without a wildcard, unless an earlier

@@ -58,6 +58,8 @@ export type Code =
       readonly layers: readonly Layer[];
       /** Globs that include files, or exclude them with a leading `!`. The last match decides. */
       readonly patterns: readonly string[];
+      /** Further patterns, which can exclude only the files that look private. */
+      readonly privatePatterns?: readonly string[];
       /** Texts by path in the bundle. They replace the files of the directory. */
       readonly generated?: Readonly<Record<string, string>>;
       /** The build whose result is the code. `path` need not exist then. */

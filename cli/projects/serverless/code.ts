@@ -5,7 +5,7 @@ import { isAdapterLayer } from '../aws/web-adapter.ts';
 import { reachesOutside } from '../packaging/outside-files.ts';
 import { goMakeRecipe } from '../packaging/recipes.ts';
 import { type Data, fieldOf, isList, isMapping } from '../reading/document.ts';
-import { selectedBy, withSearchEffects } from '../reading/patterns.ts';
+import { namedBy, selectedBy, withSearchEffects } from '../reading/patterns.ts';
 import type { Code, Layer } from '../reading/plan.ts';
 import { treeOf } from '../reading/project-tree.ts';
 import type { Section } from '../reading/section.ts';
@@ -37,25 +37,19 @@ export function readCode(service: Service, definition: Section, entry: Entry): C
     .entries()
     .flatMap(([, layer]) => reading.unasked(() => layer.get('path').settled()) ?? []);
   // The framework ignores a function's patterns unless it is packaged individually.
-  const patterns = readPatterns(service, isIndividual ? own : undefined, layerPaths, bundled);
+  const read = (isForSources: boolean) =>
+    readPatterns(service, isIndividual ? own : undefined, layerPaths, isForSources);
+  const patterns = read(bundled);
   for (const each of isIndividual ? [shared, own] : [shared]) warnOfUnmatched(each, '.', bundled);
   if (!isIndividual)
     for (const ignored of ['exclude', 'include', 'patterns'].map((key) => own.get(key)).filter(hasValue))
       ignored.warn('not applied, as in the framework, without "individually: true"');
   const source = readPythonModule(service, definition, entry);
   const dotenv = posix.join(source.path, '.env');
-  if (!bundled && selectedBy(patterns)(dotenv) === undefined && textAt(reading.inputs, dotenv) !== undefined)
-    reading.report(dotenv, 'not packed by default; if the code reads it, add it to package.patterns');
-  if (
-    selectedBy(patterns)(dotenv) &&
-    !patterns.some((each) => /^(?!!).*\.env/.test(each)) &&
-    textAt(reading.inputs, dotenv) !== undefined
-  )
-    reading.warn(
-      dotenv,
-      `a wildcard packs it, unencrypted; add "!${dotenv}" or "${dotenv}" to package.patterns`,
-    );
-  return { type: 'path', ...source, layers, patterns };
+  const isOmitted = (selectedBy(patterns)(dotenv) ?? !bundled) && !namedBy(patterns)(dotenv);
+  if (isOmitted && textAt(reading.inputs, dotenv) !== undefined)
+    reading.report(dotenv, 'not packed by default; if the code reads it, name it in package.patterns');
+  return { type: 'path', ...source, layers, patterns, ...(bundled && { privatePatterns: read(false) }) };
 }
 
 function requireProgram(handler: Section, path: string): void {
@@ -79,10 +73,12 @@ function readPatterns(
   const shared = service.root.get('package');
   const written = (section: Section | undefined, isExcluding = false): string[] => {
     const patterns = (section?.texts() ?? []).map((glob) => (isExcluding ? negated(glob) : glob));
-    // A bundler follows imports into excluded sources, so only the patterns that add files apply to the sources.
-    const applied = patterns.filter((glob) => !bundled || !glob.startsWith('!'));
+    // A bundler follows imports into excluded sources, so the service's directory keeps its excluded files.
+    const applied = patterns.filter((glob) => !bundled || !/^!(?!\.\.\/)/.test(glob));
     if (applied.length < patterns.length)
-      section?.report("its exclusions describe a bundler's output; exclude sources with .fschedignore");
+      section?.report(
+        'with a bundler, it excludes only files that look private; exclude others with .fschedignore',
+      );
     return applied;
   };
   const plugins = service.root.get('plugins');

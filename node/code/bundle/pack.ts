@@ -139,9 +139,6 @@ function privateRules(root: string, isWanted?: (file: string) => boolean): (file
   const prefix = relative(top, real);
   const isLocal = gitRules(top);
   const isListed = listedRules(root);
-  // A pattern for a whole directory says nothing about one of its files.
-  const isChosen = (file: string): boolean =>
-    isListed(file, false) === false ||
-    Boolean(isWanted?.(file) && !isWanted(join(dirname(file), 'any-other')));
+  const isChosen = (file: string): boolean => isListed(file, false) === false || Boolean(isWanted?.(file));
   return (file) => looksPrivate(top, join(prefix, file)) && isLocal(join(prefix, file)) && !isChosen(file);
 }

@@ -165,7 +165,8 @@ const GLOBS = [
   'tests',
   'tests/*',
   '{billing,tests}/**',
-  '**/.*',
+  // Unlike the framework, fsched packs no .env file for `**/.*`.
+  '**/.{g,h,k}*',
   'src/*.py',
   '**/test',
 ];

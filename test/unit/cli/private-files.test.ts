@@ -188,7 +188,9 @@ test("a project's directories and archives follow the same rules", async () => {
     });
   for (const patterns of [[], ['../missing'], ['**']])
     await assert.rejects(packed({ patterns }, { ...APP, ...IGNORED }), /prod\.env/);
-  await assert.rejects(packed({ patterns: ['**'] }, { '.gitignore': '.env', '.env': 'A=1' }), /\.env/);
+  assert.ok(
+    (await packed({ patterns: ['**', '.env'] }, { '.gitignore': '.env', '.env': 'A=1' })).includes('.env'),
+  );
   assert.ok((await packed({ patterns: ['prod.env'] }, IGNORED)).includes('prod.env'));
   const zip = storedZip({ ...APP, '.env': 'A=1' });
   assert.deepEqual(await packed({ artifact: 'a.zip' }, { 'a.zip': zip }), ['app.py']);

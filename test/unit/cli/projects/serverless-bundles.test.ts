@@ -29,9 +29,28 @@ test('a misnamed ignore file stops the packing, also of a function that is stage
 });
 
 test('a pattern includes .env files and the project file, unless .fschedignore excludes them', async () => {
-  const patterns = ['!**', '.env', 'src/.*', 'serverless.yml'];
+  const patterns = ['!**', '.env', 'src/.env.*', 'serverless.yml'];
   assert.deepEqual(await packed({ patterns }), ['.env', 'Pipfile', 'serverless.yml', 'src/.env.live']);
   assert.deepEqual(await packed({ patterns }, { '.fschedignore': '.env*' }), ['Pipfile', 'serverless.yml']);
+});
+
+test('only a pattern that names a .env file includes it', async () => {
+  const variables = async (...patterns: string[]) =>
+    (await packed({ patterns })).filter((path) => path.includes('.env'));
+  assert.deepEqual(await variables('**'), []);
+  assert.deepEqual(await variables('src/**', '**/*.*'), []);
+  assert.deepEqual(await variables('**', '.env'), ['.env']);
+  assert.deepEqual(await variables('.env', '!.*'), []);
+});
+
+test("a bundler's exclusions apply to the files that look private", async () => {
+  const files = { 'app.js': '', 'secrets/a.json': '{}', 'secrets/b.json': '{}', 'secrets/read.js': 'a' };
+  const rest = "package: {patterns: ['!secrets/**', secrets/b.json]}\nplugins: [serverless-esbuild]";
+  assert.deepEqual(await bundledFiles({ ...files, 'serverless.yml': serverless([], [], rest) }), [
+    'app.js',
+    'secrets/b.json',
+    'secrets/read.js',
+  ]);
 });
 
 test('an excluded directory is entered only if a later pattern can include a file in it', () => {

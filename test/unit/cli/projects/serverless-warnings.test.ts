@@ -38,12 +38,6 @@ test('each package pattern that matches no file is named', async () => {
   assert.deepEqual(namesIn(await patternWarnings(layer, own)), ['app.py', 'own.py']);
 });
 
-test('a .env file that only a wildcard packs is named', () => {
-  const warns = (patterns: string) =>
-    warningsOf(serverless([], [], `package: {patterns: [${patterns}]}`), { files: { '.env': '' } }) !== '';
-  assert.deepEqual(["'**'", "'**', .env", "'**', '!.env'", 'a'].map(warns), [true, false, false, false]);
-});
-
 test('each variable of a .env file that loses text is named, without its value', () => {
   const lossy = ['PW=ab$cd12', "QUOTED='${cd12}'", 'WORD=cd12$SET', 'HASH=ab#cd12', 'ALL=#cd12'];
   const whole = [
