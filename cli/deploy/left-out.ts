@@ -18,7 +18,7 @@ export interface LeftOut {
 
 const MAX_SOURCES = 2000;
 /** Frameworks read these without being told to. */
-const VARIABLE_FILES = ['.env', '.env.production', '.env.production.local'];
+export const VARIABLE_FILES = ['.env', '.env.production', '.env.production.local'];
 /** They also read them in a subdirectory with one of these. */
 const PART_FILES = ['package.json', 'schema.prisma', 'manage.py', 'pyproject.toml'];
 const NEVER_NEEDED = /(?:^|\/)(?:\.git|\.hg|\.svn|\.DS_Store|node_modules|__pycache__)(?:\/|$)/;

@@ -69,6 +69,10 @@ export async function uploadSource(
   const settings = read.ok ? read.value : (fields as FunctionConfig);
   const previous = await findPrevious(client, nameOf(path, settings), fields.keep_settings);
   const isKept = previous !== null && fields.keep_settings !== false;
+  if (!isKept && settings.url === 'public' && settings.static === undefined) {
+    const { requireCredentials } = await import('./sample-variables.ts');
+    requireCredentials(path, Object.keys({ ...settings.environment, ...fields.secret_environment }));
+  }
   // A build or release command that is kept may need the files beside a site.
   const isOutside = read.ok && !(isKept && previous.hasCommands) ? outsideSite(path, settings) : null;
   const excludes = (each: string): boolean => Boolean(alsoExcludes?.(each) || isOutside?.(each));

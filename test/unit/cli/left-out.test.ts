@@ -176,3 +176,22 @@ test("the variables of a project's part are named, but not those of other direct
   const files = { 'api/prisma/.env': '', 'api/prisma/schema.prisma': '', 'docker/.env': '', 'docker/a': '' };
   assert.deepEqual(await named(t, files), ['api/prisma/.env']);
 });
+
+test('a new public function does not start without the credentials of its .env', async (t) => {
+  const files = { '.env': 'API_KEY=hunter2\nexport JWT_SECRET="b"\nPORT=1\nOLD_TOKEN=\nVITE_API_KEY=c\n' };
+  const run = (flags: string, more = {}, answers = {}) =>
+    deploy(t, { ...files, ...more }, { flags, answers });
+  const stopped = { exitCode: 2, message: /^(?!.*hunter2).* API_KEY, JWT_SECRET, which/ };
+  await assert.rejects(run('--url public'), stopped);
+  await assert.rejects(run('', { 'fsched.json': '{"url": "public"}' }), stopped);
+  await assert.rejects(run('--url public --dockerfile Dockerfile', { Dockerfile: '' }), stopped);
+  using secret = scratch({ value: 'a' });
+  await run(`--url public --env API_KEY= --secret-env JWT_SECRET=${secret.at('value')}`);
+  await run('--url public', { '.fschedignore': '!/.env' });
+  await run('--url public', { '.fschedignore': '!/.env.production', '.env.production': files['.env'] });
+  await run('--url token');
+  await run('--url public --static .');
+  const deployed = { 'GET /functions/app': [200, { name: 'app' }] };
+  await run('--url public', {}, deployed);
+  await assert.rejects(run('--url public --reset', {}, deployed), stopped);
+});
