@@ -42,13 +42,18 @@ const TOOLS = new Map<string, Tool>(
     'webpack-dev-server': { verbs: [''], build: 'webpack build', flags: singlePage('dist') },
   }),
 );
+/** These and `preview` are not known to reveal source. All other servers of `TOOLS` serve files or excerpts of it. */
+const KEEPS_SOURCE = ['nest start', 'remix dev'];
 /** Scripts with which other platforms replace the build script. */
 const FOREIGN_BUILDS = ['vercel-build', 'now-build', 'apphosting:build'];
 
 const MIGRATIONS = ['migrate:deploy', 'db:deploy', 'migrate', 'db:migrate', 'migrate:up', 'migration:run'];
 
-/** @param build the derived build command, which may be empty */
-export function developmentNotes(json: Table, serve: string, build: string): Note[] {
+/**
+ * @param build the derived build command, which may be empty
+ * @param onlyRevealing whether to name only a server that reveals source code to its visitors
+ */
+export function developmentNotes(json: Table, serve: string, build: string, onlyRevealing = false): Note[] {
   for (const [program = '', ...words] of programsOf(json, serve)) {
     const tool = TOOLS.get(program);
     const [first = ''] = words;
@@ -56,6 +61,7 @@ export function developmentNotes(json: Table, serve: string, build: string): Not
     const isVerb = program === 'vite' ? tool?.verbs.includes(first) : /^\w[\w:]*$/.test(first);
     const verb = isVerb ? first : '';
     if (!tool?.verbs.includes(verb) || words.includes('build')) continue;
+    if (onlyRevealing && (KEEPS_SOURCE.includes(`${program} ${verb}`) || words.includes('preview'))) continue;
     const framework = frameworkOf(json);
     const flags = framework === undefined ? tool.flags : served(framework[1]);
     const command = singleQuoted(build || (tool.build ?? `${program} build`));

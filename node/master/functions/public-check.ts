@@ -1,4 +1,4 @@
-/** Judges whether a web server may be public: a site by its files, and any other by asking it while it runs. */
+/** Judges whether a web server may be public: a site by its files, and any other by its command and its responses. */
 import { isServer, lacksWebProcess } from '../../../protocols/schema/function.ts';
 import { configOf } from '../../../protocols/schema/function-config.ts';
 import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
@@ -9,6 +9,8 @@ import { reasonOf } from '../../calls/host/site-health.ts';
 import { isShutOut } from '../../calls/routing/successor.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { openBundleFiles } from '../../code/bundle/files.ts';
+import { developmentNotes } from '../../code/plans/node-notes.ts';
+import { Project } from '../../code/plans/project.ts';
 import { checkPages } from '../../code/platforms/guards.ts';
 import { accessRefusal } from '../../code/runtimes/static/foreign-rules.ts';
 import { type CodeDependencies, readCode } from './deploy-code.ts';
@@ -45,6 +47,8 @@ export async function judge(
 ): Promise<Answer<Judgement>> {
   const { site, fetch } = task.deployment?.handler ?? {};
   if ((site ?? fetch) !== undefined) return judgeFiles(task, deps);
+  const ofCommand = await judgeCommand(task, deps);
+  if (!ofCommand.ok || ofCommand.value.type !== 'passed') return ofCommand;
   const mayDebug = await mayRunPython(task, deps);
   if (!mayDebug.ok) return mayDebug;
   if (!mayDebug.value) return PASSED;
@@ -67,6 +71,22 @@ async function judgeFiles(task: Task, deps: CodeDependencies): Promise<Answer<Ju
     if (access !== undefined) return succeed({ type: 'private', problem: accessRefusal(access) });
   }
   return PASSED;
+}
+
+async function judgeCommand(task: Task, deps: CodeDependencies): Promise<Answer<Judgement>> {
+  const { handler, image } = task.deployment ?? {};
+  const command = handler?.command;
+  if (image !== undefined || command === undefined || handler?.language === 'python') return PASSED;
+  return readCode<Judgement>(task, deps, async (directory) => {
+    const json = await new Project(await openBundleFiles(directory)).table('package.json');
+    const [note] = developmentNotes(json, command, '', true);
+    return note === undefined
+      ? PASSED
+      : succeed({
+          type: 'private',
+          problem: `it would reveal its source code, as ${note.text}, ${OR_PROTECT}`,
+        });
+  });
 }
 
 /** Only Python's debug modes can be recognized, so a server that is clearly in another language gets no requests. */

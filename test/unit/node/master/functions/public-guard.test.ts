@@ -15,7 +15,10 @@ import { stateAtLevel } from '../../cluster/state/fixtures.ts';
 const server = (id: string): Task => ({
   ...handlerTask('shop'),
   id,
-  deployment: { handler: { runtime: 'http', file: 'a', name: 'a', command: 'gunicorn' }, dependencies: null },
+  deployment: {
+    handler: { runtime: 'http', file: 'a', name: 'a', command: 'gunicorn', language: 'python' },
+    dependencies: null,
+  },
 });
 const publish = (taskId: string | null, name = 'live'): Command => ({
   type: 'alias-put',
