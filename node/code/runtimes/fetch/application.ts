@@ -75,12 +75,11 @@ export async function loadApplication(
   host: Host,
   importFile: (file: string) => Promise<unknown>,
 ): Promise<Listener> {
-  const isVercel = plan.platform === 'vercel';
-  const headersFor = headersBy(plan.headers, !isVercel);
-  const assets = new Assets(root, plan, headersFor);
+  const headersFor = headersBy(plan.headers, plan.platform !== 'vercel');
+  const assets = new Assets(root, plan);
   const load: Load = async (file, role) => handlerIn(file, Object(await importFile(file)), host, role);
   const routerOf = (routes: readonly Route[]): Listener =>
-    new Router(plan, { routes, assets, headersFor: isVercel ? headersFor : undefined }).listener;
+    new Router(plan, { routes, assets, headersFor }).listener;
   if (plan.assets?.binding !== undefined) host.env[plan.assets.binding] = bindingOf(routerOf([]));
   const { listener, jobs } = await PLATFORMS[plan.platform](plan, load, routerOf);
   return withClientAddress(withJobs(jobs, listener), ADDRESS_HEADERS[plan.platform]);

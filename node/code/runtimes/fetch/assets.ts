@@ -6,28 +6,39 @@ import ignore from 'ignore';
 import type { FetchPlan, HeaderRule } from '../../../../protocols/schema/fetch.ts';
 import { type Found, Site } from '../static/site-server.ts';
 import { type Listener, responseFrom, sendText } from './listener.ts';
-import { canonicalPath, decoded, escapedPath, filledIn, isRedirect, matcherOf } from './patterns.ts';
+import {
+  type Aliases,
+  canonicalPath,
+  decoded,
+  escapedPath,
+  filledIn,
+  isRedirect,
+  matcherOf,
+} from './patterns.ts';
 
 /** The Fetch standard's limit. */
 const MAX_REDIRECTS = 20;
 
-export type HeadersFor = (path: string) => Record<string, string>;
+export type AddedHeaders = Readonly<Record<string, string>>;
+export type HeadersFor = (path: string, aliases?: Aliases) => Promise<AddedHeaders>;
 
 /** @param joins whether a repeated header has all its values, or else the last */
 export function headersBy(rules: readonly HeaderRule[], joins: boolean): HeadersFor {
   const matchers = rules.map(({ source, headers }) => ({ matches: matcherOf(source), headers }));
-  return (path) => {
-    const found = new Map<string, string>();
+  return async (path, aliases) => {
+    const found = new Map<string, Set<string>>();
     for (const { matches, headers } of matchers) {
-      const parameters = matches(path);
+      let parameters = matches(path);
+      for (const alias of aliases?.paths ?? [])
+        if (parameters === null && matches(alias) && (await aliases?.leadsThere(alias)))
+          parameters = matches(alias);
       if (parameters === null) continue;
       for (const { name, value } of headers) {
         const earlier = joins ? found.get(name.toLowerCase()) : undefined;
-        const filled = filledIn(value, parameters);
-        found.set(name.toLowerCase(), earlier === undefined ? filled : `${earlier}, ${filled}`);
+        found.set(name.toLowerCase(), new Set(earlier).add(filledIn(value, parameters)));
       }
     }
-    return Object.fromEntries(found);
+    return Object.fromEntries(Array.from(found, ([name, values]) => [name, [...values].join(', ')]));
   };
 }
 
@@ -55,20 +66,14 @@ export class Assets {
   readonly #site: Site | null;
   readonly #isOfCloudflare: boolean;
   readonly #fallback: string | undefined;
-  readonly #headersFor: HeadersFor;
 
-  constructor(
-    root: string,
-    { assets, platform }: Pick<FetchPlan, 'assets' | 'platform'>,
-    headersFor: HeadersFor,
-  ) {
+  constructor(root: string, { assets, platform }: Pick<FetchPlan, 'assets' | 'platform'>) {
     const hidden = ignore({ ignorecase: false }).add(assets?.hidden ?? []);
     const directory = assets && join(root, assets.directory);
     const isHidden = (path: string): boolean => path !== '' && hidden.ignores(path);
     this.#site = directory && existsSync(directory) ? new Site(directory, undefined, isHidden) : null;
     this.#isOfCloudflare = platform === 'cloudflare';
     this.#fallback = assets?.fallback;
-    this.#headersFor = headersFor;
   }
 
   /**
@@ -82,24 +87,27 @@ export class Assets {
     return this.#site.locate(path + (requested?.search ?? ''), requested !== undefined);
   }
 
-  /** @param path the one that was requested, which selects the headers */
   async send(
     incoming: IncomingMessage,
     outgoing: ServerResponse,
     found: Found,
-    path: string,
+    headers: AddedHeaders,
     status = 200,
   ): Promise<void> {
     if (status === 200 && incoming.method !== 'GET' && incoming.method !== 'HEAD')
       return sendText(outgoing, 405, 'Method Not Allowed', { allow: 'GET, HEAD' });
     if ('location' in found && this.#isOfCloudflare) return sendText(outgoing, 307, '', found);
-    await this.#site?.send(incoming, outgoing, found, status, this.#headersFor(path));
+    await this.#site?.send(incoming, outgoing, found, status, headers);
   }
 
-  async sendMissing(incoming: IncomingMessage, outgoing: ServerResponse, path: string): Promise<void> {
+  async sendMissing(
+    incoming: IncomingMessage,
+    outgoing: ServerResponse,
+    headers: AddedHeaders,
+  ): Promise<void> {
     const page = this.#fallback && (await this.find(`/${this.#fallback}`));
     if (!page) return sendText(outgoing, 404, 'Not Found');
-    return this.send(incoming, outgoing, page, path, this.#fallback === '404.html' ? 404 : 200);
+    return this.send(incoming, outgoing, page, headers, this.#fallback === '404.html' ? 404 : 200);
   }
 }
 

@@ -24,6 +24,12 @@ export const escapedPath = (path: string): string =>
 export const canonicalPath = (path: string): string =>
   escapedPath(path).replace(DELIMITER, decodeURIComponent);
 
+/** The other paths that may lead to the file or function of a request. */
+export interface Aliases {
+  readonly paths: readonly string[];
+  readonly leadsThere: (path: string) => Promise<boolean>;
+}
+
 /** Returns the other paths at which the same page or function may be served. */
 export function aliasesOf(path: string): string[] {
   const stems = [/\/$/, /(?:\/index)?(?:\.html|\.[cm]?[jt]sx?)?\/?$/].map((end) => path.replace(end, ''));

@@ -7,16 +7,17 @@
  * 4. The other functions: Vercel's with parameters, and a Worker.
  * 5. The page for missing files.
  *
- * A forced rule, or a Netlify function's own path, also covers the other paths of the file or function that it hides.
+ * A forced rule, a header rule or a Netlify function's own path also covers the other paths of its file or function.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { isDeepStrictEqual } from 'node:util';
 import type { FetchPlan, FetchRule } from '../../../../protocols/schema/fetch.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
 import type { Found } from '../static/site-server.ts';
-import type { Assets, HeadersFor } from './assets.ts';
+import type { AddedHeaders, Assets, HeadersFor } from './assets.ts';
 import { type Listener, sendText } from './listener.ts';
 import {
+  type Aliases,
   aliasesOf,
   canonicalPath,
   decoded,
@@ -40,17 +41,10 @@ type Target = Found | { readonly route: Route; readonly parameters: Parameters }
 
 type Rule = FetchRule & { readonly matches: Matcher };
 
-/** The other paths that may lead to the file or function of a request. */
-interface Aliases {
-  readonly paths: readonly string[];
-  readonly leadsThere: (path: string) => Promise<boolean>;
-}
-
 interface RouterDependencies {
   readonly routes: readonly Route[];
   readonly assets: Assets;
-  /** The headers of every response, and not only of files. */
-  readonly headersFor: HeadersFor | undefined;
+  readonly headersFor: HeadersFor;
 }
 
 const ORIGIN = 'http://origin.invalid';
@@ -79,13 +73,15 @@ export class Router {
     // A function of Node's objects must not see `/admin/../a`, which the rules take for `/a`.
     incoming.url = (incoming.url ?? '').replace(/^[^?]*/, () => url.pathname);
     const path = canonicalPath(url.pathname);
-    for (const [name, value] of Object.entries(headersFor?.(path) ?? {})) outgoing.setHeader(name, value);
     const first = this.#route('first', path, incoming);
-    if (first !== null) return this.#serve(first, incoming, outgoing, path);
+    if (first !== null) return this.#serve(first, incoming, outgoing, {});
     const exact = await this.#exact(path, incoming, this.#platform === 'vercel' ? undefined : url);
     const usual = exact ?? this.#route('last', path, incoming);
     // On Cloudflare, the Worker that gets a path without a file is no resource that a rule could hide.
     const aliases = this.#aliasesOf(path, this.#platform === 'cloudflare' ? exact : usual, incoming);
+    const headers = await headersFor(path, aliases);
+    // Only Vercel adds them to every response, and not only to files.
+    if (this.#platform === 'vercel') outgoing.setHeaders(new Map(Object.entries(headers)));
     for (const alias of this.#platform === 'netlify' ? aliases.paths : [])
       if (this.#route('first', alias, incoming, path) !== null && (await aliases.leadsThere(alias)))
         return redirect(outgoing, 307, alias + url.search);
@@ -94,14 +90,14 @@ export class Router {
       const mayHide = rule.isForced && aliases.paths.some(rule.matches);
       const parameters = rule.matches(path) ?? (mayHide ? await matchAlias(rule, aliases, incoming) : null);
       if (parameters === null) continue;
-      if (!isRedirect(rule)) return this.#rewrite(rule, parameters, url, incoming, outgoing);
+      if (!isRedirect(rule)) return this.#rewrite(rule, parameters, url, incoming, outgoing, headers);
       const location = locationOf(rule, parameters, url.search);
       // Netlify skips a rule that only adds a final slash, where it has done that.
       if (location !== path + url.search) return redirect(outgoing, rule.status, location);
     }
     return usual === null
-      ? assets.sendMissing(incoming, outgoing, path)
-      : this.#serve(usual, incoming, outgoing, path);
+      ? assets.sendMissing(incoming, outgoing, headers)
+      : this.#serve(usual, incoming, outgoing, headers);
   };
 
   #aliasesOf(path: string, target: Target | null, incoming: IncomingMessage): Aliases {
@@ -121,12 +117,13 @@ export class Router {
     url: URL,
     incoming: IncomingMessage,
     outgoing: ServerResponse,
+    headers: AddedHeaders,
   ): Promise<unknown> {
     const { assets } = this.#deps;
     const path = canonicalPath(url.pathname);
     // Otherwise a rule from `/a*` to `/public/:splat` would lead from `/a../admin` to `/admin`.
     if (Object.values(parameters).some((value) => /(?:^|\/)\.\.?(?:\/|$)/.test(value)))
-      return assets.sendMissing(incoming, outgoing, path);
+      return assets.sendMissing(incoming, outgoing, headers);
     const isOfCloudflare = this.#platform === 'cloudflare';
     // A Worker's guard may know only the usual spelling of the rule's path.
     if (isOfCloudflare && url.pathname !== path) return redirect(outgoing, 307, path + url.search);
@@ -142,8 +139,8 @@ export class Router {
       (await this.#exact(wanted, incoming, requested)) ??
       this.#route('last', wanted, incoming);
     return target === null
-      ? assets.sendMissing(incoming, outgoing, path)
-      : this.#serve(target, incoming, outgoing, path, rule.status);
+      ? assets.sendMissing(incoming, outgoing, headers)
+      : this.#serve(target, incoming, outgoing, headers, rule.status);
   }
 
   /** @param requested absent if a file is to be served at this path, although it has another address */
@@ -167,10 +164,10 @@ export class Router {
     target: Target,
     incoming: IncomingMessage,
     outgoing: ServerResponse,
-    path: string,
+    headers: AddedHeaders,
     status = 200,
   ): unknown {
-    if (!('route' in target)) return this.#deps.assets.send(incoming, outgoing, target, path, status);
+    if (!('route' in target)) return this.#deps.assets.send(incoming, outgoing, target, headers, status);
     if (this.#platform === 'vercel') setParameters(incoming, target.parameters);
     return target.route.listener(incoming, outgoing, target.parameters);
   }

@@ -399,9 +399,9 @@ test("a Worker sees its own spelling of a schedule's weekdays", async (t) => {
   assert.deepEqual(seen, ['0 1 * * 2-6']);
 });
 
-test("a header's value can name a part of the path", () => {
+test("a header's value can name a part of the path", async () => {
   const headers = [{ name: 'X-Title', value: 'https://a.example/:title, :other' }];
-  assert.deepEqual(headersBy([{ source: '/films/:title', headers }], true)('/films/a%0Ab'), {
+  assert.deepEqual(await headersBy([{ source: '/films/:title', headers }], true)('/films/a%0Ab'), {
     'x-title': 'https://a.example/a%0Ab, :other',
   });
 });
@@ -544,4 +544,42 @@ test('a visitor cannot lead a redirect to another host', async (t) => {
       const { location = assert.fail(start + rest) } = (await send(start + rest)).headers;
       assert.equal(new URL(location, 'http://own.example').host, 'own.example', start + rest);
     }
+});
+
+test('a header rule covers every path of its file or function, and no other', async (t) => {
+  const denies = (source: string) => ({ source, headers: [{ key: 'X-A', value: 'deny' }] });
+  const _headers = ['/about.html', '/docs/index.html', '/docs']
+    .map((path) => `${path}\n  X-A: deny\n`)
+    .join('');
+  const files = { ...PAGES, 'public/docs.html': 'another page', 'public/_headers': _headers };
+  const vercel = await serveProject(t, 'api', {
+    ...PAGES,
+    'public/docs.html': 'another page',
+    'api/a.js': ofNode('a'),
+    'vercel.json': {
+      headers: [
+        { source: '/(.*)', headers: [{ key: 'X-A', value: 'usual' }] },
+        ...['/about', '/docs', '/api/a'].map(denies),
+      ],
+    },
+  });
+  const netlify = await serveProject(t, 'netlify.toml', { ...files, 'netlify.toml': '' });
+  const cloudflare = await serveProject(t, 'wrangler.json', {
+    ...files,
+    'wrangler.json': { assets: { directory: 'public' } },
+  });
+  const headerOf =
+    ({ send }: typeof vercel) =>
+    async (path: string) =>
+      String((await send(path)).headers['x-a']);
+  await expectAll(headerOf(vercel), {
+    '/about/': 'deny',
+    '/about.html': 'deny',
+    '/docs/index.html': 'deny',
+    '/api/a/': 'deny',
+    '/api/a.js': 'deny',
+    '/docs.html': 'usual',
+  });
+  await expectAll(headerOf(netlify), { '/about': 'deny', '/docs/': 'deny', '/docs.html': 'undefined' });
+  await expectAll(headerOf(cloudflare), { '/about': 'deny', '/': 'undefined' });
 });
