@@ -15,7 +15,7 @@ interface Kind {
 }
 
 const HEAD_BYTES = 16 * 1024;
-/** A name without an extension, or with that of a data format. Source code is never private by its name. */
+/** A name without an extension, or with that of a data format. Words such as `secret` say nothing about source code. */
 const DATA = /^\.?[^.]+$|\.(?:json|ya?ml|toml|ini|cfg|conf|properties|txt|csv|secrets?)$/i;
 /** A compiled program has no extension either. */
 const TEXT = /^[^\0]*$/;
@@ -24,7 +24,7 @@ const KINDS: readonly Kind[] = [
   { name: /\.(?:env|envrc|flaskenv)(?:$|[._-](?!(?:.*\.)?(?:[cm]?[jt]s|map|py)$))|^\.dev\.vars/i },
   { name: /^(?:\.netrc|\.pgpass|\.htpasswd|\.git-credentials|\.pypirc|kubeconfig|local\.settings\.json)$/ },
   { name: /^\.npmrc$/, content: /_(?:auth|authToken|password) *= *["']?[^\s"'$]/ },
-  { name: /\.(?:tfvars|tfstate)(?:\.json|\.backup)?$/ },
+  { name: /\.(?:tfvars|tfstate)(?:\.json)?$/ },
   { name: /^id_\w+$|\.(?:pem|key|p8|asc|crt)$/i, content: /-----BEGIN [A-Z ]*PRIVATE KEY/ },
   { name: /\.json$/, content: /"(?:private_key|client_secret)" *: *"/, isAlsoBuilt: true },
   { name: /^(?!.*(?:trust|public)).*\.(?:p12|pfx|jks|keystore|ppk|kdbx)$/i },
@@ -44,9 +44,14 @@ const KINDS: readonly Kind[] = [
     path: /^(?!.*migrations?\/)/,
     isAlsoBuilt: true,
   },
-  { name: /\.(?:db|sqlite3?)(?:\.bak)?$/i, content: /^SQLite format 3/, isAlsoBuilt: true },
+  { name: /\.(?:db|sqlite3?)$/i, content: /^SQLite format 3/, isAlsoBuilt: true },
+  // SQLite keeps recent rows in these files beside a database.
+  { name: /\.(?:db|sqlite3?)-(?:wal|shm|journal)$/i, isAlsoBuilt: true },
+  { name: /^(?:local_settings\.py|settings_local\.py|wp-config\.php)$/ },
 ];
 
+/** What editors and people add to the name of a copy. Vim also puts a dot before the name of its swap file. */
+const BACKUP = /(?:~|\.(?:bak|backup|old|orig|save|sw[op]))$|(?<=^|\/)\.(?=[^/]+\.sw[op]$)/g;
 const SAMPLE = /(?:^|[._-])(?:example|sample|template|dist)(?:[._-]|$)/i;
 const PACKAGES = /(?:^|\/)(?:node_modules|site-packages|dist-packages|vendor)\//;
 const BUILT =
@@ -58,9 +63,11 @@ const BUILT =
  */
 export function looksPrivate(root: string, path: string): boolean {
   const name = basename(path);
+  const spellings = [path, path.replace(BACKUP, '')];
   const kinds = KINDS.filter(
     (kind) =>
-      kind.name.test(name) && (kind.path?.test(path) ?? true) && !(kind.isAlsoBuilt && BUILT.test(path)),
+      spellings.some((each) => kind.name.test(basename(each)) && (kind.path?.test(each) ?? true)) &&
+      !(kind.isAlsoBuilt && BUILT.test(path)),
   );
   if (kinds.length === 0 || SAMPLE.test(name) || PACKAGES.test(path)) return false;
   const head = orNull(() => headOf(join(root, path))) ?? '';
