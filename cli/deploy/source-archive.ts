@@ -9,6 +9,7 @@ import {
   BUNDLE_LIMITS,
   formatOf,
 } from '../../node/code/bundle/member.ts';
+import { enclosingFolder } from '../../node/code/bundle/misnamed.ts';
 import { affectsUpload, leftOutWarnings, packDirectory } from '../../node/code/bundle/pack.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 
@@ -43,8 +44,9 @@ export async function filterArchive(file: string, scratch: string): Promise<Filt
       EXIT.USAGE,
       packed.error.replace(directory, () => `the files of ${file}`),
     );
-  const { ignored } = packed.value;
-  return ignored.length === 0 ? unchanged : { file: filtered, warnings: leftOutWarnings(ignored, fileName) };
+  const { paths, ignored } = packed.value;
+  const warnings = leftOutWarnings(ignored, fileName, enclosingFolder([...paths, ...ignored]));
+  return ignored.length === 0 ? unchanged : { file: filtered, warnings };
 }
 
 /** Reads only the names, so that most archives need not be unpacked. */

@@ -42,6 +42,7 @@ export const KNOWN_FILES: readonly KnownFile[] = [
   { name: 'index.html', role: 'detection', keys: /^index(?:html?){1,2}$/ },
   { name: 'bootstrap', role: 'detection', content: /^(?:#!|.ELF)/ },
   ...all('detection', 'Dockerfile Containerfile template.yaml template.yml serverless.yml serverless.yaml'),
+  ...all('detection', 'netlify.toml vercel.json wrangler.json wrangler.jsonc wrangler.toml'),
   ...all('cli', '.fschedignore .dockerignore .containerignore samconfig.toml'),
 ];
 
@@ -91,6 +92,19 @@ export const shown = (path: string): string =>
 export const someOf = (paths: readonly string[]): string =>
   paths.slice(0, MAX_NAMED).map(shown).join(', ') +
   (paths.length > MAX_NAMED ? ` and ${paths.length - MAX_NAMED} more` : '');
+
+/** Returns the folders that contain everything but dot files, as in an archive that a file manager has made. */
+export function enclosingFolder(paths: readonly string[]): string {
+  const visible = paths.filter((path) => !path.startsWith('.')).sort();
+  const last = visible.at(-1) ?? '';
+  let folder = '';
+  // The paths are sorted, so the first and the last have the shortest common start.
+  for (const name of visible[0]?.split('/').slice(0, -1) ?? []) {
+    if (!last.startsWith(`${folder}${name}/`)) break;
+    folder += `${name}/`;
+  }
+  return folder;
+}
 
 export const isRichText = (text: string): boolean => text.startsWith('{\\rtf');
 

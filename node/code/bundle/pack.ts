@@ -13,7 +13,7 @@ import {
   textOf,
 } from './ignore-files.ts';
 import { ArchiveError } from './member.ts';
-import { isMisnamed, isRichText, renameAdvice, shown, someOf } from './misnamed.ts';
+import { enclosingFolder, isMisnamed, isRichText, renameAdvice, shown, someOf } from './misnamed.ts';
 import { looksPrivate } from './private-files.ts';
 import { type PackProgress, type TarOptions, writeTar } from './write-tar.ts';
 
@@ -37,17 +37,29 @@ export const affectsUpload = (name: string): boolean =>
   [...ENVIRONMENT_MARKERS, IGNORE_FILE, '.gitignore'].includes(name) ||
   (/ignore/i.test(name) && isMisnamed(name, IGNORE_FILE));
 
+/**
+ * Returns the rule for a path, and the ignore file that it belongs in.
+ * @param folder the `enclosingFolder` of the files. An archive of that folder has no ignore file above it.
+ */
+function ruleFor(path: string, folder: string): { readonly line: string; readonly file: string } {
+  const prefix = path.startsWith(folder) ? folder : '';
+  return { line: `/${path.slice(prefix.length)}`, file: prefix + IGNORE_FILE };
+}
+
 /** Names the paths that are left out of something that was made to be deployed whole. */
-export const leftOutWarnings = (paths: readonly string[], whole: string): string[] =>
-  paths.length === 0
-    ? []
-    : [
-        `left out of ${whole}: ${someOf(paths)}; to include one, add a line such as !/${paths[0]} to its ${IGNORE_FILE}`,
-      ];
+export function leftOutWarnings(paths: readonly string[], whole: string, folder = ''): string[] {
+  if (paths[0] === undefined) return [];
+  const { line, file } = ruleFor(paths[0], folder);
+  return [
+    `left out of ${whole}: ${someOf(paths)}; to include one, add a line such as !${line} to its ${file}`,
+  ];
+}
 
 /** @param listing the ignore file that marks the paths as local */
-export const privateProblem = (paths: readonly string[], listing: string): string =>
-  `these files look private, and ${listing} ignores them: ${someOf(paths)}; to leave one out, add a line such as /${paths[0]} to ${IGNORE_FILE}, or !/${paths[0]} to deploy it`;
+export function privateProblem(paths: readonly string[], listing: string, folder = ''): string {
+  const { line, file } = ruleFor(paths[0] ?? '', folder);
+  return `these files look private, and ${listing} ignores them: ${someOf(paths)}; to leave one out, add a line such as ${line} to ${file}, or !${line} to deploy it`;
+}
 
 /** Writes a .tar.gz. A failure leaves no target file. */
 export async function packDirectory(
@@ -72,7 +84,8 @@ export async function packDirectory(
       return isLeftOut;
     };
     const packed = await writeTar(root, target, { gzipLevel: 3, excludes, onProgress });
-    if (refused.length > 0) throw new Error(privateProblem(refused, 'Git'));
+    if (refused.length > 0)
+      throw new Error(privateProblem(refused, 'Git', enclosingFolder([...paths, ...ignored])));
     if (packed.files === 0) throw new ArchiveError('it has no files, or all of them are excluded');
     return succeed({ ...packed, paths, ignored });
   } catch (error) {

@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { configOf, type FunctionConfig, PROCFILE } from '../../../protocols/schema/function-config.ts';
 import { type ApiFailure, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import {
+  enclosingFolder,
   findMeant,
   KNOWN_FILES,
   MAX_NAMED,
@@ -91,22 +92,9 @@ async function misnamedFiles(project: Project, use: Use | null): Promise<string[
   return lines.slice(0, MAX_NAMED);
 }
 
-/** Returns the folders that contain everything but dot files, as in an archive that a file manager has made. */
-function enclosingFolder({ paths }: BundleFiles): string {
-  const visible = paths.filter((path) => !path.startsWith('.'));
-  const last = visible.at(-1) ?? '';
-  let folder = '';
-  // The paths are sorted, so the first and the last have the shortest common start.
-  for (const name of visible[0]?.split('/').slice(0, -1) ?? []) {
-    if (!last.startsWith(`${folder}${name}/`)) break;
-    folder += `${name}/`;
-  }
-  return folder;
-}
-
 /** A handler finds its dependencies in any folder, and so misses only the files that must be at the top. */
 async function enclosedFiles(project: Project, use: Use | null): Promise<string[]> {
-  const folder = enclosingFolder(project.files);
+  const folder = enclosingFolder(project.files.paths);
   if (folder === '') return [];
   if (use?.site !== undefined) {
     const page = `${folder}index.html`;

@@ -55,6 +55,15 @@ test('a file that looks private stops the packing, but only if Git ignores it', 
     '.netrc': 'x',
     'terraform.tfstate': '{}',
     'db.sqlite3': DATABASE,
+    'db.sqlite3-wal': 'x',
+    'db.sqlite3-shm': 'x',
+    'shop.db-journal': 'x',
+    '.env~': 'A=1',
+    'id_rsa.bak': KEY,
+    'conf/db-password.txt.orig': 'x',
+    'shop/local_settings.py': 'SECRET_KEY = "a"',
+    'wp-config.php': 'x',
+    '.wp-config.php.swp': 'x',
     'shop.sql': 'INSERT INTO users VALUES (1);',
     'backups/monday.sql.gz': 'x',
     'shop.dump': 'x',
@@ -89,6 +98,8 @@ test('ignored build output, packages, certificates and samples are packed', asyn
     'example.env': 'A=',
     'empty.env': '',
     'Thumbs.db': 'x',
+    'app.py~': 'x',
+    'wp-config-sample.php': 'x',
     '.npmrc': `//registry.test/:_authToken=\${TOKEN}`,
   };
   assert.equal(await refusalOf(files), null);
@@ -153,6 +164,20 @@ for (const [name, pack] of Object.entries(PACKERS))
     for (const files of [IGNORED, inFolder(IGNORED), { '.git/info/exclude': '*.env', 'prod.env': 'A=1' }])
       await assert.rejects(uploaded(files), { exitCode: 2, message: new RegExp(`${name}: .*prod\\.env`) });
   });
+
+test('the advice for an archive with an enclosing folder works as written', async () => {
+  const filter = async (files: Record<string, string>) => {
+    using root = scratch({ 'app.zip': storedZip(files) });
+    return (await filterArchive(root.at('app.zip'), root.at('scratch'))).warnings;
+  };
+  const files = inFolder(inFolder({ ...APP, '.gitignore': '*.env', 'conf/prod.env': 'A=1' }));
+  await assert.rejects(filter(files), {
+    message: /such as \/conf\/prod\.env to top\/top\/\.fschedignore, or !\/conf\/prod\.env to/,
+  });
+  const [warning = ''] = await filter({ ...files, 'top/top/.fschedignore': '/conf/prod.env' });
+  assert.match(warning, /such as !\/conf\/prod\.env to its top\/top\/\.fschedignore/);
+  assert.deepEqual(await filter({ ...files, 'top/top/.fschedignore': '!/conf/prod.env' }), []);
+});
 
 test('a filtered archive retains links, modes and times, and gives the same bytes again', async () => {
   using root = scratch({ 'app/run': 'x', 'app/.env': 'A=1' });
