@@ -1,9 +1,11 @@
 /** Finds a project's Fetch handlers: by another platform's files, or by the exports of a module. */
-import { normalize } from 'node:path';
+import { join, normalize } from 'node:path';
 import type { Handler } from '../../../protocols/schema/function.ts';
-import { stringOf } from '../manifests/inputs.ts';
-import type { Choice, Project } from '../plans/project.ts';
+import { ancestorsOf, stringOf } from '../manifests/inputs.ts';
+import { type Choice, Project } from '../plans/project.ts';
+import { isImported } from '../runtimes/handler-evidence.ts';
 import { exportsWebHandler } from '../runtimes/javascript/web-handler.ts';
+import { prefixOf } from '../runtimes/static/public-paths.ts';
 import { WRANGLER_FILES } from './cloudflare.ts';
 import { edgeFunctionOf, NETLIFY_DIRECTORY, NETLIFY_FILE, netlifyScriptsOf } from './netlify.ts';
 import { readFetch } from './read.ts';
@@ -11,6 +13,10 @@ import { SCRIPT } from './reading.ts';
 import { API_DIRECTORY, apiScriptsOf, VERCEL_FILE } from './vercel.ts';
 
 const MAX_EXAMINED = 32;
+const MAX_DEPTH = 8;
+const FRONT_PAGES = ['index.html', 'public/index.html'];
+/** The files that mark the top of a platform's project. */
+export const MARKERS = [...WRANGLER_FILES, NETLIFY_FILE, VERCEL_FILE, 'firebase.json', ...FRONT_PAGES];
 const ENTRY = /^(?:src\/)?(?:index|main|app|worker|_worker|server|handler)\.\w+$/;
 /** Where each platform has its functions, and the file that shows that a project is for that platform. */
 const DIRECTORIES: readonly (readonly [platform: string, directory: RegExp, marker?: string])[] = [
@@ -21,10 +27,10 @@ const DIRECTORIES: readonly (readonly [platform: string, directory: RegExp, mark
   ['Supabase', /^supabase\/functions\//],
 ];
 
-export interface FetchStart {
+interface FetchStart {
   /** The value of the setting `fetch`. */
   readonly target: string;
-  /** The files that the platform's conventions make handlers. Empty for a single module. */
+  /** The files that the platform's conventions make handlers. */
   readonly files: readonly string[];
 }
 
@@ -33,20 +39,48 @@ export const isPlatformProject = (target: string): boolean => !SCRIPT.test(targe
 
 /** Whether the file is Vercel's middleware of a site. It returns nothing to let a page through, so it is no handler. */
 export const isMiddleware = (project: Project, file: string): boolean =>
-  /^middleware\.\w+$/.test(file) && ['index.html', 'public/index.html'].some((page) => project.has(page));
+  /^middleware\.\w+$/.test(file) && FRONT_PAGES.some((page) => project.has(page));
 
-/** Returns the platform in whose own directory a file is, whether or not fsched can serve that platform's project. */
-export function platformOf(
-  project: Project,
-  { file, name }: Pick<Handler, 'file' | 'name'>,
-): string | undefined {
+function platformOf(has: (path: string) => boolean, file: string, name: string): string | undefined {
   const [platform] =
     DIRECTORIES.find(
-      ([, directory, marker]) => directory.test(file) && (marker === undefined || project.has(marker)),
+      ([, directory, marker]) => directory.test(file) && (marker === undefined || has(marker)),
     ) ?? [];
   return (
     platform ?? (/^functions\//.test(file) && name.startsWith('onRequest') ? 'Cloudflare Pages' : undefined)
   );
+}
+
+function projectIn({ files }: Project, root: string): Project {
+  const prefix = prefixOf(root);
+  return new Project({
+    paths: files.paths.flatMap((path) => (path.startsWith(prefix) ? path.slice(prefix.length) : [])),
+    read: (path, ...range) => files.read(prefix + path, ...range),
+  });
+}
+
+/**
+ * Returns the platform's project that a function is part of, whether or not fsched can serve it. Its top may be any
+ * directory above the file.
+ */
+export async function ownerOf(
+  project: Project,
+  { file, name }: Pick<Handler, 'file' | 'name'>,
+): Promise<{ readonly description: string; readonly root: string } | undefined> {
+  for (const root of ancestorsOf(file).slice(0, MAX_DEPTH)) {
+    const has = (path: string): boolean => project.has(join(root, path));
+    const own = file.slice(prefixOf(root).length);
+    const platform = platformOf(has, own, name);
+    if (platform !== undefined) return { description: `a project for ${platform}`, root };
+    if (root !== '.' && !MARKERS.some(has)) continue;
+    const inner = root === '.' ? project : projectIn(project, root);
+    const starts = await platformStarts(inner);
+    const isPart =
+      starts.some(({ files }) => files.includes(own)) ||
+      (starts.length > 0 && SCRIPT.test(own) && (await isImported(inner.files, own)));
+    if (isPart) return { description: 'a Fetch project', root };
+  }
+  return undefined;
 }
 
 export async function fetchBuildOf(project: Project, target: string): Promise<Choice[]> {
@@ -60,8 +94,7 @@ async function firstHandlerIn(project: Project, files: readonly string[]): Promi
   return undefined;
 }
 
-/** @param scanned the files in which the search for Lambda's handlers has found one */
-export async function findFetchStarts(project: Project, scanned: readonly string[]): Promise<FetchStart[]> {
+async function platformStarts(project: Project): Promise<FetchStart[]> {
   const starts: FetchStart[] = [];
   const wrangler = WRANGLER_FILES.find((file) => project.has(file));
   if (wrangler !== undefined) {
@@ -77,7 +110,13 @@ export async function findFetchStarts(project: Project, scanned: readonly string
   const ofVercel = apiScriptsOf(project);
   const isOfVercel = project.has(VERCEL_FILE) || (await firstHandlerIn(project, ofVercel)) !== undefined;
   if (ofVercel.length > 0 && isOfVercel) starts.push({ target: API_DIRECTORY, files: ofVercel });
-  if (starts.length > 0) return starts;
+  return starts;
+}
+
+/** @param scanned the files in which the search for Lambda's handlers has found one */
+export async function findFetchStarts(project: Project, scanned: readonly string[]): Promise<string[]> {
+  const starts = await platformStarts(project);
+  if (starts.length > 0) return starts.map(({ target }) => target);
   const { main, module } = await project.table('package.json');
   const scripts = project.paths.filter((path) => SCRIPT.test(path));
   const entries = [
@@ -89,5 +128,5 @@ export async function findFetchStarts(project: Project, scanned: readonly string
     project,
     entries.filter((file) => !isMiddleware(project, file)),
   );
-  return target === undefined ? [] : [{ target, files: [] }];
+  return target === undefined ? [] : [target];
 }

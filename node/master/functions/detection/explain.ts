@@ -63,7 +63,7 @@ function headlineOf({ candidates: [first, second], problem }: Found, leaders: re
   const isContested = first?.kind === 'image' && second?.kind === 'server' && second.doubt === undefined;
   if (leaders.length > 1 || isContested)
     return 'the code has no handler, and the project can be started in several ways; choose one, or write a Procfile';
-  if (problem === undefined && first?.isOfPlatform)
+  if (first?.isOfPlatform && (problem === undefined || first.kind === 'fetch'))
     return `${first.source} is not deployed as a handler, because ${first.doubt}: to run it for every call, add ${flagsOf(first)}`;
   return problem ?? 'nothing in the code is evidently a handler or a server; choose what to start';
 }

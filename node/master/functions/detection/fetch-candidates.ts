@@ -1,17 +1,27 @@
 /** The candidates that serve Fetch handlers, and the doubts that they cast on others. */
 
 import { shellQuoted } from '../../../base/lib/shell-quote.ts';
+import { shown } from '../../../code/bundle/misnamed.ts';
 import type { Project } from '../../../code/plans/project.ts';
 import {
   fetchBuildOf,
   findFetchStarts,
   isMiddleware,
   isPlatformProject,
-  platformOf,
+  ownerOf,
 } from '../../../code/platforms/find.ts';
-import { isImported } from '../../../code/runtimes/handler-evidence.ts';
 import { exportsWebHandler, mayTakeRequest } from '../../../code/runtimes/javascript/web-handler.ts';
 import type { Candidate } from './candidate.ts';
+
+async function doubtOfOwner(project: Project, file: string, name = '') {
+  const owner = await ownerOf(project, { file, name });
+  if (owner === undefined) return undefined;
+  const place = ` in ${shown(`${owner.root}/`)} (deploy that directory itself, or pack only its contents)`;
+  return {
+    doubt: `it is part of ${owner.description}${owner.root === '.' ? '' : place}`,
+    isOfPlatform: true,
+  } as const;
+}
 
 /**
  * Returns them, and the handlers with a doubt for each that a platform would call with a request.
@@ -25,24 +35,13 @@ export async function withFetchCandidates(
     project,
     handlers.flatMap(({ start }) => (start?.handler?.runtime === 'node' ? start.entry : [])),
   );
-  const projects = starts.filter(({ target }) => isPlatformProject(target));
   const candidates: Candidate[] = [];
   for (const each of handlers) {
     const { file = '', name = '' } = each.start?.handler ?? {};
-    const isOfWorker = ['fetch', 'scheduled'].includes(name) && starts.some(({ target }) => target === file);
-    const platform = platformOf(project, { file, name });
-    const isOfProject =
-      projects.some(({ files }) => files.includes(file)) ||
-      (projects.length > 0 &&
-        each.start?.handler?.runtime === 'node' &&
-        (await isImported(project.files, file)));
+    const isOfWorker = ['fetch', 'scheduled'].includes(name) && starts.includes(file);
+    const owned = await doubtOfOwner(project, file, name);
     const text = `${file} gets events, as on Lambda: if it takes a Request, add --fetch ${shellQuoted(file)}`;
-    if (platform !== undefined || isOfProject)
-      candidates.push({
-        ...each,
-        doubt: `it is part of ${platform ? `a project for ${platform}` : 'a Fetch project'}`,
-        isOfPlatform: true,
-      });
+    if (owned !== undefined) candidates.push({ ...each, ...owned });
     else if (name === 'default' && isMiddleware(project, file) && exportsWebHandler(await project.text(file)))
       candidates.push({
         ...each,
@@ -53,13 +52,14 @@ export async function withFetchCandidates(
       candidates.push({ ...each, notes: [...(each.notes ?? []), { text }] });
     else candidates.push(each);
   }
-  for (const { target } of starts)
+  for (const target of starts)
     candidates.push({
       kind: 'fetch',
       evidence: 'fetch',
       source: target,
       settings: { fetch: target },
       builds: await fetchBuildOf(project, target),
+      ...(isPlatformProject(target) ? {} : await doubtOfOwner(project, target)),
     });
   return candidates;
 }

@@ -199,7 +199,7 @@ export async function gather(subject: Subject, onlyHandlers: boolean): Promise<F
   for (const each of ofCalls)
     handlers.push(
       each.kind === 'fetch'
-        ? { ...each, doubt: found.isOnlyDevelopment ? undefined : problem?.split('\n', 1)[0] }
+        ? { ...each, doubt: each.doubt ?? (found.isOnlyDevelopment ? undefined : problem?.split('\n', 1)[0]) }
         : await weighed(subject, each, others),
     );
   return {

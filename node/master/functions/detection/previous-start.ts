@@ -167,6 +167,7 @@ async function findPrevious(
     return same.find(hasSameBuild) ?? same[0];
   };
   const match = sameIn(candidates);
+  if (match?.isOfPlatform) return undefined;
   const [leader, rival] = leadersOf(candidates);
   if (match !== undefined && match === leader && rival === undefined) return match;
   const earlier = await read();

@@ -149,6 +149,16 @@ for (const more of [{}, { keepsSettings: true }])
     assert.match(said(), /no longer starts --handler/);
   });
 
+test('a Worker in an enclosing folder does not stay a function without its settings', async (t) => {
+  const { start } = setUp(t);
+  const worker = { 'top/index.js': 'export default { fetch() {} }' };
+  await start(worker);
+  await assert.rejects(
+    start({ ...worker, 'top/wrangler.json': '{"main": "index.js"}' }),
+    /part of .* in top\//,
+  );
+});
+
 test('a flag lasts if the earlier start has left the code', async (t) => {
   const { start } = setUp(t);
   const rewritten = { 'config.ru': '', 'public/index.html': '' };

@@ -199,3 +199,31 @@ test('the function of a platform that cannot be served is a handler only on requ
     );
   }
 });
+
+test("a platform's project in a subdirectory is refused, and the directory is named", async () => {
+  const worker = 'export default { fetch(request, env) { return env.FILES.fetch(request) } }';
+  for (const project of [
+    { 'netlify/functions/a.js': LAMBDA },
+    { 'netlify/functions/a.js': LAMBDA, 'netlify/functions/b.js': LAMBDA },
+    { 'netlify/functions/a.mjs': RESPONDS },
+    { 'netlify.toml': '[functions]\ndirectory = "jobs"', 'jobs/a.js': LAMBDA },
+    { 'netlify.toml': '', 'netlify/functions/a.js': "module.exports = require('../../a')", 'a.js': LAMBDA },
+    { 'vercel.json': '{}', 'api/a.js': LAMBDA },
+    { 'vercel.json': '{}', 'api/a.js': NODE },
+    { 'public/index.html': '', 'api/a.js': NODE },
+    { 'functions/index.js': 'export function onRequest(event) {}' },
+    { ...WRANGLER, 'src/index.js': worker },
+  ]) {
+    const files = Object.fromEntries(
+      Object.entries(project).map(([path, text]) => [`mono/site/${path}`, text]),
+    );
+    const found = await detectIn(memoryFiles({ ...files, 'README.md': '' }));
+    assert.match(
+      found.ok ? '' : found.error,
+      /is part of .* in mono\/site\/ \(deploy that directory itself/,
+      Object.keys(project).join(),
+    );
+  }
+  assert.equal(await choiceOf({ 'src/api/a.js': NODE }), '--fetch src/api/a.js');
+  assert.match(await choiceOf({ 'a/vercel.json': '{}', 'a/lambda.js': LAMBDA }), /^--handler/);
+});
