@@ -175,6 +175,7 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
         addLeftOut(error, uploaded.explain, uploaded.warnings);
         throw error;
       });
+      await uploaded.checkPlan?.(planned);
       return show(
         flags,
         { ...planned, warnings: [...uploaded.warnings, ...withoutRepeats(path, planned.warnings)] },

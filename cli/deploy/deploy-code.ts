@@ -91,11 +91,13 @@ export async function deployCode(
   client: ApiClient,
   body: DeployRequest,
   options: DeployOptions,
+  checkPlan?: (plan: DeployPlan) => Promise<void>,
 ): Promise<Deployment> {
   const { report, asks, onStart } = options;
   // Only a plan shows a loss of data, so the first request of a large upload gets a second chance.
   const plan = (await tryPlan(client, body)) ?? (asks ? await planUnlessOlder(client, body) : null);
   if (plan !== null) {
+    await checkPlan?.(plan);
     for (const line of describeDerived(plan)) report(line);
     await confirmPlans([{ plan, body }], options);
   }

@@ -2,7 +2,7 @@
 
 import { readFileSync, realpathSync, statSync } from 'node:fs';
 import { basename, join, relative, resolve } from 'node:path';
-import type { Deployment, DeployRequest } from '../../client/index.ts';
+import type { Deployment, DeployPlan, DeployRequest } from '../../client/index.ts';
 import { orNull } from '../../node/base/lib/or-null.ts';
 import { DOCKERFILES, whyNotDockerfile } from '../../node/code/plans/dockerfile.ts';
 import { CONFIG_FILE, type FunctionConfig } from '../../protocols/schema/function-config.ts';
@@ -33,6 +33,8 @@ export interface Uploaded {
   readonly warnings: readonly string[];
   /** Names the files that were left out, and that may explain a failure. */
   readonly explain?: (message: string) => string[];
+  /** Throws if the master's plan for the upload must not be carried out. */
+  readonly checkPlan?: (plan: DeployPlan) => Promise<void>;
   /** Returns what to deploy instead after this failure, or throws the failure. */
   readonly recover?: (error: unknown) => Promise<Uploaded>;
 }
@@ -84,7 +86,13 @@ export async function uploadSource(
       report,
       excludes,
     );
-    return { body: { ...fields, ...file }, warnings, explain };
+    const { refusePlatformPart } = await import('./platform-part.ts');
+    return {
+      body: { ...fields, ...file },
+      warnings,
+      explain,
+      checkPlan: (plan) => refusePlatformPart(path, plan),
+    };
   };
   const name = dockerfile ?? DOCKERFILES.find((each) => isFile(join(path, each)));
   if (name === undefined || name === false) return asCode();
@@ -149,11 +157,11 @@ export async function uploadSource(
 /** Deploys an upload, or else its replacement, whose warnings are then in `own`. */
 export async function deployUpload(
   client: ApiClient,
-  { body, warnings, explain, recover }: Uploaded,
+  { body, warnings, explain, recover, checkPlan }: Uploaded,
   options: DeployOptions,
 ): Promise<{ readonly deployed: Deployment; readonly own: readonly string[] }> {
   try {
-    return { deployed: await deployCode(client, body, options), own: warnings };
+    return { deployed: await deployCode(client, body, options, checkPlan), own: warnings };
   } catch (error) {
     addLeftOut(error, explain);
     if (recover === undefined) throw error;
