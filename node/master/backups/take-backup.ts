@@ -15,6 +15,7 @@ import {
 } from '../../cluster/recovery/repository/catalog.ts';
 import type { BackupRepository } from '../../cluster/recovery/repository/repository.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { mountedWith } from '../../cluster/state/volumes.ts';
 import { volumeGroups } from '../volumes/groups.ts';
 import { receive } from '../volumes/transfers.ts';
 import type { VolumeJob } from '../volumes/volume-job.ts';
@@ -172,7 +173,8 @@ class VolumeSaver {
     for (const [at, volume] of group.entries()) {
       const { tenant, name, sizeBytes } = volume;
       const archiveBytes = [firstBytes, ...otherArchiveBytes][at] ?? 0;
-      const part = { part: 'volume', ...tenantKey, name, sizeBytes } as const;
+      const mounted = mountedWith(volume, stateStore).map((each) => each.name);
+      const part = { part: 'volume', ...tenantKey, name, sizeBytes, group: mounted } as const;
       try {
         await repository.saveStream(
           id,

@@ -27,7 +27,7 @@ import {
 import { withRemedy } from '../../cluster/recovery/repository/restic-error.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Name } from '../../cluster/state/table.ts';
-import { mountedWith } from '../../cluster/state/volumes.ts';
+import { mountedWith, userOf } from '../../cluster/state/volumes.ts';
 import type { Archive, ImportRequest, VolumeTransfers } from '../volumes/transfers.ts';
 import type { VolumeView } from '../volumes/volume-service.ts';
 import type { PlanStore } from './plan-store.ts';
@@ -137,13 +137,30 @@ export class VolumeRestores extends PeriodicService {
       return conflict(
         `one function mounts ${nameVolumes(group)}: replace all these volumes with ${volumeCommand('restore', existing, '--force')}; ${alone}`,
       );
-    const [copy, ...others] = this.#copiesOf(group, finishedBy(backups.value, atMs));
+    const finished = finishedBy(backups.value, atMs);
+    const [copy, ...others] = this.#copiesOf(group, finished);
     if (copy === undefined || others.length + 1 < group.length) {
       const when = atMs === undefined ? '' : ` that was finished by ${formatIso(atMs)}`;
       const advice =
         group.length > 1 ? `; one function mounts them, so one backup must have them all; ${alone}` : '';
       return notFound(
         `there is no backup of ${nameVolumes(group)}${when}; see "fsched backups list"${advice}`,
+      );
+    }
+    const former = target === undefined ? this.#savedWith([copy, ...others], finished) : [];
+    // The client has asked its user only about today's group, and another function may mount the rest by now.
+    if (former.length > group.length) {
+      const [fitting = copy] = this.#copiesOf(former, finished);
+      const command = volumeCommand(
+        'restore',
+        request,
+        '--at',
+        formatIso(fitting.atMs),
+        '--as',
+        request.name,
+      );
+      return conflict(
+        `${nameVolumes(former)} ${copy.group ? 'were' : 'may have been'} backed up as those of one function, so restoring only some could mix their data: restore each one from the same backup, starting with ${command}`,
       );
     }
     const view = await this.#import(copy, others, { ...request, name: target ?? request.name });
@@ -201,6 +218,25 @@ export class VolumeRestores extends PeriodicService {
   #copiesOf(group: readonly Name[], backups: readonly SavedBackup[]): SavedVolume[] {
     const keys = group.map((each) => volumeKeyOf(each, this.#deps.stateStore.tenants));
     return fittingCopies(backups, keys);
+  }
+
+  /**
+   * Returns the volumes of some copies, and those that shared a function with them at the time of the backup. If the
+   * backup does not say, that may be any volume that no function mounts now.
+   */
+  #savedWith(copies: readonly SavedVolume[], backups: readonly SavedBackup[]): Name[] {
+    const { stateStore } = this.#deps;
+    const isUnused = (volume: Name): boolean =>
+      !userOf(volume, stateStore.tasks(), ({ name }) => stateStore.taskNamed(name, volume.tenant));
+    const all = copies.flatMap((copy): Name[] => {
+      const { tenant, group } = copy;
+      const saved = backups.find(({ volumes }) => volumes.includes(copy))?.volumes ?? [];
+      return (
+        group?.map((name) => ({ tenant, name })) ??
+        saved.filter((each) => each.tenant === tenant && isUnused(each))
+      );
+    });
+    return [...new Map([...copies, ...all].map((each) => [each.name, each])).values()];
   }
 
   async #readCatalog(): Promise<Answer<readonly SavedBackup[]>> {

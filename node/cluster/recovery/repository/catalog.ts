@@ -41,6 +41,8 @@ export interface SavedVolume extends VolumeKey, Pick<Volume, 'sizeBytes'> {
   readonly snapshot: string;
   /** When its backup was finished. */
   readonly atMs: number;
+  /** The names of all volumes that its function mounted then. Release 0.7.0 did not record them. */
+  readonly group?: readonly string[];
 }
 
 export interface SavedBackup {
@@ -79,8 +81,13 @@ export type Part =
     >)
   | ({ readonly part: 'volume' } & Omit<SavedVolume, 'snapshot' | 'atMs'>);
 
+/** restic would split a tag at a comma. */
+const LIST_SEPARATOR = '+';
+
 export const tagsOf = (backup: string, part: Part): string[] =>
-  Object.entries({ fsched: FORMAT, backup, ...part }).map(([key, value]) => `${key}=${value}`);
+  Object.entries({ fsched: FORMAT, backup, ...part }).map(
+    ([key, value]) => `${key}=${[value].flat().join(LIST_SEPARATOR)}`,
+  );
 
 export const archiveOf = ({ tenant, name }: Pick<Volume, 'tenant' | 'name'>): string =>
   `${tenant}_${name}.tar`;
@@ -127,13 +134,14 @@ export function catalogOf(snapshots: readonly Snapshot[]): Catalog | null {
     }
     const { atMs, fields } = keys;
     const volumes = volume.map(
-      ({ snapshot, fields: { tenant = '', name = '', tenantSinceMs, sizeBytes } }) => ({
+      ({ snapshot, fields: { tenant = '', name = '', tenantSinceMs, sizeBytes, group } }) => ({
         snapshot,
         atMs,
         tenant,
         name,
         tenantSinceMs: Number(tenantSinceMs),
         sizeBytes: Number(sizeBytes),
+        ...(group !== undefined && { group: group.split(LIST_SEPARATOR) }),
       }),
     );
     const { clusterId = '', series = '', isComplete, keepSeconds } = fields;

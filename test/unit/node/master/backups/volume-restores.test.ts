@@ -360,3 +360,33 @@ test('until all nodes are upgraded, only a single volume can be restored', async
   assert.deepEqual(ids(), ['v1', 'v3']);
   assert.equal(codeOf(await restore({ target: 'data' })), 'OK');
 });
+
+test('volumes that were saved as those of one function are not restored apart once it is gone', async () => {
+  const { restore, apply, stateStore, backUpHalf, clock, world } = await setUpPair();
+  const at = new Date(clock.nowMs()).toISOString();
+  await backUpHalf();
+  for (const { id } of stateStore.tasks()) apply({ type: 'task-delete', taskId: id });
+  const refusal = problemOf(await restore());
+  assert.match(refusal, /data, files/);
+  assert.ok(refusal.includes(`--at ${at} --as data`), `it names the backup that has both: ${refusal}`);
+  assert.deepEqual(world.imported, []);
+  assert.equal(codeOf(await restore({ target: 'data' })), 'OK');
+});
+
+test('nor once it has detached one, until a backup has them apart', async () => {
+  const { restore, apply, backUp } = await setUpPair();
+  apply({ type: 'task-create', task: mounting({ id: 'next' }, ['data:/data']) });
+  for (const name of ['data', 'files']) assert.match(problemOf(await restore({ name })), /--as/, name);
+  await backUp();
+  for (const name of ['data', 'files']) assert.equal(codeOf(await restore({ name })), 'OK', name);
+});
+
+test('in a backup of release 0.7.0, any volume that has no function now may belong to the wanted one', async () => {
+  const { restore, restores, apply, repository } = await setUpPair();
+  for (const each of repository.snapshots) each.tags = each.tags.filter((tag) => !tag.startsWith('group='));
+  restores.forgetCatalog();
+  assert.equal(codeOf(await restore()), 'OK');
+  assert.equal(codeOf(await restore({ tenant: 'acme', name: 'books' })), 'OK');
+  apply({ type: 'task-create', task: mounting({ id: 'next' }, ['data:/data']) });
+  assert.match(problemOf(await restore()), /data, files.*--as data/);
+});
