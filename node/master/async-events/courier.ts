@@ -19,6 +19,7 @@ import { useOfQueue } from '../../cluster/state/outside-uses.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import type { SecretService } from '../access/secret-service.ts';
+import { maskedError } from '../problems/explain.ts';
 import { reportedVersionOf } from '../runs/event-spec.ts';
 import { type EventStore, MAX_RECORD_BYTES } from '../runs/event-store.ts';
 import { resolveTenantKey } from '../runs/idempotency-keys.ts';
@@ -78,7 +79,8 @@ export class Courier {
     const { taskId, qualifier, asyncEvent } = run.spec;
     const task = stateStore.task(taskId);
     const version = asyncEvent?.executedVersion ?? (task && reportedVersionOf(task, qualifier, stateStore));
-    return succeed({ run, event: event.value, value: value.value, version });
+    const mask: Outcome['mask'] = (error) => maskedError(error, run, this.#deps);
+    return succeed({ run, event: event.value, value: value.value, version, mask });
   }
 
   /** The idempotency key makes a delivery that a new master repeats create no second run. */

@@ -3,6 +3,7 @@
  * https://docs.aws.amazon.com/lambda/latest/dg/invocation-async-retain-records.html
  */
 
+import type { HandlerException } from '../../../protocols/schema/function.ts';
 import type { EarlierAttempt, Run } from '../../../protocols/schema/run.ts';
 import { formatIso } from '../../base/lib/format.ts';
 import { errorDocumentOf } from '../../calls/entries/lambda/invoke-result.ts';
@@ -17,6 +18,8 @@ export interface Outcome {
   readonly value: string | null;
   /** The version that ran, as a direct call reports it, if it is still known. */
   readonly version: string | undefined;
+  /** Hides the run's secrets, because a destination does not know them and so could not hide them itself. */
+  readonly mask: (error: HandlerException) => HandlerException;
 }
 
 /** False for an attempt that a node refused or lost before it started. */
@@ -28,11 +31,11 @@ export const invocationsOf = ({ attempts, earlierAttempts = [] }: Run): number =
 const hasExpired = ({ state, result }: Run): boolean => state === 'timed_out' && result === null;
 
 /** Describes why the run ended. For an expired event, that is the last attempt that ran. */
-function errorOf(run: Run): ReturnType<typeof errorDocumentOf> {
+function errorOf({ run, mask }: Outcome): ReturnType<typeof errorDocumentOf> {
   const { state, error, result } = hasExpired(run) ? (run.earlierAttempts?.findLast(hasRun) ?? run) : run;
   const exception = result?.exception ?? { type: 'Error', message: error ?? state, stack: '' };
   const failure = state === 'timed_out' ? 'timeout' : result?.exception ? 'exception' : 'crash';
-  return errorDocumentOf(failure, exception, run.spec.id);
+  return errorDocumentOf(failure, mask(exception), run.spec.id);
 }
 
 function conditionOf(run: Run): string {
@@ -40,7 +43,8 @@ function conditionOf(run: Run): string {
   return hasExpired(run) ? 'EventAgeExceeded' : 'RetriesExhausted';
 }
 
-export function recordOf({ run, event, value, version }: Outcome): string {
+export function recordOf(outcome: Outcome): string {
+  const { run, event, value, version } = outcome;
   const { spec, state, finishedAtMs } = run;
   const attempts = invocationsOf(run);
   const { qualifier = '$LATEST' } = spec;
@@ -59,7 +63,7 @@ export function recordOf({ run, event, value, version }: Outcome): string {
   const head = { version: '1.0', timestamp: formatIso(finishedAtMs ?? 0), requestContext };
   const request = `${JSON.stringify(head).slice(0, -1)},"requestPayload":${event ?? '{}'}`;
   if (attempts === 0) return `${request}}`;
-  const payload = hasFailed ? JSON.stringify(errorOf(run)) : (value ?? 'null');
+  const payload = hasFailed ? JSON.stringify(errorOf(outcome)) : (value ?? 'null');
   return `${request},"responseContext":${JSON.stringify(responseContext)},"responsePayload":${payload}}`;
 }
 
@@ -69,8 +73,9 @@ export const messageOfJson = (json: string): QueueMessage => ({
   attributes: {},
 });
 
-export function deadLetterOf({ run, event }: Outcome): QueueMessage {
-  const text = errorOf(run)
+export function deadLetterOf(outcome: Outcome): QueueMessage {
+  const { run, event } = outcome;
+  const text = errorOf(outcome)
     .errorMessage.slice(0, MAX_ERROR_BYTES)
     .toWellFormed()
     .replace(/[^\t\n\r -\ufffd\u{10000}-\u{10ffff}]/gu, '\ufffd');

@@ -1,6 +1,7 @@
 /** Prepares problems and runs for messages that leave the cluster: it adds the logged exception, and hides secrets. */
 import { setImmediate } from 'node:timers/promises';
 import { MAX_FAILURE_LENGTH } from '../../../protocols/schema/call-outcomes.ts';
+import type { HandlerException } from '../../../protocols/schema/function.ts';
 import type { LogEntry } from '../../../protocols/schema/function-activity.ts';
 import type { Problem } from '../../../protocols/schema/problem.ts';
 import type { ProblemCode } from '../../../protocols/schema/problem-codes.ts';
@@ -43,7 +44,7 @@ export function causeIn(output: string, hasEnded: boolean): string {
   return (lines.findLast((line) => EXCEPTION.test(line)) ?? (hasEnded ? lines.at(-1) : ''))?.trim() ?? '';
 }
 
-type Keys = Pick<ExplainDependencies, 'stateStore' | 'secretService'>;
+type Keys = Pick<ExplainDependencies, 'secretService'> & { readonly stateStore: Pick<StateStore, 'task'> };
 
 /** Null if they cannot be opened. A finished run's own secrets never can, because they have been erased. */
 function secretsOfRun({ spec }: Run, { stateStore, secretService }: Keys): Secret[] | null {
@@ -80,11 +81,22 @@ function hiderOf(secrets: readonly Secret[]): (text: string) => string {
   return (text) => hide(secrets.length > 0 ? text.replace(/(?<!\S)\S*…\S*/g, '…') : text);
 }
 
+/** Returns an error of a finished run as a destination may see it. */
+export function maskedError(
+  { type, message, stack }: HandlerException,
+  run: Run,
+  keys: Keys,
+): HandlerException {
+  const secrets = secretsOfRun(run, keys);
+  if (secrets === null) return { type: 'Error', message: LEFT_OUT, stack: '' };
+  const hide = hiderOf(secrets);
+  return { type: hide(type), message: hide(message), stack: hide(stack) };
+}
+
 /** Returns a finished run as a webhook may see it. */
 export function withoutSecrets(run: Run, keys: Keys): Run {
   if (run.error === null) return run;
-  const secrets = secretsOfRun(run, keys);
-  return { ...run, error: secrets === null ? LEFT_OUT : hiderOf(secrets)(run.error) };
+  return { ...run, error: maskedError({ type: '', message: run.error, stack: '' }, run, keys).message };
 }
 
 export async function explain(problem: Problem, deps: ExplainDependencies): Promise<Problem> {

@@ -279,3 +279,35 @@ test('a record that is too large for a plain program is dropped', async () => {
     lastDrop: { reason: 'the record is too large for plain' },
   });
 });
+
+const SECRET = 'hunter2-x9';
+
+/** Fails an event with an exception that quotes the secret, and returns what the destination and the queue get. */
+async function deliverQuote(open: ReturnType<typeof start>['world']['open']) {
+  const all = start({ onFailure: 'alert', deadLetterQueue: QUEUE });
+  all.deploy('alert');
+  all.world.open = open;
+  const exception = { type: SECRET, message: `bad key ${SECRET}`, stack: `line 1\nlogin("${SECRET}")` };
+  all.end(await all.submit('1'), 'failed', { exception });
+  await all.wait(1);
+  return {
+    error: JSON.parse(all.queued()[0]?.parameters ?? '').responsePayload,
+    letter: all.world.sent[0]?.message.attributes.ErrorMessage,
+  };
+}
+
+test('secrets are masked in the error that a destination and a dead-letter queue get', async () => {
+  const { error, letter } = await deliverQuote(() => succeed([{ name: 'K', value: Buffer.from(SECRET) }]));
+  assert.partialDeepStrictEqual(error, {
+    errorType: '[secret]',
+    errorMessage: 'bad key [secret]',
+    stackTrace: ['line 1', 'login("[secret]")'],
+  });
+  assert.equal(letter, 'bad key [secret]');
+});
+
+test('the error is left out if the secrets are gone', async () => {
+  const delivered = await deliverQuote(() => fail({ code: 'NO_KEY', message: 'erased' }));
+  assert.match(delivered.error.errorMessage, /left out/);
+  assert.ok(!JSON.stringify(delivered).includes(SECRET));
+});

@@ -43,6 +43,12 @@ test("an expired event's record has the error of the last attempt that ran", asy
   apply({ type: 'run-assign', runId, assignment: assignment({ attempt: 2 }) });
   apply({ type: 'run-requeue', runId, attempt: 2, reason: 'its node refused it', atMs: 1 });
   apply({ ...EXPIRE, runId, atMs: 2 });
-  const record = recordOf({ run: current(runId), event: null, value: null, version: '1' });
+  const record = recordOf({
+    run: current(runId),
+    event: null,
+    value: null,
+    version: '1',
+    mask: (error) => error,
+  });
   assert.equal(JSON.parse(record).responsePayload.errorType, 'KeyError');
 });

@@ -1,6 +1,7 @@
 /** The real state machine, run service, archive and event services, with a fake log and a fake queue. */
 import assert from 'node:assert/strict';
 import type { QueueSending, Sent } from '../../../../../node/calls/sources/types.ts';
+import type { SecretService } from '../../../../../node/master/access/secret-service.ts';
 import { createAsyncEvents } from '../../../../../node/master/async-events/index.ts';
 import type { SubmitRequest } from '../../../../../node/master/requests.ts';
 import { RunService } from '../../../../../node/master/runs/run-service.ts';
@@ -32,6 +33,7 @@ export function rig(settings: FunctionSettings = {}, level = SUPPORTED_LEVEL) {
     room: Number.POSITIVE_INFINITY,
     commits: true,
     sent: [] as QueueSending[],
+    open: (_owner: string): ReturnType<SecretService['open']> => succeed([]),
     queue: (_sending: QueueSending): Sent | Promise<Sent> => succeed(undefined),
   };
   const full: ApiFailure = { code: 'QUEUE_FULL', message: 'the queue is full', retryAfterSeconds: 1 };
@@ -64,7 +66,7 @@ export function rig(settings: FunctionSettings = {}, level = SUPPORTED_LEVEL) {
     createAsyncEvents({
       ...common,
       runs,
-      secretService: emptySecretService,
+      secretService: { open: (owner) => world.open(owner) },
       propose: async (command: Command) =>
         world.commits ? succeed(apply(command)) : fail({ code: 'NOT_LEADER', leader: null }),
       async sendToQueue(sending) {
