@@ -45,8 +45,9 @@ export async function examine(
     `${subject.kind === 'volume' ? 'volume ' : ''}${subject.tenant}/${functionName ?? (subject.kind === 'volume' ? subject.name : '')}`;
   const problemsBy = Map.groupBy(unwrap(found), keyOf);
   const failedDeploys = new Set(
-    unwrap(await backend.failedDeploys()).flatMap(({ superseded, tenant, functionName: name }) =>
-      superseded ? [] : functionKey({ tenant, name }),
+    unwrap(await backend.failedDeploys()).flatMap(({ superseded, stage, tenant, functionName: name }) =>
+      // At these stages a deploy is refused, which says nothing about the function's code.
+      superseded || stage === 'inspect' || stage === 'commit' ? [] : functionKey({ tenant, name }),
     ),
   );
   const failedEvents = Map.groupBy(backend.asyncEvents().failed, functionKey);

@@ -93,6 +93,21 @@ test('the list has the newest version, kind, health, URL and calls of each funct
   assert.deepEqual([total, (await list(`?cursor=${next}`)).functions], [7, functions.slice(5)]);
 });
 
+test('a deploy that was refused leaves the health of the live version as it is', async () => {
+  const backend = new FakeBackend();
+  backend.stateStore.tasks = [handlerTask('shop')];
+  await using rest = await startRest({}, backend);
+  const failure = { id: 'd', failedAtMs: 1, summary: '', output: '', superseded: false, runId: null };
+  const healthAfter = async (stage: 'inspect' | 'build' | 'commit') => {
+    backend.failedDeploys = async () =>
+      succeed([{ ...failure, stage, tenant: 'default', functionName: 'shop' }]);
+    return ((await rest.call('GET', '/functions')).json as FunctionList).functions[0]?.health;
+  };
+  assert.equal(await healthAfter('inspect'), 'idle');
+  assert.equal(await healthAfter('commit'), 'idle');
+  assert.equal(await healthAfter('build'), 'degraded');
+});
+
 test("a tenant's token sees and deletes only its own functions, and no RabbitMQ trigger", async () => {
   const backend = new FakeBackend();
   backend.stateStore.tasks = [handlerTask('other'), { ...handlerTask('shop'), tenant: 'acme' }];
