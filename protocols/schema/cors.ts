@@ -1,4 +1,5 @@
 /** CORS settings of a function URL or a route set. The fields and bounds are those of Lambda's URL configuration. */
+import type * as tldts from 'tldts';
 import Type from 'typebox';
 import { listOf, type Value, whole } from './fields.ts';
 
@@ -39,8 +40,27 @@ export type Cors = Value<typeof Cors>;
 /** A host, or the hosts of a domain with at least two labels, and any port. */
 const BOUNDED_ORIGIN = /^[^*]*(?::\*)?$|^[^:]+:\/\/[^:]*\.[\w-]+\.[a-z][\w-]*(?::[\d*]+)?$/i;
 
+/** The labels of a host after its last wildcard. */
+const WILDCARD_DOMAIN = /\*[^.:*]*\.([^:*]+)(?::.*)?$/;
+
+let suffixes: typeof tldts | undefined;
+
+/** Whether anyone can register a name in the domain, by the Public Suffix List. Loading the list would delay every start. */
+function isPublicSuffix(domain: string): boolean {
+  // The bundler includes a library only if it sees a literal `require`. `createRequire` is for running from source.
+  suffixes ??= (
+    typeof require === 'undefined'
+      ? process.getBuiltinModule('node:module').createRequire(import.meta.url)('tldts')
+      : require('tldts')
+  ) as typeof tldts;
+  return suffixes.getDomain(domain, { allowPrivateDomains: true }) === null;
+}
+
 /** Whether anyone can have a site that matches an allowed origin. Such a site never gets a visitor's credentials. */
-export const isOpenOrigin = (pattern: string): boolean => !BOUNDED_ORIGIN.test(pattern);
+export function isOpenOrigin(pattern: string): boolean {
+  const domain = WILDCARD_DOMAIN.exec(pattern)?.[1];
+  return !BOUNDED_ORIGIN.test(pattern) || (domain !== undefined && isPublicSuffix(domain));
+}
 
 /** Returns why new settings are refused, or null. */
 export function corsProblem(cors: Cors | null | undefined): string | null {

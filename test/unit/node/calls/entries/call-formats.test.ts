@@ -230,6 +230,7 @@ test('CORS grants a wildcard only without credentials, and a preflight only for 
   for (const open of ['https://*', 'https://*.test', 'https://*b.test', 'https://a.b.*', 'https://a.b.test*'])
     assert.equal(withCredentials('https://a.b.test', open), 'origin,https://a.b.test', open);
   assert.equal(withCredentials('http://1.2.3.4', 'http://*.3.4'), 'origin,http://1.2.3.4');
+  assert.equal(withCredentials('https://a.github.io', 'https://*.github.io'), 'origin,https://a.github.io');
   for (const own of ['https://a.b.test:1', 'https://*.b.test:1', 'https://a*.B.test:*', 'https://a.b.test:*'])
     assert.equal(
       withCredentials('https://a.b.test:1', '*', own),
