@@ -32,6 +32,7 @@ import {
   putFoundingToken,
 } from './access/founding-token.ts';
 import { RegistryLoginService } from './access/registry-login-service.ts';
+import { withoutSecrets } from './access/run-secrets.ts';
 import { SecretService } from './access/secret-service.ts';
 import { TenantService } from './access/tenant-service.ts';
 import { TokenService } from './access/token-service.ts';
@@ -74,7 +75,7 @@ import { SandboxSurvey } from './functions/sandbox-survey.ts';
 import { TaskService } from './functions/task-service.ts';
 import { LambdaService } from './lambda/service.ts';
 import { resolveFunction } from './names.ts';
-import { type ExplainDependencies, explain, withoutSecrets } from './problems/explain.ts';
+import { type ExplainDependencies, explain } from './problems/explain.ts';
 import { ProblemFinder, type ProblemFinderDependencies } from './problems/finder.ts';
 import { BackgroundProfiler, type BackgroundProfilerOptions } from './profiling/background-profiler.ts';
 import { BenchmarkService } from './profiling/benchmark-service.ts';

@@ -18,8 +18,8 @@ import { eventSettingsOf, taskOfOutlet } from '../../cluster/state/event-setting
 import { useOfQueue } from '../../cluster/state/outside-uses.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
+import { maskedError } from '../access/run-secrets.ts';
 import type { SecretService } from '../access/secret-service.ts';
-import { maskedError } from '../problems/explain.ts';
 import { reportedVersionOf } from '../runs/event-spec.ts';
 import { type EventStore, MAX_RECORD_BYTES } from '../runs/event-store.ts';
 import { resolveTenantKey } from '../runs/idempotency-keys.ts';

@@ -1,7 +1,6 @@
-/** Prepares problems and runs for messages that leave the cluster: it adds the logged exception, and hides secrets. */
+/** Prepares problems for messages that leave the cluster: it adds the logged exception, and hides secrets. */
 import { setImmediate } from 'node:timers/promises';
 import { MAX_FAILURE_LENGTH } from '../../../protocols/schema/call-outcomes.ts';
-import type { HandlerException } from '../../../protocols/schema/function.ts';
 import type { LogEntry } from '../../../protocols/schema/function-activity.ts';
 import type { Problem } from '../../../protocols/schema/problem.ts';
 import type { ProblemCode } from '../../../protocols/schema/problem-codes.ts';
@@ -11,7 +10,7 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { shortened } from '../../../protocols/schema/text.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { secretsHider } from '../access/hide-secrets.ts';
+import { hiderOf, LEFT_OUT, secretsOfRun } from '../access/run-secrets.ts';
 import type { SecretService } from '../access/secret-service.ts';
 
 export interface ExplainDependencies {
@@ -32,7 +31,6 @@ const LOGGED: readonly ProblemCode[] = ['calls-failing', 'crash-loop', 'workers-
 export const RECENT_MS = 120_000;
 /** Bounds the search for secrets. The versions of a function mostly have the same ones, which count once. */
 const MAX_SEARCHED_BYTES = 2 * MAX_SECRETS_BYTES;
-const LEFT_OUT = 'its cause is left out, because it could quote a secret';
 const SEARCHED_CHARACTERS = 64 * 1024;
 /** The line of a stack trace that names the exception, as most languages write it. */
 const EXCEPTION =
@@ -44,20 +42,10 @@ export function causeIn(output: string, hasEnded: boolean): string {
   return (lines.findLast((line) => EXCEPTION.test(line)) ?? (hasEnded ? lines.at(-1) : ''))?.trim() ?? '';
 }
 
-type Keys = Pick<ExplainDependencies, 'secretService'> & { readonly stateStore: Pick<StateStore, 'task'> };
-
-/** Null if they cannot be opened. A finished run's own secrets never can, because they have been erased. */
-function secretsOfRun({ spec }: Run, { stateStore, secretService }: Keys): Secret[] | null {
-  const task = stateStore.task(spec.taskId);
-  const ofTask = task && secretService.open(`task ${task.id}`, task.secrets);
-  const own = secretService.open(`run ${spec.id}`, spec.secrets);
-  return ofTask?.ok && own.ok ? [...ofTask.value, ...own.value] : null;
-}
-
 /** Callers can name any version, and a program can quote an earlier secret that it has stored. */
 async function secretsOfVersions(
   versions: readonly Task[],
-  { secretService }: Keys,
+  { secretService }: ExplainDependencies,
 ): Promise<Secret[] | null> {
   const distinct = new Map<string, Secret>();
   let bytes = 0;
@@ -73,30 +61,6 @@ async function secretsOfVersions(
     if (secrets.length > 0) await setImmediate();
   }
   return [...distinct.values()];
-}
-
-/** Also drops the words at a cut, where too little of a secret may be left to recognize it. */
-function hiderOf(secrets: readonly Secret[]): (text: string) => string {
-  const hide = secretsHider(secrets);
-  return (text) => hide(secrets.length > 0 ? text.replace(/(?<!\S)\S*…\S*/g, '…') : text);
-}
-
-/** Returns an error of a finished run as a destination may see it. */
-export function maskedError(
-  { type, message, stack }: HandlerException,
-  run: Run,
-  keys: Keys,
-): HandlerException {
-  const secrets = secretsOfRun(run, keys);
-  if (secrets === null) return { type: 'Error', message: LEFT_OUT, stack: '' };
-  const hide = hiderOf(secrets);
-  return { type: hide(type), message: hide(message), stack: hide(stack) };
-}
-
-/** Returns a finished run as a webhook may see it. */
-export function withoutSecrets(run: Run, keys: Keys): Run {
-  if (run.error === null) return run;
-  return { ...run, error: maskedError({ type: '', message: run.error, stack: '' }, run, keys).message };
 }
 
 export async function explain(problem: Problem, deps: ExplainDependencies): Promise<Problem> {
