@@ -35,7 +35,9 @@ function errorOf({ run, mask }: Outcome): ReturnType<typeof errorDocumentOf> {
   const { state, error, result } = hasExpired(run) ? (run.earlierAttempts?.findLast(hasRun) ?? run) : run;
   const exception = result?.exception ?? { type: 'Error', message: error ?? state, stack: '' };
   const failure = state === 'timed_out' ? 'timeout' : result?.exception ? 'exception' : 'crash';
-  return errorDocumentOf(failure, mask(exception), run.spec.id);
+  // Such a run has only fsched's own reason, which stays readable after its version has been deleted.
+  const isOwnText = state === 'cancelled' && result === null;
+  return errorDocumentOf(failure, isOwnText ? exception : mask(exception), run.spec.id);
 }
 
 function conditionOf(run: Run): string {
