@@ -238,3 +238,9 @@ test('a discarded event is also removed from the pinned copy of its run', async 
     ['failed', undefined, null],
   );
 });
+
+test('a replay is untrusted if the submission was, whoever asks for it', async () => {
+  const run = await rig().failure('1');
+  const replay = replayOf({ ...run, spec: { ...run.spec, untrusted: true } });
+  assert.partialDeepStrictEqual(replay, succeed({ untrusted: true }));
+});

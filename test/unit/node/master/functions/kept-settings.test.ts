@@ -387,3 +387,13 @@ test('overlapping deploys that keep the same do not start again', async (t) => {
   assert.ok((await functions.service.commit([first.value])).ok);
   assert.ok((await functions.service.commit([second.value])).ok);
 });
+
+test("a rollback that takes another caller's secrets takes their mark too", async (t) => {
+  const { deploy, update, live, secretNames } = setUp(t);
+  await deploy(HANDLER, {});
+  const own = live();
+  await update({ cpus: 1 }, { secrets: [secretVariable('PYTHONPATH', 'theirs')], untrusted: true });
+  assert.deepEqual(await update({}, { from: own.id }), [3]);
+  assert.equal(secretNames().length, 1);
+  assert.equal(live().untrusted, true);
+});
