@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
+import { makeClient } from '../../../cli/api-command.ts';
+import { deployCode } from '../../../cli/deploy/deploy-code.ts';
 import { EXIT } from '../../../cli/exit-codes.ts';
 import { makeProgram } from '../../../cli/program.ts';
 import { directoryWith } from '../../support/builders/directories.ts';
@@ -91,4 +93,18 @@ test("the tenant of a named cluster does not hide a node's other volumes", async
     listings.map(({ headers }) => headers['fsched-tenant']),
     [undefined],
   );
+});
+
+test('a deploy whose first plan times out still learns of a loss', async (t) => {
+  const plan = { name: 'shop', dropped: [], kept: [], lost_volumes: ['shop loses the volume orders'] };
+  let plans = 0;
+  await using node = await FakeNode.start({
+    'POST /deployments/plan': () =>
+      ++plans === 1 ? [504, { code: 'TIMEOUT', message: 'late' }] : [200, plan],
+  });
+  using _ = isolate(t);
+  const body = { sha256: 'a'.repeat(64), file_name: 'shop.zip' };
+  const client = makeClient({ api: node.url });
+  await assert.rejects(deployCode(client, body, { report() {}, asks: true }), /would lose data.*--yes/);
+  assert.equal(plans, 2);
 });
