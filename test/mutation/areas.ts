@@ -140,13 +140,16 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/master/access/trusted-code.ts',
       'node/master/functions/ended-references.ts',
       'node/master/projects/project-effects.ts',
+      'node/master/scheduler/filters/trusted-code.ts',
       'node/worker/process/trusted-code.ts',
+      'protocols/schema/trust.ts',
     ],
     moreTests: [
       'node/api/rest/{effects,exec}',
       'node/cluster/state/tenant-references',
       'node/master/functions/permissions',
       'node/master/projects/effects',
+      'node/master/runs/scheduling-trust',
       'node/worker/trusted-code',
     ],
   },
@@ -265,11 +268,15 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/api/service/member-problems.ts',
       'node/calls/entries/abandoned-calls.ts',
       'node/calls/routing/{outage-rule,outcome-log}.ts',
-      'node/master/access/hide-secrets.ts',
+      'node/master/access/{hide,run}-secrets.ts',
       'node/master/{,triggers/}problems/*.ts',
       'protocols/schema/problem.ts',
     ],
-    moreTests: ['node/master/triggers/problem-*', '../model/cluster/features/problems'],
+    moreTests: [
+      'node/master/async-events/deliveries',
+      'node/master/triggers/problem-*',
+      '../model/cluster/features/problems',
+    ],
   },
   triggers: {
     sources: ['node/master/triggers/*.ts', 'node/master/triggers/queue/*.ts'],
@@ -366,11 +373,16 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   fetch: {
     sources: [
+      'cli/deploy/platform-part.ts',
       'node/code/platforms/*.ts',
       'node/code/runtimes/fetch/!(fetch-program|globals).ts',
-      'node/code/runtimes/javascript/web-handler.ts',
+      'node/code/runtimes/javascript/{interop,web-handler}.ts',
     ],
-    moreTests: ['node/code/{platforms,runtimes/fetch}/*', 'node/master/functions/detection/fetch'],
+    moreTests: [
+      'cli/platform-part',
+      'node/code/{platforms,runtimes/fetch}/*',
+      'node/master/functions/detection/fetch',
+    ],
   },
   plans: {
     sources: ['node/code/plans/*.ts', 'node/code/manifests/{go-mod,go-source,pom}.ts'],
