@@ -40,7 +40,7 @@ function assertRefused({ status, text }: Reply, problem = /DEBUG on/): void {
 /** Version 1 has DEBUG, and version 2 has not. Both need a token. */
 async function withTwoVersions(api: Caller): Promise<void> {
   await api.deploy('shop', DJANGO, { ...SERVER, ...DEBUG, url: 'token' });
-  await api.deploy('shop', DJANGO, { ...SERVER, url: 'token' });
+  await api.deploy('shop', DJANGO, { ...SERVER, url: 'token', keep_settings: false });
 }
 
 test('a deploy or an update cannot make debug mode public, with or without verification', async () => {
@@ -151,7 +151,7 @@ test('an earlier version with a volume serves again only if it has passed', asyn
   const { api } = cluster.first;
   const settings = { ...SERVER, volumes: ['books:/db'] };
   await api.deploy('shop', DJANGO, { ...settings, ...DEBUG });
-  const second = await api.deploy('shop', DJANGO, settings);
+  const second = await api.deploy('shop', DJANGO, { ...settings, keep_settings: false });
   await api.ok('PUT', '/routes/web', routeTo('shop'));
   assertRefused(await deploy(api, { ...settings, ...DEBUG }));
   assert.equal(await pageOf(api, 'web'), 'safe');

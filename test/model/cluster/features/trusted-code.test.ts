@@ -187,7 +187,7 @@ test('a node that has lost its sandbox stops untrusted functions until an admini
   assertRefused(await api.request('POST', '/functions', keeping), 'deploy that keeps the variable');
   await api.ok('POST', '/functions/tuned/rollback', { version: 1 });
   assert.equal((await api.ok('GET', '/functions/ci')).untrusted, true);
-  await api.deploy('ci', HANDLER);
+  await api.deploy('ci', HANDLER, { keep_settings: false });
   for (const name of ['ci', 'tuned']) assert.equal(await api.ok('POST', `/functions/${name}/invoke`, {}), 7);
 });
 
