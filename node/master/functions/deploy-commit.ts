@@ -159,7 +159,7 @@ export class VersionCommitter {
     return written;
   }
 
-  #conflictOf({ task, isNew, verification, probe, pending }: Prepared): ApiFailure | null {
+  #conflictOf({ task, isNew, verification, probe, pending, kept }: Prepared): ApiFailure | null {
     const { request, previous, sequence } = pending;
     const newest = this.#deps.stateStore.taskNamed(task.name, tenantOf(task));
     const hasChanged = newest?.id !== previous?.id;
@@ -174,7 +174,8 @@ export class VersionCommitter {
       return { code: 'CONFLICT', message };
     }
     const isBroken = verification === 'failed' || probe?.answered === false;
-    return hasChanged && (!isNew || isBroken || !passesOnTheSame(previous, newest)) ? OUTDATED : null;
+    const own = task.given?.filter((part) => !kept.includes(part)) ?? [];
+    return hasChanged && (!isNew || isBroken || !passesOnTheSame(previous, newest, own)) ? OUTDATED : null;
   }
 
   async #create(tasks: readonly Task[]): Promise<Answer<void>> {

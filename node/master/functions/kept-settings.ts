@@ -118,11 +118,20 @@ export function recordOf(given: readonly string[], task: Task, secrets: readonly
 /** The given parts of a version, without its start, which a later deploy finds again without a flag. */
 export const lastingParts = ({ given = [] }: Task): string[] => given.filter((part) => !covers(START, part));
 
-/** Whether a deploy would keep the same from either version. */
-export function passesOnTheSame(one: Task | undefined, other: Task | undefined): boolean {
+/**
+ * Whether a deploy would keep the same from either version.
+ * @param own the parts that the deploy gives itself
+ */
+export function passesOnTheSame(
+  one: Task | undefined,
+  other: Task | undefined,
+  own: readonly string[],
+): boolean {
   if ([one, other].some((task) => task !== undefined && task.given === undefined)) return false;
   const passedOn = (task: Task | undefined): unknown => ({
-    settings: task ? pickParts(configOf(task), (part) => task.given?.includes(part) === true) : {},
+    settings: task
+      ? pickParts(configOf(task), (part) => task.given?.includes(part) === true && !own.includes(part))
+      : {},
     secrets: task ? secretOrigins(task) : [],
   });
   return isDeepStrictEqual(passedOn(one), passedOn(other));
