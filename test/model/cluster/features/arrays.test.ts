@@ -53,7 +53,7 @@ test('a new master finishes an array, and retries items with their parameters an
     succeeded: 5,
     failed: 1,
   });
-  await api.deploy('f', handler);
+  await api.deploy('f', handler, { keep_settings: false });
   assert.equal((await api.ok('POST', `${array}/retry-failed`, { latest: true })).retried, 1);
   await api.ok('GET', `${array}?wait=50`);
   const { results } = await api.ok('GET', `${array}/results`);

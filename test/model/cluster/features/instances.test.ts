@@ -52,7 +52,7 @@ test('min_instances loads instances before any call, and a superseded version sc
   await api.deploy('f', HANDLER, { min_instances: 1, idle_timeout_seconds: 0, verify: false });
   await time.until('the instance', async () => (await logsOf(api)).includes('loaded'));
   assert.equal((await api.ok('GET', '/functions/f/stats')).instances[0].ways, 0);
-  await api.deploy('f', `${HANDLER}\n`, { verify: false });
+  await api.deploy('f', `${HANDLER}\n`, { verify: false, keep_settings: false });
   await time.until('no instance', async () => (await instancesOf(api)).length === 0);
   await assert.rejects(api.deploy('f', HANDLER, { min_instances: 3, max_instances: 2 }), /min_instances/);
 });

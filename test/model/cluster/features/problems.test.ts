@@ -197,7 +197,7 @@ test('a domain without a site is a problem', async () => {
   await api.deploy('site', SITE, { url: 'public' });
   await api.ok('PUT', '/domains/shop.example.com', { target: 'site' });
   const { during } = await watch(cluster);
-  await api.deploy('site', SITE);
+  await api.deploy('site', SITE, { keep_settings: false });
   assert.deepEqual(await during(1), ['started domain-without-site shop.example.com']);
   assert.equal(await healthOf(api), 'failing');
   await api.deploy('site', SITE, { url: 'public' });
