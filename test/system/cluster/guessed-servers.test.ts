@@ -38,7 +38,10 @@ test('a detected server', async (t) => {
 
   await t.test('that fails does not replace one that answers', async () => {
     assert.equal((await user.json(...deploy, '--env', 'DATABASE=1')).probe.status, 200);
-    assert.match(await user.fails(1, ...deploy), /GET \/ returned 500.*no database/s);
+    assert.match(
+      await user.fails(1, ...deploy, '--unset-env', 'DATABASE'),
+      /GET \/ returned 500.*no database/s,
+    );
     const { url, version } = await summary();
     assert.equal(version, 3);
     assert.equal((await getPath(url, '/')).status, 200);

@@ -77,7 +77,13 @@ const options = { ...NEEDS_LAB, file: import.meta.filename };
 
 testOnLoopback('names in network rules', options, async (t) => {
   using lab = await NetworkLab.open();
-  await using cluster = await TestCluster.create(['--llc', 'emulated', '--allow-network']);
+  await using cluster = await TestCluster.create([
+    '--llc',
+    'emulated',
+    '--allow-network',
+    '--share-with',
+    'free',
+  ]);
   const node = await cluster.add([], undefined, lab.command);
   await cluster.master();
   using user = new FunctionUser(node);
