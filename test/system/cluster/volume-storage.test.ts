@@ -133,7 +133,7 @@ for (const command of [[], AS_USER]) {
       await user.ok('exec', 'shell', '--', 'sh', '-c', 'rm /srv/files/big*');
       await eventually('room', async () => (await write()) === '');
       await fill();
-      await user.ok('update', 'shell', '--volume', 'files:/srv/files:500M');
+      await user.ok('update', 'shell', '--volume', 'files:/srv/files:500M', '--volume', 'inner:var/db');
       assert.equal(await sh('head -c 30M /dev/zero > /srv/files/grown; cat /srv/files/hard'), '1\n');
     });
   });
