@@ -57,15 +57,21 @@ interface Selection {
   readonly errorsOnly: boolean;
 }
 
-/** The selection survives a reload and the Back button. It is not in the history entry, which outlasts a sign-out. */
+/** The selection survives a reload and the Back button. The history entry outlasts a sign-out, so it has only a key. */
 function useSelection(): readonly [Selection, (selection: Selection) => void] {
-  const key = `fsched-logs${location.hash}`;
   const [selection, setSelection] = useState<Selection>(
-    () => orNull(() => JSON.parse(sessionStorage.getItem(key) ?? '')) ?? { filter: '', errorsOnly: false },
+    () =>
+      orNull(() => JSON.parse(sessionStorage.getItem(history.state) ?? '')) ?? {
+        filter: '',
+        errorsOnly: false,
+      },
   );
   const select = (next: Selection): void => {
     setSelection(next);
-    orNull(() => sessionStorage.setItem(key, JSON.stringify(next)));
+    orNull(() => {
+      if (history.state === null) history.replaceState(`fsched-logs-${Date.now()}`, '');
+      sessionStorage.setItem(history.state, JSON.stringify(next));
+    });
   };
   return [selection, select];
 }
