@@ -7,14 +7,19 @@ import { type DaemonProcess, TestCluster } from '../../support/daemon-process.ts
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 
-/** Corrupts LevelDB's write-ahead log, which holds the newest entries. */
-async function flipByte({ dataDir }: DaemonProcess, at: number): Promise<void> {
+/** The path of LevelDB's write-ahead log, which holds the newest entries. */
+async function logOf({ dataDir }: DaemonProcess): Promise<string> {
   const directory = join(dataDir, 'log');
   const [name = ''] = (await readdir(directory)).filter((file) => file.endsWith('.log'));
-  const bytes = await readFile(join(directory, name));
-  const index = Math.floor(bytes.length * at);
+  return join(directory, name);
+}
+
+/** @param spared the number of leading bytes that stay intact */
+async function flipByte(node: DaemonProcess, at: number, spared = 0): Promise<void> {
+  const bytes = await readFile(await logOf(node));
+  const index = spared + Math.floor((bytes.length - spared) * at);
   bytes[index] = (bytes[index] ?? 0) ^ 0xff;
-  await writeFile(join(directory, name), bytes);
+  await writeFile(await logOf(node), bytes);
 }
 
 test('a cluster recovers from damaged logs and from the loss of its majority', async (t) => {
@@ -28,11 +33,13 @@ test('a cluster recovers from damaged logs and from the loss of its majority', a
   };
 
   await t.test('a voter with a damaged log catches up from the others without any loss', async () => {
+    // A node that has lost the entries which name the other voters refuses to start.
+    const { length: ofMembership } = await readFile(await logOf(left));
     await upload(0, 5);
     await cluster.untilStatesAreEqual();
     await left.kill('SIGKILL');
     const master = await cluster.master();
-    await flipByte(left, 0.7);
+    await flipByte(left, 0.5, ofMembership);
     await left.start();
     assert.match(left.logs, /the log was damaged/);
     await cluster.untilStatesAreEqual();
