@@ -13,6 +13,7 @@ import { eventually } from '../../support/eventually.ts';
 import type { FunctionUser } from '../../support/function-user.ts';
 import { DIRECTORY } from '../../support/pebble.ts';
 import { assertLevel10, deployLevel10 } from './level-10.ts';
+import { assertLevel11, deployLevel11 } from './level-11.ts';
 
 export const PRODUCTION_FLAGS = ['--https', 'accept-terms', '--acme-directory', DIRECTORY];
 export const DOMAIN = 'shop.example.com';
@@ -89,15 +90,17 @@ export async function deployProduction(user: FunctionUser, root: string) {
   await ok('schedule add clean checkout --tenant shop --cron @yearly -- echo größe');
   await ok('schedule pause clean --tenant shop');
   await ok(`webhook add team http://127.0.0.1:${ALLOWED}/ --events problems --format ntfy`);
-  const hasLevel10 = (await user.node.get('/cluster')).json.feature_level >= 10;
+  const level = (await user.node.get('/cluster')).json.feature_level;
+  const hasLevel10 = level >= 10;
   if (hasLevel10) await deployLevel10(user);
+  const tokenOfDeleted = level >= 11 ? await deployLevel11(user) : undefined;
   const tokens = {
     invoke: await token('--scope invoke --calls checkout'),
     deploy: await token('--scope deploy'),
   };
   const first = await send(user, tokens.invoke, 'POST', '/functions/checkout/invoke', { text: 'old' });
   assert.deepEqual(first.json, [[ALLOWED], 'shop/checkout', ['old']]);
-  return { root, tokens, hasLevel10, settings: await readSettings(user) };
+  return { root, tokens, hasLevel10, tokenOfDeleted, settings: await readSettings(user) };
 }
 
 export type RecordedProduction = Awaited<ReturnType<typeof deployProduction>>;
@@ -106,6 +109,7 @@ export async function assertProduction(user: FunctionUser, recorded: RecordedPro
   const { root, tokens, settings } = recorded;
   assert.deepEqual(await readSettings(user), settings);
   if (recorded.hasLevel10) await assertLevel10(user);
+  if (recorded.tokenOfDeleted) await assertLevel11(user, recorded.tokenOfDeleted);
 
   // No authority is running, so this is the stored certificate.
   const page = await eventually('the certificate to be served', () =>
