@@ -1,5 +1,6 @@
 /** Checks that nothing of a deleted function or tenant remains, or refers to it. Pure. */
 import type { Row } from '../../../../node/cluster/state/snapshot.ts';
+import { isDeletedName } from '../../../../protocols/schema/deleted-name.ts';
 import { expect } from './expect.ts';
 import { fieldsOf, isLive, rowsOf, tenantOfRow } from './rows.ts';
 
@@ -15,7 +16,11 @@ export function checkFunctionIsGone(rows: readonly Row[], tenant: string, name: 
     if (row.type === 'domain')
       return row.domain.target.type === 'function' && row.domain.target.name === name;
     if (row.type === 'ended-references') return row.references.name === name;
-    return fieldsOf(row).some(([key, value]) => NAMING.includes(key) && String(value).split('@')[0] === name);
+    // A reference to a deleted alias, such as f@live~deleted, resolves to nothing already.
+    return fieldsOf(row).some(
+      ([key, value]) =>
+        NAMING.includes(key) && String(value).split('@')[0] === name && !isDeletedName(String(value)),
+    );
   };
   for (const row of rows.filter((each) => isLive(each) && !REMAINING.includes(each.type)))
     expect(
