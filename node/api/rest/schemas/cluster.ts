@@ -160,7 +160,7 @@ const workerExample: WorkerJson = {
   lag: 0,
   last_heard_seconds: 0,
   joined_at: '2025-01-31T12:00:00.000Z',
-  version: '0.7.0',
+  version: '0.7.1',
   feature_level: 2,
   cpus: 2,
   cpu_model: 'Example CPU',

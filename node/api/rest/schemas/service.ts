@@ -43,7 +43,7 @@ const example: HealthJson = {
   message: null,
   id: '12D3KooWExample',
   name: 'alpha',
-  version: '0.7.0',
+  version: '0.7.1',
   role: 'voter',
   term: 3,
   master: '12D3KooWOther',
@@ -92,7 +92,7 @@ export const Index = documented('Index', {
     version: Type.String(),
     links: Type.Record(Type.String(), Type.String()),
   },
-  examples: [{ name: 'fsched', version: '0.7.0', links: { openapi: '/openapi.json' } }],
+  examples: [{ name: 'fsched', version: '0.7.1', links: { openapi: '/openapi.json' } }],
 });
 
 const NO_MASTER_YET =
