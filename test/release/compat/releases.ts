@@ -11,7 +11,7 @@ interface Release {
   readonly level: number;
 }
 
-export const LAST_RELEASE: Release = { name: '0.7.0', commit: '529fe7c9', level: 10 };
+export const LAST_RELEASE: Release = { name: '0.7.1', commit: '9f609e71', level: 11 };
 
 /** Oldest first. */
 export const RELEASES: readonly Release[] = [
@@ -25,6 +25,7 @@ export const RELEASES: readonly Release[] = [
   { name: '0.5.1', commit: '580e13bd', level: 7 },
   { name: '0.6.0', commit: '92d7a418', level: 8 },
   { name: '0.6.1', commit: 'b9bed238', level: 9 },
+  { name: '0.7.0', commit: '529fe7c9', level: 10 },
   LAST_RELEASE,
 ];
 

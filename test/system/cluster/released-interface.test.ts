@@ -56,6 +56,7 @@ test('every route, field, flag, config key, metric and client export of earlier 
     '92d7a418',
     'b9bed238',
     '529fe7c9',
+    '9f609e71',
   ];
   const missing = releases.flatMap((release) =>
     readFileSync(join(ROOT, `test/release/compat/fixtures/${release}.txt`), 'utf8')

@@ -72,6 +72,7 @@ for (const commit of [
   '92d7a418',
   'b9bed238',
   '529fe7c9',
+  '9f609e71',
 ])
   test(`the functions that ${commit} has stored in an S3 store return what they returned in that version`, async (t) => {
     using fixture = unpack(commit);

@@ -12,7 +12,7 @@ import { NO_NAMESPACE, testOnLoopback } from '../../support/loopback-only.ts';
 import { NO_NFTABLES } from '../../support/network-lab.ts';
 import { NO_SERVER_SANDBOX } from '../../support/server-sandbox.ts';
 
-const RELEASES = ['92d7a418', 'b9bed238', '529fe7c9'];
+const RELEASES = ['92d7a418', 'b9bed238', '529fe7c9', '9f609e71'];
 const options = {
   file: import.meta.filename,
   prepare: async () => undefined,
