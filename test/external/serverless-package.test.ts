@@ -123,6 +123,9 @@ async function compare(given: Case): Promise<void> {
   const repacked = await plannedView(output, {}, {}, 'cloudformation-template-update-stack.json');
   for (const { functions } of [repacked, expected])
     for (const each of Object.values<Json>(functions)) each.requirements = undefined;
+  // Like any archive, they lose their .env files.
+  for (const { files } of Object.values<Json>(expected.functions))
+    for (const path of Object.keys(files)) if (/^\.env\b/.test(path)) delete files[path];
   assert.deepEqual(repacked, expected, `.serverless of ${context}`);
 }
 
