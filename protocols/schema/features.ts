@@ -10,7 +10,7 @@ import { whole } from './fields.ts';
  */
 export const BASE_LEVEL = 1;
 /** The highest level that this build supports. */
-export const SUPPORTED_LEVEL = 11;
+export const SUPPORTED_LEVEL = 12;
 
 export const FeatureLevel = whole({ minimum: BASE_LEVEL, maximum: 0xffff });
 
@@ -108,6 +108,7 @@ export const FEATURES = {
   jointRestores: { level: 11, title: "restores of all of a function's volumes at once" },
   heldTriggers: { level: 11, title: 'triggers that wait for the promotion of a restored cluster' },
   unconfirmedTokens: { level: 11, title: 'tokens that need confirmation after a restore' },
+  partialBackups: { level: 12, title: 'backups that are judged for each function' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 
