@@ -10,6 +10,7 @@ import { ruleWarnings } from '../api/service/rule-warnings.ts';
 import { ServedCertificates } from '../api/service/served-certificates.ts';
 import { TokenAuthenticator } from '../api/service/token-auth.ts';
 import type { Cancel } from '../base/lib/ports.ts';
+import { NO_TENANT } from '../base/lib/tenant-shares.ts';
 import { VERSION } from '../base/lib/version.ts';
 import { isPublicDomain } from '../base/net/domain-names.ts';
 import { readOpenFilesLimit } from '../base/os/open-files.ts';
@@ -74,7 +75,7 @@ export function createApi(
       ruleWarnings(rules, {
         ...ports,
         machines: parts.machines,
-        lookup: context.system.lookUp,
+        lookup: (name) => context.system.lookUp(name, NO_TENANT),
       }),
     isRemoved: () => membership.isRemoved,
     removalAdvice: () => membership.removalAdvice,

@@ -170,7 +170,7 @@ export class FunctionSupport implements AsyncDisposable {
     const { permitFor, system } = this.#deps;
     return new Dialer(routes, {
       permit: () => permitFor({ tenant, purpose: 'build' }),
-      lookup: system.lookUp,
+      lookup: (host) => system.lookUp(host, tenant),
     });
   }
 

@@ -2,8 +2,6 @@
  * The ports through which a daemon reaches its machine and the outside world, with their real adapters. The simulated
  * cluster (test/model/cluster/) replaces them, and runs everything else as it is.
  */
-import type { LookupAddress } from 'node:dns';
-import { lookup } from 'node:dns/promises';
 import { NeuralModel } from '../../predictor/model/neural-model.ts';
 import type { ModelHost } from '../../predictor/model-host.ts';
 import type { Outcome } from '../../protocols/schema/outcome.ts';
@@ -11,6 +9,7 @@ import type { Clock } from '../base/lib/ports.ts';
 import type { Authority } from '../base/net/authority.ts';
 import type { Broker, ConnectBroker } from '../base/net/broker.ts';
 import { postBy } from '../base/net/http-client.ts';
+import { lookUp } from '../base/net/lookup.ts';
 import { systemClock, systemRandom, watchLag } from '../base/os/adapters.ts';
 import { listAddresses } from '../base/os/interfaces.ts';
 import { readMachine } from '../base/os/machine.ts';
@@ -50,7 +49,7 @@ export const REAL_SYSTEM = {
   openModel: (): Promise<ModelHost> => NeuralModel.open(),
 
   listAddresses,
-  lookUp: (host: string): Promise<LookupAddress[]> => lookup(host, { all: true }),
+  lookUp,
   openMesh: (...words: Parameters<typeof openMesh>): Promise<Mesh> => openMesh(...words),
   postBy,
   spawnHost,

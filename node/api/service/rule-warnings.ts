@@ -1,6 +1,5 @@
 /** Tells the admin who sets a tenant's network rules what they give away. */
 
-import pLimit from 'p-limit';
 import { isWithin } from '../../../protocols/schema/tenant.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
@@ -11,8 +10,6 @@ import type { StoredUse } from '../../cluster/state/outside-uses.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 
 export const LOOKUP_PATIENCE_MS = 2_000;
-/** Lookups occupy the thread pool, which the Raft log needs too. */
-const LOOKUPS_AT_A_TIME = 2;
 const MAX_NAMED_MEMBERS = 3;
 
 export interface RuleWarningDependencies {
@@ -82,7 +79,6 @@ async function resolve(
   { lookup, clock }: RuleWarningDependencies,
 ): Promise<ReadonlyMap<string, readonly string[]>> {
   const resolved = new Map<string, readonly string[]>();
-  const limit = pLimit(LOOKUPS_AT_A_TIME);
   const done = new AbortController();
   const lookUpOne = async (name: string): Promise<void> => {
     const found = await lookup(name).catch(() => []);
@@ -91,8 +87,7 @@ async function resolve(
       found.map(({ address }) => address),
     );
   };
-  void limit.map(names, lookUpOne).then(() => done.abort());
+  void Promise.all(names.map(lookUpOne)).then(() => done.abort());
   await pause(clock, LOOKUP_PATIENCE_MS, done.signal);
-  limit.clearQueue();
   return resolved;
 }

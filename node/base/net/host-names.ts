@@ -2,7 +2,6 @@
  * The node's own lookups of host names. Those in rules need them too, because a function may find a name in /etc/hosts,
  * or learn its address from another service.
  */
-import pLimit from 'p-limit';
 import { pause } from '../lib/pause.ts';
 import type { Clock } from '../lib/ports.ts';
 import { canonicalAddress } from './address-ranges.ts';
@@ -13,8 +12,6 @@ export const KEEP_MS = 300_000;
 /** The age from which the node looks a name up again when it is used. */
 export const REFRESH_MS = 30_000;
 const MAX_ADDRESSES = 256;
-/** Lookups occupy the thread pool, which the Raft log needs too. */
-const LOOKUPS_AT_A_TIME = 2;
 
 /** The host names in a list that also has addresses and CIDR ranges. */
 export const namesAmong = (hosts: readonly string[]): string[] =>
@@ -28,13 +25,13 @@ interface Entry {
 }
 
 export interface HostNameDependencies {
-  readonly lookup: (name: string) => Promise<readonly { readonly address: string }[]>;
+  /** See `LookUp`. */
+  readonly lookup: (name: string, tenant: string | null) => Promise<readonly { readonly address: string }[]>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
 export class HostNames {
   readonly #deps: HostNameDependencies;
-  readonly #limit = pLimit(LOOKUPS_AT_A_TIME);
   readonly #entries = new Map<string, Entry>();
 
   constructor(dependencies: HostNameDependencies) {
@@ -54,17 +51,22 @@ export class HostNames {
   }
 
   /** Looks up the names whose last lookup is at least `maxAgeMs` old. Returns whether there were any. Never rejects. */
-  async refresh(names: readonly string[], maxAgeMs: number): Promise<boolean> {
-    const lookups = names.flatMap((name) => this.#refresh(name, maxAgeMs) ?? []);
+  async refresh(names: readonly string[], tenant: string | null, maxAgeMs: number): Promise<boolean> {
+    const lookups = names.flatMap((name) => this.#refresh(name, tenant, maxAgeMs) ?? []);
     await Promise.all(lookups);
     return lookups.length > 0;
   }
 
   /** Like `refresh`, but waits only for so long. The lookups continue. */
-  async refreshWithin(names: readonly string[], patienceMs: number, clock: Clock): Promise<void> {
+  async refreshWithin(
+    names: readonly string[],
+    tenant: string | null,
+    patienceMs: number,
+    clock: Clock,
+  ): Promise<void> {
     if (names.length === 0) return;
     const done = new AbortController();
-    void this.refresh(names, REFRESH_MS).then(() => done.abort());
+    void this.refresh(names, tenant, REFRESH_MS).then(() => done.abort());
     await pause(clock, patienceMs, done.signal);
   }
 
@@ -73,7 +75,7 @@ export class HostNames {
     for (const name of this.#entries.keys()) if (!kept.has(name)) this.#entries.delete(name);
   }
 
-  #refresh(name: string, maxAgeMs: number): Promise<void> | null {
+  #refresh(name: string, tenant: string | null, maxAgeMs: number): Promise<void> | null {
     const entry = this.#entries.get(name) ?? {
       seenAtMs: new Map(),
       askedAtMs: Number.NEGATIVE_INFINITY,
@@ -81,15 +83,15 @@ export class HostNames {
     };
     this.#entries.set(name, entry);
     if (this.#deps.clock.monotonicMs() - entry.askedAtMs >= maxAgeMs)
-      entry.lookup ??= this.#lookUp(name, entry);
+      entry.lookup ??= this.#lookUp(name, tenant, entry);
     return entry.lookup;
   }
 
-  async #lookUp(name: string, entry: Entry): Promise<void> {
+  async #lookUp(name: string, tenant: string | null, entry: Entry): Promise<void> {
     // An outage of the name server must not cut a function off from its database, but a deleted name expires.
-    const found = await this.#limit(() => this.#deps.lookup(name)).catch(({ code }: NodeJS.ErrnoException) =>
-      code === 'ENOTFOUND' ? [] : null,
-    );
+    const found = await this.#deps
+      .lookup(name, tenant)
+      .catch(({ code }: NodeJS.ErrnoException) => (code === 'ENOTFOUND' ? [] : null));
     const nowMs = this.#deps.clock.monotonicMs();
     entry.askedAtMs = nowMs;
     entry.lookup = null;

@@ -71,13 +71,25 @@ export interface PostFailure {
   readonly retryAfterMs?: number | null;
 }
 
-/** Returns a function that sends a POST request within the permit. That function never rejects. */
+/**
+ * Returns a function that sends a POST request within the permit. That function never rejects. Its `tenant` is the one
+ * whose share the lookup uses.
+ */
 export const postBy =
   ({ timeoutMs }: { readonly timeoutMs: number }, permit: Permit) =>
-  async (url: string, headers: HttpRequest['headers'], body: string): Promise<Outcome<void, PostFailure>> => {
+  async (
+    url: string,
+    headers: HttpRequest['headers'],
+    body: string,
+    tenant: string | null = null,
+  ): Promise<Outcome<void, PostFailure>> => {
     const signal = AbortSignal.timeout(timeoutMs);
     try {
-      const response = await sendRequest(new URL(url), { headers, body, signal }, judgeBy(permit));
+      const response = await sendRequest(
+        new URL(url),
+        { headers, body, signal },
+        judgeBy({ ...permit, tenant }),
+      );
       response.destroy();
       const status = response.statusCode ?? 0;
       if (status >= 200 && status < 300) return succeed(undefined);
@@ -118,6 +130,7 @@ export const getJsonBy =
     const isSecure = url.protocol === 'https:';
     const judge = judgeBy(permit);
     const rule: AddressRule = {
+      tenant: judge.tenant,
       mayResolve: judge.mayResolve,
       permits: (endpoint, address) =>
         isSecure ? judge.permits(endpoint, address) : judge.trusts(endpoint, address),

@@ -53,6 +53,7 @@ export class OutboundPolicy {
     this.#deps = dependencies;
     this.#names = new HostNames(dependencies);
     this.ofOperator = {
+      tenant: null,
       purpose: 'events',
       allowed: options.allowDial,
       registries: [],
@@ -70,6 +71,7 @@ export class OutboundPolicy {
     const rules = rulesOf(tenant);
     return {
       ...this.ofOperator,
+      tenant,
       purpose,
       registries: isOfRegistry ? this.#options.allowRegistry : [],
       rules,
@@ -91,8 +93,8 @@ export class OutboundPolicy {
     const names = namesAmong(hosts);
     this.#names.keepOnly(names);
     if (names.every((name) => this.#names.isKnown(name)))
-      await this.#names.refreshWithin(names, REFRESH_PATIENCE_MS, this.#deps.clock);
-    else await this.#names.refresh(names, REFRESH_MS);
+      await this.#names.refreshWithin(names, null, REFRESH_PATIENCE_MS, this.#deps.clock);
+    else await this.#names.refresh(names, null, REFRESH_MS);
     const own = listAddresses();
     return { own, members: [...this.#names.expand(hosts), ...own], apis: machines.apis() };
   }

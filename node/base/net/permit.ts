@@ -36,6 +36,8 @@ export interface KnownMachines {
 
 /** All that the decision depends on. It is plain data, so that it can go to a thread. `OutboundPolicy` issues it. */
 export interface Permit {
+  /** Whose share the lookups use. Null for the operator. */
+  readonly tenant: string | null;
   readonly purpose: Purpose;
   /** The networks of `--allow-dial`. */
   readonly allowed: readonly string[];
@@ -85,6 +87,10 @@ class Judge {
     this.#refusers = refusersOf(rules.map(levelOf), machines.members);
     this.#isOwn = ownTestOf(machines.own);
     this.#isBound = rules.length > 0 && !isExempt;
+  }
+
+  get tenant(): string | null {
+    return this.#permit.tenant;
   }
 
   /** If not, a host name is refused without a lookup, because a query can carry data too. */

@@ -1,10 +1,11 @@
 /** Applies a permit to the address that a socket connects to, because a name can resolve differently each time. */
-import { type LookupAddress, type LookupOptions, lookup } from 'node:dns';
+import type { LookupAddress } from 'node:dns';
 import { isIP, type LookupFunction } from 'node:net';
 import type { HostPort } from './addresses.ts';
+import { lookUp } from './lookup.ts';
 import type { judgeBy } from './permit.ts';
 
-export type AddressRule = Pick<ReturnType<typeof judgeBy>, 'mayResolve' | 'permits' | 'refusalOf'>;
+export type AddressRule = Pick<ReturnType<typeof judgeBy>, 'tenant' | 'mayResolve' | 'permits' | 'refusalOf'>;
 
 /**
  * Returns the `lookup` option for a connection, which omits the addresses that the rule forbids.
@@ -14,14 +15,18 @@ export function lookupFor(endpoint: HostPort, rule: AddressRule): LookupFunction
   const isAddress = isIP(endpoint.host) !== 0;
   if (isAddress ? !rule.permits(endpoint, endpoint.host) : !rule.mayResolve)
     throw rule.refusalOf(endpoint, isAddress ? [endpoint.host] : []);
-  return (host, options: LookupOptions, callback) => {
-    lookup(host, { ...options, all: true }, (error, found: readonly LookupAddress[] = []) => {
-      const [first, ...others] = found.filter(({ address }) => rule.permits(endpoint, address));
-      const addresses = found.map(({ address }) => address);
-      if (error !== null) callback(error, '');
-      else if (first === undefined) callback(rule.refusalOf(endpoint, addresses), '');
-      else if (options.all) callback(null, [first, ...others]);
-      else callback(null, first.address, first.family);
-    });
+  const permitted = async (host: string): Promise<[LookupAddress, ...LookupAddress[]]> => {
+    const found = await lookUp(host, rule.tenant);
+    const [first, ...others] = found.filter(({ address }) => rule.permits(endpoint, address));
+    if (first !== undefined) return [first, ...others];
+    throw rule.refusalOf(
+      endpoint,
+      found.map(({ address }) => address),
+    );
   };
+  return (host, { all }, callback) =>
+    void permitted(host).then(
+      (found) => (all ? callback(null, found) : callback(null, found[0].address, found[0].family)),
+      (error: Error) => callback(error, ''),
+    );
 }

@@ -9,7 +9,7 @@ import type { Dialer } from '../environments/proxy/dialer.ts';
 /** Opens the connection for one request, or returns null if the request does not use a proxy. */
 export type ConnectByProxy = (url: URL, signal: AbortSignal) => Promise<HttpRoute | null>;
 
-/** @param newDialer creates a dialer for `upstream`. Each request gets its own, because a dialer queues DNS lookups. */
+/** @param newDialer creates a dialer for `upstream`. Each request gets its own, because a dialer caches and limits lookups. */
 export const connectByProxy =
   (upstream: UpstreamSettings, newDialer: () => Dialer): ConnectByProxy =>
   async (url, signal) => {

@@ -91,7 +91,13 @@ export class ExcludedUses extends PeriodicService {
   }
 
   async #judge(cases: readonly Case[]): Promise<Problem[]> {
-    await this.#names.refreshWithin(namesIn(cases), LOOKUP_PATIENCE_MS, this.#deps.clock);
+    await Promise.all(
+      Array.from(
+        Map.groupBy(cases, ({ stored }) => stored.use.tenant),
+        ([tenant, own]) =>
+          this.#names.refreshWithin(namesIn(own), tenant, LOOKUP_PATIENCE_MS, this.#deps.clock),
+      ),
+    );
     const problems = new Map<string, Problem>();
     for (const { stored, endpoint, rule, inForce } of cases) {
       const { subject, functionName } = stored;

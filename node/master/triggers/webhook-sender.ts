@@ -37,6 +37,7 @@ export type Post = (
   url: string,
   headers: Readonly<Record<string, string>>,
   body: string,
+  tenant: string | null,
 ) => Promise<Outcome<void, PostFailure>>;
 
 export interface Message {
@@ -207,7 +208,8 @@ export class WebhookSender {
       ...(signature && { 'webhook-signature': `v1,${signature}` }),
     };
     const address = secretOf(WEBHOOK_SECRETS.address);
-    return post(address ? Buffer.from(address).toString() : webhook.url, { ...standard, ...headers }, body);
+    const url = address ? Buffer.from(address).toString() : webhook.url;
+    return post(url, { ...standard, ...headers }, body, webhook.tenant ?? null);
   }
 
   async #settle({ id, name, tenant }: Webhook, runId: string, failure: string | null): Promise<void> {

@@ -85,7 +85,7 @@ export class Firewall implements AsyncDisposable {
     const { machine, clock } = dependencies;
     this.#deps = dependencies;
     this.#names = new HostNames({
-      lookup: async (name) => (machine.ok ? machine.value.lookup(name) : []),
+      lookup: async (name, tenant) => (machine.ok ? machine.value.lookup(name, tenant) : []),
       clock,
     });
     this.#service = machine.ok
@@ -95,7 +95,7 @@ export class Firewall implements AsyncDisposable {
           hostNames: this.#names,
           tenantOf: (uid) => this.#users.get(uid),
           onChange: () => this.#sync(),
-          onAsked: (names) => void this.#lookUp(names, REFRESH_MS),
+          onAsked: (names, tenant) => void this.#lookUp(names, tenant),
         })
       : null;
   }
@@ -125,7 +125,7 @@ export class Firewall implements AsyncDisposable {
     this.#usedAtMs.set(user.tenant, this.#deps.clock.monotonicMs());
     this.#cancel ??= this.#deps.clock.every(REFRESH_MS, () => void this.#tick());
     await this.#learnNames([user.tenant]);
-    void this.#lookUp(this.#plainNamesOf([user.tenant]), REFRESH_MS);
+    void this.#lookUp(this.#plainNamesOf([user.tenant]), user.tenant);
     const applied = await this.#reconcile();
     if (applied.ok) return succeed(admission);
     await admission.release();
@@ -170,17 +170,19 @@ export class Firewall implements AsyncDisposable {
     return this.#usedAtMs.size === 0 ? [] : namesAmong(this.#deps.policy.machines.hosts());
   }
 
-  async #lookUp(names: readonly string[], maxAgeMs: number): Promise<void> {
-    if (await this.#names.refresh(names, maxAgeMs)) await this.#reconcile();
+  async #lookUp(names: readonly string[], tenant: string, maxAgeMs = REFRESH_MS): Promise<void> {
+    if (await this.#names.refresh(names, tenant, maxAgeMs)) await this.#reconcile();
   }
 
   async #learnNames(tenants: readonly string[]): Promise<void> {
-    const unknown = [...this.#plainNamesOf(tenants), ...this.#memberNames()].filter(
-      (name) => !this.#names.isKnown(name),
-    );
-    if (unknown.length === 0) return;
+    const lookups = [null, ...tenants].flatMap((tenant) => {
+      const names = tenant === null ? this.#memberNames() : this.#plainNamesOf([tenant]);
+      const unknown = names.filter((name) => !this.#names.isKnown(name));
+      return unknown.length === 0 ? [] : this.#names.refresh(unknown, tenant, REFRESH_MS);
+    });
+    if (lookups.length === 0) return;
     const learnt = new AbortController();
-    void this.#names.refresh(unknown, REFRESH_MS).then(() => {
+    void Promise.all(lookups).then(() => {
       learnt.abort();
       return this.#reconcile();
     });
@@ -192,7 +194,10 @@ export class Firewall implements AsyncDisposable {
     for (const { tenant } of this.#confined()) this.#usedAtMs.set(tenant, nowMs);
     for (const [tenant, atMs] of this.#usedAtMs) if (nowMs - atMs >= IDLE_MS) this.#usedAtMs.delete(tenant);
     this.#names.keepOnly([...this.#plainNamesOf([...this.#usedAtMs.keys()]), ...this.#memberNames()]);
-    await Promise.all([this.#names.refresh(this.#memberNames(), REFRESH_MS / 2), this.#service?.expire()]);
+    await Promise.all([
+      this.#names.refresh(this.#memberNames(), null, REFRESH_MS / 2),
+      this.#service?.expire(),
+    ]);
     await this.#reconcile();
   }
 
@@ -292,7 +297,7 @@ export class Firewall implements AsyncDisposable {
     if (admitted === undefined) return;
     const { policy, clock } = this.#deps;
     const { tenant, refusals } = admitted;
-    void this.#lookUp(this.#plainNamesOf([tenant]), REFUSAL_REFRESH_MS);
+    void this.#lookUp(this.#plainNamesOf([tenant]), tenant, REFUSAL_REFRESH_MS);
     if (!refusals.take(protocol, endpoint, clock.monotonicMs())) return;
     const [exposure] = exposuresOf([endpoint.host], endpoint.port, policy.machines.apis());
     const asked = this.#service?.of(tenant).nameOf(endpoint.host);

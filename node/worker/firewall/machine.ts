@@ -1,12 +1,12 @@
 /** What the firewall needs from the machine besides nftables: its name servers, its addresses and its connections. */
 import { execFile } from 'node:child_process';
-import { lookup } from 'node:dns/promises';
 import { delimiter } from 'node:path';
 import { promisify } from 'node:util';
 import type { Clock } from '../../base/lib/ports.ts';
 import { canonicalAddress } from '../../base/net/address-ranges.ts';
 import { formatHostPort } from '../../base/net/addresses.ts';
 import type { HostNameDependencies } from '../../base/net/host-names.ts';
+import { lookUp } from '../../base/net/lookup.ts';
 import { listAddresses } from '../../base/os/interfaces.ts';
 import { resolveProgram } from '../command.ts';
 import { type NameServer, type NameServerEvents, openNameServer } from './name-server.ts';
@@ -71,7 +71,7 @@ export async function findMachine(
   if (!nft.ok || !ss.ok) return null;
   return {
     openTable: (events) => openTable({ nft: nft.value, launcher }, events, clock),
-    lookup: (name) => lookup(name, { all: true }),
+    lookup: lookUp,
     openNameServer: (events) => openNameServer(events, clock),
     listConnections: () => listConnections(ss.value),
     readAddresses: listAddresses,

@@ -25,7 +25,7 @@ export interface NameServiceDependencies {
   /** Resolves once the table has the current sets. Must not reject. */
   readonly onChange: () => Promise<unknown>;
   /** A process has asked for these plain names of its rules. */
-  readonly onAsked: (names: readonly string[]) => void;
+  readonly onAsked: (names: readonly string[], tenant: string) => void;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly logger: Logger;
 }
@@ -127,7 +127,10 @@ export class NameService {
       if (!fits()) return false;
     }
     if (names.add(covering, resolution, clock.monotonicMs())) served.applied = onChange();
-    onAsked(covering.filter((name) => !isWildcard(name)));
+    onAsked(
+      covering.filter((name) => !isWildcard(name)),
+      served.tenant,
+    );
     if (covering.length > 0) await served.applied;
     return true;
   }

@@ -3,7 +3,6 @@
 import type { LookupAddress } from 'node:dns';
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import { LRUCache } from 'lru-cache';
-import { Mutex } from '../../../base/lib/mutex.ts';
 import { endpointOf } from '../../../base/net/endpoints.ts';
 import type { HttpRoute } from '../../../base/net/http-client.ts';
 import { type CurrentPermit, judgeBy } from '../../../base/net/permit.ts';
@@ -34,8 +33,6 @@ const MAX_LOOKUPS = 32;
 export class Dialer {
   readonly #routes: BuildRoutes;
   readonly #deps: DialerDependencies;
-  /** DNS lookups share the thread pool with the Raft log, so each build runs only one lookup at a time. */
-  readonly #resolver = new Mutex();
   #pendingLookups = 0;
   /** DNS results are cached, because an installer opens dozens of connections to one host. */
   readonly #lookups = new LRUCache<string, Promise<readonly LookupAddress[]>>({
@@ -99,7 +96,7 @@ export class Dialer {
     if (known !== undefined) return known;
     if (this.#pendingLookups === MAX_LOOKUPS) throw new Error('the build resolves too many names at once');
     this.#pendingLookups++;
-    const found = this.#resolver.take(() => this.#deps.lookup(host)).finally(() => this.#pendingLookups--);
+    const found = this.#deps.lookup(host).finally(() => this.#pendingLookups--);
     this.#lookups.set(host, found);
     return found;
   }

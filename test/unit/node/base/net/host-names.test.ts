@@ -14,7 +14,7 @@ function setUp() {
   const names = new HostNames({ clock, lookup });
   /** Looks up db, which gets these addresses or this error code. Returns what the name then stands for. */
   const answer = async (found: string[] | string) => {
-    const refreshed = names.refresh(['db'], 0);
+    const refreshed = names.refresh(['db'], 'acme', 0);
     await settled();
     if (typeof found === 'string') asked.at(-1)?.reject({ code: found });
     else asked.at(-1)?.resolve(found.map((address) => ({ address })));
@@ -53,20 +53,20 @@ test('a name is looked up again only when its answer is old enough', async () =>
   const { clock, names, asked, answer } = setUp();
   await answer('EAI_AGAIN');
   clock.advance(99);
-  await names.refresh(['db'], 100);
+  await names.refresh(['db'], 'acme', 100);
   assert.equal(asked.length, 1);
   clock.advance(1);
-  void names.refresh(['db'], 100);
+  void names.refresh(['db'], 'acme', 100);
   await settled();
   assert.equal(asked.length, 2);
 });
 
-test('refreshes share the lookup of a name, and together make two at a time', async () => {
+test('refreshes share the lookup of a name, and no name waits for another', async () => {
   const { names, asked } = setUp();
-  void names.refresh(['a', 'a', 'b', 'c'], 0);
-  void names.refresh(['a', 'd'], 0);
+  void names.refresh(['a', 'a', 'b', 'c'], 'acme', 0);
+  void names.refresh(['a', 'd'], 'acme', 0);
   await settled();
-  assert.equal(asked.map(({ name }) => name).join(), 'a,b');
+  assert.equal(asked.map(({ name }) => name).join(), 'a,b,c,d');
   assert.equal(names.isKnown('a'), false);
 });
 
