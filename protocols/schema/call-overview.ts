@@ -59,9 +59,15 @@ export const NodeOverview = Type.Object({
   refused: Type.Optional(listOf(Refused, MAX_OVERVIEW_FUNCTIONS)),
   /** The functions whose statistics on this node have `unanswered`. */
   unanswered: Type.Optional(listOf(Type.Object({ tenant, name }), MAX_OVERVIEW_FUNCTIONS)),
-  /** Only on request, and then the other lists are empty. It has the functions with calls, and those with refusals. */
+  /**
+   * Only on request, and then the other lists are empty. It has the functions with calls, and those with refusals.
+   * `serving` omits replaced versions, and the calls with a status that any client can cause.
+   */
   tallies: Type.Optional(
-    listOf(Type.Object({ tenant, name, ...CallTally.properties }), 2 * MAX_OVERVIEW_FUNCTIONS),
+    listOf(
+      Type.Object({ tenant, name, ...CallTally.properties, serving: Type.Optional(CallTally) }),
+      2 * MAX_OVERVIEW_FUNCTIONS,
+    ),
   ),
 });
 export type NodeOverview = Value<typeof NodeOverview>;

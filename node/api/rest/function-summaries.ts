@@ -56,7 +56,7 @@ export async function examine(
   const working = new Set(
     (isUnchecked ? [] : unwrap(types)).flatMap(({ task, running }) => (running > 0 ? task.id : [])),
   );
-  const lastRuns = lastRunsOf(backend);
+  const lastRuns = lastRunsOf(newest, backend);
   const volumeKeys = new Set(backend.volumeConditions().map(({ volume }) => functionKey(volume)));
   const routeSets = routeSetsByFunction(backend);
 
@@ -76,7 +76,7 @@ export async function examine(
     });
     const listed = [...(volumes ?? []), ...(problemsBy.get(key) ?? [])];
     const recent = {
-      tally,
+      tally: tally?.serving ?? tally,
       hasFailedDeploy: failedDeploys.has(key),
       hasFailedRun: lastRun !== undefined && isBad(lastRun.state),
       failedEvents: (failedEvents.get(key) ?? []).reduce((sum, { count }) => sum + count, 0),
@@ -88,7 +88,7 @@ export async function examine(
       ),
       ...remarksOf(recent, listed).map(({ code, details }) => ofFunction(code, stored, details)),
     ];
-    const hasWorked = Boolean(tally?.calls) || lastRun !== undefined || working.has(stored.id);
+    const hasWorked = Boolean(recent.tally?.calls) || lastRun !== undefined || working.has(stored.id);
     const hasWorkers = Object.values(task.settings?.scale ?? {}).some(Boolean);
     const routeSet = routeSets.get(key);
     return {
@@ -137,9 +137,12 @@ function kindOf(task: Pick<TaskJson, 'deployment' | 'settings'>): FunctionSummar
   return handler.runtime === 'http' ? 'server' : 'handler';
 }
 
-/** Returns the last run of each function that succeeded or failed, by `functionKey`. */
-function lastRunsOf(backend: RestBackend): ReadonlyMap<string, Run> {
-  const keys = new Map(backend.tasks().map((task) => [task.id, functionKey(task)]));
+/** Returns the last run of each function's serving versions that succeeded or failed, by `functionKey`. */
+function lastRunsOf(newest: readonly Task[], backend: RestBackend): ReadonlyMap<string, Run> {
+  const keys = new Map(newest.map((task) => [task.id, functionKey(task)]));
+  for (const { alias } of backend.aliases())
+    for (const id of [alias.taskId, alias.canary?.taskId])
+      if (id) keys.set(id, functionKey({ tenant: alias.tenant, name: alias.functionName }));
   const last = new Map<string, Run>();
   for (const run of backend.finishedRuns()) {
     const key = keys.get(run.spec.taskId);

@@ -195,14 +195,22 @@ export class ClusterActivity {
   /** Returns the recent calls of each function that has any, by `functionKey`, with one request to each member. */
   async tallies(
     within: string | null,
-  ): Promise<{ byFunction: ReadonlyMap<string, CallTally>; unreachable: string[] }> {
+  ): Promise<{
+    byFunction: ReadonlyMap<string, CallTally & { readonly serving?: CallTally }>;
+    unreachable: string[];
+  }> {
     const collected = await this.#collect(() => ({ type: 'call-overview', within, onlyTallies: true }));
     const parts = collected.flatMap(({ response }) => (response?.type === 'call-overview' ? response : []));
     const grouped = Map.groupBy(
       parts.flatMap(({ tallies = [] }) => tallies),
       functionKey,
     );
-    const byFunction = new Map(Array.from(grouped, ([key, same]) => [key, sumTallies(same)]));
+    const byFunction = new Map<string, CallTally & { serving?: CallTally }>();
+    for (const [key, same] of grouped)
+      byFunction.set(key, {
+        ...sumTallies(same),
+        serving: sumTallies(same.map((each) => each.serving ?? each)),
+      });
     // A member of an earlier release has only named its functions. Their statistics cover all members.
     const named = parts.flatMap(({ functions, refused = [] }) => [...functions, ...refused]);
     const tasks = new Set(

@@ -124,9 +124,13 @@ export class CallStats {
       .filter(({ intervals }) => intervals.length > 0);
   }
 
-  /** Returns the intervals of all versions, unsorted. A staged version has a key of its own. */
-  intervalsOf(key: FunctionKey, nowMs: number): readonly Interval[] {
-    return retained([...(this.#functions.peek(key)?.versions.values() ?? [])].flat(), nowMs);
+  /** Returns the intervals of these versions, unsorted. A staged version has a key of its own. */
+  intervalsOf(key: FunctionKey, taskIds: readonly string[], nowMs: number): readonly Interval[] {
+    const versions = this.#functions.peek(key)?.versions;
+    return retained(
+      taskIds.flatMap((id) => versions?.get(id) ?? []),
+      nowMs,
+    );
   }
 
   forget(key: FunctionKey): void {

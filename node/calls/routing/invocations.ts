@@ -3,6 +3,7 @@
  */
 
 import { type BudgetBlock, type CallUsage, fenceOf } from '../../../protocols/schema/budget.ts';
+import { isStrangersStatus } from '../../../protocols/schema/call-outcomes.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import { lacksWebProcess } from '../../../protocols/schema/function.ts';
@@ -94,6 +95,7 @@ export class Invocations implements DirectInvocations {
   readonly #refusals = new RefusalLog();
   /** Kept apart from the refusals, so that strangers cannot push a handler's failures out of the log. */
   readonly #failedResponses = new RefusalLog();
+  readonly #neutralResponses = new RefusalLog();
   readonly #listeners = new Set<(call: FinishedCall) => void>();
   readonly #resolver: Resolver;
   readonly #peers: Relays;
@@ -319,10 +321,13 @@ export class Invocations implements DirectInvocations {
     const task = this.#resolver.resolve(reference, tenant);
     if (!task.ok) return;
     this.outcomes.recordResponse(task.value, refusal, status, count);
+    const lastAtMs = this.#deps.clock.nowMs();
+    if (outcome === 'value' && isStrangersStatus(status))
+      this.#neutralResponses.record(task.value.id, { cause: '', status: 400, count, lastAtMs }, tenant);
     // The statistics count a call that fails as an error.
     if (outcome !== undefined && (outcome !== 'value' || status < 500)) return;
     const log = outcome === 'value' ? this.#failedResponses : this.#refusals;
-    log.record(task.value.id, { cause, status, count, lastAtMs: this.#deps.clock.nowMs() }, tenant);
+    log.record(task.value.id, { cause, status, count, lastAtMs }, tenant);
   }
 
   onCall(listener: (call: FinishedCall) => void): Cancel {
@@ -374,6 +379,7 @@ export class Invocations implements DirectInvocations {
       stats: this.#stats,
       refusals: this.#refusals,
       failedResponses: this.#failedResponses,
+      neutralResponses: this.#neutralResponses,
       outcomes: this.outcomes,
       hosted: this.#host,
     });

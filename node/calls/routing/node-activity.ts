@@ -3,15 +3,22 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { TenantMemory } from '../../../protocols/schema/budget.ts';
 import { MAX_CRASH_LOOPS } from '../../../protocols/schema/call-outcomes.ts';
-import { MAX_OVERVIEW_CLASSES, type NodeOverview } from '../../../protocols/schema/call-overview.ts';
+import {
+  type CallTally,
+  MAX_OVERVIEW_CLASSES,
+  type NodeOverview,
+} from '../../../protocols/schema/call-overview.ts';
 import {
   MAX_LISTED_PROCESSES,
   type NodeStats,
   type ProcessReport,
 } from '../../../protocols/schema/function-activity.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
+import { sumOf } from '../../../protocols/schema/statistics.ts';
 import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
+import { selectByWeight } from '../../base/lib/tenant-shares.ts';
+import { servingIds } from '../../cluster/state/serving.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { keyOfFunction } from '../../cluster/state/task-versions.ts';
 import { incarnationOf } from '../../cluster/state/tenants.ts';
@@ -44,10 +51,12 @@ export type ActivityRequest = Extract<
 >;
 
 export interface NodeActivityDependencies {
-  readonly stateStore: Pick<StateStore, 'task' | 'taskNamed' | 'tenants' | 'versionsOf'>;
+  readonly stateStore: Pick<StateStore, 'task' | 'taskNamed' | 'tenants' | 'versionsOf' | 'aliases'>;
   readonly stats: CallStats;
   readonly refusals: RefusalLog;
   readonly failedResponses: RefusalLog;
+  /** The responses that count neither as a failure nor as a success. */
+  readonly neutralResponses: RefusalLog;
   readonly outcomes: OutcomeLog;
   readonly history?: CallHistory;
   readonly hosted: HostedProcesses;
@@ -76,7 +85,11 @@ export async function answerActivity(
       return {
         type: request.type,
         ...stats.overview(request.within, clock.nowMs()),
-        classes: classesOf(processesWithin(request.within, deps)).slice(0, MAX_OVERVIEW_CLASSES),
+        classes: selectByWeight(
+          classesOf(processesWithin(request.within, deps)),
+          MAX_OVERVIEW_CLASSES,
+          tenantOf,
+        ),
         refused: refusals.overview(request.within, clock.nowMs(), stateStore),
         unanswered: deps.outcomes.unansweredIds
           .flatMap((id) => stateStore.task(id) ?? [])
@@ -85,7 +98,10 @@ export async function answerActivity(
           .filter(({ tenant }) => isWithin(tenant, request.within ?? tenant)),
       };
     case 'call-outcomes': {
-      const crashLoops = request.taskIds.length > 0 ? [] : deps.hosted.crashLoops().slice(0, MAX_CRASH_LOOPS);
+      const all = request.taskIds.length > 0 ? [] : hosted.crashLoops();
+      const crashLoops = selectByWeight(all, MAX_CRASH_LOOPS, ({ taskId }) =>
+        tenantOf(stateStore.task(taskId) ?? {}),
+      );
       return { type: request.type, ...deps.outcomes.answer(request), crashLoops };
     }
     case 'tenant-memory':
@@ -129,20 +145,25 @@ async function statsOf(
 
 function talliesWithin(
   within: string | null,
-  { stateStore, stats, refusals, failedResponses, clock }: NodeActivityDependencies,
+  { stateStore, stats, refusals, failedResponses, neutralResponses, clock }: NodeActivityDependencies,
 ): NonNullable<NodeOverview['tallies']> {
   const nowMs = clock.nowMs();
   const active = [...stats.recent(within, nowMs), ...refusals.overview(within, nowMs, stateStore)];
   return Array.from(new Map(active.map((each) => [keyOfFunction(each), each])), ([key, { tenant, name }]) => {
-    const intervals = stats.intervalsOf(key, nowMs);
-    const taskIds = stateStore.versionsOf(name, tenant).map(({ id }) => id);
-    const tally = tallyOf({
-      total: sumCounts(intervals),
-      refusals: refusals.read(taskIds, nowMs),
-      failedResponses: failedResponses.read(taskIds, nowMs),
-      ...verdictsOf(sumTimings(intervals.map(({ timings }) => timings))),
-    });
-    return { tenant, name, ...tally };
+    const tally = (taskIds: readonly string[]): CallTally => {
+      const intervals = stats.intervalsOf(key, taskIds, nowMs);
+      return tallyOf({
+        total: sumCounts(intervals),
+        refusals: refusals.read(taskIds, nowMs),
+        failedResponses: failedResponses.read(taskIds, nowMs),
+        ...verdictsOf(sumTimings(intervals.map(({ timings }) => timings))),
+      });
+    };
+    const ids = servingIds(stateStore, { tenant, name });
+    const serving = tally(ids);
+    const calls = Math.max(0, serving.calls - sumOf(neutralResponses.read(ids, nowMs), ({ count }) => count));
+    const all = tally(stateStore.versionsOf(name, tenant).map(({ id }) => id));
+    return { tenant, name, ...all, serving: { ...serving, calls } };
   });
 }
 
@@ -161,7 +182,11 @@ function processesWithin(
 }
 
 const listed = (reports: readonly ProcessReport[], { hosted, clock }: NodeActivityDependencies) =>
-  withUsage(reports.slice(0, MAX_LISTED_PROCESSES), hosted.processes(), clock);
+  withUsage(
+    reports.length > MAX_LISTED_PROCESSES ? selectByWeight(reports, MAX_LISTED_PROCESSES, tenantOf) : reports,
+    hosted.processes(),
+    clock,
+  );
 
 function classesOf(processes: readonly ProcessReport[]): NodeOverview['classes'] {
   const classes = new Map<string, NodeOverview['classes'][number]>();

@@ -15,7 +15,6 @@ import {
 } from '../../../protocols/schema/call-outcomes.ts';
 import { isValid } from '../../../protocols/schema/check.ts';
 import { listOf } from '../../../protocols/schema/fields.ts';
-import { isServer } from '../../../protocols/schema/function.ts';
 import { INTERVAL_MS } from '../../../protocols/schema/function-activity.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { sumOf } from '../../../protocols/schema/statistics.ts';
@@ -49,6 +48,8 @@ export function sampleAt(samples: Counts[], nowMs: number): Counts {
   const atMs = nowMs - (nowMs % INTERVAL_MS);
   const last = samples.at(-1);
   if (last?.atMs === atMs) return last;
+  // The calls of the last interval may all have had a status that counts for nothing.
+  if (last?.calls === 0 && last.failures === 0 && !last.isEnd) samples.pop();
   const sample = { atMs, calls: 0, failures: 0, doubtful: 0, streak: 0 };
   while ((samples.at(-1)?.atMs ?? 0) >= atMs && samples.length > 0) samples.pop();
   if (samples.push(sample) > KEPT_SAMPLES) samples.shift();
@@ -120,13 +121,10 @@ export class OutcomeLog {
     const hasRoom = ({ calls, failures, doubtful }: Sample): boolean =>
       (outcome === 'error' ? failures - doubtful : calls - failures) > 0;
     const called = isCounted ? entry.samples.slice(-2).findLast(hasRoom) : undefined;
-    if (isVoid) return void (called && uncount(called, requests, outcome === 'error'));
+    // A site whose database is down still answers 404, so that neither proves a recovery nor dilutes the failures.
+    if (isVoid || (outcome === 'value' && isStrangersStatus(status)))
+      return void (called && uncount(called, requests, outcome === 'error'));
     const sample = called ?? sampleAt(entry.samples, this.#clock.nowMs());
-    if (outcome === 'value' && isStrangersStatus(status)) {
-      // A site whose database is down still answers 404, so that proves no recovery.
-      sample.streak = Math.max(0, sample.streak - requests);
-      return;
-    }
     if (outcome !== 'error') {
       count(sample, isCounted ? 0 : requests, requests);
       entry.cause = shortened(
@@ -137,14 +135,16 @@ export class OutcomeLog {
     if (isDoubtful || !isCounted) sample.doubtful = Math.min(sample.failures, sample.doubtful + requests);
   }
 
-  /** @param problem how the version failed the check of its deploy; null if it has answered */
-  recordCheck(taskId: string, problem: string | null): void {
+  /**
+   * @param problem how the version failed the check of its deploy; null if it has answered
+   * @param status that of a server's response. A handler is only loaded, which proves less than a call.
+   */
+  recordCheck(taskId: string, problem: string | null, status?: number | null): void {
     const task = this.#stateStore.task(taskId);
     if (task === undefined) return;
     const entry = this.#entryOf(task);
     const sample = sampleAt(entry.samples, this.#clock.nowMs());
-    // A server's check is a request. A handler is only loaded, which proves less than a call.
-    if (problem === null && isServer(task)) count(sample, 1, 0);
+    if (problem === null && status && status < 400) count(sample, 1, 0);
     if (problem === null) return void delete entry.unanswered;
     sample.streak = 0;
     entry.unanswered = { atMs: sample.atMs, problem: shortened(problem, MAX_FAILURE_LENGTH) };

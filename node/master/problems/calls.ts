@@ -16,6 +16,7 @@ import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.t
 import { plural } from '../../base/lib/format.ts';
 import { functionKey } from '../../base/lib/function-reference.ts';
 import { type Episode, judge, mergeSamples } from '../../calls/routing/outage-rule.ts';
+import { servingIds } from '../../cluster/state/serving.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 
 export type FunctionState = Pick<StateStore, 'task' | 'taskNamed' | 'aliases' | 'routeSets'>;
@@ -26,14 +27,6 @@ export type AskOutcomes = (request: OutcomeRequest) => Promise<readonly NodeOutc
 const REPLACED_MS = 60_000;
 /** A node that hangs delays each batch by its timeout. */
 const BATCHES_AT_ONCE = 4;
-
-/** The version that calls get by default, and those that aliases point to. */
-export function servingIds(stateStore: FunctionState, { tenant, name }: QualifiedName): string[] {
-  const pinned = stateStore.aliases
-    .ofFunction(name, tenant)
-    .flatMap((each) => [each.taskId, each.canary?.taskId]);
-  return [...new Set([stateStore.taskNamed(name, tenant)?.id, ...pinned])].flatMap((id) => id ?? []);
-}
 
 export function describeEpisode({ calls, failures }: Episode, noun: string, cause: string): string {
   return `${failures} of ${plural(calls, noun)} failed${cause && `; the last: ${cause}`}`;

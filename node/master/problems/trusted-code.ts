@@ -2,10 +2,10 @@
 import { ofFunction, type Problem } from '../../../protocols/schema/problem.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { isTrusted } from '../../../protocols/schema/trust.ts';
+import { servingIds } from '../../cluster/state/serving.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { runsOnlyTrusted, whyUntrusted } from '../access/trusted-code.ts';
 import type { ClusterState } from '../cluster/feature-level.ts';
-import { servingIds } from './calls.ts';
 
 export function* findUntrusted(
   cluster: ClusterState & { readonly stateStore: StateStore },

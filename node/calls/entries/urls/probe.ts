@@ -110,7 +110,7 @@ export async function probeServer(
     ...(page.isRedirected && { targetStatus: page.reply.status }),
   };
   if (!wasSent) return { ...reply, output: '' };
-  invocations.outcomes.recordCheck(task.id, problem);
+  invocations.outcomes.recordCheck(task.id, problem, page.reply.status);
   const endMs = clock.monotonicMs() + ASSETS_LIMIT_MS;
   const get = (each: Visit): Promise<Reply> =>
     request(task, each, Math.max(0, endMs - clock.monotonicMs()), signal, deps);

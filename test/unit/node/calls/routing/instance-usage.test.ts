@@ -58,11 +58,13 @@ test("a node lists a tenant's processes oldest first, and a function's with its 
       versionsOf: () => [],
       taskNamed: () => undefined,
       tenants: stateWithTask().stateStore.tenants,
+      aliases: stateWithTask().stateStore.aliases,
       task: (id: string) => (id === 'f' ? { ...handlerTask('f'), tenant: 'a' } : undefined),
     },
     stats: new CallStats(),
     refusals: new RefusalLog(),
     failedResponses: new RefusalLog(),
+    neutralResponses: new RefusalLog(),
     outcomes: new OutcomeLog({ stateStore: { task: () => undefined }, clock: { nowMs: () => 0 } }),
     hosted: {
       crashLoops: () => [],

@@ -197,6 +197,7 @@ test('a node reads its disk only for logs and time ranges, and lists its oldest 
     stats: new CallStats(),
     refusals: new RefusalLog(),
     failedResponses: new RefusalLog(),
+    neutralResponses: new RefusalLog(),
     outcomes: new OutcomeLog({ stateStore: { task: () => undefined }, clock: { nowMs: () => 0 } }),
     hosted: { processes: () => processes, crashLoops: () => [], stopProcess: unexpected },
     clock: { nowMs: () => 0 },

@@ -48,7 +48,7 @@ test('404 and 501 are neither successes nor failures, and a refused token is no 
     respond(status, { outcome: 'value', isDoubtful: true });
   }
   respond(401, {});
-  assert.deepEqual(read()?.samples, [{ atMs: 0, calls: 2, failures: 0, doubtful: 0, streak: 0 }]);
+  assert.deepEqual(read()?.samples, [{ atMs: 0, calls: 0, failures: 0, doubtful: 0, streak: 0 }]);
   assert.deepEqual(suspects(), []);
 });
 
