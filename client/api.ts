@@ -556,7 +556,7 @@ export type Cluster = {
   health: {
     state: "healthy" | "degraded";
     reasons: Array<string>;
-    /** The first problems that the caller may see. Those of functions, schedules and domains do not change `state`. */
+    /** The problems that the caller may see. If they do not fit, tenants take turns. Those of functions, schedules and domains do not change `state`. */
     problems?: Array<{
       /** The kind of problem. New codes may be added. */
       code: string;
@@ -568,6 +568,8 @@ export type Cluster = {
       /** The subject, the cause and the remedy. The wording can change. */
       message: string;
     }> | undefined;
+    /** The number of problems that did not fit. */
+    omitted_problems?: number | undefined;
     /** The reasons that concern the caller's own objects. Only for a token that is bound to a tenant. */
     tenant_reasons?: Array<string> | undefined;
   };

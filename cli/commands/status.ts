@@ -59,7 +59,7 @@ function describeCluster(cluster: Cluster): readonly Pair[] {
   const sum = (ways: (member: (typeof alive)[number]) => number | null) =>
     alive.reduce((total, member) => total + (ways(member) ?? 0), 0);
   const enforcement = [...new Set(alive.map((member) => member.enforcement ?? 'unknown'))].join(', ');
-  const { state, reasons, problems = [] } = cluster.health;
+  const { state, reasons, problems = [], omitted_problems: omitted } = cluster.health;
   const nonVoting = cluster.members.filter((member) => !member.may_vote).length;
   const others = nonVoting === 0 ? '' : `, ${plural(nonVoting, 'non-voting node')}`;
   const master = cluster.members.find((member) => member.id === cluster.master);
@@ -69,6 +69,7 @@ function describeCluster(cluster: Cluster): readonly Pair[] {
     ['features', describeLevel(cluster)],
     ['health', [state, ...reasons].join('; ')],
     ...problems.filter(({ code }) => isOfApplication(code)).map(({ message }): Pair => ['problem', message]),
+    ...(omitted ? [['problem', `and ${omitted} more`] satisfies Pair] : []),
     [
       'members',
       `${alive.length} up, ${cluster.members.length - alive.length} down; ${plural(cluster.voters.length, 'voter')}${others}`,

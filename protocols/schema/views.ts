@@ -127,9 +127,10 @@ export const ClusterView = Type.Object({
     problems: Type.Optional(
       listOf(ListedProblem, MAX_LISTED_PROBLEMS, {
         description:
-          'The first problems that the caller may see. Those of functions, schedules and domains do not change `state`.',
+          'The problems that the caller may see. If they do not fit, tenants take turns. Those of functions, schedules and domains do not change `state`.',
       }),
     ),
+    omittedProblems: Type.Optional(whole({ description: 'The number of problems that did not fit.' })),
     tenantReasons: Type.Optional(
       Type.Array(sentence(), {
         description:

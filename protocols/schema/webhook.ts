@@ -64,7 +64,6 @@ export type Webhook = Value<typeof Webhook>;
 export const MAX_PENDING_EVENTS = 10_000;
 
 const PendingEvent = Type.Object({ runId: RunId, endedAtMs: moment() });
-export type PendingEvent = Value<typeof PendingEvent>;
 
 export const WebhookState = Type.Object({
   webhook: Webhook,

@@ -269,6 +269,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/calls/entries/abandoned-calls.ts',
       'node/calls/routing/{outage-rule,outcome-log}.ts',
       'node/master/access/{hide,run}-secrets.ts',
+      'node/cluster/state/serving.ts',
       'node/master/{,triggers/}problems/*.ts',
       'protocols/schema/problem.ts',
     ],

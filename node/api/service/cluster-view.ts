@@ -14,6 +14,7 @@ import {
 import { PROBLEMS } from '../../../protocols/schema/problem-codes.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { CapacityView, ClusterView, MemberView } from '../../../protocols/schema/views.ts';
+import { NO_TENANT, selectByWeight } from '../../base/lib/tenant-shares.ts';
 import { hostOf, isLoopback } from '../../base/net/addresses.ts';
 import type { ConsensusStatus } from '../../cluster/consensus/types.ts';
 import { silenceMs } from '../../cluster/membership/pace.ts';
@@ -56,8 +57,10 @@ export function viewCluster(
       .onNode(member.id)
       .map(({ spec, state }) => ({ id: spec.id, taskId: spec.taskId, tenant: tenantOf(spec), state })),
   }));
-  const problems = listProblems(dependencies, ofMaster, tenant, members).filter(
-    ({ code, isTentative }) => !isTentative && PROBLEMS[code].level !== 'remark',
+  const problems = inTurns(
+    listProblems(dependencies, ofMaster, tenant, members).filter(
+      ({ code, isTentative }) => !isTentative && PROBLEMS[code].level !== 'remark',
+    ),
   );
   const reasons = problems.filter(degradesCluster);
   return {
@@ -74,6 +77,9 @@ export function viewCluster(
       problems: problems
         .slice(0, MAX_LISTED_PROBLEMS)
         .map((each) => ({ code: each.code, ...each.subject, message: describeProblem(each) })),
+      ...(problems.length > MAX_LISTED_PROBLEMS && {
+        omittedProblems: problems.length - MAX_LISTED_PROBLEMS,
+      }),
       ...(tenant !== null && {
         tenantReasons: describeProblems(
           reasons.filter((each) => concerns(tenant, each)),
@@ -82,6 +88,13 @@ export function viewCluster(
       }),
     },
   };
+}
+
+/** In a list that will be cut, tenants take turns, and so do the kinds of each tenant's problems. */
+function inTurns(problems: readonly Problem[]): readonly Problem[] {
+  if (problems.length <= MAX_LISTED_PROBLEMS) return problems;
+  const byCode = selectByWeight(problems, problems.length, ({ code }) => code);
+  return selectByWeight(byCode, problems.length, ({ subject }) => subject.tenant ?? NO_TENANT);
 }
 
 /** The one list of problems, which the cluster's health, the metric and webhooks read. A tenant gets its part. */

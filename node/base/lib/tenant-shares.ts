@@ -81,7 +81,7 @@ export function selectByWeight<Item>(
   items: readonly Item[],
   max: number,
   ownerOf: (item: Item) => string,
-  weights: Weights,
+  weights: Weights = { weightOf: () => 1 },
 ): Item[] {
   return [...Map.groupBy(items, (item) => topTenantOf(ownerOf(item)))]
     .flatMap(([top, own]) => own.map((item, at) => ({ item, rank: at / weights.weightOf(top) })))

@@ -31,9 +31,6 @@ export class WebhookTable implements Table {
   /** By id, oldest first. */
   readonly #entries = new Map<string, Entry>();
 
-  get isEmpty(): boolean {
-    return this.#entries.size === 0;
-  }
   /** Oldest first. */
   all(): readonly WebhookState[] {
     return Array.from(this.#entries.values(), toState);
@@ -42,8 +39,9 @@ export class WebhookTable implements Table {
   get(id: string): Omit<WebhookState, 'pending'> | undefined {
     return this.#entries.get(id);
   }
-  isPending(id: string, runId: string): boolean {
-    return this.#entries.get(id)?.pending.has(runId) === true;
+  /** When the run of each pending event ended, by run id, oldest first. The map follows later changes. */
+  pendingOf(id: string): ReadonlyMap<string, number> {
+    return this.#entries.get(id)?.pending ?? new Map();
   }
   definitions(): readonly Webhook[] {
     return Array.from(this.#entries.values(), ({ webhook }) => webhook);

@@ -23,7 +23,7 @@ export type LimitedTables = Pick<
 
 const OWNERS: Readonly<Record<Kind, (tables: LimitedTables) => readonly string[]>> = {
   schedules: ({ schedules }) => schedules.all().map(({ schedule }) => tenantOf(schedule)),
-  webhooks: ({ webhooks }) => webhooks.all().map(({ webhook }) => tenantOf(webhook)),
+  webhooks: ({ webhooks }) => webhooks.definitions().map(tenantOf),
   triggers: ({ triggers }) => triggers.all().map(({ settings }) => settings.tenant),
   'event sources': ({ eventSources }) => eventSources.all().map(({ settings }) => settings.tenant),
 };

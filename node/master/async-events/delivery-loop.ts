@@ -197,6 +197,7 @@ export class DeliveryLoop {
 
   #count(progress: Progress, settled: ReadonlyMap<string, string | null>): void {
     const { tenant, functionName, kind } = progress.outlet;
+    const droppedBefore = progress.dropped;
     for (const [runId, reason] of settled) {
       progress.deferred.delete(runId);
       if (reason === null) {
@@ -205,14 +206,10 @@ export class DeliveryLoop {
       }
       progress.dropped += 1;
       progress.lastDrop = { runId, reason };
-      const fields = {
-        tenant,
-        function: functionName,
-        destination: DESTINATION_KEYS[kind],
-        run: runId,
-        reason,
-      };
-      this.#deps.logger.warn(fields, 'delivery to a destination dropped');
     }
+    const count = progress.dropped - droppedBefore;
+    if (count === 0) return;
+    const fields = { tenant, function: functionName, destination: DESTINATION_KEYS[kind], count };
+    this.#deps.logger.warn({ ...fields, ...progress.lastDrop }, 'deliveries to a destination dropped');
   }
 }

@@ -13,6 +13,7 @@ import { plural } from '../../base/lib/format.ts';
 import { CONFIRM_MS } from '../../base/lib/guarded-clock.ts';
 import { type Cancel, type Clock, certainMs, type Logger } from '../../base/lib/ports.ts';
 import { scheduledEvent } from '../../base/lib/scheduled-event.ts';
+import { selectByWeight } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
 import type { RunService } from '../runs/run-service.ts';
@@ -106,7 +107,7 @@ export class CronRunner {
     const nowMs = clock.monotonicMs();
     const isInDoubt = nowMs < this.#waitUntilMs && clock.nowMs() - certainMs(clock) > LONG_OUTAGE_MS;
     // With `missed: skip`, waiting would lose the run.
-    return due
+    return selectByWeight(due, due.length, ({ schedule }) => tenantOf(schedule))
       .filter(({ schedule }) => !isInDoubt || schedule.missed === 'skip')
       .map(({ schedule }) => schedule.id)
       .filter((id) => (this.#retries.get(id)?.retryAtMs ?? nowMs) <= nowMs);

@@ -9,7 +9,7 @@ import pMap from 'p-map';
 import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { TraceParent } from '../../../protocols/schema/trace.ts';
-import { type PendingEvent, WEBHOOK_SECRETS, type Webhook } from '../../../protocols/schema/webhook.ts';
+import { WEBHOOK_SECRETS, type Webhook } from '../../../protocols/schema/webhook.ts';
 import { type BackOffRange, backOff, withJitter } from '../../base/lib/back-off.ts';
 import { type Cancel, type Clock, certainMs, type Logger, type Random } from '../../base/lib/ports.ts';
 import { VERSION } from '../../base/lib/version.ts';
@@ -26,11 +26,19 @@ const PERIOD_MS = 1_000;
 const MAX_CONCURRENT = 8;
 const RETRY: BackOffRange = { firstMs: 5_000, longestMs: 3_600_000 };
 const GIVE_UP_MS = 86_400_000;
+/** Every node holds the pending events in memory. Beyond `events`, those older than `graceMs` are dropped. */
+export const BACKLOG = { events: 100_000, graceMs: 3_600_000 };
 /**
  * Stored as the reason of each dropped event. Do not reword it: later masters recognize a disabled webhook by this
  * text.
  */
 const GONE = 'disabled after the response 410 Gone; delete the webhook and add it again';
+
+/**
+ * Discord's API gives Retry-After in milliseconds before version 8. The addresses that Discord shows have no version,
+ * which means 6 (https://discord.com/developers/docs/reference#api-versioning).
+ */
+const OLD_DISCORD = /^\/api(?:\/v[67])?\/webhooks\/\d+\//;
 
 /** Posts JSON. Never rejects. */
 export type Post = (
@@ -39,6 +47,9 @@ export type Post = (
   body: string,
   tenant: string | null,
 ) => Promise<Outcome<void, PostFailure>>;
+
+/** After `refused`, another text may be taken. */
+export type Delivery = 'delivered' | 'refused' | 'failed';
 
 export interface Message {
   /** The content type is JSON, unless one is given here. */
@@ -70,7 +81,7 @@ interface RetryState {
 export class WebhookSender {
   readonly #deps: WebhookSenderDependencies;
   /** The retry state, by webhook and run. */
-  readonly #retries = new Map<string, RetryState>();
+  readonly #retries = new Map<string, Map<string, RetryState>>();
   /** Why the latest delivery failed, by webhook. */
   readonly #lastErrors = new Map<string, string>();
   readonly #busy = new Set<string>();
@@ -98,12 +109,14 @@ export class WebhookSender {
     return this.#isGone(webhookId) ? GONE : (this.#lastErrors.get(webhookId) ?? null);
   }
 
-  /** Sends one message, unless the webhook is paused or disabled. Returns whether it was delivered. */
-  async notify(webhook: Webhook, id: string, message: Message): Promise<boolean> {
-    if (this.#isGone(webhook.id) || this.#throttle.isPaused(webhook.id)) return false;
+  /** Sends one message, unless the webhook is paused or disabled. */
+  async notify(webhook: Webhook, id: string, message: Message): Promise<Delivery> {
+    if (this.#isGone(webhook.id) || this.#throttle.isPaused(webhook.id)) return 'failed';
     const sent = await this.#post(webhook, id, message);
     this.#note(webhook.id, sent);
-    return sent.ok;
+    if (sent.ok) return 'delivered';
+    const { status = 0 } = sent.error;
+    return status >= 400 && status < 500 ? 'refused' : 'failed';
   }
 
   #note(id: string, sent: Outcome<void, PostFailure>): void {
@@ -124,54 +137,81 @@ export class WebhookSender {
 
   #tick(): void {
     const { webhooks } = this.#deps.stateStore;
-    if (webhooks.isEmpty) return;
-    for (const { webhook, pending } of webhooks.all())
-      if (pending.length > 0 && !this.#busy.has(webhook.id) && !this.#throttle.isPaused(webhook.id))
-        void this.#deliverPending(webhook, pending);
+    for (const id of this.#retries.keys()) if (!webhooks.get(id)) this.#retries.delete(id);
+    for (const webhook of webhooks.definitions()) {
+      const [oldest] = webhooks.pendingOf(webhook.id).values();
+      if (oldest === undefined || this.#busy.has(webhook.id)) continue;
+      if (!this.#throttle.isPaused(webhook.id) || this.#whyStale(webhook.id, oldest) !== null)
+        void this.#deliverPending(webhook);
+    }
   }
 
-  async #deliverPending(webhook: Webhook, pending: readonly PendingEvent[]): Promise<void> {
-    this.#busy.add(webhook.id);
-    const nowMs = this.#deps.clock.monotonicMs();
-    const due = pending.filter(
-      ({ runId }) => (this.#retries.get(`${webhook.id} ${runId}`)?.retryAtMs ?? nowMs) <= nowMs,
-    );
-    const deliver = async (event: PendingEvent): Promise<void> => {
-      if (this.#stop !== null && !this.#throttle.isPaused(webhook.id)) await this.#deliver(webhook.id, event);
+  /** Why an event is dropped without a further attempt; null if it is not. */
+  #whyStale(id: string, endedAtMs: number): string | null {
+    const { stateStore, clock } = this.#deps;
+    const ageMs = certainMs(clock) - endedAtMs;
+    if (ageMs > BACKLOG.graceMs && stateStore.webhooks.pendingOf(id).size > BACKLOG.events)
+      return `more than ${BACKLOG.events} events were pending`;
+    return ageMs > GIVE_UP_MS ? (this.#lastErrors.get(id) ?? null) : null;
+  }
+
+  async #deliverPending({ id, name, tenant }: Webhook): Promise<void> {
+    const { stateStore, clock, logger } = this.#deps;
+    this.#busy.add(id);
+    const nowMs = clock.monotonicMs();
+    const retries = this.#retries.getOrInsert(id, new Map());
+    const pending = stateStore.webhooks.pendingOf(id);
+    // The backlog can be large, so it is not copied. Events that arrive meanwhile wait for the next round.
+    const due = pending
+      .entries()
+      .take(pending.size)
+      .filter(([runId]) => (retries.get(runId)?.retryAtMs ?? nowMs) <= nowMs);
+    const dropped = { count: 0, reason: '' };
+    const settle = async (runId: string, failure: string | null): Promise<void> => {
+      retries.delete(runId);
+      if (failure !== null && !this.#wasGone(id))
+        Object.assign(dropped, { count: dropped.count + 1, reason: failure });
+      await this.#deps.propose({ type: 'webhook-settle', id, runId, atMs: clock.nowMs(), failure });
+    };
+    const deliver = async ([runId, endedAtMs]: readonly [string, number]): Promise<void> => {
+      if (this.#stop === null) return;
+      const failure = this.#whyStale(id, endedAtMs) ?? (await this.#attempt(id, runId));
+      if (failure !== undefined) await settle(runId, failure);
     };
     try {
       await pMap(due, deliver, { concurrency: MAX_CONCURRENT });
     } catch (error) {
-      this.#deps.logger.error(
-        { err: error, webhook: webhook.name, tenant: webhook.tenant },
-        'webhook could not be processed',
-      );
+      logger.error({ err: error, webhook: name, tenant }, 'webhook could not be processed');
     } finally {
-      this.#busy.delete(webhook.id);
+      this.#busy.delete(id);
     }
+    if (dropped.count > 0) logger.warn({ webhook: name, tenant, ...dropped }, 'webhook events dropped');
   }
 
-  async #deliver(id: string, { runId, endedAtMs }: PendingEvent): Promise<void> {
+  /** Returns null after a delivery, the reason to drop the event, or undefined if the event stays. */
+  async #attempt(id: string, runId: string): Promise<string | null | undefined> {
     const { stateStore, clock, random, logger } = this.#deps;
+    if (this.#throttle.isPaused(id)) return undefined;
     const run = await this.#deps.history.run(runId);
     // A backlog takes long to send. Meanwhile the webhook may be deleted, or its secret sealed under a new key.
     const webhook = stateStore.webhooks.get(id)?.webhook;
-    if (!webhook || !stateStore.webhooks.isPending(id, runId)) return;
-    if (this.#isGone(id)) return this.#settle(webhook, runId, GONE);
-    if (!run) return this.#settle(webhook, runId, 'the run expired before its event was delivered');
+    if (!webhook || !stateStore.webhooks.pendingOf(id).has(runId)) return undefined;
+    if (this.#isGone(id)) return GONE;
+    if (!run) return 'the run expired before its event was delivered';
     const sent = await this.#send(webhook, run);
     this.#note(id, sent);
-    if (sent.ok) return this.#settle(webhook, runId, null);
-    if (this.#isGone(id)) return this.#settle(webhook, runId, GONE);
-    if (certainMs(clock) - endedAtMs > GIVE_UP_MS) return this.#settle(webhook, runId, sent.error.message);
-    const key = `${webhook.id} ${runId}`;
-    const failures = (this.#retries.get(key)?.failures ?? 0) + 1;
+    if (sent.ok) return null;
+    if (this.#isGone(id)) return GONE;
+    const retries = this.#retries.get(id);
+    const failures = (retries?.get(runId)?.failures ?? 0) + 1;
     const retryAtMs = clock.monotonicMs() + withJitter(backOff(RETRY, failures - 1), random);
-    this.#retries.set(key, { failures, retryAtMs });
+    retries?.set(runId, { failures, retryAtMs });
     logger.debug(
       { webhook: webhook.name, tenant: webhook.tenant, run: runId, reason: sent.error.message },
       'webhook delivery failed',
     );
+    // Other events may succeed in between, and so clear the last error.
+    return this.#whyStale(id, stateStore.webhooks.pendingOf(id).get(runId) ?? clock.nowMs()) ?? undefined;
   }
 
   async #send(webhook: Webhook, run: Run): Promise<Outcome<void, PostFailure>> {
@@ -209,14 +249,8 @@ export class WebhookSender {
     };
     const address = secretOf(WEBHOOK_SECRETS.address);
     const url = address ? Buffer.from(address).toString() : webhook.url;
-    return post(url, { ...standard, ...headers }, body, webhook.tenant ?? null);
-  }
-
-  async #settle({ id, name, tenant }: Webhook, runId: string, failure: string | null): Promise<void> {
-    const { propose, clock, logger } = this.#deps;
-    this.#retries.delete(`${id} ${runId}`);
-    if (failure !== null && !this.#wasGone(id))
-      logger.warn({ webhook: name, tenant, run: runId, reason: failure }, 'webhook event dropped');
-    await propose({ type: 'webhook-settle', id, runId, atMs: clock.nowMs(), failure });
+    const sent = await post(url, { ...standard, ...headers }, body, webhook.tenant ?? null);
+    if (sent.ok || !sent.error.retryAfterMs || !OLD_DISCORD.test(new URL(url).pathname)) return sent;
+    return fail({ ...sent.error, retryAfterMs: sent.error.retryAfterMs / 1000 });
   }
 }

@@ -12,13 +12,21 @@ import type { Message } from '../webhook-sender.ts';
 
 export type Notification =
   | { readonly type: 'webhook.created' | 'heartbeat' }
-  | { readonly type: 'problem.started'; readonly problem: Problem }
-  /** `others` counts the problems of the subject that last. */
+  | {
+      readonly type: 'problem.started';
+      readonly problem: Problem;
+      /** Further subjects with the same code. */
+      readonly others: readonly Subject[];
+      /** How many of the subjects only this master remembers. */
+      readonly unrecorded: number;
+    }
   | {
       readonly type: 'problem.ended';
       readonly subject: Subject;
       readonly code: string;
-      readonly others: number;
+      readonly others: readonly Subject[];
+      /** How many problems `subject` still has. */
+      readonly lasting: number;
     };
 
 /** A cluster has no name of its own, so it goes by that of its oldest member. */
@@ -29,6 +37,7 @@ export interface ClusterName {
 
 /** Discord takes 2,000 characters, and escapes can double a text. ntfy takes 4,096 bytes. */
 const MAX_TEXT_LENGTH = 1_000;
+const NAMED_OTHERS = 3;
 const MENTION = /(?<![a-z\d])@(?=\w)|@(?=everyone|here)/gi;
 /** Discord's message flag SUPPRESS_EMBEDS. */
 const NO_LINK_PREVIEWS = 4;
@@ -41,23 +50,40 @@ export function formatOf(url: string): WebhookFormat {
   return hostname.startsWith('ntfy.') ? 'ntfy' : 'json';
 }
 
+function describeAll(subject: Subject, others: readonly Subject[]): string {
+  if (others.length === 0) return describeSubject(subject);
+  const named = others.slice(0, NAMED_OTHERS).map((each) => shortened(describeSubject(each), 80));
+  const rest = others.length > NAMED_OTHERS ? ', ...' : '';
+  return `${describeSubject(subject)} and ${others.length} more (${named.join(', ')}${rest})`;
+}
+
 function textOf(notification: Notification, { id, name }: ClusterName): string {
   const sender = `fsched cluster ${name} (${id?.slice(0, 8)})`;
   if (notification.type === 'problem.started') {
-    const { subject } = notification.problem;
-    return `${sender}: problem with ${describeSubject(subject)}: ${describeProblem(notification.problem, subject.kind)}`;
+    const { problem, others, unrecorded } = notification;
+    const overflow =
+      unrecorded > 0
+        ? ` (the limit of recorded problems is exceeded by ${unrecorded}, so a new master can repeat those or omit their end)`
+        : '';
+    return `${sender}: problem with ${describeAll(problem.subject, others)}${overflow}: ${describeProblem(problem, problem.subject.kind)}`;
   }
   if (notification.type !== 'problem.ended') return `${sender} will report problems here`;
-  const { subject, code, others } = notification;
-  const rest = others > 0 ? `, but it has ${plural(others, 'other problem')}` : '';
-  return `${sender}: the problem with ${describeSubject(subject)} has ended (${code})${rest}`;
+  const { subject, code, others, lasting } = notification;
+  const rest =
+    lasting > 0
+      ? `, but ${others.length > 0 ? 'the first' : 'it'} has ${plural(lasting, 'other problem')}`
+      : '';
+  return `${sender}: the problem with ${describeAll(subject, others)} has ended (${code})${rest}`;
 }
 
 function dataOf(notification: Notification): object {
-  if (notification.type === 'problem.ended') return { ...notification.subject, code: notification.code };
-  if (notification.type !== 'problem.started') return {};
-  const { subject, code } = notification.problem;
-  return { ...subject, code, message: describeProblem(notification.problem, subject.kind) };
+  if (!('others' in notification)) return {};
+  const { subject, code } = 'problem' in notification ? notification.problem : notification;
+  const others = notification.others.map((each) => ({ ...each, code }));
+  const data = { ...subject, code, ...(others.length > 0 && { others }) };
+  if (!('problem' in notification)) return data;
+  const { problem, unrecorded } = notification;
+  return { ...data, message: describeProblem(problem, subject.kind), ...(unrecorded > 0 && { unrecorded }) };
 }
 
 const json = (value: object): Message => ({ headers: {}, body: JSON.stringify(value) });

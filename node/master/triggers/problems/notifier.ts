@@ -5,25 +5,23 @@
  */
 
 import { hash } from 'node:crypto';
+import pMap from 'p-map';
 import { supports } from '../../../../protocols/schema/features.ts';
 import {
   codesOf,
   keyOfProblem,
   keyOfSubject,
-  MAX_CAUSES,
-  MAX_REPORTED_PROBLEMS,
   NEWER_KINDS,
   type Problem,
   type ReportedProblem,
 } from '../../../../protocols/schema/problem.ts';
-import type { Webhook, WebhookState } from '../../../../protocols/schema/webhook.ts';
 import { type BackOffRange, backOff } from '../../../base/lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../../../base/lib/ports.ts';
 import type { StateStore } from '../../../cluster/state/state-store.ts';
-import { receives } from '../../../cluster/state/webhooks.ts';
 import type { Propose } from '../../propose.ts';
-import type { WebhookSender } from '../webhook-sender.ts';
+import type { Delivery, WebhookSender } from '../webhook-sender.ts';
 import { type ClusterName, messageOf, type Notification } from './messages.ts';
+import { beyondShare, isStart, type Known, recordAfter, type Step, stepsOf } from './steps.ts';
 import { ProblemTracker } from './tracker.ts';
 
 export const PERIOD_MS = 10_000;
@@ -33,8 +31,9 @@ const MINUTE_PAUSE_MS = HEARTBEAT_MS - PERIOD_MS / 2;
 /** With longer pauses, a receiver that has just come back would not hear of an outage within two minutes. */
 const RETRY: BackOffRange = { firstMs: PERIOD_MS / 2, longestMs: MINUTE_PAUSE_MS };
 export const WARNED_FAILURES = 3;
-/** The tenants' problems leave room for this many of the cluster and its nodes. */
-export const RESERVED_SUBJECTS = 100;
+/** The commits in progress for one message. */
+const COMMITS = 16;
+const WITHOUT_CAUSE = 'the receiver did not take the message with its cause';
 
 export interface ProblemNotifierDependencies {
   readonly stateStore: Pick<StateStore, 'webhooks' | 'featureLevel'>;
@@ -52,57 +51,15 @@ export interface ProblemNotifierDependencies {
   readonly logger: Logger;
 }
 
-interface Step {
-  readonly notification: Notification;
-  /** What the webhook knows afterwards. */
-  readonly problem: ReportedProblem | null;
-}
-
-const isFor = (webhook: Webhook, { subject, functionName }: Problem): boolean =>
-  subject.tenant === null ? webhook.tenant === undefined : receives(webhook, subject.tenant, functionName);
-
-function nextStep(
-  { webhook, reported = [], lastSentAtMs }: Omit<WebhookState, 'pending'>,
-  tracker: ProblemTracker,
-): Step | null {
-  if (lastSentAtMs === null) return { notification: { type: 'webhook.created' }, problem: null };
-  const known = new Map(reported.map((each) => [keyOfSubject(each.subject), codesOf(each)]));
-  const confirmed = tracker.confirmed.filter((each) => isFor(webhook, each));
-  for (const problem of confirmed) {
-    const { subject, code } = problem;
-    const causes = known.get(keyOfSubject(subject)) ?? [];
-    const limit = MAX_REPORTED_PROBLEMS - (subject.tenant === null ? 0 : RESERVED_SUBJECTS);
-    const hasRoom = causes.length > 0 ? causes.length < MAX_CAUSES : known.size < limit;
-    // The next success may end a problem that the webhook has missed so far.
-    if (hasRoom && !causes.includes(code) && (!problem.isTentative || problem.isWithoutSuccess))
-      return {
-        notification: { type: 'problem.started', problem },
-        problem: { subject, causes: [...causes, code] },
-      };
-  }
-  for (const record of reported) {
-    const { subject } = record;
-    const causes = codesOf(record);
-    // An earlier release stored texts and no ids. Such a record lasts while its object has a problem.
-    const continues = (code: string): boolean =>
-      tracker.lasting.some(
-        (each) =>
-          (each.code === code || code === 'other') &&
-          subject.id === undefined &&
-          each.subject.kind === subject.kind &&
-          each.subject.tenant === subject.tenant &&
-          each.subject.name === (subject.name ?? each.subject.name),
-      );
-    const code = causes.find((each) => tracker.hasEnded(subject, each) && !continues(each));
-    if (code !== undefined) {
-      const others = causes.filter((each) => each !== code);
-      return {
-        notification: { type: 'problem.ended', subject, code, others: others.length },
-        problem: { subject, causes: others },
-      };
-    }
-  }
-  return null;
+/** What only this master knows of a webhook. */
+interface Memory {
+  /** When it may get its next request, which is never while it has one in flight. */
+  atMs: number;
+  failures: number;
+  /** The first problem of each message that has failed. The latest failure is last. */
+  failed: readonly string[];
+  /** What it was told beyond the room in the log, by `keyOfSubject`. */
+  readonly unrecorded: Map<string, ReportedProblem>;
 }
 
 /** Returns a problem as the log can record it, if it can. */
@@ -115,8 +72,7 @@ function storable(problem: Problem, featureLevel: number): Problem[] {
 export class ProblemNotifier {
   readonly #deps: ProblemNotifierDependencies;
   readonly #tracker = new ProblemTracker();
-  /** When each webhook may get its next request, which is never while it has one in flight. */
-  readonly #turns = new Map<string, { readonly atMs: number; readonly failures: number }>();
+  readonly #memories = new Map<string, Memory>();
   #isSearching = false;
   #cancel: Cancel | null = null;
 
@@ -134,7 +90,7 @@ export class ProblemNotifier {
   }
 
   get healthWarning(): string | null {
-    const names = [...this.#turns].flatMap(([id, { failures }]) =>
+    const names = [...this.#memories].flatMap(([id, { failures }]) =>
       failures >= WARNED_FAILURES ? (this.#deps.stateStore.webhooks.get(id)?.webhook.name ?? []) : [],
     );
     return names.length === 0
@@ -150,15 +106,14 @@ export class ProblemNotifier {
   async #tick(): Promise<void> {
     const { stateStore, search, problems, clock, logger } = this.#deps;
     const webhooks = stateStore.webhooks.forNotifications().map(({ webhook }) => webhook);
-    for (const id of this.#turns.keys()) if (!stateStore.webhooks.get(id)) this.#turns.delete(id);
+    for (const id of this.#memories.keys()) if (!stateStore.webhooks.get(id)) this.#memories.delete(id);
     for (const { id, events } of webhooks) if (events === 'heartbeat') void this.#serve(id);
     if (this.#isSearching) return;
     this.#isSearching = true;
     try {
       await search();
-      const reported = stateStore.webhooks
-        .forNotifications()
-        .flatMap((state) => state.reported ?? [])
+      const reported = webhooks
+        .flatMap(({ id }) => [...this.#knownBy(id).values()])
         .flatMap((each) => codesOf(each).map((code) => keyOfProblem({ code, subject: each.subject })));
       this.#tracker.observe(
         problems().flatMap((each) => storable(each, stateStore.featureLevel)),
@@ -176,40 +131,104 @@ export class ProblemNotifier {
   async #serve(id: string): Promise<void> {
     const { stateStore, clock } = this.#deps;
     const startedAtMs = clock.monotonicMs();
-    const { atMs = startedAtMs, failures = 0 } = this.#turns.get(id) ?? {};
-    if (startedAtMs < atMs || this.#deps.isSilent?.()) return;
-    this.#turns.set(id, { atMs: Number.POSITIVE_INFINITY, failures });
+    const memory = this.#memoryOf(id);
+    if (startedAtMs < memory.atMs || this.#deps.isSilent?.()) return;
+    memory.atMs = Number.POSITIVE_INFINITY;
     const isHeartbeat = stateStore.webhooks.get(id)?.webhook.events === 'heartbeat';
-    const isDone = await (isHeartbeat
-      ? this.#send(id, { notification: { type: 'heartbeat' }, problem: null })
-      : this.#catchUp(id));
+    const isDone = await (isHeartbeat ? this.#announce(id, 'heartbeat') : this.#catchUp(id));
     const pauseMs = isHeartbeat ? MINUTE_PAUSE_MS : 0;
-    this.#turns.set(id, {
-      atMs: startedAtMs + (isDone ? pauseMs : backOff(RETRY, failures)),
-      failures: isDone ? 0 : failures + 1,
-    });
+    memory.atMs = startedAtMs + (isDone ? pauseMs : backOff(RETRY, memory.failures));
+    memory.failures = isDone ? 0 : memory.failures + 1;
   }
 
   /** Returns false after a failure. */
   async #catchUp(id: string): Promise<boolean> {
-    for (;;) {
-      const state = this.#deps.stateStore.webhooks.get(id);
-      const step = state && nextStep(state, this.#tracker);
-      if (!step) return true;
-      if (!(await this.#send(id, step))) return false;
+    const { stateStore, clock } = this.#deps;
+    const untilMs = clock.monotonicMs() + PERIOD_MS;
+    const state = stateStore.webhooks.get(id);
+    if (state === undefined) return true;
+    if (state.lastSentAtMs === null && !(await this.#announce(id, 'webhook.created'))) return false;
+    const { failed } = this.#memoryOf(id);
+    // A message that keeps failing must not block the others.
+    const rankOf = ([first]: Step): number => failed.indexOf(keyOfProblem(first));
+    const steps = stepsOf(state.webhook, this.#knownBy(id), this.#tracker).sort(
+      (a, b) => rankOf(a) - rankOf(b),
+    );
+    const due = new Set(steps.map(([first]) => keyOfProblem(first)));
+    for (const [at, step] of steps.entries()) {
+      // The next tick plans again, so that a slow receiver does not get a new problem behind all old ones.
+      if (at > 0 && clock.monotonicMs() >= untilMs) return true;
+      if (await this.#tell(id, step, at > 0)) continue;
+      const key = keyOfProblem(step[0]);
+      this.#memoryOf(id).failed = [...failed.filter((each) => each !== key && due.has(each)), key];
+      return false;
     }
+    this.#memoryOf(id).failed = [];
+    return true;
   }
 
-  async #send(id: string, { notification: plain, problem }: Step): Promise<boolean> {
-    const { stateStore, sender, propose, explain, clock } = this.#deps;
-    const notification = 'problem' in plain ? { ...plain, problem: await explain(plain.problem) } : plain;
+  #memoryOf(id: string): Memory {
+    return this.#memories.getOrInsert(id, { atMs: 0, failures: 0, failed: [], unrecorded: new Map() });
+  }
+
+  #knownBy(id: string): Known {
+    const { reported = [] } = this.#deps.stateStore.webhooks.get(id) ?? {};
+    const recorded = reported.map((each) => [keyOfSubject(each.subject), each] as const);
+    return new Map([...recorded, ...this.#memoryOf(id).unrecorded]);
+  }
+
+  async #announce(id: string, type: 'webhook.created' | 'heartbeat'): Promise<boolean> {
+    return (await this.#send(id, { type }, [])) === 'delivered' && this.#record(id, null);
+  }
+
+  /** @param isUp whether the receiver has just taken another message, so that a failure may be due to the text */
+  async #tell(id: string, step: Step, isUp: boolean): Promise<boolean> {
+    const { stateStore, explain } = this.#deps;
+    const { unrecorded } = this.#memoryOf(id);
+    const known = this.#knownBy(id);
+    const records = step.map((change) => recordAfter(known, change));
+    const added = step.flatMap(({ subject }) => (known.has(keyOfSubject(subject)) ? [] : subject));
+    const excess = new Set(beyondShare(stateStore.webhooks.get(id)?.reported ?? [], added));
+    const [first] = step;
+    const others = step.slice(1).map(({ subject }) => subject);
+    const start = (problem: Problem): Promise<Delivery> =>
+      this.#send(id, { type: 'problem.started', problem, others, unrecorded: excess.size }, records);
+    const lasting = records[0]?.causes.length ?? 0;
+    let delivery = await (isStart(first)
+      ? start(await explain(first))
+      : this.#send(id, { type: 'problem.ended', ...first, others, lasting }, records));
+    if (isStart(first) && (delivery === 'refused' || (delivery === 'failed' && isUp)))
+      delivery = await start({ ...first, details: `${first.code}; ${WITHOUT_CAUSE}` });
+    if (delivery !== 'delivered') return false;
+
+    const stored = records.filter((record) => {
+      const key = keyOfSubject(record.subject);
+      if (!excess.has(record.subject) && !unrecorded.has(key)) return true;
+      if (record.causes.length > 0) unrecorded.set(key, record);
+      else unrecorded.delete(key);
+      return false;
+    });
+    const commit = (record: ReportedProblem | null): Promise<boolean> => this.#record(id, record);
+    return (await pMap(stored.length > 0 ? stored : [null], commit, { concurrency: COMMITS })).every(Boolean);
+  }
+
+  async #send(
+    id: string,
+    notification: Notification,
+    records: readonly ReportedProblem[],
+  ): Promise<Delivery> {
+    const { stateStore, sender, clock } = this.#deps;
     const state = stateStore.webhooks.get(id);
-    if (state === undefined || this.#cancel === null) return false;
+    if (state === undefined || this.#cancel === null) return 'failed';
     const { webhook, lastSentAtMs } = state;
     // A message that is sent again has the same id.
-    const messageId = hash('sha256', JSON.stringify([id, lastSentAtMs, problem])).slice(0, 32);
+    const messageId = hash('sha256', JSON.stringify([id, lastSentAtMs, records])).slice(0, 32);
     const message = messageOf(notification, webhook.format ?? 'json', this.#deps.cluster(), clock.nowMs());
-    if (!(await sender.notify(webhook, messageId, message))) return false;
+    return sender.notify(webhook, messageId, message);
+  }
+
+  async #record(id: string, problem: ReportedProblem | null): Promise<boolean> {
+    const { propose, clock } = this.#deps;
     const outcome = await propose({ type: 'webhook-notified', id, atMs: clock.nowMs(), problem });
     return outcome.ok && outcome.value.ok;
   }

@@ -26,9 +26,11 @@ export class ProblemTracker {
     return Array.from(this.#lasting.values(), ({ problem }) => problem);
   }
 
-  /** The problems that have lasted for their hold time, and were certain then or since. */
+  /** The problems that have lasted for their hold time, and were certain then or since. The oldest is first. */
   get confirmed(): Problem[] {
-    return [...this.#lasting.values()].flatMap(({ problem, isConfirmed }) => (isConfirmed ? problem : []));
+    return [...this.#lasting.values()]
+      .sort((a, b) => a.sinceMs - b.sinceMs)
+      .flatMap(({ problem, isConfirmed }) => (isConfirmed ? problem : []));
   }
 
   /** A new master knows nothing of the past, so it waits for a whole quiet time too. */

@@ -56,7 +56,7 @@ for (const [kind, code, settings] of [
     const { during } = await watch(cluster);
     for (const status of [501, 501, 501]) await visit(status)();
     assert.deepEqual(await during(1), []);
-    assert.equal(await healthOf(api), 'healthy');
+    assert.equal(await healthOf(api), 'idle');
     for (const status of [500, 500, 500, 500]) await visit(status)();
     assert.deepEqual(await during(1), []);
     assert.deepEqual(await during(3, visit(200)), []);
@@ -65,6 +65,61 @@ for (const [kind, code, settings] of [
     assert.equal(await healthOf(api), 'failing');
     assert.deepEqual(await during(2, visit(200)), ['ended calls-failing site']);
   });
+
+for (const [kind, code, settings] of [
+  ['handler', SITE, {}],
+  ['server', SERVER, { serve: 'node main.js' }],
+] as const)
+  test(`a scanner's 404s neither hide nor end the outage of a ${kind} that fails its monitor`, async () => {
+    using cluster = await SimulatedCluster.of(1);
+    const { api } = cluster.first;
+    const broken = code.replace('|| 200', '|| 500');
+    await api.deploy('site', code, { url: 'public', ...settings });
+    const [{ url }] = (await api.ok('GET', '/functions')).functions;
+    const round = async (count: number) => {
+      if (count % 4 === 0) await api.request('GET', url);
+      for (let scan = 0; scan < 20; scan++) await api.request('GET', new URL('/404', url).href);
+    };
+    const { during } = await watch(cluster);
+    assert.deepEqual(await during(1, round), []);
+    await api.deploy('site', broken, { url: 'public', ...settings });
+    assert.deepEqual(await during(2, round), ['started calls-failing site']);
+    assert.equal(await healthOf(api), 'failing');
+    await api.ok('POST', '/functions/site/rollback', { version: 1 });
+    assert.deepEqual(await during(2, round), ['ended calls-failing site']);
+  });
+
+test('after a rollback, the failures of the replaced version count only while an alias points to it', async () => {
+  using cluster = await SimulatedCluster.of(3);
+  const { api } = cluster.first;
+  await api.deploy('job', JOB);
+  await api.deploy('job', `${JOB}\n`);
+  await invoke((await cluster.follower()).api, true);
+  await api.request('POST', '/submit?wait=300', { function_name: 'job', parameters: { fail: true } });
+  await api.ok('POST', '/functions/job/rollback', { version: 1 });
+  for (let count = 0; count < 41; count++) await invoke(api, false);
+  const summary = async () => (await api.ok('GET', '/functions')).functions[0];
+  assert.partialDeepStrictEqual(await summary(), { health: 'healthy', calls: 42, errors: 1 });
+  await api.ok('PUT', '/functions/job/aliases/old', { version: 2 });
+  assert.deepEqual((await summary()).problem_codes, ['calls-failed', 'run-failed']);
+});
+
+test("a site that loses its domains is one message, and hides no other tenant's outage", async () => {
+  using cluster = await SimulatedCluster.of(1);
+  const { api } = cluster.first;
+  const beta = await addTenant(cluster.first, 'beta');
+  await beta.deploy('job', JOB);
+  await api.deploy('site', SITE, { url: 'public' });
+  for (let at = 0; at < 950; at++) await api.ok('PUT', `/domains/d${at}.example.com`, { target: 'site' });
+  const { during, bodies } = await watch(cluster);
+  await api.ok('PATCH', '/functions/site', { url: 'none' });
+  assert.deepEqual(await during(1), ['started domain-without-site d0.example.com']);
+  assert.equal(bodies()[0].data.others.length, 949);
+  assert.deepEqual(await during(1, () => invoke(beta, true)), ['started calls-failing job']);
+  const { health } = await api.ok('GET', '/cluster');
+  assert.partialDeepStrictEqual(health.problems, [{ tenant: 'beta', name: 'job' }]);
+  assert.equal(health.omitted_problems, 851);
+});
 
 test('silence, a restart and a deploy cure nothing, but a success does', async () => {
   using cluster = await SimulatedCluster.of(1);

@@ -10,7 +10,12 @@ import type { WebhookFormat } from '../../../../../protocols/schema/webhook.ts';
 
 const subject = { kind: 'function', tenant: 'acme', name: 'shop' } as const;
 const started = (details: string) =>
-  ({ type: 'problem.started', problem: { code: 'calls-failed', subject, details } }) as const;
+  ({
+    type: 'problem.started',
+    problem: { code: 'calls-failed', subject, details },
+    others: [],
+    unrecorded: 0,
+  }) as const;
 const CLUSTER = { id: '3f1c9a52d0e8', name: 'alpha' };
 const write = (notification: Notification, format: WebhookFormat) =>
   messageOf(notification, format, CLUSTER, 0);
@@ -57,7 +62,7 @@ test('no text mentions anyone, and references to aliases stay whole', () => {
 test('a message has the command that shows more, with no name that a shell would interpret', () => {
   const commandOf = (name: string) => {
     const problem = ofFunction('calls-failing', { tenant: 'acme', name }, 'it fails');
-    return /"(.*)" shows more$/.exec(bodyOf({ type: 'problem.started', problem }, 'json').data.message)?.[1];
+    return /"(.*)" shows more$/.exec(bodyOf({ ...started(''), problem }, 'json').data.message)?.[1];
   };
   assert.equal(commandOf('shop'), 'fsched logs shop --tenant acme');
   assert.equal(commandOf('$(reboot)'), 'fsched logs NAME --tenant acme');
@@ -69,7 +74,13 @@ test('ntfy gets one line of at most 4,096 bytes, with a high priority only for a
   assert.doesNotMatch(body, /[\r\n]/);
   assert.ok(Buffer.byteLength(body) <= 4096);
   const ended = write(
-    { type: 'problem.ended', subject: { ...subject, tenant: 'default' }, code: 'calls-failing', others: 1 },
+    {
+      type: 'problem.ended',
+      subject: { ...subject, tenant: 'default' },
+      code: 'calls-failing',
+      others: [],
+      lasting: 1,
+    },
     'ntfy',
   );
   assert.equal(
@@ -85,4 +96,17 @@ test('other receivers get the fields as JSON', () => {
     timestamp: '1970-01-01T00:00:00.000Z',
     data: { ...subject, code: 'calls-failed', message: '<b>', cluster_id: CLUSTER.id, cluster_name: 'alpha' },
   });
+});
+
+test('a message about many subjects counts them and tells an overflow, however long its cause is', () => {
+  const others = Array.from({ length: 949 }, (_, at) => ({ ...subject, name: `f${at}` }));
+  const many = { ...started('x'.repeat(2000)), others, unrecorded: 275 };
+  assert.match(
+    bodyOf(many, 'slack').text,
+    /shop of acme and 949 more \(function f0 of acme, .*\.\.\.\) .* by 275,/,
+  );
+  const { data } = bodyOf(many, 'json');
+  assert.equal(data.others.length, 949);
+  assert.deepEqual(data.others[948], { ...subject, name: 'f948', code: 'calls-failed' });
+  assert.equal(data.unrecorded, 275);
 });

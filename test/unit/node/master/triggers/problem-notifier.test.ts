@@ -5,10 +5,11 @@ import {
   HEARTBEAT_MS,
   PERIOD_MS,
   ProblemNotifier,
-  RESERVED_SUBJECTS,
   WARNED_FAILURES,
 } from '../../../../../node/master/triggers/problems/notifier.ts';
+import { MAX_SEPARATE, TENANTS_SUBJECTS } from '../../../../../node/master/triggers/problems/steps.ts';
 import { ProblemTracker, QUIET } from '../../../../../node/master/triggers/problems/tracker.ts';
+import type { Delivery } from '../../../../../node/master/triggers/webhook-sender.ts';
 import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import {
@@ -59,6 +60,7 @@ function setUp(...hooks: Partial<Webhook>[]) {
     fails: false,
     canCommit: true,
     isSilent: false,
+    answer: (_body: string): Delivery => 'delivered',
     onSend: async (): Promise<void> => {},
   };
   const sent: { hook: string; id: string; line: string }[] = [];
@@ -82,10 +84,15 @@ function setUp(...hooks: Partial<Webhook>[]) {
       sender: {
         async notify({ name: hook }, id, { body }) {
           const { type, data } = JSON.parse(body);
-          assert.equal(data.message?.startsWith('explained') ?? true, true);
-          sent.push({ hook, id, line: [type, data.name].filter(Boolean).join(' ') });
+          assert.match(data.message ?? 'explained', /^explained|^[\w-]+; the receiver did not take/);
+          const remarks = [
+            data.others && `+${data.others.length}`,
+            data.unrecorded && `unrecorded ${data.unrecorded}`,
+            data.message?.startsWith('explained') === false && 'without its cause',
+          ];
+          sent.push({ hook, id, line: [type, data.name, ...remarks].filter(Boolean).join(' ') });
           await world.onSend();
-          return !world.isDown;
+          return world.isDown ? 'failed' : world.answer(body);
         },
       },
     });
@@ -258,7 +265,7 @@ test('a tenant hears only of itself and its sub-tenants, and a function only of 
   await pass(CONFIRMED_MS);
   const namesOf = (name: string) =>
     sent.flatMap(({ hook, line }) => (hook === name && line.split(' ')[1]) || []);
-  assert.deepEqual(namesOf('w0'), ['shop', 'blog', 'mail', 'a']);
+  assert.deepEqual(namesOf('w0'), ['shop', 'mail', 'a', 'blog']);
   assert.deepEqual(namesOf('w1'), ['shop', 'blog']);
   assert.deepEqual(namesOf('w2'), ['shop']);
 });
@@ -307,22 +314,130 @@ test('each heartbeat has its own id, so that no receiver drops it as a duplicate
   assert.equal(new Set(sent.map(({ id }) => id)).size, 3);
 });
 
-test('a problem that the state has no room for is not sent', async () => {
-  const { world, pass, apply } = setUp({});
-  for (const { subject } of Array.from({ length: MAX_REPORTED_PROBLEMS }, (_, at) => problem(`f${at}`)))
-    apply({ type: 'webhook-notified', id: 'w0', atMs: 1, problem: { subject, causes: ['failing'] } });
-  // A message that is accepted but not stored would be repeated without end.
-  Object.assign(world, { problems: [SHOP], isDown: true });
-  assert.deepEqual(await pass(CONFIRMED_MS), []);
+const many = (length: number, tenant: string, more: Partial<Problem> = {}): Problem[] =>
+  Array.from({ length }, (_, at) => ({ ...problem(`f${at}`, tenant), ...more }));
+const domains = (length: number, tenant: string): Problem[] =>
+  many(length, tenant, { code: 'domain-without-site', functionName: 'site' }).map((each) => ({
+    ...each,
+    subject: { ...each.subject, kind: 'domain' },
+  }));
+
+function setUpLatest() {
+  const parts = setUp({});
+  parts.apply({ type: 'feature-level', level: FEATURES.problemCodes.level, members: [] });
+  const recorded = () => parts.stateStore.webhooks.get('w0')?.reported?.map(({ subject }) => subject) ?? [];
+  return { ...parts, recorded };
+}
+
+test('one cause is one message, and a few causes have one each', async () => {
+  const { world, pass } = setUpLatest();
+  world.problems = [...domains(2, 'acme'), ...many(MAX_SEPARATE, 'beta')];
+  const separate = many(MAX_SEPARATE, 'beta').map(({ subject }) => `problem.started ${subject.name}`);
+  assert.deepEqual(await pass(CONFIRMED_MS), ['problem.started f0 +1', ...separate]);
 });
 
-test("the tenants' problems leave room for those of nodes", async () => {
-  const { world, pass, apply } = setUp({});
-  const length = MAX_REPORTED_PROBLEMS - RESERVED_SUBJECTS;
-  for (const { subject, code } of Array.from({ length }, (_, at) => problem(`f${at}`)))
+test('many causes of one kind are one message, in one tenant or in many', async () => {
+  const { world, pass } = setUpLatest();
+  world.problems = [...many(MAX_SEPARATE + 1, 'acme'), problem('mail', 'beta')];
+  assert.deepEqual(await pass(CONFIRMED_MS), [`problem.started f0 +${MAX_SEPARATE}`, 'problem.started mail']);
+  world.problems.push(...Array.from({ length: 2500 }, (_, at) => problem('v', `t${at}`, 'sandbox-missing')));
+  const counts = (await pass(CONFIRMED_MS)).map((line) => line.split(' ')[2]);
+  assert.deepEqual(counts, ['+999', '+999', '+499']);
+});
+
+test("950 domains leave room for other tenants, nodes and their own tenant's functions", async () => {
+  const { world, pass, recorded } = setUpLatest();
+  world.problems = domains(950, 'acme');
+  assert.deepEqual(await pass(CONFIRMED_MS), [
+    `problem.started f0 +949 unrecorded ${950 - TENANTS_SUBJECTS}`,
+  ]);
+  world.problems.push(SHOP, problem('mail', 'beta'), problem('a', null));
+  assert.deepEqual(await pass(QUIET.longestMs), [
+    'problem.started shop',
+    'problem.started mail',
+    'problem.started a',
+  ]);
+  assert.equal(recorded().length, TENANTS_SUBJECTS + 3);
+  world.problems = world.problems.slice(950);
+  assert.deepEqual(await pass(QUIET.longestMs), ['problem.ended f0 +949']);
+  assert.deepEqual(
+    recorded().map(({ name }) => name),
+    ['shop', 'mail', 'a'],
+  );
+});
+
+test("the tenants' problems leave room in the log for those of nodes", async () => {
+  const { world, pass, recorded } = setUpLatest();
+  world.problems = ['a', 'b', 'c', 'd', 'e', 'f', 'g'].flatMap((tenant) => many(700, tenant));
+  await pass(CONFIRMED_MS);
+  assert.ok(recorded().length <= MAX_REPORTED_PROBLEMS - 100);
+});
+
+test('a problem that the log has no room for is told once by each master, and so is its end', async () => {
+  const { world, pass, apply, notifier, elect, sent } = setUp({});
+  const full = many(MAX_REPORTED_PROBLEMS, 'beta');
+  for (const { subject, code } of full)
     apply({ type: 'webhook-notified', id: 'w0', atMs: 1, problem: { subject, causes: [code] } });
-  world.problems = [SHOP, problem('a', null)];
-  assert.deepEqual(await pass(CONFIRMED_MS), ['problem.started a']);
+  world.problems = [...full, problem('a', null)];
+  assert.deepEqual(await pass(5 * CONFIRMED_MS), ['problem.started a unrecorded 1']);
+  notifier.stop();
+  elect();
+  assert.deepEqual(await pass(5 * CONFIRMED_MS), ['problem.started a unrecorded 1']);
+  world.problems = full;
+  assert.deepEqual(await pass(5 * CONFIRMED_MS), ['problem.ended a']);
+  assert.equal(new Set(sent.map(({ id }) => id)).size, 3);
+});
+
+test('a message whose text is refused is sent without its cause', async () => {
+  const { world, pass } = setUp({});
+  world.answer = (body) => (/"shop".*explained/.test(body) ? 'refused' : 'delivered');
+  world.problems = [SHOP, problem('mail')];
+  assert.deepEqual(await pass(5 * CONFIRMED_MS), [
+    'problem.started shop',
+    'problem.started shop without its cause',
+    'problem.started mail',
+  ]);
+});
+
+test('a message that breaks the receiver loses its cause only after another was taken', async () => {
+  const { world, pass } = setUp({});
+  world.answer = (body) => (/"shop".*explained/.test(body) ? 'failed' : 'delivered');
+  world.problems = [SHOP, problem('mail')];
+  assert.deepEqual(await pass(5 * CONFIRMED_MS), [
+    'problem.started shop',
+    'problem.started mail',
+    'problem.started shop',
+    'problem.started shop without its cause',
+  ]);
+});
+
+test('messages that are always refused block neither starts nor ends', async () => {
+  const { world, pass } = setUp({});
+  world.answer = (body) => (/"f\d"/.test(body) ? 'refused' : 'delivered');
+  world.problems = many(3, 'acme');
+  await pass(5 * HEARTBEAT_MS);
+  world.problems.push(SHOP);
+  assert.ok((await pass(CONFIRMED_MS + HEARTBEAT_MS)).includes('problem.started shop'));
+  world.problems.pop();
+  assert.ok((await pass(QUIET.firstMs + HEARTBEAT_MS)).includes('problem.ended shop'));
+});
+
+test("a slow receiver gets another tenant's new problem before the rest of a backlog", async () => {
+  const { world, pass, sent } = setUp({});
+  await pass(PERIOD_MS);
+  const responses: (() => void)[] = [];
+  world.onSend = () => new Promise((respond) => responses.push(respond));
+  world.problems = many(MAX_SEPARATE, 'acme');
+  await pass(CONFIRMED_MS);
+  world.problems.push(problem('mail', 'beta'));
+  await pass(CONFIRMED_MS);
+  world.onSend = async () => {};
+  responses.pop()?.();
+  await pass(2 * PERIOD_MS);
+  assert.deepEqual(
+    sent.slice(1, 4).map(({ line }) => line.split(' ')[1]),
+    ['f0', 'f1', 'mail'],
+  );
 });
 
 test('a slow receiver has one request in flight, and gets no more from a stopped master', async () => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { test } from 'node:test';
 import type { PostFailure } from '../../../../../node/base/net/http-client.ts';
-import { type Post, WebhookSender } from '../../../../../node/master/triggers/webhook-sender.ts';
+import { BACKLOG, type Post, WebhookSender } from '../../../../../node/master/triggers/webhook-sender.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { webhookOf } from '../../../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
@@ -234,4 +234,68 @@ test('a request goes to the sealed address, if the webhook has one', async () =>
   end('a');
   await pass(1000);
   assert.equal(sent[0]?.url, 'https://example.com/KEY');
+});
+
+const MESSAGE = { headers: {}, body: '{}' };
+
+for (const [url, pauseMs] of [
+  ['https://discord.com/api/webhooks/1/key', 1900],
+  ['https://discord.com/api/v6/webhooks/1/key/slack', 1900],
+  ['https://discord.com/api/v10/webhooks/1/key', 1_900_000],
+  ['https://example.com/hook', 1_900_000],
+] as const)
+  test(`"Retry-After: 1900" from ${url} is a pause of ${pauseMs} ms`, async () => {
+    const { newMaster, state, clock } = setUp({ status: 429, retryAfterMs: 1_900_000 });
+    const sender = newMaster();
+    const notify = () => sender.notify({ ...webhookOf('ci'), url }, 'id', MESSAGE);
+    state.answer = 'it answered 429';
+    await notify();
+    state.answer = null;
+    clock.advance(pauseMs - 1);
+    assert.equal(await notify(), 'failed');
+    clock.advance(1);
+    assert.equal(await notify(), 'delivered');
+  });
+
+test('only a 4xx status refuses a message', async () => {
+  for (const [status, delivery] of [
+    [403, 'refused'],
+    [500, 'failed'],
+    [302, 'failed'],
+  ] as const) {
+    const { newMaster, state } = setUp({ status });
+    state.answer = `it answered ${status}`;
+    assert.equal(await newMaster().notify(webhookOf('ci'), 'id', MESSAGE), delivery);
+  }
+});
+
+test('the events of a paused webhook are dropped after a day, without a request for each', async () => {
+  const { newMaster, state, end, pass, sent, pendingCount, clock } = setUp({ retryAfterMs: 86_400_000 });
+  for (let at = 0; at < 20; at++) end(`r${at}`);
+  clock.advance(23 * 3_600_000);
+  state.answer = 'it answered 429';
+  newMaster();
+  await pass(1000);
+  const asked = sent.length;
+  assert.equal(pendingCount(), 20);
+  await pass(3_600_000 + 2000);
+  assert.equal(pendingCount(), 0);
+  assert.equal(sent.length, asked);
+});
+
+test('a backlog beyond the limit loses its old events, but not those of a recent burst', async () => {
+  const { newMaster, stateStore, state, end, pass, pendingCount, clock } = setUp({
+    retryAfterMs: 86_400_000,
+  });
+  end('first');
+  state.answer = 'it answered 429';
+  newMaster();
+  await pass(1000);
+  const pending = Array.from({ length: BACKLOG.events + 9 }, (_, at) => [`r${at}`, clock.nowMs()] as const);
+  for (const [runId, endedAtMs] of pending)
+    (stateStore.webhooks.pendingOf('id-of-ci') as Map<string, number>).set(runId, endedAtMs);
+  await pass(BACKLOG.graceMs - 5000);
+  assert.equal(pendingCount(), BACKLOG.events + 10);
+  await pass(7000);
+  assert.ok(Math.abs((pendingCount() ?? 0) - BACKLOG.events) < 8);
 });
