@@ -1,7 +1,7 @@
 /** Finds the process that owns a data directory or a listening port, from /proc (proc_locks(5), proc_pid_net(5)). */
 import { readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type HostPort, NAME_SERVER } from '../../base/net/addresses.ts';
+import { type HostPort, NAME_SERVERS } from '../../base/net/addresses.ts';
 
 export interface Listener extends HostPort {
   /** The socket's inode. */
@@ -53,7 +53,7 @@ async function socketsOf(pid: number | string): Promise<ReadonlySet<string>> {
 /** The sockets on which a process listens, without the name server of each tenant. */
 export async function listenersOf(pid: number): Promise<readonly Listener[]> {
   const own = await socketsOf(pid);
-  return (await listeners(pid)).filter(({ inode, host }) => own.has(inode) && host !== NAME_SERVER);
+  return (await listeners(pid)).filter(({ inode, host }) => own.has(inode) && !NAME_SERVERS.includes(host));
 }
 
 /** The process that listens on a port, or null if this user cannot see it. */

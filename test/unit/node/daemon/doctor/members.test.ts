@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:net';
 import { describe, test } from 'node:test';
-import { NAME_SERVER } from '../../../../../node/base/net/addresses.ts';
+import { NAME_SERVERS } from '../../../../../node/base/net/addresses.ts';
 import {
   checkClockSkew,
   checkInboundConnections,
@@ -71,6 +71,6 @@ test('doctor finds the process that listens on a port, and the ports of a proces
 
 test("the tenants' name servers are not among a node's ports, each of which doctor would ask", async () => {
   await using server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, NAME_SERVER, resolve));
-  assert.ok((await listenersOf(process.pid)).every(({ host }) => host !== NAME_SERVER));
+  await new Promise<void>((resolve) => server.listen(0, NAME_SERVERS.at(-1), resolve));
+  assert.ok((await listenersOf(process.pid)).every(({ host }) => !NAME_SERVERS.includes(host)));
 });
