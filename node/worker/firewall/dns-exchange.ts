@@ -1,7 +1,8 @@
-/** Sends one DNS query to the machine's name servers (RFC 1035, section 4.2). */
+/** Sends one DNS query to one of the machine's name servers (RFC 1035, section 4.2). */
 import { createSocket } from 'node:dgram';
 import { connect, isIP } from 'node:net';
 import type { Clock } from '../../base/lib/ports.ts';
+import { HEADER_BYTES } from './dns-message.ts';
 
 export type Transport = 'udp' | 'tcp';
 export interface Upstream {
@@ -9,13 +10,8 @@ export interface Upstream {
   readonly port: number;
 }
 
-/** The next server is asked too after this time. An answer of an earlier one still counts. */
-export const NEXT_SERVER_MS = 2_000;
 /** Resolvers ask again after 5 s, and still accept the answer to their first query. */
 export const GIVE_UP_MS = 10_000;
-const HEADER_BYTES = 12;
-/** SERVFAIL, NOTIMP and REFUSED, after which resolvers ask their next server. */
-const FAILURES = [2, 4, 5];
 
 /** Over TCP, a message follows its length. */
 export function framed(message: Buffer): Buffer {
@@ -60,37 +56,21 @@ const SEND: Readonly<Record<Transport, Send>> = {
   },
 };
 
-/** Resolves with the first usable reply, or else with the last failure, or null. Never rejects. */
+/** Never rejects. */
 export async function exchange(
   query: Buffer,
   transport: Transport,
-  servers: readonly Upstream[],
+  server: Upstream,
   clock: Pick<Clock, 'after'>,
-): Promise<Buffer | null> {
-  const { promise, resolve } = Promise.withResolvers<Buffer | null>();
-  const waiting = [...servers];
-  const asked = new Set<Upstream>();
-  let failure: Buffer | null = null;
+): Promise<Buffer | 'unreachable' | 'silent'> {
+  const { promise, resolve } = Promise.withResolvers<Buffer | 'unreachable' | 'silent'>();
   using cleanup = new DisposableStack();
-  const askNext = (): void => {
-    if (cleanup.disposed) return;
-    const server = waiting.shift();
-    if (server === undefined) return void (asked.size === 0 && resolve(failure));
-    asked.add(server);
-    const cancel = clock.after(NEXT_SERVER_MS, askNext);
-    cleanup.defer(cancel);
-    cleanup.defer(
-      SEND[transport](query, server, (reply) => {
-        if (reply !== null && (reply.length < HEADER_BYTES || reply.readUInt16BE() !== query.readUInt16BE()))
-          return;
-        if (reply !== null && !FAILURES.includes(reply.readUInt8(3) & 0xf)) return resolve(reply);
-        failure = reply ?? failure;
-        cancel();
-        if (asked.delete(server)) askNext();
-      }),
-    );
-  };
-  cleanup.defer(clock.after(GIVE_UP_MS, () => resolve(failure)));
-  askNext();
+  cleanup.defer(clock.after(GIVE_UP_MS, () => resolve('silent')));
+  cleanup.defer(
+    SEND[transport](query, server, (reply) => {
+      if (reply === null) resolve('unreachable');
+      else if (reply.length >= HEADER_BYTES && reply.readUInt16BE() === query.readUInt16BE()) resolve(reply);
+    }),
+  );
   return await promise;
 }

@@ -10,12 +10,13 @@ import type { HostNameDependencies } from '../../base/net/host-names.ts';
 import { listAddresses } from '../../base/os/interfaces.ts';
 import { resolveProgram } from '../command.ts';
 import { type NameServer, type NameServerEvents, openNameServer } from './name-server.ts';
+import type { NameShare } from './name-shares.ts';
 import type { Endpoint } from './policy.ts';
 import { openTable, type Table, type TableEvents } from './table.ts';
 
 export interface Machine extends Pick<HostNameDependencies, 'lookup'> {
   openTable(events: TableEvents): Promise<Table>;
-  openNameServer(events: NameServerEvents): Promise<NameServer>;
+  openNameServer(events: NameServerEvents, share: NameShare): Promise<NameServer>;
   readAddresses(): readonly string[];
   listConnections(): Promise<readonly Connection[]>;
   /** Aborts the TCP and UDP connections that `isRefused` selects. */
@@ -72,7 +73,7 @@ export async function findMachine(
   return {
     openTable: (events) => openTable({ nft: nft.value, launcher }, events, clock),
     lookup: (name) => lookup(name, { all: true }),
-    openNameServer: (events) => openNameServer(events, clock),
+    openNameServer: (events, share) => openNameServer(events, share, clock),
     listConnections: () => listConnections(ss.value),
     readAddresses: listAddresses,
     closeConnections: (isRefused) => closeConnections(ss.value, isRefused),

@@ -1,19 +1,22 @@
 /**
  * The name server of one tenant's confined processes. It forwards their queries, and reports each answer before they
  * get it, so that the firewall can allow its addresses. The table redirects port 53 to its ports (`ruleset.ts`).
+ *
+ * Each of its addresses forwards to one of the machine's servers. The process's own resolver therefore retries, rotates
+ * and fails over as it does on the machine.
  */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
-import dns, { type Packet } from 'dns-packet';
-import { orNull } from '../../base/lib/or-null.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import { NAME_SERVER } from '../../base/net/addresses.ts';
+import { NAME_SERVERS } from '../../base/net/addresses.ts';
 import { exchange, framed, GIVE_UP_MS, messagesIn, type Transport, type Upstream } from './dns-exchange.ts';
+import { failureOf, isRequest, RCODES, readAnswer, readQuery } from './dns-message.ts';
+import type { NameShare } from './name-shares.ts';
 
-/** Each query in progress holds a socket. The table limits packets, so a connection carries only a few queries. */
-export const LIMITS = { queries: 256, connections: 64, queriesOfConnection: 4 };
-const SERVFAIL = 2;
+/** A connection is not read while this many of its queries are in progress, or have replies that it does not take. */
+export const PIPELINED_QUERIES = 4;
+const IDLE_MS = 2 * GIVE_UP_MS;
 
 export interface Resolution {
   /** The name that was asked for, in lower case. The addresses may be those of its aliases. */
@@ -24,96 +27,122 @@ export interface Resolution {
 }
 
 export interface NameServerEvents {
-  /** With none, no query leaves the node. */
+  /** The server behind each of NAME_SERVERS. With none, no query leaves the node. */
   upstreams(): readonly Upstream[];
   /** The answer waits for this, and becomes a failure if it returns false. Must not reject. */
   onResolution(resolution: Resolution): Promise<boolean>;
 }
 
 export interface NameServer {
-  readonly ports: Readonly<Record<Transport, number>>;
+  /** In the order of NAME_SERVERS. */
+  readonly ports: readonly Readonly<Record<Transport, number>>[];
   close(): void;
 }
 
-const nameIn = (query: Buffer): string | undefined => orNull(() => dns.decode(query))?.questions?.[0]?.name;
+/** What serves one of the addresses. */
+interface Forwarder {
+  /** The index in NAME_SERVERS. */
+  readonly server: number;
+  readonly events: NameServerEvents;
+  readonly share: NameShare;
+  readonly clock: Pick<Clock, 'after'>;
+}
 
-function resolutionIn(reply: Buffer, name: string): Resolution | null {
-  const records = (orNull(() => dns.decode(reply))?.answers ?? []).flatMap((each) =>
-    each.type === 'A' || each.type === 'AAAA' ? each : [],
-  );
-  if (records.length === 0) return null;
-  const ttlMs = 1000 * Math.max(...records.map(({ ttl = 0 }) => ttl));
-  return { name: name.toLowerCase(), addresses: records.map(({ data }) => data), ttlMs };
+/** Returns null if there is no reply, which ends a connection. Never rejects. */
+async function answer(message: Buffer, transport: Transport, forwarder: Forwarder): Promise<Buffer | null> {
+  const { server, events, share, clock } = forwarder;
+  const query = readQuery(message);
+  if (query === null) return isRequest(message) ? failureOf(message, RCODES.formatError) : null;
+  const { name, questionEnd } = query;
+  const failure = (): Buffer => failureOf(message, RCODES.serverFailure, questionEnd);
+  const release = share.hold('queries', server);
+  if (release === null) return failure();
+  try {
+    const received = await share.inTurn(() => {
+      const upstream = events.upstreams()[server];
+      return upstream === undefined ? 'unreachable' : exchange(message, transport, upstream, clock);
+    });
+    // Over TCP, glibc asks its next server after a closed connection, but not after a failure.
+    if (received === 'unreachable' && transport === 'tcp') return null;
+    if (typeof received === 'string') return failure();
+    return await share.inTurn(async () => {
+      const { reply, addresses, ttlMs } = readAnswer(received);
+      if (name === null || addresses.length === 0) return reply;
+      return (await events.onResolution({ name, addresses, ttlMs })) ? reply : failure();
+    });
+  } finally {
+    release();
+  }
+}
+
+/** Answers a connection's queries in any order (RFC 7766, section 6.2.1.1). Resolves when none is in progress. */
+async function serve(socket: Socket, forwarder: Forwarder): Promise<void> {
+  const pending = new Set<Promise<unknown>>();
+  const respond = async (message: Buffer): Promise<void> => {
+    const reply = await answer(message, 'tcp', forwarder);
+    if (reply === null) socket.resetAndDestroy();
+    else await new Promise((written) => socket.write(framed(reply), written));
+  };
+  try {
+    for await (const message of messagesIn(socket.iterator({ destroyOnReturn: false }))) {
+      await forwarder.share.pace('tcpQueries');
+      if (socket.destroyed) break;
+      const responded = respond(message).finally(() => pending.delete(responded));
+      pending.add(responded);
+      if (pending.size >= PIPELINED_QUERIES) await Promise.race(pending);
+    }
+  } catch {
+    socket.destroy();
+  }
+  // The table cannot redirect the last packet of a socket that its process has closed, so a FIN would go unanswered.
+  // A process that still waits for replies has closed only its own direction, and a reset could discard them.
+  if (pending.size === 0) return void socket.resetAndDestroy();
+  await Promise.all(pending);
+  socket.end();
+}
+
+async function listen(
+  address: string,
+  forwarder: Forwarder,
+  cleanup: DisposableStack,
+): Promise<Record<Transport, number>> {
+  const connections = new Set<Socket>();
+  const tcp = createServer({ allowHalfOpen: true, noDelay: true }, async (socket) => {
+    socket.on('error', () => undefined);
+    const release = forwarder.share.hold('connections', forwarder.server);
+    if (release === null) return void socket.resetAndDestroy();
+    connections.add(socket);
+    socket.setTimeout(IDLE_MS, () => socket.resetAndDestroy());
+    await Promise.all([new Promise((closed) => socket.once('close', closed)), serve(socket, forwarder)]);
+    connections.delete(socket);
+    release();
+  });
+  let isOpen = true;
+  const udp = createSocket('udp4', async (message, from) => {
+    const reply = await answer(message, 'udp', forwarder);
+    if (reply !== null && isOpen) udp.send(reply, from.port, from.address);
+  });
+  cleanup.defer(() => {
+    isOpen = false;
+    udp.close();
+    tcp.close();
+    for (const socket of connections) socket.destroy();
+  });
+  for (const each of [udp, tcp]) each.on('error', () => undefined);
+  await Promise.all([once(udp.bind(0, address), 'listening'), once(tcp.listen(0, address), 'listening')]);
+  return { udp: udp.address().port, tcp: (tcp.address() as AddressInfo).port };
 }
 
 /** @throws if the ports cannot be opened */
 export async function openNameServer(
   events: NameServerEvents,
+  share: NameShare,
   clock: Pick<Clock, 'after'>,
 ): Promise<NameServer> {
-  let queries = 0;
-  /** Returns null for what is not a query. */
-  const answer = async (message: Buffer, transport: Transport): Promise<Buffer | null> => {
-    const query = orNull((): Packet => dns.decode(message));
-    const [question, ...others] = query?.questions ?? [];
-    if (query?.type !== 'query' || question === undefined || others.length > 0) return null;
-    const { id, flags, additionals = [] } = query;
-    const questions = [question];
-    // The upstream server gets the name as it was understood here, although a label may contain a dot.
-    const options = additionals.filter(({ type }) => type === 'OPT');
-    const forwarded = orNull(() => dns.encode({ type: 'query', id, flags, questions, additionals: options }));
-    // An empty label would end the name early, and the answer for another name would pass for this one's.
-    if (forwarded === null || nameIn(forwarded) !== question.name) return null;
-    const failure = (): Buffer =>
-      dns.encode({ type: 'response', id, flags: dns.RECURSION_AVAILABLE | SERVFAIL, questions });
-    if (queries >= LIMITS.queries) return failure();
-    queries += 1;
-    try {
-      const reply = await exchange(forwarded, transport, events.upstreams(), clock);
-      if (reply === null) return failure();
-      const resolution = question.class === 'IN' ? resolutionIn(reply, question.name) : null;
-      return resolution === null || (await events.onResolution(resolution)) ? reply : failure();
-    } finally {
-      queries -= 1;
-    }
-  };
-
-  const connections = new Set<Socket>();
-  const serve = async (socket: Socket): Promise<void> => {
-    let left = LIMITS.queriesOfConnection;
-    for await (const message of messagesIn(socket.iterator({ destroyOnReturn: false }))) {
-      const reply = await answer(message, 'tcp');
-      if (reply !== null) socket.write(framed(reply));
-      if (reply === null || --left === 0) return void socket.end();
-    }
-    // The table cannot redirect the last packet of a socket that its process has closed, so a FIN would go unanswered.
-    socket.resetAndDestroy();
-  };
-  const tcp = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
-    connections.add(socket);
-    socket.on('error', () => undefined).on('close', () => connections.delete(socket));
-    socket.setTimeout(GIVE_UP_MS, () => socket.resetAndDestroy());
-    serve(socket).catch(() => socket.destroy());
-  });
-  tcp.maxConnections = LIMITS.connections;
-  let isOpen = true;
-  const udp = createSocket('udp4', async (message, { port, address }) => {
-    const reply = await answer(message, 'udp');
-    if (reply !== null && isOpen) udp.send(reply, port, address);
-  });
-  const close = (): void => {
-    isOpen = false;
-    udp.close();
-    tcp.close();
-    for (const socket of connections) socket.destroy();
-  };
-  for (const each of [udp, tcp]) each.on('error', () => undefined);
-  await Promise.all([
-    once(udp.bind(0, NAME_SERVER), 'listening'),
-    once(tcp.listen(0, NAME_SERVER), 'listening'),
-  ]).catch((error: unknown) => {
-    close();
-    throw error;
-  });
-  return { ports: { udp: udp.address().port, tcp: (tcp.address() as AddressInfo).port }, close };
+  using opening = new DisposableStack();
+  const ports = await Promise.all(
+    NAME_SERVERS.map((address, server) => listen(address, { server, events, share, clock }, opening)),
+  );
+  const opened = opening.move();
+  return { ports, close: () => opened.dispose() };
 }

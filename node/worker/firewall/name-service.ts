@@ -2,19 +2,22 @@
  * Allows the addresses of the names in each tenant's rules as its processes resolve them. An address stays until it has
  * expired and has no connection.
  */
+import { topTenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { shareCalls } from '../../base/lib/shared-calls.ts';
+import { TenantPool } from '../../base/lib/tenant-shares.ts';
 import type { HostNames } from '../../base/net/host-names.ts';
 import { isWildcard } from '../../base/net/network-rules.ts';
 import { type Level, mayResolve } from '../../base/net/tenant-rules.ts';
 import type { Machine } from './machine.ts';
 import type { NameServer, Resolution } from './name-server.ts';
+import { NameShares } from './name-shares.ts';
 import { DNS_PORT, namesIn } from './policy.ts';
-import { AFTER_EVICTION, MAX_ADDRESSES, ResolvedNames } from './resolved-names.ts';
+import { evictionLevel, MAX_ADDRESSES, ResolvedNames } from './resolved-names.ts';
 import type { ResolverFiles } from './resolver-files.ts';
 import { type ConfinedTenant, type Ruleset, setKey } from './ruleset.ts';
 
-/** A tenant whose set is full can cause a listing of all connections this often. */
+/** A tenant whose sets are full, or any of its sub-tenants, can cause a listing of all connections this often. */
 export const EVICTION_MS = 1_000;
 
 export interface NameServiceDependencies {
@@ -26,7 +29,7 @@ export interface NameServiceDependencies {
   readonly onChange: () => Promise<unknown>;
   /** A process has asked for these plain names of its rules. */
   readonly onAsked: (names: readonly string[]) => void;
-  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly clock: Clock;
   readonly logger: Logger;
 }
 
@@ -34,6 +37,8 @@ interface Served {
   readonly tenant: string;
   readonly names: ResolvedNames;
   levels: readonly Level[];
+  /** Applies its new addresses, at the rate of its share. */
+  readonly apply: () => Promise<unknown>;
   /** The last change of its sets, for which an answer with a known address may still have to wait. */
   applied: Promise<unknown>;
   eviction: { readonly atMs: number; readonly done: Promise<void> } | null;
@@ -41,10 +46,12 @@ interface Served {
 
 export class NameService {
   readonly #deps: NameServiceDependencies;
+  readonly #shares: NameShares;
   readonly #served = new Map<string, Served & { readonly server: NameServer }>();
 
   constructor(dependencies: NameServiceDependencies) {
     this.#deps = dependencies;
+    this.#shares = new NameShares(dependencies.clock);
   }
 
   get sets(): Ruleset['sets'] {
@@ -91,59 +98,86 @@ export class NameService {
   }
 
   async #open(tenant: string): Promise<Served & { readonly server: NameServer }> {
-    const { machine, resolverFiles } = this.#deps;
+    const { machine, resolverFiles, onChange } = this.#deps;
+    const share = this.#shares.of(tenant);
     const own: Served = {
       tenant,
       names: new ResolvedNames(),
       levels: [],
+      apply: shareCalls(() => share.pace('changes').then(onChange)),
       applied: Promise.resolve(),
       eviction: null,
     };
-    const server = await machine.openNameServer({
-      upstreams: () =>
-        mayResolve(own.levels)
-          ? resolverFiles.settings.servers.map((host) => ({ host, port: DNS_PORT }))
-          : [],
-      onResolution: (resolution) => this.#allow(own, resolution),
-    });
+    const server = await machine.openNameServer(
+      {
+        upstreams: () =>
+          mayResolve(own.levels)
+            ? resolverFiles.settings.servers.map((host) => ({ host, port: DNS_PORT }))
+            : [],
+        onResolution: (resolution) => this.#allow(own, resolution),
+      },
+      share,
+    );
     const served = Object.assign(own, { server });
     this.#served.set(tenant, served);
     return served;
   }
 
   async #allow(served: Served, resolution: Resolution): Promise<boolean> {
-    const { resolverFiles, onChange, onAsked, clock } = this.#deps;
+    const { resolverFiles, onAsked, clock } = this.#deps;
     const { names } = served;
     const covering = names.covering(resolution.name, resolverFiles.settings.searchDomains);
     const fits = (): boolean => {
       const added = names.countNew(covering, resolution);
-      return added === 0 || names.size + added <= MAX_ADDRESSES;
+      return added === 0 || added <= this.#remaining(served);
     };
     if (!fits()) {
-      const atMs = clock.monotonicMs();
-      if (served.eviction === null || atMs - served.eviction.atMs >= EVICTION_MS)
-        served.eviction = { atMs, done: this.#reduce([served], AFTER_EVICTION) };
-      await served.eviction.done;
+      await this.#evict(served);
       if (!fits()) return false;
     }
-    if (names.add(covering, resolution, clock.monotonicMs())) served.applied = onChange();
+    if (names.add(covering, resolution, clock.monotonicMs())) served.applied = served.apply();
     onAsked(covering.filter((name) => !isWildcard(name)));
     if (covering.length > 0) await served.applied;
     return true;
+  }
+
+  #familyOf({ tenant }: Served): Served[] {
+    const top = topTenantOf(tenant);
+    return [...this.#served.values()].filter((each) => topTenantOf(each.tenant) === top);
+  }
+
+  /** An address can stay for a day, so each top-level tenant has a pool of its own. */
+  #remaining(served: Served): number {
+    const pool = new TenantPool(MAX_ADDRESSES);
+    for (const { tenant, names } of this.#familyOf(served)) pool.add(tenant, names.size);
+    return pool.remaining(served.tenant);
+  }
+
+  /** Makes room among a top-level tenant and its sub-tenants. The largest ones lose addresses. */
+  #evict(served: Served): Promise<void> {
+    const atMs = this.#deps.clock.monotonicMs();
+    if (served.eviction !== null && atMs - served.eviction.atMs < EVICTION_MS) return served.eviction.done;
+    const family = this.#familyOf(served);
+    const most = evictionLevel(family.map(({ names }) => names.size));
+    const eviction = { atMs, done: this.#reduce(family, most) };
+    for (const each of family) each.eviction = eviction;
+    return eviction.done;
   }
 
   readonly #listConnections = shareCalls(() => this.#deps.machine.listConnections());
 
   async #reduce(all: readonly Served[], most: number): Promise<void> {
     const { hostNames, tenantOf, onChange, clock, logger } = this.#deps;
+    const current = new Map<string, ReadonlySet<string>>();
     const isCurrent = (name: string, address: string): boolean =>
-      hostNames.addressesOf(name).includes(address);
+      current.getOrInsertComputed(name, () => new Set(hostNames.addressesOf(name))).has(address);
     const due = all.filter(({ names }) => names.due(clock.monotonicMs(), isCurrent, most).length > 0);
     if (due.length === 0) return;
     const connections = await this.#listConnections().catch((err: unknown) =>
       logger.warn({ err }, 'expired addresses stay allowed, because the connections could not be listed'),
     );
     if (!connections) return;
+    current.clear();
     const byTenant = Map.groupBy(connections, ({ uid }) => tenantOf(uid));
     for (const { tenant, names } of due) {
       const peers = new Set(byTenant.get(tenant)?.map(({ peer }) => peer.host));

@@ -1,5 +1,5 @@
 /** What a tenant's network rules permit its processes. `ruleset.ts` says the same to the kernel. Pure. */
-import { NAME_SERVER } from '../../base/net/addresses.ts';
+import { NAME_SERVERS } from '../../base/net/addresses.ts';
 import { type Level, mayResolve, refusersOf } from '../../base/net/tenant-rules.ts';
 
 export const DNS_PORT = 53;
@@ -22,7 +22,7 @@ export const namesIn = (levels: readonly Level[]): string[] => [
 ];
 
 export const isQuery = ({ host, port }: Endpoint, { resolvers }: Pick<Surroundings, 'resolvers'>): boolean =>
-  port === DNS_PORT && (host === NAME_SERVER || resolvers.includes(host));
+  port === DNS_PORT && (NAME_SERVERS.includes(host) || resolvers.includes(host));
 
 /** Returns a function that lists the tenants whose rules refuse an endpoint. */
 export function judgeOf(

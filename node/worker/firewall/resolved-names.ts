@@ -7,10 +7,22 @@ import { covers, mayNameLeadTo } from '../../base/net/tenant-rules.ts';
 import type { Resolution } from './name-server.ts';
 
 export const LONGEST_TTL_MS = 86_400_000;
+/** For a tenant with its sub-tenants. */
 export const MAX_ADDRESSES = 4096;
 /** A full set is reduced to this size, so that not every further answer needs a list of the connections. */
 export const AFTER_EVICTION = 3072;
 const REMEMBERED_ANSWERS = 256;
+
+/** The size to which the largest of these sets must shrink, so that all together have at most AFTER_EVICTION. */
+export function evictionLevel(sizes: readonly number[]): number {
+  let left = AFTER_EVICTION;
+  let level = 0;
+  for (const [at, size] of sizes.toSorted((a, b) => a - b).entries()) {
+    level = Math.max(level, Math.floor(left / (sizes.length - at)));
+    left -= size;
+  }
+  return level;
+}
 
 interface Entry {
   /** When each address expires. */
@@ -63,9 +75,9 @@ export class ResolvedNames {
 
   /** The number of addresses that `add` would add at most. */
   countNew(names: readonly string[], { addresses }: Resolution): number {
-    const isNew = (name: string) => (address: string) =>
-      !this.#entries.get(name)?.untilMs.has(canonicalAddress(address));
-    return names.reduce((sum, name) => sum + addresses.filter(isNew(name)).length, 0);
+    const canonical = names.length === 0 ? [] : addresses.map(canonicalAddress);
+    const isNew = (name: string) => (address: string) => !this.#entries.get(name)?.untilMs.has(address);
+    return names.reduce((sum, name) => sum + canonical.filter(isNew(name)).length, 0);
   }
 
   /** Returns whether an address is new. */
@@ -73,16 +85,18 @@ export class ResolvedNames {
     const addresses = resolution.addresses.map(canonicalAddress);
     const endMs = nowMs + Math.min(resolution.ttlMs, LONGEST_TTL_MS) + KEEP_MS;
     for (const address of addresses) this.#askedNames.set(address, resolution.name);
+    const entries = names.flatMap((name) => this.#entries.get(name) ?? []);
     let hasGrown = false;
-    for (const entry of names.flatMap((name) => this.#entries.get(name) ?? []))
-      for (const address of addresses) {
+    for (const address of addresses) {
+      if (entries.some(({ untilMs }) => !untilMs.has(address)) && !mayNameLeadTo(address)) continue;
+      for (const entry of entries) {
         const known = entry.untilMs.get(address);
-        if (known === undefined && !mayNameLeadTo(address)) continue;
         entry.untilMs.set(address, Math.max(endMs, known ?? 0));
         if (known !== undefined) continue;
         entry.list = null;
         hasGrown = true;
       }
+    }
     return hasGrown;
   }
 

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { orNull } from '../../base/lib/or-null.ts';
 import type { Logger } from '../../base/lib/ports.ts';
 import { shareCalls } from '../../base/lib/shared-calls.ts';
-import { NAME_SERVER } from '../../base/net/addresses.ts';
+import { NAME_SERVERS } from '../../base/net/addresses.ts';
 
 export const RESOLV_CONF = '/etc/resolv.conf';
 
@@ -31,8 +31,10 @@ export function parseResolverSettings(text: string): ResolverSettings {
   };
 }
 
-const confined = (text: string): string =>
-  `nameserver ${NAME_SERVER}\n${text.replace(/^[ \t]*nameserver\b.*\n?/gm, '')}`;
+const confined = (text: string, { servers }: ResolverSettings): string =>
+  NAME_SERVERS.slice(0, servers.length)
+    .map((address) => `nameserver ${address}\n`)
+    .join('') + text.replace(/^[ \t]*nameserver\b.*\n?/gm, '');
 
 export interface ResolverFilesOptions {
   /** Where the copies are kept. */
@@ -102,10 +104,10 @@ export class ResolverFiles implements AsyncDisposable {
 
   readonly #write = shareCalls(async (): Promise<void> => {
     const { directory } = this.#options;
-    const { text } = this.#current();
+    const { text, settings } = this.#current();
     if (text === this.#writtenText) return;
     await mkdir(directory, { recursive: true });
-    for (const [name, content] of Object.entries({ host: text, confined: confined(text) })) {
+    for (const [name, content] of Object.entries({ host: text, confined: confined(text, settings) })) {
       // A reader must never find the file empty, so it is shortened only afterwards.
       await using file = await open(join(directory, name), constants.O_WRONLY | constants.O_CREAT);
       await file.chmod(0o644);

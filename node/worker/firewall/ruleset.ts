@@ -2,7 +2,7 @@
  * Writes the nft(8) commands for a node's table. It filters what the sockets of confined users send, packet by packet
  * and without connection tracking, so a change applies to open connections too. Pure.
  *
- *     output ─ by uid ─ tenant chain ─┬ DNS chain ─ the tenant's name server
+ *     output ─ by uid ─ tenant chain ─┬ DNS chain ─ rate of the top-level tenant ─ the tenant's name server
  *                                     ├ rule chain of each tenant in the lineage ─ public ─ foreign ─ refuse
  *                                     └ accept
  *
@@ -11,9 +11,11 @@
  * Only addresses, numbers and hashes reach a command, and no text that a user wrote.
  */
 import { hash } from 'node:crypto';
+import { topTenantOf } from '../../../protocols/schema/tenant.ts';
 import { memoized } from '../../base/lib/memoized.ts';
+import { withReserve } from '../../base/lib/tenant-shares.ts';
 import { outermost } from '../../base/net/address-ranges.ts';
-import { NAME_SERVER } from '../../base/net/addresses.ts';
+import { NAME_SERVERS } from '../../base/net/addresses.ts';
 import { NON_PUBLIC_RANGES, withNat64 } from '../../base/net/dial-rules.ts';
 import { isWildcard, type NetworkRule } from '../../base/net/network-rules.ts';
 import { type Level, mayResolve, reachedAs } from '../../base/net/tenant-rules.ts';
@@ -43,7 +45,8 @@ const PRIORITY = -160;
 /** Before connection tracking, which thus sees port 53 in both directions. */
 const REPLY_PRIORITY = -300;
 /** The packets that one tenant may send to name servers. The daemon's event loop answers them. */
-const DNS_RATE = '2000/second burst 10000 packets';
+export const DNS_PACKETS = { perSecond: 2000, burst: 10_000 };
+const OWN_SERVERS = `${NAME_SERVERS[0]}-${NAME_SERVERS.at(-1)}`;
 const SET_TYPES = { ip: 'ipv4_addr', ip6: 'ipv6_addr' } as const;
 
 const nameOf = (kind: string, key: string): string => `${kind}_${hash('sha256', key).slice(0, 24)}`;
@@ -88,8 +91,8 @@ export const createCommands = (table: string, group: number): string[] => [
   `add rule ${table} output meta skuid vmap @users`,
   // Port 53 may be taken on all addresses, and NAT would turn on connection tracking for the whole machine.
   `add chain ${table} replies { type filter hook output priority ${REPLY_PRIORITY}; }`,
-  `add rule ${table} replies ip saddr ${NAME_SERVER} meta skuid 0 udp sport set ${DNS_PORT}`,
-  `add rule ${table} replies ip saddr ${NAME_SERVER} tcp sport set ${DNS_PORT}`,
+  `add rule ${table} replies ip saddr ${OWN_SERVERS} meta skuid 0 udp sport set ${DNS_PORT}`,
+  `add rule ${table} replies ip saddr ${OWN_SERVERS} tcp sport set ${DNS_PORT}`,
 ];
 
 /** The rules that allow a member come first, because the others end with a refusal of members. */
@@ -108,14 +111,23 @@ function rulesOf(tenant: string, { rules }: Level): string[] {
   return [...parts.sort((a, b) => a.rank - b.rank).map(({ text }) => text), 'goto refuse'];
 }
 
+const refusingOver = (perSecond: number, burst: number): string =>
+  `limit rate over ${Math.ceil(perSecond)}/second burst ${Math.ceil(burst)} packets goto refuse`;
+
+/** A tenant and its sub-tenants share this rate. Each one's own rate comes first, which leaves the reserve. */
+const FAMILY_RATE = refusingOver(withReserve(DNS_PACKETS.perSecond), withReserve(DNS_PACKETS.burst));
+
 /** While a table is being replaced, one of the two sees the port that the other has set. */
-const dnsRulesOf = ({ ports }: ConfinedTenant): string[] => [
-  `limit rate over ${DNS_RATE} goto refuse`,
-  ...Object.entries(ports).map(
-    ([transport, port]) =>
-      `ip daddr ${NAME_SERVER} ${transport} dport { ${DNS_PORT}, ${port} } ${transport} dport set ${port} accept`,
+const dnsRulesOf = ({ ports }: ConfinedTenant, familyChain: string): string[] => [
+  refusingOver(DNS_PACKETS.perSecond, DNS_PACKETS.burst),
+  `jump ${familyChain}`,
+  ...ports.flatMap((own, server) =>
+    Object.entries(own).map(
+      ([transport, port]) =>
+        `ip daddr ${NAME_SERVERS[server]} ${transport} dport { ${DNS_PORT}, ${port} } ${transport} dport set ${port} accept`,
+    ),
   ),
-  `ip daddr ${NAME_SERVER} goto refuse`,
+  `ip daddr ${OWN_SERVERS} goto refuse`,
   'accept',
 ];
 
@@ -134,9 +146,11 @@ export function chainsOf(
     const dns = nameOf('dns', tenant);
     const rules = new Map(levels.map((level) => [nameOf('rules', `${tenant} ${level.tenant}`), level]));
     for (const [chain, level] of rules) chains.set(chain, rulesOf(tenant, level));
-    chains.set(dns, mayResolve(levels) ? dnsRulesOf(confined) : ['goto refuse']);
+    const family = nameOf('rate', topTenantOf(tenant));
+    chains.set(family, [FAMILY_RATE]);
+    chains.set(dns, mayResolve(levels) ? dnsRulesOf(confined, family) : ['goto refuse']);
     chains.set(nameOf('tenant', tenant), [
-      `ip daddr ${NAME_SERVER} goto ${dns}`,
+      `ip daddr ${OWN_SERVERS} goto ${dns}`,
       // The peer of a connection that is no longer allowed must learn that it has ended.
       'tcp flags & rst == rst accept',
       ...toResolvers.map((match) => `${match} ${toPort(DNS_PORT)}goto ${dns}`),

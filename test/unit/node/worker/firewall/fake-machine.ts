@@ -44,7 +44,7 @@ export class FakeMachine implements Machine {
   async openNameServer(events: NameServerEvents): Promise<NameServer> {
     this.nameServers.push(events);
     const close = () => void this.nameServers.splice(this.nameServers.indexOf(events), 1);
-    return { ports: { udp: 5301, tcp: 5302 }, close };
+    return { ports: [{ udp: 5301, tcp: 5302 }], close };
   }
 
   /** Makes a step fail, for one table or for all. */

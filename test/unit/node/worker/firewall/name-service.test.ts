@@ -2,12 +2,14 @@ import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 import { KEEP_MS, REFRESH_MS } from '../../../../../node/base/net/host-names.ts';
 import { EVICTION_MS } from '../../../../../node/worker/firewall/name-service.ts';
+import { PER_PERIOD, PERIOD_MS } from '../../../../../node/worker/firewall/name-shares.ts';
 import {
   AFTER_EVICTION,
   LONGEST_TTL_MS,
   MAX_ADDRESSES,
 } from '../../../../../node/worker/firewall/resolved-names.ts';
 import { settled } from '../../../../support/fake-clock.ts';
+import { callsDuring } from '../../../../support/work-counter.ts';
 import { isPending, setUp } from './fixture.ts';
 
 /** The tenant a has the uid 1 and these rules. The tenant b has the uid 2 and the same rules. */
@@ -165,4 +167,68 @@ test('the log advises a rule for the name that the process has resolved', async 
   await resolve('s3.test', ['10.0.0.9']);
   refuse(1, 443);
   assert.match(logged.join(), /to 10\.0\.0\.9:443; .*--network '?\+s3\.test:443/);
+});
+
+/** Starts a process of each further tenant. Returns a function that reports an answer to a tenant's name server. */
+async function withTenants(
+  { rules, start, machine }: Awaited<ReturnType<typeof serving>>,
+  ...more: string[]
+) {
+  for (const [at, tenant] of more.entries()) {
+    rules.set(tenant, rules.get('a') ?? []);
+    await start(tenant, 3 + at);
+  }
+  return (tenant: string, addresses: string[]) => {
+    const server = machine.nameServers[['a', 'b', ...more].indexOf(tenant)] ?? assert.fail();
+    return server.onResolution({ name: 'x.test', addresses, ttlMs: 0 });
+  };
+}
+
+test('sub-tenants do not multiply the addresses, and one that fills them leaves room for the others', async () => {
+  const world = await serving('*.test:80');
+  const resolve = await withTenants(world, 'a.one', 'a.two');
+  world.connect(3, many(MAX_ADDRESSES));
+  assert.equal(await resolve('a.one', many(MAX_ADDRESSES)), true);
+  assert.equal(await resolve('a.two', many(MAX_ADDRESSES, 2)), false);
+  assert.equal(await resolve('a.two', many(100, 2)), true, 'a sibling');
+  assert.equal(await resolve('b', many(MAX_ADDRESSES)), true, 'another tenant');
+});
+
+test('the idle addresses of the largest sub-tenant make room for its siblings', async () => {
+  const world = await serving('*.test:80');
+  const resolve = await withTenants(world, 'a.one', 'a.two');
+  const countOf = (tenant: string) => world.machine.sets[`${tenant} *.test`]?.split(' ').length;
+  await resolve('a', many(10));
+  await resolve('a.one', many(MAX_ADDRESSES - 10));
+  assert.equal(await resolve('a.two', many(1000)), true);
+  assert.equal(countOf('a'), 10);
+  assert.equal(countOf('a.one'), AFTER_EVICTION - 10);
+});
+
+test("a tenant's new addresses change the table at a limited rate, and another tenant's do not wait", async () => {
+  const world = await serving('*.test:80');
+  const resolve = await withTenants(world, 'a.one');
+  for (const address of many(PER_PERIOD.changes)) await resolve('a', [address]);
+  const before = world.machine.steps.length;
+  const late = many(50, 2).map((address) => resolve('a', [address]));
+  late.push(resolve('a.one', ['10.0.0.1']));
+  assert.ok(await isPending(Promise.race(late)));
+  assert.equal(world.machine.steps.length, before);
+  assert.equal(await resolve('b', ['10.0.0.1']), true);
+  await world.pass(PERIOD_MS);
+  assert.ok((await Promise.all(late)).every(Boolean));
+  assert.equal(world.machine.sets['a *.test']?.split(' ').length, PER_PERIOD.changes + 50);
+});
+
+test("the work for an answer or an eviction does not multiply by the rules or the node's own addresses", async () => {
+  const rules = ['*.test', '*.a.test', '*.b.a.test', 'c.b.a.test'].map((name) => `${name}:80`);
+  const { resolve } = await serving(...rules);
+  const counts = await callsDuring(async () => {
+    await resolve('c.b.a.test', many(MAX_ADDRESSES / rules.length));
+    await resolve('c.b.a.test', many(1, 2));
+  });
+  const callsOf = (name: string) =>
+    [...counts].reduce((sum, [key, count]) => sum + (key.includes(`${name}@`) ? count : 0), 0);
+  assert.equal(callsOf(' mayNameLeadTo'), MAX_ADDRESSES / rules.length + 1);
+  assert.ok(callsOf('host-names.ts addressesOf') <= 2 * rules.length, "lists of the node's own addresses");
 });

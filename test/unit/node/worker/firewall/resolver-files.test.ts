@@ -35,7 +35,7 @@ test('the copies follow a replaced file in place, and go with the node', async (
     assert.equal(readFileSync(host, 'utf8'), first);
     assert.equal(
       readFileSync(confined, 'utf8'),
-      'nameserver 127.53.0.53\nsearch a.long.domain.test\noptions ndots:2',
+      'nameserver 127.53.0.53\nnameserver 127.53.0.54\nsearch a.long.domain.test\noptions ndots:2',
     );
     writeFileSync(root.at('new'), 'nameserver 10.0.0.3\n');
     renameSync(root.at('new'), options.source);

@@ -24,7 +24,7 @@ const rulesetOf = (
 ): Ruleset => ({
   ...EMPTY,
   chains: chainsOf(
-    new Map([...tenants].map(([name, levels]) => [name, { levels, ports: { udp: 1, tcp: 2 } }])),
+    new Map([...tenants].map(([name, levels]) => [name, { levels, ports: [{ udp: 1, tcp: 2 }] }])),
     around,
   ),
   users: usersOf(users),
@@ -47,7 +47,7 @@ test("a uid passes each level of its lineage, whose ranges come before public's 
     ['a.b', [level('a', 'public:443', '10.0.0.0/8'), level('a.b', 'public', '[::1]:80')]],
   ]);
   assert.deepEqual(unhashed(rulesFor(7, rulesetOf(tenants, new Map([[7, 'a.b']]), SURROUNDINGS))), [
-    'ip daddr 127.53.0.53 goto dns',
+    'ip daddr 127.53.0.53-127.53.0.55 goto dns',
     'tcp flags & rst == rst accept',
     `ip daddr { 127.0.0.53 } ${PORT} 53 goto dns`,
     `ip6 daddr { ::1 } ${PORT} 53 goto dns`,
@@ -55,6 +55,21 @@ test("a uid passes each level of its lineage, whose ranges come before public's 
     [`ip6 daddr { ::1 } ${PORT} 80 return`, 'goto public', 'goto refuse'],
     'accept',
   ]);
+});
+
+test("a DNS packet passes its tenant's rate, and then a higher one that sub-tenants share", () => {
+  const tenants = new Map(['a', 'a.b', 'c'].map((name) => [name, [level(name, 'public')]]));
+  const { chains } = rulesetOf(tenants, new Map(), SURROUNDINGS);
+  const [a = [], sub, other] = [...chains]
+    .filter(([name]) => name.startsWith('dns_'))
+    .map(([, rules]) => rules);
+  const [own, jump = ''] = a;
+  assert.equal(own, 'limit rate over 2000/second burst 10000 packets goto refuse');
+  assert.deepEqual(chains.get(jump.replace('jump ', '')), [
+    'limit rate over 2667/second burst 13334 packets goto refuse',
+  ]);
+  assert.equal(sub?.[1], jump);
+  assert.notEqual(other?.[1], jump);
 });
 
 test('a process whose rules have been removed is refused until it is replaced', () => {
