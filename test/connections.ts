@@ -78,7 +78,7 @@ const QUIET_LIBRARIES = picomatch([
   '@chainsafe/libp2p-*{,/**}',
   '@opentelemetry/{api,resources,sdk-trace}',
   '@smithy/core/event-streams',
-  '{cborg,croner,csv-parse/sync,dns-packet,fastify,fresh,ignore,it-pipe,level,lru-cache,mime-types,modern-tar}',
+  '{cborg,croner,csv-parse/sync,fastify,fresh,ignore,it-pipe,level,lru-cache,mime-types,modern-tar}',
   '{negotiator,p-limit,p-map,send,shell-quote,smol-toml,strip-json-comments,sucrase,typescript6,yaml,yauzl}',
   '{semver,typebox}{,/**}',
   '{cookie,jose,parse5,path-to-regexp,prom-client,srvx/node}',

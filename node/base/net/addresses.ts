@@ -17,7 +17,6 @@ export interface HostPort {
  * one of the machine's servers, of which glibc, musl and Go use three.
  */
 export const NAME_SERVERS: readonly string[] = ['127.53.0.53', '127.53.0.54', '127.53.0.55'];
-export const NAME_SERVER = '127.53.0.53';
 
 const HOST_NAME = /^(?!-)[\w-]{1,63}(?<!-)(\.(?!-)[\w-]{1,63}(?<!-))*\.?$/;
 
