@@ -4,6 +4,17 @@ import { YAML_LIMITS } from '../../cli/projects/reading/yaml.ts';
 import { MAX_METRIC_FUNCTIONS } from '../../node/api/rest/invocation-metrics.ts';
 import { BUDGET_BYTES } from '../../node/api/rest/lambda/raw-body.ts';
 import { RETAINED_EVENTS } from '../../node/api/service/events/event-log.ts';
+import { LOOKUP_LIMIT_MS, LOOKUPS_PER_TENANT } from '../../node/base/net/lookup.ts';
+import { TENANTS_SUBJECTS } from '../../node/master/triggers/problems/steps.ts';
+import { BACKLOG } from '../../node/master/triggers/webhook-sender.ts';
+import { MAX_ANSWER_ADDRESSES, MAX_QUERY_BYTES } from '../../node/worker/firewall/dns-message.ts';
+import { AT_A_TIME, PER_PERIOD, PERIOD_MS } from '../../node/worker/firewall/name-shares.ts';
+import { MAX_ADDRESSES } from '../../node/worker/firewall/resolved-names.ts';
+import { DNS_PACKETS } from '../../node/worker/firewall/ruleset.ts';
+import { MAX_CRASH_LOOPS, MAX_OUTCOME_VERSIONS } from '../../protocols/schema/call-outcomes.ts';
+import { MAX_LISTED_PROBLEMS } from '../../protocols/schema/problem.ts';
+import { MAX_OWN_BACKOFF_MS } from '../../node/master/runs/dispatcher.ts';
+import { LARGE_EVENTS } from '../../node/master/runs/scheduling-loop.ts';
 import { plural, formatBytes as size } from '../../node/base/lib/format.ts';
 import { NARROW_RUN_UIDS, type UidRange, WIDE_RUN_UIDS } from '../../node/base/os/uid-range.ts';
 import { MAX_CACHED_BYTES } from '../../node/calls/entries/authorizers/authorizers.ts';
@@ -243,6 +254,9 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ],
     ['Processes and threads of a run', 'object', count(NODE.processLimit), '--process-limit'],
     ['Open files per process', 'object', count(NODE.openFileLimit), '--open-file-limit'],
+    ['Events that wait for their commit', 'tenant', `${LARGE_EVENTS.atOnce} of ${size(LARGE_EVENTS.fromLength)} or more. Further ones wait`],
+    ["Pause of a node's runs after one did not fit, or lacked its file", 'none', `Up to ${seconds(MAX_OWN_BACKOFF_MS)}`],
+    ['Speculative attempts', 'turns', 'The slowest runs of each tenant first'],
     ['Queued runs', 'share', count(NODE.queueLimit), '--queue-limit'],
     [
       'Array',
@@ -355,6 +369,18 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ['Uploaded files', 'tenant', count(MAX_UPLOADS)],
     ['Registry logins', 'tenant', count(MAX_LOGINS_PER_TENANT)],
   ],
+  'Name lookups': [
+    ["The daemon's lookups for a tenant, per node", 'tenant', `${LOOKUPS_PER_TENANT} at a time, for up to ${seconds(LOOKUP_LIMIT_MS)}. Those of the operator are separate`],
+    ['DNS query under network rules', 'object', size(MAX_QUERY_BYTES)],
+    ['Addresses in its answer', 'object', count(MAX_ANSWER_ADDRESSES)],
+    ['Queries in progress, per node and name server', 'pool', count(AT_A_TIME.queries)],
+    ['DNS connections, per node and name server', 'pool', count(AT_A_TIME.connections)],
+    ['DNS packets, per node', 'tenant', `${count(DNS_PACKETS.perSecond)} a second, with bursts of ${count(DNS_PACKETS.burst)}; a third more with sub-tenants`],
+    ['Queries over TCP, per node', 'tenant', `${count((PER_PERIOD.tcpQueries * 1000) / PERIOD_MS)} a second`],
+    ['Firewall updates for resolved names, per node', 'tenant', `${count((PER_PERIOD.changes * 1000) / PERIOD_MS)} a second`],
+    ['Resolved addresses, per node', 'tenant', count(MAX_ADDRESSES)],
+    ['Work on DNS messages, per node', 'turns', 'Equal time'],
+  ],
   Cluster: [
     ['Members', 'admin', count(MAX_MEMBERS)],
     [
@@ -367,7 +393,14 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ['Network rules of a tenant', 'admin', count(MAX_NETWORK_RULES)],
     ['Valid tokens', 'admin', count(MAX_LIVE_TOKENS)],
     ['Schedules', 'pool', count(CLUSTER_LIMITS.schedules)],
+    ['Schedules that are due together', 'turns', 'Started in batches'],
     ['Webhooks', 'pool', count(CLUSTER_LIMITS.webhooks)],
+    ['Pending events of a webhook', 'none', `${count(BACKLOG.events)}, besides those of the last hour. They are sent in order, so give a busy tenant its own webhook`],
+    ['Subjects with problems that the log records for a webhook', 'pool', `${TENANTS_SUBJECTS}. Further ones are still told`],
+    ['Messages about problems', 'turns', 'One at a time per webhook'],
+    ['Listed problems', 'turns', count(MAX_LISTED_PROBLEMS)],
+    ['Crash loops that a node reports', 'turns', count(MAX_CRASH_LOOPS)],
+    ['Versions with a history of failures, per node', 'history', count(MAX_OUTCOME_VERSIONS)],
     ['RabbitMQ triggers with durable runs', 'pool', count(CLUSTER_LIMITS.triggers)],
     ['Event sources', 'pool', count(CLUSTER_LIMITS['event sources'])],
     ['Projects of a tenant', 'tenant', count(MAX_PROJECTS_PER_TENANT)],

@@ -11,7 +11,7 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { type Assignment, isPlaced, type Run, type RunSpec } from '../../../protocols/schema/run.ts';
 import type { TraceParent } from '../../../protocols/schema/trace.ts';
-import { backOff } from '../../base/lib/back-off.ts';
+import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
 import type { Logger } from '../../base/lib/ports.ts';
 import { type Tracing, traced } from '../../base/tracing/tracing.ts';
 import type { CacheTraits } from '../../calls/host/domain-choice.ts';
@@ -32,6 +32,9 @@ const UNREACHABLE_BACKOFF_MS = 5_000;
 const REFUSED_BACKOFF_MS = 500;
 /** The backoff doubles with each consecutive failure, up to this limit. */
 const MAX_BACKOFF_MS = 30_000;
+/** These refusals can concern one function only, and the backoff closes the node to all tenants. */
+const OWN_CODES: readonly string[] = ['FULL', 'NO_TASK_FILE'];
+export const MAX_OWN_BACKOFF_MS = 2_000;
 /** The limit on unacknowledged dispatches per node, so that an unresponsive node stops receiving runs. */
 const MAX_UNACKNOWLEDGED = 64;
 
@@ -180,7 +183,8 @@ export class Dispatcher {
       return;
     }
     // The node has a newer attempt or has finished this attempt, so the node's report will decide the run's state.
-    if (response.ok && response.value.type === 'refused' && response.value.code === 'STALE') return;
+    const code = response.ok && response.value.type === 'refused' ? response.value.code : '';
+    if (code === 'STALE') return;
     const why = !response.ok
       ? `its node could not be reached (${response.error.message})`
       : response.value.type === 'refused'
@@ -188,12 +192,12 @@ export class Dispatcher {
         : `its node answered ${response.value.type}`;
     // The run waited behind a slower run in its lane (the node's queue of short runs), which is not the node's
     // fault.
-    if (response.ok && response.value.type === 'refused' && response.value.code === 'LANE_BUSY')
-      return this.requeue(run, why, { excused: true });
-    this.#backOff(assignment.node, response.ok ? REFUSED_BACKOFF_MS : UNREACHABLE_BACKOFF_MS);
-    const isNodeFault =
-      response.ok && response.value.type === 'refused' && NODE_CODES.includes(response.value.code);
-    await this.requeue(run, why, isNodeFault ? { excused: true } : {});
+    if (code === 'LANE_BUSY') return this.requeue(run, why, { excused: true });
+    this.#backOff(assignment.node, {
+      firstMs: response.ok ? REFUSED_BACKOFF_MS : UNREACHABLE_BACKOFF_MS,
+      longestMs: OWN_CODES.includes(code) ? MAX_OWN_BACKOFF_MS : MAX_BACKOFF_MS,
+    });
+    await this.requeue(run, why, NODE_CODES.includes(code) ? { excused: true } : {});
   }
 
   /** A profile describes neither a function's builds and commands, nor its runs under a profiler. */
@@ -310,12 +314,12 @@ export class Dispatcher {
   /**
    * Starts a node's backoff. Failures during a backoff do not extend the backoff, so concurrent failures count once.
    */
-  #backOff(node: NodeId, forMs: number): void {
+  #backOff(node: NodeId, range: BackOffRange): void {
     const now = this.#deps.clock.monotonicMs();
     const known = this.#nodeBackoff.get(node);
     if (known !== undefined && known.untilMs > now) return;
     const failures = known?.failures ?? 0;
-    const untilMs = now + backOff({ firstMs: forMs, longestMs: MAX_BACKOFF_MS }, failures);
+    const untilMs = now + backOff(range, failures);
     this.#nodeBackoff.set(node, { untilMs, failures: failures + 1 });
   }
 }

@@ -19,6 +19,7 @@ import {
 } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
+import { TenantSlots } from '../../base/lib/tenant-shares.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import { changesFunctions } from '../../cluster/state/references.ts';
@@ -44,6 +45,8 @@ import { SchedulingState, type SchedulingStateDependencies } from './scheduling-
 
 /** The queue is checked this often even without an event, because backoffs and other conditions expire with time. */
 const PUMP_PERIOD_MS = 500;
+/** Events travel in the log, whose uncommitted bytes are limited for all. A tenant's larger ones wait for each other. */
+export const LARGE_EVENTS = { fromLength: 4096, atOnce: 16 };
 
 /** Why a run has not been placed yet. */
 export interface WaitReason {
@@ -73,6 +76,7 @@ export class SchedulingLoop {
   readonly #state: SchedulingState;
   readonly #admission: Admission;
   readonly #dequeueRate: DequeueRate;
+  readonly #largeEvents = new TenantSlots(LARGE_EVENTS.atOnce);
   #stops: Cancel[] = [];
   #pumpDue = false;
   #running = false;
@@ -317,7 +321,9 @@ export class SchedulingLoop {
       this.#state.invalidate(assignment.node);
     }
     try {
-      return await this.#deps.propose(command);
+      const propose = (): ReturnType<Propose> => this.#deps.propose(command);
+      const isLarge = pending.isNew && (spec.parameters?.length ?? 0) >= LARGE_EVENTS.fromLength;
+      return await (isLarge ? this.#largeEvents.take(tenantOf(spec), propose) : propose());
     } finally {
       this.#state.pending.delete(spec.id, pending);
       if (assignment !== null) this.#state.invalidate(assignment.node);

@@ -4,6 +4,8 @@
  * have side effects. Queued runs come first: a speculative attempt uses only spare capacity.
  */
 
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { selectByWeight } from '../../base/lib/tenant-shares.ts';
 import { isPlaced, isTerminal, type Run } from '../../../protocols/schema/run.ts';
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
 import { createRun } from '../../cluster/state/run-lifecycle.ts';
@@ -86,7 +88,7 @@ export class Speculation {
     try {
       const found = this.#findStragglers();
       if (found.length > 0)
-        await Promise.all(found.slice(0, MAX_STARTS_PER_PERIOD).map((each) => this.#speculate(each)));
+        await Promise.all(selectByWeight(found, MAX_STARTS_PER_PERIOD, ({ run }) => tenantOf(run.spec)).map((each) => this.#speculate(each)));
     } finally {
       this.#isBusy = false;
     }

@@ -4,32 +4,12 @@
  */
 import { constants, readFileSync, unwatchFile, watchFile } from 'node:fs';
 import { mkdir, open, rm } from 'node:fs/promises';
-import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { orNull } from '../../base/lib/or-null.ts';
 import type { Logger } from '../../base/lib/ports.ts';
 import { shareCalls } from '../../base/lib/shared-calls.ts';
 import { NAME_SERVERS } from '../../base/net/addresses.ts';
-
-export const RESOLV_CONF = '/etc/resolv.conf';
-
-export interface ResolverSettings {
-  /** A link-local address keeps its zone. */
-  readonly servers: readonly string[];
-  readonly searchDomains: readonly string[];
-}
-
-/** Without a `nameserver` line, the resolver asks the local machine. The last search list counts (resolv.conf(5)). */
-export function parseResolverSettings(text: string): ResolverSettings {
-  const servers = [...text.matchAll(/^[ \t]*nameserver[ \t]+([^\s#;]+)/gm)]
-    .map(([, address = '']) => address)
-    .filter((address) => isIP(address) !== 0);
-  const [, domains = ''] = [...text.matchAll(/^[ \t]*(?:search|domain)[ \t]+([^\n#;]*)/gm)].at(-1) ?? [];
-  return {
-    servers: servers.length === 0 ? ['127.0.0.1'] : servers,
-    searchDomains: domains.toLowerCase().match(/[^\s.]+(?:\.[^\s.]+)*/g) ?? [],
-  };
-}
+import { parseResolverSettings, RESOLV_CONF, type ResolverSettings } from '../../base/net/resolv-conf.ts';
 
 const confined = (text: string, { servers }: ResolverSettings): string =>
   NAME_SERVERS.slice(0, servers.length)

@@ -3,7 +3,7 @@ import { DEFAULT_TENANT, isSharedWith, networkAdvice } from '../../../protocols/
 import { NEEDS_SANDBOX } from '../../code/environments/proxy/build-network.ts';
 import { PRIVATE_PORT_ON_NODE } from '../../code/runtimes/http/runtime.ts';
 import type { Admission } from '../firewall/firewall.ts';
-import { RESOLV_CONF } from '../firewall/resolver-files.ts';
+import { RESOLV_CONF } from '../../base/net/resolv-conf.ts';
 import { notStarted } from '../process/launch.ts';
 import {
   type LaunchPlan,

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Caller } from '../caller.ts';
 import { SimulatedCluster } from '../cluster.ts';
-import { addTenant } from './steps.ts';
+import { addTenant, WAIT } from './steps.ts';
 
 const MINUTE = 60_000;
 const HOOK = 'https://ops.test/hook';
@@ -95,7 +95,8 @@ test('after a rollback, the failures of the replaced version count only while an
   await api.deploy('job', JOB);
   await api.deploy('job', `${JOB}\n`);
   await invoke((await cluster.follower()).api, true);
-  await api.request('POST', '/submit?wait=300', { function_name: 'job', parameters: { fail: true } });
+  const { json } = await api.request('POST', WAIT, { function_name: 'job', parameters: { fail: true } });
+  await api.ok('POST', '/failed-events/discard', { run_ids: [json.run_id] });
   await api.ok('POST', '/functions/job/rollback', { version: 1 });
   for (let count = 0; count < 41; count++) await invoke(api, false);
   const summary = async () => (await api.ok('GET', '/functions')).functions[0];
@@ -110,9 +111,10 @@ test("a site that loses its domains is one message, and hides no other tenant's 
   const beta = await addTenant(cluster.first, 'beta');
   await beta.deploy('job', JOB);
   await api.deploy('site', SITE, { url: 'public' });
+  await api.ok('PUT', '/domain-grants/*.example.com', { tenant: 'default' });
   for (let at = 0; at < 950; at++) await api.ok('PUT', `/domains/d${at}.example.com`, { target: 'site' });
   const { during, bodies } = await watch(cluster);
-  await api.ok('PATCH', '/functions/site', { url: 'none' });
+  await api.ok('PATCH', '/functions/site', { url: null });
   assert.deepEqual(await during(1), ['started domain-without-site d0.example.com']);
   assert.equal(bodies()[0].data.others.length, 949);
   assert.deepEqual(await during(1, () => invoke(beta, true)), ['started calls-failing job']);

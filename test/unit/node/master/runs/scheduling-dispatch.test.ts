@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { keyIdOf, open, seal } from '../../../../../node/base/secrets/sealing.ts';
+import { MAX_OWN_BACKOFF_MS } from '../../../../../node/master/runs/dispatcher.ts';
+import { LARGE_EVENTS } from '../../../../../node/master/runs/scheduling-loop.ts';
 import type { ControlResponse } from '../../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { peerId, profileOf } from '../../../../support/builders/entities.ts';
@@ -165,6 +167,41 @@ describe('a node that overstates its capacity', () => {
     const again = await tries(3_000);
     assert.ok(again >= 2, `a success resets the backoff: ${again} tries`);
   });
+});
+
+test("a run that does not fit into its node's memory closes that node to others only briefly", async () => {
+  const { scheduler, answers, clock, reportAll, stateStore } = setUp({ nodes: [notice(NODE_A)] });
+  answers.set(NODE_A, (request) =>
+    request.type === 'dispatch' && request.dispatch.runId === 'large'
+      ? { type: 'refused', code: 'FULL', message: 'no memory' }
+      : { type: 'ok' },
+  );
+  const pass = async (ms: number) => {
+    for (let passed = 0; passed < ms; passed += 250) {
+      clock.advance(250);
+      reportAll();
+      await settled();
+    }
+  };
+  await scheduler.admit(spec('large', { ways: 1 }));
+  await pass(70_000);
+  await scheduler.admit(spec('small', { ways: 1 }));
+  await pass(MAX_OWN_BACKOFF_MS + 500);
+  assert.equal(stateStore.run('small')?.assignment?.node, NODE_A);
+});
+
+test("a tenant's large events wait for each other, and leave room in the log for other tenants", async () => {
+  const { scheduler, log } = setUp({ queueLimit: 1000 });
+  const commit = Promise.withResolvers<void>();
+  log.delay = commit.promise;
+  const parameters = JSON.stringify('x'.repeat(LARGE_EVENTS.fromLength));
+  const admitted = Array.from({ length: 100 }, (_, at) => scheduler.admit(spec(`r${at}`, { parameters })));
+  void scheduler.admit(spec('other', { parameters, tenant: 'beta' }));
+  void scheduler.admit(spec('small'));
+  await settled();
+  assert.equal(log.proposed.length, LARGE_EVENTS.atOnce + 2);
+  commit.resolve();
+  assert.ok((await Promise.all(admitted)).every(({ ok }) => ok));
 });
 
 describe('the secrets of a run', () => {

@@ -51,8 +51,9 @@ export function setUp(
     const answer = answers.get(to)?.(request) ?? (answers.has(to) ? null : ({ type: 'ok' } as const));
     return answer ? succeed(answer) : fail({ code: 'UNREACHABLE', message: 'no route' });
   };
-  const log: { delay?: Promise<void> } = {};
+  const log: { delay?: Promise<void>; readonly proposed: Parameters<typeof apply>[0][] } = { proposed: [] };
   const propose = async (command: Parameters<typeof apply>[0]) => {
+    log.proposed.push(command);
     if (log.delay) await log.delay;
     return succeed(apply(command));
   };

@@ -1,3 +1,4 @@
+import { parseResolverSettings } from '../../../../../node/base/net/resolv-conf.ts';
 import assert from 'node:assert/strict';
 import { mock } from 'node:test';
 import { Firewall } from '../../../../../node/worker/firewall/firewall.ts';
@@ -18,7 +19,7 @@ export function setUp({ rulesOfA = ['10.0.0.1'], members = [] as string[], lack 
       machines: { hosts: () => members, apis: () => [{ ranges: ['127.0.0.1'], port: 8200 }] },
     },
     machine: lack ? fail(lack) : succeed(machine),
-    resolverFiles: { settings: { servers: ['127.0.0.53'], searchDomains: ['corp.test'] } },
+    resolverFiles: { settings: parseResolverSettings('nameserver 127.0.0.53\nsearch corp.test') },
     clock,
     logger: { ...silentLogger, error },
   });

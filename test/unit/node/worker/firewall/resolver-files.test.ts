@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { mock, test } from 'node:test';
-import { parseResolverSettings, ResolverFiles } from '../../../../../node/worker/firewall/resolver-files.ts';
+import { parseResolverSettings } from '../../../../../node/base/net/resolv-conf.ts';
+import { ResolverFiles } from '../../../../../node/worker/firewall/resolver-files.ts';
 import { scratch } from '../../../../support/builders/directories.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
@@ -14,12 +15,17 @@ test('the servers are the valid nameserver lines, or else the local machine, and
     'nameserver dns.internal',
     'domain old.test',
     'search Corp.test. lan . # two',
+    'options ndots:1 timeout:99',
+    'options ndots:3 attempts:0 # ndots:4',
   ];
   assert.deepEqual(parseResolverSettings(lines.join('\n')), {
     servers: ['10.0.0.1', 'fe80::1%eth0'],
     searchDomains: ['corp.test', 'lan'],
+    ndots: 3,
+    timeoutMs: 30_000,
+    attempts: 1,
   });
-  assert.deepEqual(parseResolverSettings(''), { servers: ['127.0.0.1'], searchDomains: [] });
+  assert.deepEqual(parseResolverSettings(''), { servers: ['127.0.0.1'], searchDomains: [], ndots: 1, timeoutMs: 5000, attempts: 2 });
 });
 
 test('the copies follow a replaced file in place, and go with the node', async () => {
