@@ -14,6 +14,7 @@ import {
 import type { LogEntry } from '../../../protocols/schema/function-activity.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import { TenantPool } from '../../base/lib/tenant-shares.ts';
 import { type Interval, toCallInterval } from '../routing/call-interval.ts';
 import { summarize } from '../routing/call-stats.ts';
 
@@ -35,7 +36,8 @@ const DELAY_MS = 500;
 /** How long a stopping node waits for the collector to take the last records. */
 const STOP_MS = 1_000;
 /** Size limits. The size of a record is its number of characters, plus `record` for its other fields. */
-const BYTES = { record: 512, batch: 256 * 1024, queue: 16 * 1024 ** 2 };
+const BYTES = { record: 512, batch: 256 * 1024 };
+export const MAX_EXPORT_QUEUE_BYTES = 16 * 1024 ** 2;
 const SCOPE = { name: 'fsched' };
 
 const sizeOf = ({ body }: LogRecord): number => BYTES.record + String(body).length;
@@ -47,7 +49,7 @@ export class OtlpLogs implements AsyncDisposable {
   readonly #exporter: OTLPLogExporter;
   readonly #resource: Resource;
   readonly #queue: LogRecord[] = [];
-  #queuedBytes = 0;
+  readonly #queued = new TenantPool(MAX_EXPORT_QUEUE_BYTES);
   #timer: Cancel | null = null;
   #sending: Promise<void> = Promise.resolve();
   #works = true;
@@ -111,7 +113,7 @@ export class OtlpLogs implements AsyncDisposable {
   }
 
   #add({ tenant, name }: Owner, version: number, atMs: number, content: Content): void {
-    if (this.#queuedBytes >= BYTES.queue) {
+    if (this.#queued.remaining(tenant) <= 0) {
       this.dropped += 1;
       return;
     }
@@ -131,7 +133,7 @@ export class OtlpLogs implements AsyncDisposable {
       droppedAttributesCount: 0,
     };
     this.#queue.push(record);
-    this.#queuedBytes += sizeOf(record);
+    this.#queued.add(tenant, sizeOf(record));
     this.#sendSoon();
   }
 
@@ -151,7 +153,8 @@ export class OtlpLogs implements AsyncDisposable {
         return bytes >= BYTES.batch;
       });
       const batch = this.#queue.splice(0, last === -1 ? this.#queue.length : last + 1);
-      this.#queuedBytes -= bytes;
+      for (const record of batch)
+        this.#queued.add(String(record.attributes['fsched.tenant']), -sizeOf(record));
       const failure = await new Promise<string | null>((resolve) =>
         this.#exporter.export(batch, ({ code, error }) => resolve(code === 0 ? null : String(error))),
       ).catch(String);
