@@ -11,7 +11,7 @@ import type { RunSpec } from '../../../protocols/schema/run.ts';
 import { isSampled, spanIdOf, type TraceParent, traceIdOf } from '../../../protocols/schema/trace.ts';
 import { pause } from '../lib/pause.ts';
 import type { Clock, Logger, Random } from '../lib/ports.ts';
-import type { Span, Tracing } from './tracing.ts';
+import { MAX_QUEUED_SPANS, type Span, type Tracing } from './tracing.ts';
 
 export interface OtlpOptions {
   /**
@@ -70,12 +70,13 @@ export class OtlpTracing implements Tracing, AsyncDisposable {
         ? endpoint
         : `${endpoint.replace(/\/+$/, '').replace(/\/v1\/traces$/, '')}/v1/traces`;
     const given = (part: (at: TraceParent) => string) => () => (this.#next === null ? '' : part(this.#next));
+    const exporter = new WatchedExporter(url, dependencies.logger);
     this.#provider = new TracerProvider({
       // OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES override the node's own attributes.
       resource: resourceFromAttributes(resource).merge(detectResources({ detectors: [envDetector] })),
       sampler: new AlwaysOnSampler(),
       idGenerator: { generateTraceId: given(traceIdOf), generateSpanId: given(spanIdOf) },
-      spanProcessors: [new BatchSpanProcessor({ exporter: new WatchedExporter(url, dependencies.logger) })],
+      spanProcessors: [new BatchSpanProcessor({ exporter, maxQueueSize: MAX_QUEUED_SPANS })],
     });
     this.#tracer = this.#provider.getTracer('fsched', resource['service.version']);
   }

@@ -6,6 +6,12 @@ import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { TraceParent } from '../../../protocols/schema/trace.ts';
 import type { Clock } from '../lib/ports.ts';
 
+/**
+ * The most spans that a process holds for the collector. It drops further ones. Tenants have no shares of this, because
+ * a request's span begins before its tenant is known, and only the operator's collector reads spans.
+ */
+export const MAX_QUEUED_SPANS = 2048;
+
 /** A finished span. */
 export interface Span {
   /** The span's own context, as returned by `within`. */
