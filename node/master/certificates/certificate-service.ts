@@ -20,7 +20,9 @@ import { Issuer, type IssuerDependencies, type Wanted } from './issuer.ts';
 import {
   byUrgency,
   type CertificateView,
+  DOMAIN_LIMIT,
   dueAtMs,
+  exceedsDomainShare,
   isCharged,
   isObsolete,
   RETRY,
@@ -42,7 +44,7 @@ export const MAX_CERTIFICATES_PER_TENANT = 2_000;
 
 export interface CertificateServiceDependencies extends IssuerDependencies {
   readonly stateStore: IssuerDependencies['stateStore'] &
-    Pick<StateStore, 'domains' | 'member' | 'featureLevel'>;
+    Pick<StateStore, 'domains' | 'member' | 'featureLevel' | 'tenants'>;
   readonly keys: Pick<KeyRing, 'key'>;
 }
 
@@ -172,19 +174,23 @@ export class CertificateService {
       const own = [...this.#attempts.values()].filter((each) => each === tenant).length;
       const isHeld = clock.monotonicMs() < (this.#delays.get(key)?.untilMs ?? 0);
       if (isHeld || this.#attempts.has(key) || own >= MAX_ATTEMPTS.ofTenant) continue;
-      const reason = this.#charge(tenant, standing);
+      const reason = this.#charge(tenant, wanted.directory, standing);
       if (reason === null) void this.#attempt(wanted, key, tenant);
       else this.#delay(key, reason);
     }
   }
 
   /** Counts an attempt against its tenant's share, or returns why it must wait. */
-  #charge(tenant: string, standing: Standing): string | null {
+  #charge(tenant: string, directory: string, standing: Standing): string | null {
     if (!isCharged(standing)) return null;
     const { burst, perHour } = TENANT_ORDERS;
-    const records = standing.record ? [] : this.#deps.stateStore.certificates.all();
+    const { certificates, tenants } = this.#deps.stateStore;
+    const records = standing.record ? [] : certificates.all();
     if (records.filter((each) => topTenantOf(each.tenant) === tenant).length >= MAX_CERTIFICATES_PER_TENANT)
       return `tenant ${tenant} has ${MAX_CERTIFICATES_PER_TENANT} certificates, the limit; unused ones go when they expire`;
+    const ofAuthority = certificates.all().filter((each) => each.directory === directory);
+    if (tenants.areSeveral && exceedsDomainShare(standing, ofAuthority, tenants, this.#deps.clock.nowMs()))
+      return `tenant ${tenant} has used its share of the ${DOMAIN_LIMIT.count} new certificates a week for function URLs; wait, or add a custom domain`;
     return this.#shares.take(tenant)
       ? null
       : `tenant ${tenant} has used its ${burst} orders, and gets ${perHour} more each hour`;

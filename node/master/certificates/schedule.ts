@@ -2,6 +2,7 @@
 import { type Certificate, renewalAtMs, type ServedName } from '../../../protocols/schema/certificate.ts';
 import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
 import { formatIso } from '../../base/lib/format.ts';
+import { selectByWeight, type Weights } from '../../base/lib/tenant-shares.ts';
 
 /** Let's Encrypt allows five failed validations of a name at once, and one more every twelve minutes. */
 export const RETRY: BackOffRange = { firstMs: 60_000, longestMs: 6 * 3_600_000 };
@@ -10,6 +11,13 @@ export const TOLERATED_FAILURES = 2;
 /** A record without a valid certificate is kept for this long after its last change, for its back-off. */
 export const KEPT_MS = 7 * 86_400_000;
 const MAX_SKEW_MS = 600_000;
+/**
+ * Let's Encrypt issues `count` new certificates for one registered domain in `periodMs`, then one every 202 minutes.
+ * A pause above `pauseMs` shows that an authority applies such a limit: a busy one asks for seconds or minutes.
+ */
+export const DOMAIN_LIMIT = { count: 50, periodMs: 7 * 86_400_000, pauseMs: 3_600_000 };
+/** An order and its certificate are one revision each, so a record below this revision was never renewed. */
+const RENEWED_REVISION = 4;
 
 export interface Standing {
   readonly served: ServedName;
@@ -59,6 +67,27 @@ export const byUrgency = (left: Standing, right: Standing): number =>
 /** Whether an attempt counts against its tenant's share of the authority's limits. A first renewal does not. */
 export const isCharged = (standing: Standing): boolean =>
   issuedOf(standing) === null || Boolean(standing.record?.failure);
+
+/**
+ * Whether a function URL must leave the next new certificate of the function domain to other tenants. Tenants have
+ * shares only after the authority has shown a limit, because it has none for a public suffix, and raises it on request.
+ * @param records those of the same authority
+ */
+export function exceedsDomainShare(
+  { served, record }: Standing,
+  records: readonly Certificate[],
+  weights: Weights,
+  nowMs: number,
+): boolean {
+  if (served.kind !== 'function_url' || record?.issued) return false;
+  const { count, periodMs, pauseMs } = DOMAIN_LIMIT;
+  const recent = records.filter(
+    ({ kind, updatedAtMs }) => kind === served.kind && nowMs < updatedAtMs + periodMs,
+  );
+  if (!recent.some(({ failure }) => failure && failure.notBeforeMs > failure.atMs + pauseMs)) return false;
+  const granted = recent.filter(({ issued, revision }) => issued !== null && revision < RENEWED_REVISION);
+  return !selectByWeight([...granted, served], count, ({ tenant }) => tenant, weights).includes(served);
+}
 
 export const isObsolete = ({ issued, updatedAtMs }: Certificate, nowMs: number): boolean =>
   nowMs >= (issued?.validToMs ?? 0) && nowMs >= updatedAtMs + KEPT_MS;

@@ -150,6 +150,60 @@ test("a tenant's orders are limited, with its sub-tenants', but not its renewals
   assert.equal(ordersIn(await want([...names, ...more], 61 * DAY_MS)).length, names.length + more.length);
 });
 
+/** `acme` gets 50 certificates for function URLs, and a day later the authority answers its next order with a pause. */
+async function afterBurst(tenants: readonly string[], pauseMs: number) {
+  const rig = certificateRig();
+  for (const tenant of tenants) rig.apply(putTenant(tenant));
+  await rig.want(many(50, 'acme'));
+  rig.world.onOrder = () => Promise.reject(refusal('FAILED', pauseMs));
+  await rig.want([served('refused.test', tenants[0] ?? 'default')], DAY_MS);
+  rig.world.onOrder = async () => {};
+  return rig;
+}
+const REFILL_MS = 202 * 60_000;
+
+test("once the authority limits function URLs, the tenant that has used the week's certificates leaves the next to others", async () => {
+  const { want, newMaster } = await afterBurst(['acme', 'other'], REFILL_MS);
+  const held = [served('refused.test', 'acme'), served('web.test', 'acme.web')];
+  const free = [served('shop.test', 'acme', 'domain'), served('other.test', 'other')];
+  assert.deepEqual(ordersIn(await want([...held, ...free], REFILL_MS)), [
+    'order shop.test',
+    'order other.test',
+  ]);
+  const next = newMaster();
+  assert.deepEqual(await next.want(held, 5 * DAY_MS), []);
+  assert.partialDeepStrictEqual(next.service.problems(), [{ subject: { name: 'refused.test' } }]);
+  assert.equal(ordersIn(await next.want(held, DAY_MS)).length, held.length);
+});
+
+test("a tenant's part of the week's certificates follows its weight", async () => {
+  const { want, apply } = await afterBurst(['acme', 'other'], REFILL_MS);
+  apply(putTenant('other', 4));
+  const { length } = ordersIn(await want(many(45, 'other'), REFILL_MS));
+  // Four fifths of 50. An order in progress does not count yet.
+  assert.ok(length >= 40 && length < 40 + MAX_ATTEMPTS.ofTenant, `${length} orders`);
+});
+
+test('function URLs are not limited without tenants, or by an authority that only pauses briefly', async () => {
+  const more = [served('more.test', 'acme')];
+  const alone = await afterBurst([], REFILL_MS);
+  assert.deepEqual(ordersIn(await alone.want(more, REFILL_MS)), ['order more.test']);
+  const unlimited = await afterBurst(['acme', 'other'], 3_600_000);
+  assert.deepEqual(ordersIn(await unlimited.want(more)), ['order more.test']);
+});
+
+test("renewals neither wait for the week's certificates nor count as new ones", async () => {
+  const { want, apply, world } = certificateRig();
+  apply(putTenant('acme'));
+  const old = many(50, 'acme');
+  await want(old);
+  world.onOrder = () => Promise.reject(refusal('FAILED', REFILL_MS));
+  await want([served('refused.test', 'other')], 61 * DAY_MS);
+  world.onOrder = async () => {};
+  assert.equal(ordersIn(await want(old)).length, old.length);
+  assert.deepEqual(ordersIn(await want([served('new.test', 'acme')])), ['order new.test']);
+});
+
 test('a tenant and its sub-tenants cannot fill the state with certificates', async () => {
   const { want, apply } = certificateRig();
   for (const each of many(MAX_CERTIFICATES_PER_TENANT, 'acme'))
