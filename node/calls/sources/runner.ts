@@ -188,10 +188,9 @@ export class SourceRunner {
     if (source === undefined || source.paused) return [];
     const { settings } = source;
     const running = this.#assigned.get(id);
-    const isCurrent = source.revision === revision;
     // The credentials of another revision may be meant for another broker. An unchanged consumer keeps its own.
-    if (!isCurrent && !(running && isSameSource(running, accessOf(source)))) return [];
-    const known = credentials === null || !isCurrent ? running?.credentials : textsOf(credentials);
+    const own = running && isSameSource(running, accessOf(source)) ? running.credentials : undefined;
+    const known = credentials !== null && source.revision === revision ? textsOf(credentials) : own;
     if (known === undefined) return [];
     const found = await invoker.resolve(settings.functionName, settings.tenant);
     const obstacle = found.ok ? null : reasonOf(found.error.message);

@@ -117,6 +117,19 @@ test('a consumer goes on without a master or its key, and follows a pause in the
   assert.equal(await pass(IDLE_MS / 1000), 'ended');
 });
 
+test('an order without credentials does not send the old ones to a new broker', async () => {
+  const { world, pass } = await start();
+  world.source = aSource({
+    revision: 2,
+    settings: settingsOf({ sqs: { queue_url: 'https://sqs.test/1/other', region: 'eu-west-1' } }),
+  });
+  world.revision = 2;
+  world.password = null;
+  assert.equal(await pass(5, true), 'settled,closed');
+  world.password = 'two';
+  assert.equal(await pass(3), 'open two');
+});
+
 test('new credentials replace the consumer after its call, and old ones never meet new settings', async () => {
   const { world, pass } = await start();
   world.password = 'two';
