@@ -205,7 +205,7 @@ export const ConsumerOrder = Type.Object({
   /** The revision to which the credentials belong. */
   revision: whole(),
   concurrency: whole(),
-  /** Null while the master cannot unseal them. */
+  /** Null while the master cannot unseal them, or if they do not fit into this reply. */
   credentials: nullable(listOf(Secret, 8)),
 });
 export type ConsumerOrder = Value<typeof ConsumerOrder>;

@@ -3,11 +3,13 @@
  * second and gets its orders in the reply, so a new master starts from what is running.
  */
 
+import { MAX_FRAME_BYTES } from '../../../protocols/control/index.ts';
 import type { ConsumerOrder, ConsumerReport, EventSource } from '../../../protocols/schema/event-source.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import { sumOf } from '../../../protocols/schema/statistics.ts';
 import type { Clock } from '../../base/lib/ports.ts';
+import { NO_TENANT, selectByWeight } from '../../base/lib/tenant-shares.ts';
 import { RESTORE_KEY } from '../../base/secrets/key-ring.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -19,10 +21,12 @@ import { addReport, NO_TOTALS, type SourceStatus, statusOf, type Totals } from '
 /** A node that has not reported for this long loses its sources. A new master waits as long for running consumers. */
 export const SILENCE_MS = 4000;
 const PLAN_MS = 500;
+/** The most credentials in one reply. A larger reply would not be sent, so no source could start on its node. */
+export const MAX_CREDENTIAL_BYTES = MAX_FRAME_BYTES / 2;
 const SEALED = `the credentials cannot be unsealed; ${RESTORE_KEY}, or add the trigger again`;
 
 export interface CoordinatorDependencies extends CredentialDependencies {
-  readonly stateStore: Pick<StateStore, 'taskNamed' | 'eventSources' | 'member' | 'isDrained'>;
+  readonly stateStore: Pick<StateStore, 'taskNamed' | 'eventSources' | 'member' | 'isDrained' | 'tenants'>;
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
@@ -33,6 +37,8 @@ interface Node {
   /** Both are by source id. */
   readonly reports: ReadonlyMap<string, ConsumerReport>;
   readonly granted: Map<string, number>;
+  /** When the node last got each source's credentials, by id. */
+  readonly suppliedAtMs: Map<string, number>;
 }
 
 export class SourceCoordinator {
@@ -64,14 +70,15 @@ export class SourceCoordinator {
     }
     const node = { seenAtMs: nowMs, isLeaving, reports: new Map(reports.map((each) => [each.id, each])) };
     const granted = new Map<string, number>();
-    this.#nodes.set(from, { ...node, granted });
+    const suppliedAtMs = previous?.suppliedAtMs ?? new Map<string, number>();
+    this.#nodes.set(from, { ...node, granted, suppliedAtMs });
     const sources = stateStore.eventSources.all().filter(({ paused }) => !paused);
     const isUnplaced = sources.some(({ id }) => !this.#placements.get(id)?.nodes.length);
     if (isUnplaced || isLeaving || nowMs - this.#plannedAtMs >= PLAN_MS || this.#isNew)
       this.#plan(sources, nowMs);
     const orders = sources.flatMap((source) => this.#orderFor(from, source) ?? []);
     for (const { id, concurrency } of orders) granted.set(id, concurrency);
-    return { type: 'source-sync', orders };
+    return { type: 'source-sync', orders: this.#limitCredentials(orders, suppliedAtMs, nowMs) };
   }
 
   hasConsumers(id: string): boolean {
@@ -139,6 +146,27 @@ export class SourceCoordinator {
       placements.set(id, next);
     }
     [this.#placements, this.#plannedAtMs] = [placements, nowMs];
+  }
+
+  /** Leaves out the credentials that do not fit. A consumer keeps its own, and a later reply brings the rest. */
+  #limitCredentials(
+    orders: readonly ConsumerOrder[],
+    suppliedAtMs: Node['suppliedAtMs'],
+    nowMs: number,
+  ): ConsumerOrder[] {
+    const { eventSources, tenants } = this.#deps.stateStore;
+    for (const id of suppliedAtMs.keys()) if (!eventSources.get(id)) suppliedAtMs.delete(id);
+    const oldestFirst = orders.toSorted(
+      (a, b) => (suppliedAtMs.get(a.id) ?? -1) - (suppliedAtMs.get(b.id) ?? -1),
+    );
+    const tenantOf = ({ id }: ConsumerOrder): string => eventSources.get(id)?.settings.tenant ?? NO_TENANT;
+    let bytes = 0;
+    return selectByWeight(oldestFirst, orders.length, tenantOf, tenants).map((order) => {
+      bytes += sumOf(order.credentials ?? [], ({ value }) => value.length);
+      if (bytes > MAX_CREDENTIAL_BYTES) return { ...order, credentials: null };
+      suppliedAtMs.set(order.id, nowMs);
+      return order;
+    });
   }
 
   #orderFor(node: NodeId, source: EventSource): ConsumerOrder | null {

@@ -1,8 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { SILENCE_MS } from '../../../../../node/master/sources/coordinator.ts';
+import { MAX_CREDENTIAL_BYTES, SILENCE_MS } from '../../../../../node/master/sources/coordinator.ts';
 import { PLACEMENT_MS } from '../../../../../node/master/sources/placement.ts';
+import { MAX_FRAME_BYTES } from '../../../../../protocols/control/index.ts';
 import type { ConsumerReport } from '../../../../../protocols/schema/event-source.ts';
+import { ControlResponse } from '../../../../../protocols/schema/messages.ts';
+import { MAX_SECRET_BYTES } from '../../../../../protocols/schema/secret.ts';
+import { encode } from '../../../../../protocols/wire/codec.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { textOf } from '../../../../support/problems.ts';
 import { aSource, SQS, settingsOf } from '../../calls/sources/fixtures.ts';
 import { JOBS, setUp } from './master-fixture.ts';
@@ -161,4 +166,32 @@ test('the status has what a consumer says about its exception', async () => {
   const { sync, status } = elect();
   sync('a', { excepted: 'refusal' });
   assert.equal(status().excepted, 'refusal');
+});
+
+test("a reply fits its frame however large a tenant's credentials are, and each source gets its own in turn", () => {
+  const { elect, world, run, deploy, clock } = setUp();
+  const { coordinator } = elect();
+  const secrets = [{ name: 'AWS_SESSION_TOKEN', size: 0, sealed: { keyId: 'a'.repeat(32), box: '' } }];
+  const add = (id: string, tenant: string): void => {
+    const source = aSource({ id, secrets, settings: settingsOf({ sqs: SQS }, { name: id, tenant }) });
+    run({ type: 'event-source-put', source, replaces: null });
+  };
+  run(putTenant('beta'));
+  deploy('work#beta', {}, { tenant: 'beta' });
+  for (let index = 0; index < 150; index++) add(`busy${index}`, 'default');
+  add('quiet', 'beta');
+  world.secretBytes = MAX_SECRET_BYTES;
+  const supplied = new Set<string>();
+  for (let round = 0; round < 3; round++) {
+    const reply = coordinator.sync('a', { type: 'source-sync', reports: [], isLeaving: false });
+    assert.ok(reply.type === 'source-sync');
+    assert.equal(reply.orders.length, 151);
+    assert.ok(encode(ControlResponse, reply).length <= MAX_FRAME_BYTES, 'the reply fits');
+    const ids = reply.orders.flatMap(({ id, credentials }) => (credentials === null ? [] : id));
+    assert.equal(ids.length, MAX_CREDENTIAL_BYTES / MAX_SECRET_BYTES);
+    assert.ok(ids.includes('quiet'), 'the other tenant never waits');
+    for (const id of ids) supplied.add(id);
+    clock.advance(1000);
+  }
+  assert.equal(supplied.size, 151);
 });

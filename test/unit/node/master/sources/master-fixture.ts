@@ -30,6 +30,8 @@ export function setUp(level = 5) {
     problem: null as string | null,
     origin: { topicId: 'c/1', ends: [5] },
     hasKey: true,
+    /** Every secret is padded to this size. */
+    secretBytes: 0,
     drained: '',
     removed: '',
     stalled: '',
@@ -52,7 +54,9 @@ export function setUp(level = 5) {
         succeed(secrets.map(({ name }) => sealed(name))),
       open: (owner: string, secrets: readonly { name: string }[]) =>
         world.hasKey
-          ? succeed(secrets.map(({ name }) => ({ name, value: Buffer.from(owner) })))
+          ? succeed(
+              secrets.map(({ name }) => ({ name, value: Buffer.from(owner.padEnd(world.secretBytes)) })),
+            )
           : fail({ code: 'NO_KEY', message: '' } as const),
     },
   };
@@ -68,6 +72,7 @@ export function setUp(level = 5) {
     };
     const store = {
       eventSources: stateStore.eventSources,
+      tenants: stateStore.tenants,
       taskNamed: stateStore.taskNamed.bind(stateStore),
       ...members,
     };
