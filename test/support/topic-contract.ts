@@ -40,7 +40,7 @@ export async function checkTopicContract(topic: TopicUnderTest): Promise<void> {
       );
     });
   const fetch = async (from: bigint) =>
-    (await client.fetch(state.id, state.leaders[0] ?? 0, new Map([[0, from]]), 20))[0];
+    (await client.fetch(state.id, state.leaders[0] ?? 0, new Map([[0, from]]), 20, 1024 ** 2))[0];
   const readFrom = async (from: bigint): Promise<unknown[]> => {
     const reply = await fetch(from);
     if (reply === undefined || 'problem' in reply || reply.next === from) return [from];

@@ -19,8 +19,10 @@ import type { CallOutcome, Confinement, QueueSending, Sent, Source, SourceContex
 
 /** The heap has about three copies of a batch, so with the reserve this fills three quarters of it. */
 export const MAX_HELD_BATCH_BYTES = 384 * 1024 ** 2;
+/** Kafka's fetched records have their own pool, so that a backlog does not limit its tenant to one call per source. */
+export const MAX_PREFETCHED_BYTES = 256 * 1024 ** 2;
 
-export type SourceAccess = Omit<SourceContext, 'onProblem' | 'clock'>;
+export type SourceAccess = Omit<SourceContext, 'onProblem' | 'prefetched' | 'clock'>;
 
 /** Why a broker cannot be used, or else where its topic ends. */
 export type Checked = Outcome<TopicOrigin | null, string>;
@@ -52,7 +54,7 @@ export interface Assignment {
 }
 
 export type ToHost =
-  /** Every other consumer stops. The reply is `reports`. Batches are bounded only if the cluster `hasTenants`. */
+  /** Every other consumer stops. The reply is `reports`. Memory is bounded only if the cluster `hasTenants`. */
   | { readonly type: 'assign'; readonly assignments: readonly Assignment[]; readonly hasTenants: boolean }
   | {
       readonly type: 'check';
@@ -97,7 +99,8 @@ export class SourceHost {
   readonly #deps: HostDependencies;
   readonly #hosted = new Map<string, Hosted>();
   readonly #calls = new Map<number, (address: Outcome<string, string>) => void>();
-  readonly #memory = new TenantPool(MAX_HELD_BATCH_BYTES);
+  readonly #memory = this.#poolOf(MAX_HELD_BATCH_BYTES);
+  readonly #prefetched = this.#poolOf(MAX_PREFETCHED_BYTES);
   #hasTenants = false;
   #requests = 0;
 
@@ -114,6 +117,14 @@ export class SourceHost {
       this.#calls.get(message.request)?.(message.address);
       this.#calls.delete(message.request);
     }
+  }
+
+  #poolOf(limit: number): Pick<TenantPool, 'add' | 'remaining'> {
+    const pool = new TenantPool(limit);
+    return {
+      add: (tenant, bytes) => pool.add(tenant, bytes),
+      remaining: (tenant) => (this.#hasTenants ? pool.remaining(tenant) : Number.POSITIVE_INFINITY),
+    };
   }
 
   /** A consumer's successor starts only after it has ended, and its last counts have been reported. */
@@ -137,12 +148,10 @@ export class SourceHost {
     const consumer = new Consumer(access.settings, concurrency, {
       clock,
       random,
-      memory: {
-        add: (tenant, bytes) => this.#memory.add(tenant, bytes),
-        remaining: (tenant) => (this.#hasTenants ? this.#memory.remaining(tenant) : Number.POSITIVE_INFINITY),
-      },
+      memory: this.#memory,
       credentials: access.credentials,
-      connect: (credentials, onProblem) => connect({ ...access, credentials, onProblem, clock }),
+      connect: (credentials, onProblem) =>
+        connect({ ...access, credentials, onProblem, prefetched: this.#prefetched, clock }),
       call: (event) => this.#call(id, access.settings, event),
     });
     const hosted = { consumer, confinement: confine(permit), access, hasEnded: false };

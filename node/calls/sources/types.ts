@@ -10,6 +10,7 @@ import type {
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import { orNull } from '../../base/lib/or-null.ts';
 import type { Clock } from '../../base/lib/ports.ts';
+import type { TenantPool } from '../../base/lib/tenant-shares.ts';
 import type { OutsideUse } from '../../base/net/outbound-policy.ts';
 import type { Permit } from '../../base/net/permit.ts';
 
@@ -77,6 +78,8 @@ export interface SourceContext
   readonly credentials: BrokerCredentials;
   /** Reports a problem that does not end the connection. */
   readonly onProblem: (message: string) => void;
+  /** The size of the records that all sources of the thread have fetched. Absent for a check, which fetches none. */
+  readonly prefetched?: Pick<TenantPool, 'add' | 'remaining'>;
   readonly clock: Clock;
 }
 

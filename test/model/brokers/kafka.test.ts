@@ -1,6 +1,7 @@
 /** Real consumers against the model of a broker, through seeded series of operations and faults. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { TenantPool } from '../../../node/base/lib/tenant-shares.ts';
 import { KafkaSource } from '../../../node/calls/sources/kafka/source.ts';
 import type { CallOutcome } from '../../../node/calls/sources/types.ts';
 import type { TopicOrigin } from '../../../protocols/schema/event-source.ts';
@@ -26,10 +27,13 @@ class Sequence {
   readonly #start: 'earliest' | 'latest';
   readonly #origin: TopicOrigin;
   readonly #createdAtMs: number;
+  /** Every fourth seed has memory for only a few records. */
+  readonly #memoryBytes: number;
   #numbers = 0;
 
   constructor(seed: number) {
     this.world = new World(seed);
+    this.#memoryBytes = seed % 4 === 0 ? 4096 : 2 ** 30;
     const { random, clock } = this.world;
     this.broker = new ModelBroker(this.world, 3);
     const { logs, committed, topicId } = this.broker;
@@ -72,7 +76,8 @@ class Sequence {
     let client: ModelClient;
     const connect = (): KafkaSource => {
       client = new ModelClient(this.broker, node);
-      const full = { ...context, clock: node, onProblem: () => {} };
+      const prefetched = new TenantPool(this.#memoryBytes);
+      const full = { ...context, prefetched, clock: node, onProblem: () => {} };
       return new KafkaSource(settings.kafka ?? assert.fail(), full, client);
     };
     node.consume(settings, connect, (event) => this.#call(node, client.id, event));

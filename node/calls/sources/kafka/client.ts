@@ -15,6 +15,7 @@ import { clientOptions, explain, explained, isRefusal } from './options.ts';
 import { type FetchedRecord, recordsOf } from './records.ts';
 import {
   type Committed,
+  FETCH_BYTES,
   type Fetched,
   type Generation,
   type GroupMember,
@@ -25,7 +26,6 @@ import {
 } from './types.ts';
 
 const GROUP = { sessionTimeout: SESSION_MS, heartbeatInterval: 1500, rebalanceTimeout: 30_000 };
-const FETCH = { maxBytes: 8 * 1024 ** 2, partitionMaxBytes: 256 * 1024 };
 /** The special timestamps of ListOffsets. */
 const TIMESTAMPS = { first: -2n, stable: -1n, end: -1n };
 const { READ_COMMITTED, READ_UNCOMMITTED } = FetchIsolationLevels;
@@ -127,11 +127,12 @@ export class KafkaClient implements TopicClient {
     leader: number,
     offsets: ReadonlyMap<number, bigint>,
     waitMs: number,
+    maxBytes: number,
   ): Promise<readonly Fetched[]> {
     const partitions = Array.from(offsets, ([partition, fetchOffset]) => ({
       partition,
       fetchOffset,
-      partitionMaxBytes: FETCH.partitionMaxBytes,
+      partitionMaxBytes: FETCH_BYTES.partition,
       currentLeaderEpoch: -1,
       lastFetchedEpoch: -1,
     }));
@@ -140,7 +141,7 @@ export class KafkaClient implements TopicClient {
         node: leader,
         topics: [{ topicId: topicId.slice(topicId.lastIndexOf('/') + 1), partitions }],
         connectionPool: this.#fetchPool,
-        maxBytes: FETCH.maxBytes,
+        maxBytes,
         maxWaitTime: waitMs,
       })
       .catch((error: unknown) => (isRefusal(error) ? Promise.reject(explain(error)) : explain(error)));

@@ -26,8 +26,8 @@ export const LEADER_RETRY_MS = 1000;
 interface Dependencies
   extends Pick<SourceContext, 'settings' | 'createdAtMs' | 'origin' | 'onProblem' | 'clock'> {
   readonly client: TopicClient;
-  /** Called when a partition may be fetched that could not be before. */
-  readonly onReadable: () => void;
+  /** Called for a new assignment, and when a partition may be fetched that could not be before. */
+  readonly onChange: () => void;
 }
 
 export class Membership {
@@ -112,7 +112,7 @@ export class Membership {
     await this.describe();
     this.#cancelRetry = null;
     for (const partition of this.assignment?.open ?? []) partition.retryRead();
-    this.#deps.onReadable();
+    this.#deps.onChange();
   }
 
   /** Lets the calls in progress finish and commit, so that the next owner does not repeat or overtake them. */
@@ -134,6 +134,7 @@ export class Membership {
     const assignment = new Assignment(generation, partitions, { ...settings, ...this.#settings });
     this.assignment = assignment;
     this.#latest = assignment;
+    this.#deps.onChange();
     for (const [index, { isTaken }] of this.#earlier)
       if (!isTaken && !partitions.includes(index)) this.#earlier.delete(index);
     while (!assignment.hasEnded && assignment.closed.length > 0) {
@@ -147,7 +148,7 @@ export class Membership {
 
   /** Commits the starts before any call, so that no later owner has to guess them. */
   async #open(assignment: Assignment, partitions: readonly number[]): Promise<void> {
-    const { clock, onProblem, onReadable } = this.#deps;
+    const { clock, onProblem, onChange } = this.#deps;
     const starts = await this.readStarts(await this.describe(), partitions);
     const offsets = new Map<number, bigint>();
     for (const index of partitions) if (!starts.has(index)) assignment.noteUnreadable(index);
@@ -161,7 +162,7 @@ export class Membership {
     if (assignment.hasEnded || !(await this.#commit(assignment, () => offsets))) return;
     for (const index of offsets.keys()) this.#earlier.delete(index);
     assignment.renew(sentAtMs);
-    onReadable();
+    onChange();
     this.changed.raise();
   }
 

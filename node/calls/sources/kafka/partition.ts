@@ -12,12 +12,17 @@ export const RETRY: BackOffRange = { firstMs: 100, longestMs: 10_000 };
 /** About what fits into one event as base64. */
 export const MAX_BATCH_BYTES = 4 * 1024 ** 2;
 
+/** What the objects of a record take on the heap, besides its content. */
+export const RECORD_HEAP_BYTES = 512;
+
 export type PartitionOptions = Pick<SourceSettings, 'batchSize' | 'batchWindowMs'> &
   Pick<KafkaTopic, 'maxRetries' | 'bisect'>;
 
 export class Partition {
   readonly index: number;
   fetchOffset: bigint;
+  /** Its place in the next fetch. A broker fills a reply in order, so the partition that was served last goes last. */
+  turn = 0;
   readonly #options: PartitionOptions;
   #records: FetchedRecord[] = [];
   #bytes = 0;
@@ -38,6 +43,11 @@ export class Partition {
   /** The offset of the first record that has not been handled. */
   get position(): bigint {
     return this.#records[0]?.offset ?? this.fetchOffset;
+  }
+
+  /** The memory that its records take. */
+  get size(): number {
+    return this.#bytes + RECORD_HEAP_BYTES * this.#records.length;
   }
 
   get isTaken(): boolean {
@@ -84,6 +94,11 @@ export class Partition {
     for (const { length } of records) this.#bytes += length;
     this.fetchOffset = next;
     this.#unread = null;
+  }
+
+  /** Lets the next batch start without waiting for more records. */
+  endWindow(nowMs: number): void {
+    this.#sinceMs = Math.min(this.#sinceMs, nowMs - this.#options.batchWindowMs);
   }
 
   noteUnreadable(cause: string): void {

@@ -1,6 +1,7 @@
 /**
  * A Kafka topic, as one member of a consumer group. It carries out the decisions of `Assignment` and `Partition`, and
- * fetches only for partitions that have room.
+ * fetches only for partitions that have room. While its tenant's share of the memory is full, it fetches only after
+ * it has delivered all its records, and then one partition from each broker.
  */
 import {
   type Backlog,
@@ -26,12 +27,14 @@ import type { Assignment } from './assignment.ts';
 import { Membership } from './membership.ts';
 import type { Partition } from './partition.ts';
 import { toMessage } from './records.ts';
-import { NO_LEADER, type TopicClient } from './types.ts';
+import { FETCH_BYTES, type Fetched, NO_LEADER, type TopicClient } from './types.ts';
 
 const FETCH_WAIT_MS = { idle: 500, busy: 20 };
 const IDLE_MS = 20_000;
 /** The client reports a fetch without a response only after its retries, which take five minutes. */
 const OVERDUE_FETCH_MS = 30_000;
+/** About how much larger small compressed records are in memory than in a fetch. */
+const EXPANSION = 32;
 
 export class KafkaSource implements Source {
   readonly #topic: KafkaTopic;
@@ -43,12 +46,15 @@ export class KafkaSource implements Source {
     number,
     { readonly sinceMs: number; readonly wanting: readonly Partition[] }
   >();
+  #turns = 0;
+  /** What this source has added to `prefetched`. */
+  #heldBytes = 0;
 
   constructor(topic: KafkaTopic, context: SourceContext, client: TopicClient) {
     this.#topic = topic;
     this.#context = context;
     this.#client = client;
-    this.#group = new Membership(topic, { ...context, client, onReadable: () => this.#fetchSoon() });
+    this.#group = new Membership(topic, { ...context, client, onChange: () => this.#fetchSoon() });
   }
 
   get blocked(): readonly BlockedPartition[] {
@@ -118,12 +124,27 @@ export class KafkaSource implements Source {
 
   async close(): Promise<void> {
     await this.#group.stop();
+    this.#hold(0);
     await this.#client.close();
+  }
+
+  get #freeBytes(): number {
+    return this.#context.prefetched?.remaining(this.#context.settings.tenant) ?? Number.POSITIVE_INFINITY;
+  }
+
+  #hold(bytes: number): void {
+    this.#context.prefetched?.add(this.#context.settings.tenant, bytes - this.#heldBytes);
+    this.#heldBytes = bytes;
   }
 
   #fetchSoon(): void {
     const { assignment, topic } = this.#group;
+    this.#hold(sumOf(assignment?.open ?? [], ({ size }) => size));
     if (assignment === null || topic === null) return;
+    if (this.#heldBytes > 0 && this.#freeBytes <= 0) {
+      for (const partition of assignment.open) partition.endWindow(this.#context.clock.monotonicMs());
+      return;
+    }
     for (const [leader, led] of Map.groupBy(
       assignment.open,
       ({ index }) => topic.leaders[index] ?? NO_LEADER,
@@ -133,25 +154,39 @@ export class KafkaSource implements Source {
   }
 
   async #fetch(topicId: string, leader: number, led: readonly Partition[]): Promise<void> {
-    const wanting = led.filter(({ wantsRecords }) => wantsRecords);
+    const wanting = led.filter(({ wantsRecords }) => wantsRecords).sort((a, b) => a.turn - b.turn);
     const offsets = new Map(wanting.map(({ index, fetchOffset }) => [index, fetchOffset]));
     // A partition that is left out may soon need the next fetch.
     const isBusy = led.some((partition) => !partition.wantsRecords && partition.blocked() === null);
+    const waitMs = isBusy ? FETCH_WAIT_MS.busy : FETCH_WAIT_MS.idle;
+    const affordable = Math.floor(this.#freeBytes / EXPANSION);
+    const maxBytes = Math.max(FETCH_BYTES.partition, Math.min(affordable, FETCH_BYTES.total));
     this.#fetching.set(leader, { sinceMs: this.#context.clock.monotonicMs(), wanting });
     const replies = await (leader === NO_LEADER
       ? wanting.map(({ index }) => ({ partition: index, problem: 'it has no leader' }))
-      : this.#client.fetch(topicId, leader, offsets, isBusy ? FETCH_WAIT_MS.busy : FETCH_WAIT_MS.idle));
+      : this.#client.fetch(topicId, leader, offsets, waitMs, maxBytes));
     this.#fetching.delete(leader);
+    this.#store(wanting, replies);
+    this.#group.review();
+    this.#fetchSoon();
+  }
+
+  /** Records beyond the tenant's share are fetched again. The first partition's stay, so that no broker starves. */
+  #store(wanting: readonly Partition[], replies: readonly Fetched[]): void {
     const nowMs = this.#context.clock.monotonicMs();
     const byIndex = new Map(replies.map((reply) => [reply.partition, reply]));
+    let freeBytes = Math.max(1, this.#freeBytes);
     for (const partition of wanting) {
       // A broker leaves out the partitions that have nothing new.
       const reply = byIndex.get(partition.index) ?? { records: [], next: partition.fetchOffset };
       if ('problem' in reply) partition.noteUnreadable(reply.problem);
-      else partition.append(reply.records, reply.next, nowMs);
+      else if (freeBytes > 0) {
+        const { size } = partition;
+        partition.append(reply.records, reply.next, nowMs);
+        freeBytes -= partition.size - size;
+        if (reply.records.length > 0) partition.turn = ++this.#turns;
+      }
     }
-    this.#group.review();
-    this.#fetchSoon();
   }
 
   #take(assignment: Assignment, partition: Partition): Batch {

@@ -3,6 +3,8 @@ import type { BrokerCredentials } from '../../../../protocols/schema/event-sourc
 import type { FetchedRecord } from './records.ts';
 
 export const NO_LEADER = -1;
+/** The most that one fetch asks for. A broker counts compressed bytes. */
+export const FETCH_BYTES = { total: 8 * 1024 ** 2, partition: 256 * 1024 };
 
 export interface TopicState {
   /** `CLUSTER/TOPIC`, from the ids of both. A topic that is deleted and created again has another. */
@@ -48,12 +50,16 @@ export interface TopicClient {
   readCommitted(partitions: readonly number[]): Promise<Map<number, Committed>>;
   /** Resolves with false if the generation has ended. Calls must not overlap. */
   commit(generation: Generation, topicId: string, offsets: ReadonlyMap<number, bigint>): Promise<boolean>;
-  /** Skips aborted transactions. Rejects if an offset is no longer in the topic. */
+  /**
+   * Skips aborted transactions. Rejects if an offset is no longer in the topic.
+   * @param maxBytes filled in the order of `offsets`. The first batch of records is returned even if it is larger
+   */
   fetch(
     topicId: string,
     leader: number,
     offsets: ReadonlyMap<number, bigint>,
     waitMs: number,
+    maxBytes: number,
   ): Promise<readonly Fetched[]>;
   join(member: GroupMember): void;
   checkDeadLetterTopic(): Promise<void>;

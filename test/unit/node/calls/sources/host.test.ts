@@ -3,7 +3,13 @@ import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { test } from 'node:test';
 import type { Permit } from '../../../../../node/base/net/permit.ts';
-import { type Assignment, type FromHost, SourceHost } from '../../../../../node/calls/sources/host.ts';
+import {
+  type Assignment,
+  type FromHost,
+  MAX_PREFETCHED_BYTES,
+  SourceHost,
+} from '../../../../../node/calls/sources/host.ts';
+import type { SourceContext } from '../../../../../node/calls/sources/types.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { unexpected } from '../../../../support/builders/calls.ts';
 import { aPermit } from '../../../../support/builders/permits.ts';
@@ -29,6 +35,7 @@ function setUp() {
   const seen = new Map<string, { permit: Permit } | undefined>();
   const note = (step: string) => void seen.set(step, scopes.getStore());
   const sent: FromHost[] = [];
+  const pools = new Map<string, SourceContext['prefetched']>();
   const host = new SourceHost({
     confine(permit) {
       const scope = { permit };
@@ -38,7 +45,8 @@ function setUp() {
         excepted: () => (scope.permit.isExempt ? 'refusal' : null),
       };
     },
-    async connect({ settings: { tenant } }) {
+    async connect({ settings: { tenant }, prefetched }) {
+      pools.set(tenant, prefetched);
       note(`${tenant} connects`);
       return {
         check: async () => {},
@@ -61,7 +69,7 @@ function setUp() {
     host.receive({ type: 'assign', assignments, hasTenants: true });
     return settled();
   };
-  return { host, assign, sent, permitAt: (step: string) => seen.get(step)?.permit };
+  return { host, assign, sent, pools, permitAt: (step: string) => seen.get(step)?.permit };
 }
 
 test('each consumer has its own permit, which follows its assignment', async () => {
@@ -99,4 +107,11 @@ test('a report names a connection that only an exception admits', async () => {
   const { assign, sent } = setUp();
   await assign({ ...assignmentOf('acme'), permit: aPermit({ isExempt: true }) });
   assert.partialDeepStrictEqual(sent.at(-1), { reports: [{ id: 'acme', excepted: 'refusal' }] });
+});
+
+test('all consumers share one pool for their fetched records', async () => {
+  const { assign, pools } = setUp();
+  await assign(assignmentOf('acme'), assignmentOf('beta'));
+  pools.get('acme')?.add('acme', MAX_PREFETCHED_BYTES);
+  assert.equal(pools.get('beta')?.remaining('beta'), MAX_PREFETCHED_BYTES / 4);
 });

@@ -9,7 +9,7 @@ import {
   NO_LEADER,
   type TopicClient,
 } from '../../../../../node/calls/sources/kafka/types.ts';
-import type { Failure } from '../../../../../node/calls/sources/types.ts';
+import type { Failure, SourceContext } from '../../../../../node/calls/sources/types.ts';
 import type { KafkaTopic } from '../../../../../protocols/schema/event-source.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { asking, settingsOf } from './fixtures.ts';
@@ -42,6 +42,8 @@ function fakeBroker() {
     letters: [] as string[],
     commits: [] as string[],
     fetches: [] as string[],
+    /** The byte limit of each fetch. */
+    limits: [] as number[],
     /** The end offset, the committed offset and the leader of each partition. */
     ends: [1, 1],
     starts: [0n, 0n],
@@ -74,7 +76,8 @@ function fakeBroker() {
       }
       return true;
     },
-    async fetch(_topicId, leader, offsets, waitMs) {
+    async fetch(_topicId, leader, offsets, waitMs, maxBytes) {
+      broker.limits.push(maxBytes);
       broker.fetches.push(`${leader} ${[...offsets].map((pair) => pair.join(':'))} ${waitMs} ms`);
       const replies = [...offsets].flatMap(([partition, from]) => {
         const end = Number(broker.ends[partition]);
@@ -88,7 +91,7 @@ function fakeBroker() {
     },
     join(member) {
       broker.member = member;
-      void broker.assign(0, 1);
+      void broker.assign(...broker.ends.keys());
     },
     checkDeadLetterTopic: refuse,
     async sendDeadLetter({ value }, headers) {
@@ -101,10 +104,10 @@ function fakeBroker() {
   return { broker, client };
 }
 
-export function setUp(settings = {}) {
+export function setUp(settings = {}, shared: Pick<SourceContext, 'prefetched'> = {}) {
   const { broker, client } = fakeBroker();
   const clock = new FakeClock();
-  const context = { credentials: {}, createdAtMs: 0, onProblem: assert.fail, clock };
+  const context = { credentials: {}, createdAtMs: 0, onProblem: assert.fail, clock, ...shared };
   const source = new KafkaSource(TOPIC, { ...context, settings: { ...settingsOf(), ...settings } }, client);
   const take = async () => (await asking(source)).batch ?? assert.fail('no batch is due');
   /** Ends the next batch, and returns its record and the number of dead letters. */
