@@ -15,6 +15,10 @@ import { MAX_CRASH_LOOPS, MAX_OUTCOME_VERSIONS } from '../../protocols/schema/ca
 import { MAX_LISTED_PROBLEMS } from '../../protocols/schema/problem.ts';
 import { MAX_OWN_BACKOFF_MS } from '../../node/master/runs/dispatcher.ts';
 import { LARGE_EVENTS } from '../../node/master/runs/scheduling-loop.ts';
+import { MAX_EXPORT_QUEUE_BYTES } from '../../node/calls/logs/otlp-logs.ts';
+import { MAX_CREDENTIAL_BYTES } from '../../node/master/sources/coordinator.ts';
+import { DOMAIN_LIMIT } from '../../node/master/certificates/schedule.ts';
+import { MAX_QUEUED_SPANS } from '../../node/base/tracing/tracing.ts';
 import { plural, formatBytes as size } from '../../node/base/lib/format.ts';
 import { NARROW_RUN_UIDS, type UidRange, WIDE_RUN_UIDS } from '../../node/base/os/uid-range.ts';
 import { MAX_CACHED_BYTES } from '../../node/calls/entries/authorizers/authorizers.ts';
@@ -37,7 +41,7 @@ import { MAX_FUNCTIONS } from '../../node/calls/routing/call-stats.ts';
 import { MAX_VERSIONS } from '../../node/calls/routing/refusal-log.ts';
 import { MAX_RELOADED } from '../../node/calls/routing/reloader.ts';
 import { QUEUE_TIMEOUT_MS } from '../../node/calls/routing/route.ts';
-import { MAX_HELD_BATCH_BYTES } from '../../node/calls/sources/host.ts';
+import { MAX_HELD_BATCH_BYTES, MAX_PREFETCHED_BYTES } from '../../node/calls/sources/host.ts';
 import { KEPT_AUDIT_ENTRIES } from '../../node/cluster/state/audit-trail.ts';
 import { KEPT_SERIES } from '../../node/cluster/state/run-times.ts';
 import { TENANT_FETCHES } from '../../node/cluster/store/blobs/fetch-shares.ts';
@@ -203,6 +207,11 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ['Lambda calls whose retries a node recognizes', 'history', count(MAX_REMEMBERED)],
     ['Buffered Lambda events and management requests, per node', 'pool', size(BUDGET_BYTES)],
     ['Stored logs, per node', 'tenant', size(NODE.keepLogsBytes), '--keep-logs-bytes'],
+    ['Log entries that wait for the collector, per node', 'pool', size(MAX_EXPORT_QUEUE_BYTES)],
+    ['Spans that wait for the collector, per process', 'none', `${count(MAX_QUEUED_SPANS)}. A request's span begins before its tenant is known`],
+    ['Fetched Kafka records, per node, if there are tenants', 'pool', `${size(MAX_PREFETCHED_BYTES)}. Beyond that, a source fetches only when it has none`],
+    ["Event sources' credentials sent to a node", 'weight', `${size(MAX_CREDENTIAL_BYTES)} at a time. The rest follow`],
+    ['Messages of a RabbitMQ trigger in memory', 'object', 'Its `--prefetch`, which needs the scope `operate`'],
   ],
   'Runs and arrays': [
     ['Event of a durable run or asynchronous event, for a handler', 'object', size(MAX_RUN_EVENT_BYTES)],
@@ -419,6 +428,7 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ],
     ["Volumes on a node's disk", 'pool', 'Its free space above the reserve'],
     ['Exports and imports in progress', 'tenant', count(MAX_TRANSFERS_PER_TENANT)],
+    ['New certificates of function URLs, if there are tenants', 'weight', `${DOMAIN_LIMIT.count} in ${days(DOMAIN_LIMIT.periodMs)}, once the authority has refused more`],
     ['Audit entries', 'history', count(KEPT_AUDIT_ENTRIES)],
     ['Event streams, per node', 'pool', `${restDefaults.maxEventStreams}, and a quarter of that per caller`],
     [
