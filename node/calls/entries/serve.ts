@@ -3,6 +3,8 @@
  * entries, and runs in a gateway.
  */
 
+import { isStrangersStatus } from '../../../protocols/schema/call-outcomes.ts';
+import { isServer } from '../../../protocols/schema/function.ts';
 import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { readTraceParent, type TraceParent } from '../../../protocols/schema/trace.ts';
@@ -68,6 +70,7 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
   let span: ReturnType<typeof beginRequestSpan> = null;
   let isCharged = false;
   let abandoned: Refusal | undefined;
+  let mistaken: Refusal | undefined;
   const observe = (refusal: Refusal | undefined): void => {
     const status = exchange.status ?? CLIENT_CLOSED;
     const seconds = (clock.monotonicMs() - startedAtMs) / 1000;
@@ -122,6 +125,7 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
       abandoned =
         abandoned && answer.ok ? { ...abandoned, outcome: answer.value.type, isVoid: true } : undefined;
       if (!answer.ok && answer.error.code === 'NOT_FOUND') continue;
+      if (answer.ok && !stream) mistaken = asMistake(task, answer.value);
       const responded = entry.respond(task, hidesOutput ? withoutStack(unwrap(answer)) : unwrap(answer));
       if (responded !== undefined) await responded;
       break;
@@ -135,7 +139,19 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
     entry.refuse(known ?? INTERNAL_ERROR);
   }
   span?.end(exchange.status);
-  observe(abandoned ?? entry.refusal);
+  observe(abandoned ?? mistaken ?? entry.refusal);
+}
+
+/**
+ * A web server gets a call's event as a POST, and fails the call with any status but 2xx. If that is a status such as
+ * 404 or 501, the server works and the caller is mistaken, like a visitor who gets the same status at its URL.
+ */
+function asMistake(task: ResolvedTask, result: ExecutedCall): Refusal | undefined {
+  if (result.type !== 'error' || !isServer(task)) return undefined;
+  const { type } = result.error;
+  const [, status] = /^Server\.Status(\d+)$/.exec(type) ?? [];
+  if (status === undefined || !isStrangersStatus(Number(status))) return undefined;
+  return { tenant: tenantOf(task), reference: task.id, cause: type, outcome: 'error', isVoid: true };
 }
 
 const withoutStack = (result: ExecutedCall): ExecutedCall =>
