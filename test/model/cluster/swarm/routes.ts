@@ -119,6 +119,7 @@ export const RECIPES: Readonly<Record<string, Recipe | string>> = {
   'POST /functions/{name}/rollback': json((d) => ({ version: d.of(1, 1, 2) })),
   'POST /functions/{name}/volume-plan': json(() => ({ rollback: 1 })),
   'POST /functions/{name}/exec': json(() => ({ command: ['node', 'main.js'] })),
+  'POST /functions/{name}/request': json(() => ({ path: '/' })),
   'POST /functions/{name}/invoke': (d) => ({
     name: d.reference(),
     body: d.event(),
