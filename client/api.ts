@@ -3222,6 +3222,8 @@ export type Run = {
   /** Id of the run. */
   run_id: string;
   function_name: string | null;
+  /** The schedule that created the run, unless it has been deleted. */
+  schedule?: string | undefined;
   /** Id of the task. */
   task_id: string;
   purpose: "run" | "benchmark" | "build" | "release" | "exec";
@@ -3542,6 +3544,28 @@ export type ScheduleRequest = {
   missed?: "skip" | "once" | "all" | undefined;
   /** Whether to create a run while the schedule's previous run is unfinished. */
   overlap?: "allow" | "skip" | undefined;
+};
+
+export type ServerRequest = {
+  method?: "GET" | "HEAD" | "POST" | "PUT" | "PATCH" | "DELETE" | "OPTIONS" | undefined;
+  /** The path and query. */
+  path?: string | undefined;
+  body?: string | undefined;
+  /** The media type of the body. */
+  content_type?: string | undefined;
+};
+
+export type ServerResponse = {
+  /** The HTTP status. */
+  status: number;
+  headers: Array<{
+    name: string;
+    value: string;
+  }>;
+  /** The start of the body, decoded as UTF-8. */
+  body: string;
+  /** Whether the body was long, broke off, or did not end within 2 s. */
+  truncated: boolean;
 };
 
 export type StillWaiting = {
@@ -4830,6 +4854,21 @@ export type Paths = {
         202: JsonBody<AcceptedRun>;
         422: JsonBody<InvokeFailure>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/functions/{name}/request": {
+    /** Send a test request to a web server. For servers, static sites and Fetch handlers, with or without a URL. The request counts neither in the function's call statistics nor for its health. */
+    post: {
+      parameters: {
+        path: {
+          /** NAME, NAME@VERSION or NAME@ALIAS. */
+          name: string;
+        };
+      };
+      requestBody: JsonBody<ServerRequest>;
+      responses: {
+        200: JsonBody<ServerResponse>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
   };
   "/functions/{name}/stats": {

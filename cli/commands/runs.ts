@@ -85,6 +85,7 @@ function describe(run: RunDetail): readonly Pair[] {
   const pairs: Pair[] = [
     ['run', run.run_id],
     ...(run.function_name ? [['function', run.function_name] as const] : []),
+    ...(run.schedule ? [['schedule', run.schedule] as const] : []),
     ['task', run.task_id],
     ['state', run.state],
     ['purpose', run.purpose === 'run' ? `run, ${describeMode(run.mode)}` : run.purpose],

@@ -4,6 +4,7 @@ import { joinKey, tokenId } from '../../protocols/proof/token-keys.ts';
 import type { Output, Run } from '../../protocols/schema/run.ts';
 import { presentEvent } from '../api/rest/schemas/webhooks.ts';
 import { MasterLifecycle } from '../api/service/master-lifecycle.ts';
+import { namesOfRun } from '../api/service/run-list.ts';
 import { readOutput } from '../api/service/run-output.ts';
 import { EventLoopMonitor } from '../api/service/status/event-loop-monitor.ts';
 import { optionsWarning, silenceWarning } from '../master/backups/restoration.ts';
@@ -64,8 +65,7 @@ export function createMasterRole(
     createBlobService: parts.createBlobService,
     ensureBlob: (sha256: string, size: number) => parts.blobSync.ensure(sha256, size),
     readOutput: (output: Output) => readOutput(output, blobStore, (sha256) => parts.blobSync.ensure(sha256)),
-    eventOf: (run: Run) =>
-      presentEvent(run, stateStore.task(run.spec.taskId)?.name ?? run.spec.functionName ?? null),
+    eventOf: (run: Run) => presentEvent(run, namesOfRun(run, stateStore)),
     ownToken: token === null ? null : { id: tokenId(token), key: joinKey(token) },
     logger: log('master'),
   };

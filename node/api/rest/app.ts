@@ -70,6 +70,7 @@ import { registryRoutes } from './routes/registries.ts';
 import { routeSetRoutes } from './routes/route-sets.ts';
 import { runRoutes } from './routes/runs.ts';
 import { scheduleRoutes } from './routes/schedules.ts';
+import { serverRequestRoutes } from './routes/server-request.ts';
 import { serviceRoutes } from './routes/service.ts';
 import { taskRoutes } from './routes/tasks.ts';
 import { tenantRoutes } from './routes/tenants.ts';
@@ -144,6 +145,7 @@ export function buildApp(context: AppContext): App {
       deploymentRoutes,
       execRoutes,
       invokeRoutes,
+      serverRequestRoutes,
       functionActivityRoutes,
       callOverviewRoutes,
       runRoutes,

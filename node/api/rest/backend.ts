@@ -35,6 +35,7 @@ import type {
 } from '../../../protocols/schema/views.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { DiskStatus } from '../../base/os/disk-space.ts';
+import type { UncountedInvoker } from '../../calls/entries/urls/probe.ts';
 import type { Principals } from '../../calls/http/principal.ts';
 import type { DirectInvocations } from '../../calls/routing/activity.ts';
 import type { ArrayView } from '../../cluster/state/array-view.ts';
@@ -112,6 +113,8 @@ export interface RunView {
   readonly receipt?: SlowdownEstimate | null;
   /** The name of the run's function, or null if the function was deleted. @default null */
   readonly functionName?: string | null;
+  /** The name of the schedule that created the run, while that schedule exists. */
+  readonly schedule?: string | undefined;
   /** The handler's return value as JSON text. Null if a value exists but no reachable node has it. */
   readonly value?: string | Buffer | null | undefined;
   /** The function's `sizeFrom` setting. */
@@ -122,7 +125,7 @@ export interface RunPage {
   /** The number of archived runs that the text search did not read. */
   readonly unsearched?: number;
   /** Newest first. */
-  readonly runs: readonly Pick<RunView, 'run' | 'functionName'>[];
+  readonly runs: readonly Pick<RunView, 'run' | 'functionName' | 'schedule'>[];
   /** The number of matching runs on all pages. */
   readonly total: number;
   /** The `after` cursor for the next page, or null on the last page. */
@@ -287,7 +290,7 @@ export interface LocalBackend {
   /** An upper bound on how far the local state lags behind the committed log. Null if unknown. */
   staleMs(): number | null;
   readonly events: EventFeed;
-  readonly invoker: DirectInvocations;
+  readonly invoker: DirectInvocations & UncountedInvoker;
   /** This node's own state for /healthz; needs no master. */
   localHealth(): LocalHealth;
 }

@@ -20,6 +20,7 @@ const { taskId, purpose, mode, command, inputSize, measure, createdAtMs } = RunS
 export const RunSummary = named('Run', {
   run_id: jsonOf(RunId),
   function_name: nullable(text('Function name. Null if the function was deleted.')),
+  schedule: Type.Optional(text('The schedule that created the run, unless it has been deleted.')),
   ...jsonProperties({ taskId, purpose, mode, command, inputSize, measure, createdAtMs }),
   choice,
   best_effort: Type.Optional(flag('Whether the run shares ways instead of waiting for its own.')),
@@ -140,9 +141,10 @@ export const presentRuns = ({ runs, total, next, unsearched }: RunPage): RunList
   ...(unsearched !== undefined && { unsearched }),
 });
 
-export const presentRun = ({ run, functionName }: RunPage['runs'][number]): RunSummaryJson => ({
+export const presentRun = ({ run, functionName, schedule }: RunPage['runs'][number]): RunSummaryJson => ({
   run_id: run.spec.id,
   function_name: functionName ?? null,
+  ...(schedule !== undefined && { schedule }),
   task_id: run.spec.taskId,
   purpose: run.spec.purpose,
   mode: run.spec.mode,

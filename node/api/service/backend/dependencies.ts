@@ -9,6 +9,7 @@ import type { Problem } from '../../../../protocols/schema/problem.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
 import type { Signal } from '../../../base/lib/signal.ts';
 import type { DiskStatus } from '../../../base/os/disk-space.ts';
+import type { UncountedInvoker } from '../../../calls/entries/urls/probe.ts';
 import type { DirectInvocations } from '../../../calls/routing/activity.ts';
 import type { Consensus } from '../../../cluster/consensus/types.ts';
 import type { Mesh } from '../../../cluster/mesh/types.ts';
@@ -44,7 +45,7 @@ export interface BackendDependencies extends ClusterViewDependencies, Pick<Backu
   readonly blobStatistics: () => BlobStatistics;
   readonly watch: RunWatch;
   readonly events: EventFeed;
-  readonly invoker: DirectInvocations;
+  readonly invoker: DirectInvocations & UncountedInvoker;
   readonly host: ModelHost;
   readonly authenticator: Pick<TokenAuthenticator, 'bearer' | 'accessKey' | 'nodePrincipal'>;
   readonly ruleWarnings: (rules: readonly string[]) => Promise<string[]>;

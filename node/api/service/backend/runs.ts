@@ -13,7 +13,7 @@ import type { RunRequest, SubmitRequest } from '../../../master/requests.ts';
 import { estimateSlowdown } from '../../../master/sizing/slowdown-estimate.ts';
 import type { RunFilter, RunPage, RunProgress, RunsBackend, RunView } from '../../rest/backend.ts';
 import { progressOf } from '../events/run-progress.ts';
-import { listRuns } from '../run-list.ts';
+import { listRuns, namesOfRun } from '../run-list.ts';
 import { RunOutput, readOutput } from '../run-output.ts';
 import type { BackendDependencies } from './dependencies.ts';
 import type { MasterAccess } from './master-access.ts';
@@ -50,12 +50,14 @@ export function runsBackend(deps: BackendDependencies, access: MasterAccess): Ru
     return found.status === 'expired' ? fail(expiredRun(id)) : watched;
   }
 
+  const namesOf = (run: Run) => namesOfRun(run, deps.stateStore);
+
   async function view(run: Run): Promise<RunView> {
     const { result } = run;
-    const functionName = functionOf(run);
+    const names = namesOf(run);
     if (!result) {
       const waits = deps.master()?.scheduler.waitOf(run) ?? null;
-      return { run, functionName, stdout: null, stderr: null, waits };
+      return { run, ...names, stdout: null, stderr: null, waits };
     }
     const tenant = tenantOf(run.spec);
     const [stdout, stderr] = await Promise.all([read(result.stdout, tenant), read(result.stderr, tenant)]);
@@ -71,17 +73,13 @@ export function runsBackend(deps: BackendDependencies, access: MasterAccess): Ru
     );
     const sizeFrom = deps.stateStore.task(run.spec.taskId)?.settings?.sizeFrom;
     const value = result.value && (await readValue(result.value, tenant));
-    return { run, functionName, stdout, stderr, receipt: estimate, value, sizeFrom };
+    return { run, ...names, stdout, stderr, receipt: estimate, value, sizeFrom };
   }
 
   async function readValue(value: ReturnValue, tenant: string): Promise<string | Buffer | null> {
     if ('json' in value) return value.json;
     const blob = await openBlob(deps, value.sha256, tenant);
     return blob.ok ? readWhole(blob.value) : null;
-  }
-
-  function functionOf(run: Run): string | null {
-    return deps.stateStore.task(run.spec.taskId)?.name ?? run.spec.functionName ?? null;
   }
 
   function read(output: Output, tenant: string): Promise<Uint8Array | null> {
@@ -130,7 +128,7 @@ export function runsBackend(deps: BackendDependencies, access: MasterAccess): Ru
 
     async runs(filter: RunFilter): Promise<RunPage> {
       const { runs, ...page } = await listRuns(filter, deps);
-      return { ...page, runs: runs.map((run) => ({ run, functionName: functionOf(run) })) };
+      return { ...page, runs: runs.map((run) => ({ run, ...namesOf(run) })) };
     },
 
     finishedRuns: () => deps.stateStore.finishedRuns(),

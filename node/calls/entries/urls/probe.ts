@@ -73,6 +73,8 @@ export interface Reply extends Response, Pick<Probe, 'wasSent'> {
   /** The predicate of a clause, such as `returned 500`. Null if the server answered. */
   readonly failure: string | null;
   readonly requestId: string;
+  /** Whether `body` is all of the response's body. */
+  readonly isWhole: boolean;
 }
 
 /** @param stored a version that has loaded, and may still be staged */
@@ -131,34 +133,50 @@ export async function probeServer(
     : { ...reply, output: '', flaw };
 }
 
-function headOf({ url, cookie, isAsset }: Visit, requestId: string): RequestHead {
+/** A visit is a GET without a body, unless it says otherwise. */
+interface Request extends Visit {
+  readonly method?: string;
+  readonly content?: { readonly type: string; readonly bytes: Buffer } | undefined;
+}
+
+export type UncountedInvoker = Pick<ProbeDependencies['invocations'], 'invokeUncounted'>;
+
+function headOf({ url, cookie, isAsset, method = 'GET', content }: Request, requestId: string): RequestHead {
   const scheme = url.protocol.slice(0, -1);
   const headers = Object.entries({
     Host: url.host,
     'User-Agent': 'fsched-deploy',
     Accept: isAsset ? '*/*' : 'text/html,*/*;q=0.8',
     ...(cookie !== '' && { Cookie: cookie }),
+    ...(content && { 'Content-Type': content.type }),
+    ...((content || ['POST', 'PUT', 'PATCH'].includes(method)) && {
+      'Content-Length': String(content?.bytes.length ?? 0),
+    }),
     'X-Forwarded-For': '127.0.0.1',
     'X-Forwarded-Proto': scheme,
     'X-Forwarded-Port': url.port || (scheme === 'https' ? '443' : '80'),
     'X-Forwarded-Host': url.host,
     'X-Request-Id': requestId,
   });
-  return { method: 'GET', target: url.pathname + url.search, headers, input: 'none' };
+  return { method, target: url.pathname + url.search, headers, input: content ? 'body' : 'none' };
 }
 
 export async function request(
   task: Task,
-  visit: Visit,
+  visit: Request,
   limitMs: number,
   signal: AbortSignal,
-  { invocations, clock, random }: ProbeDependencies,
+  {
+    invocations,
+    clock,
+    random,
+  }: Pick<ProbeDependencies, 'clock' | 'random'> & { readonly invocations: UncountedInvoker },
 ): Promise<Reply> {
   const requestId = random.id();
-  using stream = new ProbeStream(headOf(visit, requestId));
+  using stream = new ProbeStream(headOf(visit, requestId), visit.content?.bytes);
   const replyWith = (failure: string | null, wasSent = true): Reply => {
-    const { status, headers, body } = stream;
-    return { status, headers, body, failure, wasSent, requestId };
+    const { status, headers, body, isWhole } = stream;
+    return { status, headers, body, isWhole, failure, wasSent, requestId };
   };
   const unsent = (why: string): Reply => replyWith(`could not be sent: ${why}`, false);
   if (signal.aborted) return unsent('the master has stopped');
@@ -191,12 +209,19 @@ class ProbeStream implements CallStream, Disposable {
   status: number | null = null;
   headers: ResponseHead['headers'] = [];
   readonly #closed = new AbortController();
+  readonly #input: Buffer | undefined;
   #body = Buffer.alloc(0);
   #producer: StreamProducer | null = null;
   #hasEnded = false;
+  #isCut = false;
 
-  constructor(request: RequestHead) {
+  constructor(request: RequestHead, input?: Buffer) {
     this.request = request;
+    this.#input = input;
+  }
+
+  get isWhole(): boolean {
+    return this.#hasEnded && !this.#isCut;
   }
 
   get closed(): AbortSignal {
@@ -218,7 +243,7 @@ class ProbeStream implements CallStream, Disposable {
   }
 
   openInput(): Readable {
-    return Readable.from([]);
+    return Readable.from(this.#input ?? []);
   }
 
   begin({ status, headers }: ResponseHead): void {
@@ -230,6 +255,7 @@ class ProbeStream implements CallStream, Disposable {
   write(chunk: Uint8Array): boolean {
     const room = (this.status === 200 ? MAX_PAGE_BYTES : MAX_BODY_BYTES) - this.#body.length;
     if (room > 0) this.#body = Buffer.concat([this.#body, chunk.subarray(0, room)]);
+    this.#isCut ||= chunk.length > room;
     if (chunk.length >= room) this.filled.resolve();
     return true;
   }

@@ -27,6 +27,7 @@ export class FakeInvoker implements DirectInvocations {
     this.calls.push(call);
     return succeed({ type: 'value', value: call.event, durationMs: 1 });
   };
+  invokeUncounted: DirectInvocations['invoke'] = (task, call) => this.invoke(task, call);
   readonly listeners: ((call: FinishedCall) => void)[] = [];
   onCall: DirectInvocations['onCall'] = (listener) => {
     this.listeners.push(listener);

@@ -111,6 +111,7 @@ export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {
   'POST /functions': 'submit',
   'POST /functions/{name}/exec': 'operate',
   'POST /functions/{name}/invoke': 'invoke',
+  'POST /functions/{name}/request': 'submit',
   'POST /functions/{name}/rollback': 'submit',
   'POST /functions/{name}/volume-plan': 'submit',
   'POST /predictor/model/select': 'operate',

@@ -68,7 +68,7 @@ test('an invalid webhook URL or secret is refused without echoing the secret', a
 });
 
 test('a webhook event has the final state and the summary of the run', () => {
-  const event = JSON.parse(presentEvent(aRun('r1', { state: 'failed' }), 'sort'));
+  const event = JSON.parse(presentEvent(aRun('r1', { state: 'failed' }), { functionName: 'sort' }));
   assert.deepEqual([event.type, event.timestamp], ['run.failed', '2025-01-31T12:00:00.040Z']);
   assert.deepEqual([event.data.run_id, event.data.state, event.data.result], ['r1', 'failed', undefined]);
 });
