@@ -1,5 +1,6 @@
 /** The columns from which `fsched node`, `members`, `workers` and `peers` choose. */
 import type { Worker } from '../client/index.ts';
+import { nodeHealth } from '../node/api/ui/shared/node-health.ts';
 import { formatAge, formatBytes } from './format.ts';
 import { SHORTEST_ID } from './ids.ts';
 import type { Column } from './table.ts';
@@ -7,18 +8,11 @@ import type { Column } from './table.ts';
 const known = <T>(value: T | null, show: (value: T) => string = String): string =>
   value === null ? '?' : show(value);
 
-function healthOf({ alive, stalled, drained, runs, troubles }: Worker): string {
-  if (!alive) return 'down';
-  if (stalled) return 'stalled';
-  if (drained) return runs > 0 ? 'draining' : 'drained';
-  return troubles.length > 0 ? 'troubled' : 'well';
-}
-
 const COLUMNS = {
   NAME: { value: ({ name }) => name, cut: 'end' },
   ROLE: { value: ({ role }) => role },
   STATE: { value: ({ alive }) => (alive ? 'up' : 'down') },
-  HEALTH: { value: healthOf },
+  HEALTH: { value: nodeHealth },
   SEEN: {
     // A node that is down is shown as seen at least 1 s ago, even if its connection broke just now.
     value: ({ alive, last_heard_seconds: seconds }) =>

@@ -84,6 +84,12 @@ async function send(request: Request): Promise<Response> {
   }
 }
 
+export const NOT_RESPONDING = 'This node is not responding';
+let silentPolls = 0;
+
+/** Counts a poll, and returns the number of polls since the node last responded to any request. */
+export const countSilentPoll = (): number => ++silentPolls;
+
 async function sendOnce(request: Request): Promise<Response> {
   if (token !== null) request.headers.set('authorization', `Bearer ${token}`);
   let response: Response;
@@ -91,8 +97,9 @@ async function sendOnce(request: Request): Promise<Response> {
     response = await fetch(request, { cache: 'no-store' });
   } catch (cause) {
     if (request.signal.aborted && request.signal.reason?.name !== 'TimeoutError') throw cause;
-    throw new ApiFailure('UNREACHABLE', 'This node is not responding');
+    throw new ApiFailure('UNREACHABLE', NOT_RESPONDING);
   }
+  silentPolls = 0;
   noteDate(response.headers.get('date'));
   if (response.ok) return response;
   const errorBody: Partial<Refusal> | null = await response.json().catch(() => null);

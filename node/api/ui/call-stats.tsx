@@ -45,14 +45,16 @@ interface StatsProps {
 }
 
 export function CallFigures({ stats }: StatsProps) {
-  const { total, intervals } = stats;
+  const { total, intervals, failed_responses: responses = [] } = stats;
+  // A call that returns a 5xx status has not failed, but `fsched function list` counts it as an error.
+  const errors = responses.reduce((sum, { count }) => sum + count, total.errors);
   return (
     <Facts
       look="tiles"
       facts={[
         ['Calls', formatCount(total.calls)],
         ['Rate (1 min)', `${formatRate(callRate(intervals, now.value))}/s`],
-        ['Error rate', total.calls === 0 ? '–' : `${formatRate((100 * total.errors) / total.calls)}%`],
+        ['Error rate', total.calls === 0 ? '–' : `${formatRate(100 * Math.min(1, errors / total.calls))}%`],
         ['Rejected', formatCount(countRejected(stats))],
         ['Latency p50', latency(total.p50_ms)],
         ['Latency p95', latency(total.p95_ms)],

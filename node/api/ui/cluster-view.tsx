@@ -1,4 +1,4 @@
-/** The first page: the health of functions, direct calls, cache ways, recent runs and events. */
+/** The first page: problems, direct calls, cache ways, recent runs and events. */
 
 import type { Worker } from '../../../client/index.ts';
 import { formatBytes, plural } from '../../base/lib/format.ts';
@@ -6,12 +6,13 @@ import { fsched } from './api.ts';
 import { describeEnforcement } from './cache-text.ts';
 import { CallsOverview } from './calls-overview.tsx';
 import { EventList } from './event-list.tsx';
-import { HealthOverview } from './function-health.tsx';
+import { HealthOverview } from './problem-list.tsx';
 import { QueueNotice } from './queue-notice.tsx';
 import { RequestButton } from './request-button.tsx';
 import { addressOf } from './route.ts';
 import { wayAllocation } from './segments.ts';
 import { cpuUsage } from './shared/cpu-usage.ts';
+import { nodeHealth } from './shared/node-health.ts';
 import { cluster, mayOperate, runs } from './state.ts';
 import { Timeline } from './timeline.tsx';
 import { WaysBar, WaysLegend } from './ways-bar.tsx';
@@ -73,12 +74,14 @@ function Figures() {
   );
 }
 
-export function NodeTags({ member: { role, drained, alive } }: { readonly member: Worker }) {
+export function NodeTags({ member }: { readonly member: Worker }) {
+  const health = nodeHealth(member);
+  const isUnwell = !['well', 'drained', 'draining'].includes(health);
   return (
     <>
-      {role === 'master' && <span class="tag leads">master</span>}
-      {drained && <span class="tag">drained</span>}
-      {!alive && <span class="tag bad">down</span>}
+      {member.role === 'master' && <span class="tag leads">master</span>}
+      {member.drained && isUnwell && <span class="tag">drained</span>}
+      {health !== 'well' && <span class={isUnwell ? 'tag bad' : 'tag'}>{health}</span>}
     </>
   );
 }
@@ -108,7 +111,7 @@ export function NodeActions({ member }: { readonly member: Worker }) {
   );
 }
 
-/** A member's health warnings are not repeated here, because the banner above shows them to operators. */
+/** A member's problems are not repeated here, because the top of the page lists them. */
 function Member({ member }: { readonly member: Worker }) {
   const { name, role, alive, cpus, load, llc, lag } = member;
   const facts = [

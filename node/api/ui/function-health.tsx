@@ -1,28 +1,24 @@
-/** The health of functions, as `fsched function list` reports it: on the first page, and on a function's page. */
+/** The health of functions, as `fsched function list` reports it. */
 import type { FunctionList } from '../../../client/index.ts';
 import { bodyOf, fsched } from './api.ts';
-import { MissingNodes } from './call-stats.tsx';
 import { newestVersions, ownTenant } from './function-names.ts';
 import {
   type FunctionRow,
   functionRows,
   type Headline,
-  headlineOf,
   type Status,
   tabOfProblem,
-  unwellOf,
 } from './function-status.ts';
-import { pathOfTab, type Tab, titleOf } from './function-tabs.ts';
+import { pathOfTab } from './function-tabs.ts';
 import { type State, StateMark } from './marks.tsx';
 import { plainText } from './plain-text.ts';
 import { addressOf } from './route.ts';
-import { maySubmit, tasks } from './state.ts';
+import { link, tasks } from './state.ts';
 import { POLL_MS, useApi } from './use-api.ts';
 
 const PAGE_SIZE = 1_000;
 /** Without a deadline, a node that hangs would leave its last report on the screen. */
 const DEADLINE_MS = 20_000;
-const FIRST_ROWS = 8;
 
 async function loadHealth(gone: AbortSignal) {
   const signal = AbortSignal.any([gone, AbortSignal.timeout(DEADLINE_MS)]);
@@ -43,15 +39,16 @@ export function useFunctionRows() {
   const health = useApi(loadHealth, [versionIds], 2 * POLL_MS);
   const failed = useApi((signal) => fsched.GET('/deployments/failed', { signal }), [versionIds], POLL_MS);
   const failures = failed.value?.failed_deployments ?? [];
-  const error = health.code === 'NO_MASTER' ? 'The cluster has no master.' : (health.error ?? failed.error);
+  const refusal = health.code === 'NO_MASTER' ? 'The cluster has no master.' : (health.error ?? failed.error);
+  const error = link.value.state === 'lost' ? link.value.message : refusal;
   const report = { value: failed.value && health.value, error };
   return { rows: functionRows(newestVersions.value, report, failures), report, failures };
 }
 
-export const addressOfRow = ({ key, tenant, name, taskId }: FunctionRow, tab: Tab = 'overview'): string =>
+export const addressOfRow = ({ key, tenant, name, taskId }: FunctionRow): string =>
   taskId === null
     ? addressOf('failed', key)
-    : addressOf(...pathOfTab(tenant === ownTenant.value ? name : taskId, tab));
+    : addressOf('functions', tenant === ownTenant.value ? name : taskId);
 
 const MARKS: Readonly<Record<Status | Headline['state'], State>> = {
   failing: 'failed',
@@ -77,53 +74,6 @@ export const StatusWord = ({
     <StateMark state={MARKS[of]} />
     {text}
   </span>
-);
-
-/** The top of the first page: which functions have problems, and why. */
-export function HealthOverview() {
-  const { rows, report } = useFunctionRows();
-  const { state, title, detail } = headlineOf(rows, report);
-  const unwell = state === 'unwell' ? unwellOf(rows) : [];
-  return (
-    <section class="health-overview" aria-label="Function health">
-      <h2 class="big">
-        <StatusWord of={state} text={title} />
-      </h2>
-      <p class="soft">
-        {state === 'empty' && maySubmit.value && <a href={addressOf('deploy')}>Deploy a function</a>}
-        {report.error === null && detail !== '' ? <a href={addressOf('functions')}>{detail}</a> : detail}
-      </p>
-      {report.error === null && <MissingNodes nodes={report.value?.unreachable ?? []} />}
-      {unwell.length > 0 && <UnwellList rows={unwell.slice(0, FIRST_ROWS)} />}
-      {unwell.length > FIRST_ROWS && (
-        <details>
-          <summary>and {unwell.length - FIRST_ROWS} more</summary>
-          <UnwellList rows={unwell.slice(FIRST_ROWS)} />
-        </details>
-      )}
-    </section>
-  );
-}
-
-const UnwellList = ({ rows }: { readonly rows: readonly FunctionRow[] }) => (
-  <ul class="unwell" data-list>
-    {rows.map((row) => (
-      <li key={row.key} class="unwell-row">
-        <p>
-          <a data-row href={addressOfRow(row)}>
-            {row.name}
-          </a>
-          {row.tenant !== ownTenant.value && <span class="tag">{row.tenant}</span>}
-        </p>
-        <StatusWord of={row.status} />
-        <p>{plainText(row.problems.join('; '))}</p>
-        <a href={addressOfRow(row, row.outputTab)}>
-          {row.outputTab === undefined ? 'Output' : titleOf(row.outputTab)}
-          <span class="hidden"> of {row.name}</span>
-        </a>
-      </li>
-    ))}
-  </ul>
 );
 
 export interface FunctionHealth {

@@ -5,10 +5,11 @@ import { functionKey } from '../../base/lib/function-reference.ts';
 import { isBad } from '../health/run-state.ts';
 import { hasOnlyWorkers, type WorkerGroup, workerFacts, workerGroups } from '../health/workers.ts';
 import { AddressList } from './address-list.tsx';
+import { fsched } from './api.ts';
 import { CallCharts, CallFigures, MissingNodes, Rejections } from './call-stats.tsx';
 import { useLastCrash, useProcessTypes, useRuns, useStats } from './function-data.ts';
 import { type FunctionHealth, Verdict } from './function-health.tsx';
-import { versions } from './function-names.ts';
+import { headersFor, versions } from './function-names.ts';
 import { finishedRuns, RunStats } from './function-runs.tsx';
 import type { Failure } from './function-status.ts';
 import { pathOfTab } from './function-tabs.ts';
@@ -17,6 +18,7 @@ import { LatencySplit } from './latency-split.tsx';
 import { QueueNotice } from './queue-notice.tsx';
 import { addressOf } from './route.ts';
 import { maySubmit } from './state.ts';
+import { POLL_MS, useApi } from './use-api.ts';
 import { ErrorText, Loading, Section, Table } from './widgets.tsx';
 
 interface OverviewProps {
@@ -48,7 +50,9 @@ export function OverviewTab({ task, reference, failures, health }: OverviewProps
   const isLoading = awaited.some((each) => each.value === null && each.error === null);
   if (isLoading || (isHandler ? stats : runs.value) === null) return <Loading error={error} />;
   const finished = finishedRuns(runs.value?.runs ?? []);
-  const failedRun = finished.find(({ state }) => isBad(state));
+  const failedRun = runs.value?.runs
+    .filter(({ state }) => isBad(state))
+    .sort((a, b) => (b.finished_at ?? '').localeCompare(a.finished_at ?? ''))[0];
   const takesCalls = isHandler && !hasOnlyWorkers(newest);
   // An older version may still take calls.
   const callStats = stats && (takesCalls || stats.total.calls > 0) ? stats : null;
@@ -81,6 +85,7 @@ export function OverviewTab({ task, reference, failures, health }: OverviewProps
           run={failedRun}
           deploy={failures[0]}
         />
+        {isHandler && <Placement task={task} />}
         {callStats && <LatencySplit stats={callStats} />}
         {!stats?.total.calls && finished.length > 0 && (
           <Section title="Durable runs">
@@ -91,6 +96,21 @@ export function OverviewTab({ task, reference, failures, health }: OverviewProps
       </div>
       {callStats && <CallCharts stats={callStats} />}
     </div>
+  );
+}
+
+/** Why the newest version runs where it does. There is no placement without an instance. */
+function Placement({ task }: { readonly task: TaskDetail }) {
+  const params = { query: { name: task.name } };
+  const ask = (signal: AbortSignal) =>
+    fsched.GET('/functions', { params, headers: headersFor(task), signal });
+  const { value, error } = useApi(ask, [], 2 * POLL_MS);
+  const placement = error === null ? value?.functions[0]?.placement : undefined;
+  if (placement === undefined) return null;
+  return (
+    <Section title="Placement">
+      <p>{placement}</p>
+    </Section>
   );
 }
 

@@ -15,11 +15,12 @@ import { Facts, formatCount, Loading, Section } from './widgets.tsx';
 
 const LISTED_RUNS = 10;
 
-/** The runs that succeeded or failed, without benchmarks and builds. The one that finished last comes first. */
+/** The runs and scheduled commands that succeeded or failed. */
 export const finishedRuns = (runs: readonly Run[]): readonly Run[] =>
-  runs
-    .filter((run) => run.purpose === 'run' && (run.state === 'succeeded' || isBad(run.state)))
-    .sort((a, b) => (b.finished_at ?? '').localeCompare(a.finished_at ?? ''));
+  runs.filter(
+    ({ purpose, schedule, state }) =>
+      (purpose === 'run' || schedule) && (state === 'succeeded' || isBad(state)),
+  );
 
 /** The largest benchmarked input size, or else that of a recent run. */
 export function useDefaultSize(task: TaskDetail, page: RunList | null): number | null {

@@ -2,6 +2,7 @@
 
 import type {
   CallOverview,
+  Cluster,
   FailedDeploymentList,
   FunctionList,
   FunctionSummary,
@@ -10,15 +11,13 @@ import type {
 import type { ProblemCode } from '../../../protocols/schema/problem-codes.ts';
 import { plural } from '../../base/lib/format.ts';
 import { functionKey } from '../../base/lib/function-reference.ts';
-import type { Tab } from './function-tabs.ts';
+import { pathOfTab, type Tab, titleOf } from './function-tabs.ts';
 import type { FunctionCalls } from './shared/call-text.ts';
 
 export type Failure = FailedDeploymentList['failed_deployments'][number];
 type Named = Pick<Failure, 'tenant' | 'function_name'>;
-type Summary = Pick<
-  FunctionSummary,
-  'tenant' | 'name' | 'task_id' | 'kind' | 'health' | 'problems' | 'problem_codes'
->;
+type Summary = Pick<FunctionSummary, 'tenant' | 'name' | 'task_id' | 'health' | 'problems' | 'problem_codes'>;
+export type ListedProblem = NonNullable<Cluster['health']['problems']>[number];
 
 /** The health that the master reports. With an error, the value is an earlier response, which may no longer be true. */
 export interface HealthReport {
@@ -49,8 +48,6 @@ export interface FunctionRow {
   readonly status: Status;
   readonly problems: readonly string[];
   readonly codes?: readonly string[] | undefined;
-  /** The tab that shows the function's output. A plain program has runs instead of a log. */
-  readonly outputTab?: Tab;
 }
 
 export const keyOfFailure = ({ tenant, function_name: name }: Named): string => functionKey({ tenant, name });
@@ -71,24 +68,13 @@ export function functionRows(
   for (const { tenant, name, task_id: taskId } of newest)
     put({ tenant, name, taskId, status: 'unknown', problems: [] });
   const summaries = report.error === null ? (report.value?.functions ?? []) : [];
-  for (const {
-    tenant,
-    name,
-    task_id: taskId,
-    kind,
-    health: status,
-    problems,
-    problem_codes: codes,
-  } of summaries)
-    put({ tenant, name, taskId, status, problems, codes, outputTab: kind === 'program' ? 'runs' : 'logs' });
+  for (const { tenant, name, task_id: taskId, health: status, problems, problem_codes: codes } of summaries)
+    put({ tenant, name, taskId, status, problems, codes });
   return [...rows.values()].sort((a, b) => a.name.localeCompare(b.name) || a.tenant.localeCompare(b.tenant));
 }
 
-/** Returns the functions that have problems, the worst first. */
-export const unwellOf = (rows: readonly FunctionRow[]): readonly FunctionRow[] =>
-  rows
-    .filter(({ problems }) => problems.length > 0)
-    .sort((a, b) => STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status));
+/** The API lists no more problems than this. Importing its bound would add the schema library to the page. */
+const MAX_LISTED_PROBLEMS = 100;
 
 export interface Headline {
   readonly state: 'loading' | 'unknown' | 'empty' | 'unwell' | 'well';
@@ -96,18 +82,32 @@ export interface Headline {
   readonly detail: string;
 }
 
-/** Sums up all functions. All is well only if every function was checked, with the calls of every node. */
-export function headlineOf(rows: readonly FunctionRow[], { value, error }: HealthReport): Headline {
-  if (error !== null) return { state: 'unknown', title: 'Function health cannot be read', detail: error };
-  if (value === null) return { state: 'loading', title: 'Checking the functions…', detail: '' };
-  if (rows.length === 0) return { state: 'empty', title: 'No functions are deployed', detail: '' };
-  const detail = STATUSES.flatMap((status) => {
+/**
+ * Sums up the cluster. All is well only if it has no problem, and every function was checked with the calls of every
+ * node.
+ * @param problems the length of the cluster's list of problems
+ */
+export function headlineOf(
+  problems: number,
+  rows: readonly FunctionRow[],
+  { value, error }: HealthReport,
+): Headline {
+  const counts = STATUSES.flatMap((status) => {
     const count = rows.filter((row) => row.status === status).length;
     return count === 0 ? [] : `${count} ${status}`;
-  }).join(', ');
-  const unwell = unwellOf(rows).length;
+  });
+  const detail = error ?? (value === null || rows.length === 0 ? '' : `Functions: ${counts.join(', ')}`);
+  if (problems > 0) {
+    const title = `${problems < MAX_LISTED_PROBLEMS ? '' : 'At least '}${plural(problems, 'problem')}`;
+    return { state: 'unwell', title, detail };
+  }
+  if (error !== null) return { state: 'unknown', title: 'Health cannot be read', detail };
+  if (value === null) return { state: 'loading', title: 'Checking the functions…', detail };
+  if (rows.length === 0) return { state: 'empty', title: 'No functions are deployed', detail };
+  // A failed deploy or a few failed calls degrade a function, but are not on the cluster's list.
+  const unwell = rows.filter((row) => row.problems.length > 0).length;
   if (unwell > 0) {
-    const title = `${unwell} of ${plural(rows.length, 'function')} ${unwell === 1 ? 'has' : 'have'} problems`;
+    const title = `${unwell} of ${plural(rows.length, 'function')} ${unwell === 1 ? 'needs' : 'need'} attention`;
     return { state: 'unwell', title, detail };
   }
   if (value.unreachable.length > 0 || rows.some(({ status }) => status === 'unknown'))
@@ -125,6 +125,9 @@ export function headlineOf(rows: readonly FunctionRow[], { value, error }: Healt
 const TAB_OF: Readonly<Record<string, Tab>> = {
   'calls-failing': 'logs',
   'calls-failed': 'logs',
+  'crash-loop': 'logs',
+  'call-loop': 'logs',
+  'route-broken': 'versions',
   'deploy-failed': 'versions',
   'alias-shut-out': 'versions',
   'events-failing': 'runs',
@@ -137,6 +140,29 @@ const TAB_OF: Readonly<Record<string, Tab>> = {
 } satisfies Partial<Record<ProblemCode, Tab>>;
 
 export const tabOfProblem = (code = ''): Tab => TAB_OF[code] ?? 'instances';
+
+interface Link {
+  readonly title: string;
+  readonly path: readonly string[];
+}
+
+const SCREEN_OF: Partial<Record<ListedProblem['kind'], Link>> = {
+  schedule: { title: 'Schedules', path: ['triggers'] },
+  trigger: { title: 'Triggers', path: ['triggers'] },
+  domain: { title: 'Domains', path: ['domains'] },
+  certificate: { title: 'Domains', path: ['domains'] },
+};
+
+/** Returns the screen that shows more about a problem, if there is one. */
+export function linkOfProblem(
+  { code, kind, tenant, name, id }: Omit<ListedProblem, 'message'>,
+  newestIdOf: (named: { readonly tenant: string; readonly name: string }) => string | undefined,
+): Link | null {
+  if (kind === 'node' && id !== undefined) return { title: 'Node', path: ['nodes', id] };
+  const taskId = kind === 'function' && tenant !== null && name !== null && newestIdOf({ tenant, name });
+  const tab = tabOfProblem(code);
+  return taskId ? { title: titleOf(tab), path: pathOfTab(taskId, tab) } : (SCREEN_OF[kind] ?? null);
+}
 
 /** Adds the requests that were not admitted to `rejected`, and lists the functions that had only such requests. */
 export function withRefused(

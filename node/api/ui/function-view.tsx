@@ -19,6 +19,7 @@ import type { Failure } from './function-status.ts';
 import { chooseTab, pathOfTab, type Tab, tabsOf, titleOf } from './function-tabs.ts';
 import { VersionsTab } from './function-versions.tsx';
 import { InvokeForm } from './invoke-form.tsx';
+import { RequestForm } from './request-form.tsx';
 import { addressOf, go, route } from './route.ts';
 import { mayManage, maySubmit, now, tasks } from './state.ts';
 import { useApi } from './use-api.ts';
@@ -48,11 +49,12 @@ export function FunctionView({ id, reference, failures, health }: FunctionViewPr
   const [, , wanted, requestId] = route.value;
   const tabs = tabsOf(task.deployment?.handler != null, maySubmit.value && !hasOnlyWorkers(task));
   const open = chooseTab(tabs, wanted);
+  const Form = task.deployment?.handler?.runtime === 'http' ? RequestForm : InvokeForm;
   // Only the open tab is mounted, so the others do not poll.
   const contents: Readonly<Record<Tab, ComponentChildren>> = {
     overview: <OverviewTab task={task} reference={reference} failures={failures} health={health} />,
     logs: <FunctionLogs key={requestId} task={task} reference={reference} requestId={requestId} />,
-    invoke: <InvokeForm task={task} reference={reference} />,
+    invoke: <Form task={task} reference={reference} />,
     instances: <InstancesTab task={task} />,
     runs: <RunsTab task={task} />,
     versions: <VersionsTab task={task} failures={failures} />,

@@ -5,7 +5,17 @@
 import { batch } from '@preact/signals';
 import type { Event } from '../../../client/index.ts';
 import { backOff } from '../../base/lib/back-off.ts';
-import { ApiFailure, bodyOf, clusterNow, fsched, messageOf, signOut, useToken } from './api.ts';
+import {
+  ApiFailure,
+  bodyOf,
+  clusterNow,
+  countSilentPoll,
+  fsched,
+  messageOf,
+  NOT_RESPONDING,
+  signOut,
+  useToken,
+} from './api.ts';
 import { withEvent } from './event-order.ts';
 import { readEventPieces } from './shared/sse-reader.ts';
 import { caller, cluster, events, isPaused, link, now, runs, tasks, tenants, totalRuns } from './state.ts';
@@ -15,6 +25,8 @@ const TICK_MS = 1_000;
 const PAUSE = { firstMs: 250, longestMs: 4_000 };
 /** A node sends a heartbeat every 15 s, so a connection that is silent for this long is dead. */
 const IDLE_TIMEOUT_MS = 45_000;
+/** A node that has no master holds requests for 10 s, so only a longer silence shows that it has stopped. */
+const SILENCE_MS = { doubtful: 6_000, lost: 14_000 };
 /** The event stream starts this many Raft log entries in the past. */
 const EARLIER_ENTRIES = 400;
 const MAX_EVENTS = 300;
@@ -81,6 +93,13 @@ function onFailure(error: unknown): void {
   else if (code !== 'RATE_LIMITED') link.value = { state: 'lost', message: messageOf(error) };
 }
 
+/** A frozen node keeps its connections open, so no request to it fails. */
+function noteSilence(silentMs: number): void {
+  if (silentMs >= SILENCE_MS.lost) link.value = { state: 'lost', message: NOT_RESPONDING };
+  else if (silentMs >= SILENCE_MS.doubtful && link.value.state === 'live')
+    link.value = { state: 'connecting' };
+}
+
 /**
  * Signs in with the token, or without one if it is null.
  * @throws ApiFailure if the sign-in is rejected
@@ -103,8 +122,8 @@ export function startLive(): void {
   }, TICK_MS);
   setInterval(() => {
     if (!isSeen()) return;
+    noteSilence(countSilentPoll() * POLL_MS);
     refreshers.cluster.ask();
-    if (runs.value.some(({ finished_at }) => finished_at === null)) refreshers.tenants.ask();
   }, POLL_MS);
   document.addEventListener('visibilitychange', () => {
     if (!isSeen()) return;

@@ -48,7 +48,7 @@ const RESOURCES = {
 const useInstances = () => useApi((signal) => fsched.GET('/instances', { signal }), [], POLL_MS);
 
 export function NodesView() {
-  const instances = useInstances().value?.instances;
+  const { instances, unreachable = [] } = useInstances().value ?? {};
   if (cluster.value === null) return <Loading error={null} />;
   return (
     <>
@@ -69,7 +69,10 @@ export function NodesView() {
           ),
           ...RESOURCES,
           Runs: (node) => node.runs,
-          Instances: ({ name }) => instances?.filter(({ node }) => node === name).length ?? '–',
+          Instances: ({ name, alive }) =>
+            instances === undefined || !alive || unreachable.includes(name)
+              ? '–'
+              : instances.filter(({ node }) => node === name).length,
         }}
       />
     </>
@@ -94,6 +97,12 @@ export function NodeView({ wanted }: { readonly wanted: string }) {
         </h1>
         {mayOperate.value && <NodeActions member={node} />}
       </div>
+      {node.alive &&
+        node.troubles.map((trouble) => (
+          <p key={trouble} class="mend notice">
+            {trouble}
+          </p>
+        ))}
       <Facts
         facts={[
           ...Object.entries(RESOURCES).map(([name, render]) => [name, render(node)] as const),

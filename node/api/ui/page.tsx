@@ -85,7 +85,7 @@ export function Page() {
           <Who />
         </div>
       </header>
-      <WarningBanner />
+      <WarningBanner hasProblemList={title === 'Cluster'} />
       <main id="main" tabIndex={-1}>
         {currentView()}
       </main>

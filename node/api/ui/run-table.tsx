@@ -69,6 +69,7 @@ function Row({ run }: { readonly run: Run }) {
           {runLabel(run)}
         </a>
         {run.purpose !== 'run' && <span class="tag">{run.purpose}</span>}
+        {run.schedule && <span class="tag">schedule {run.schedule}</span>}
         {run.attempts > 1 && <span class="tag">attempt {run.attempts}</span>}
       </td>
       <td class="number optional">{formatCount(run.input_size)}</td>

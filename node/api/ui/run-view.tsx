@@ -137,6 +137,7 @@ function RunFacts({ run }: { readonly run: RunDetail }) {
     ['Attempts', run.attempts > 1 ? `${run.attempts}` : null],
     ['Speculative execution', run.race ? describeRace(run.race, nodeName) : null],
     ['Speculative attempt of', run.rival_of ?? null],
+    ['Schedule', run.schedule && <a href={addressOf('triggers')}>{run.schedule}</a>],
     ['Tenant', run.tenant === 'default' ? null : run.tenant],
     ['Command', run.command],
     ['Time limit', formatSeconds(run.time_limit_seconds)],

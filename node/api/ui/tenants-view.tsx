@@ -7,18 +7,21 @@ import { runLabel } from './function-names.ts';
 import { QueueNotice } from './queue-notice.tsx';
 import { addressOf } from './route.ts';
 import { wayAllocation } from './segments.ts';
-import { cluster, now, runs, tenants } from './state.ts';
-import { useApi } from './use-api.ts';
-import { Meter } from './widgets.tsx';
+import { cluster, now, runs } from './state.ts';
+import { POLL_MS, useApi } from './use-api.ts';
+import { ErrorText, formatCount, Meter } from './widgets.tsx';
 
 const SHOWN = 50;
 
 export function TenantsView() {
   const { members = [] } = cluster.value ?? {};
+  // Direct calls and memory change without a cluster event.
+  const { value, error } = useApi((signal) => fsched.GET('/tenants', { signal }), [], POLL_MS);
   const ways = wayAllocation(members.flatMap(({ llc }) => llc)).inAll;
   return (
     <>
       <h1>Tenants</h1>
+      <ErrorText error={error} />
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be reachable by keyboard */}
       <div class="scroll" tabIndex={0}>
         <table class="tenants">
@@ -45,12 +48,15 @@ export function TenantsView() {
                 Memory
               </th>
               <th scope="col" class="number">
+                Files
+              </th>
+              <th scope="col" class="number">
                 Way-seconds today
               </th>
             </tr>
           </thead>
           <tbody>
-            {tenants.value.map((tenant) => (
+            {value?.tenants.map((tenant) => (
               <Row key={tenant.name} tenant={tenant} ways={ways} />
             ))}
           </tbody>
@@ -83,15 +89,16 @@ function Row({ tenant, ways }: { readonly tenant: Tenant; readonly ways: number 
       <td class="number">{withLimit(tenant.calls ?? 0, null)}</td>
       <td class="number">{withLimit(Math.round(tenant.cpu_seconds ?? 0), null)}</td>
       <td class="number">{tenant.memory_bytes !== undefined && formatBytes(tenant.memory_bytes)}</td>
+      <td class="number">{withLimit(tenant.stored_bytes, limits.stored_bytes, formatBytes)}</td>
       <td class="number">{withLimit(today, limits.way_seconds_per_day)}</td>
     </tr>
   );
 }
 
-const withLimit = (value: number, limit: number | null) => (
+const withLimit = (value: number, limit: number | null, format = formatCount) => (
   <>
-    {value.toLocaleString('en')}
-    {limit !== null && <span class="soft"> of {limit.toLocaleString('en')}</span>}
+    {format(value)}
+    {limit !== null && <span class="soft"> of {format(limit)}</span>}
   </>
 );
 

@@ -1,8 +1,9 @@
-/** Triggers and event sources, with their backlog, rate and failures. */
+/** Schedules, and the triggers and event sources with their backlog, rate and failures. */
 import { useState } from 'preact/hooks';
 import { bodyOf, fsched } from './api.ts';
 import { headersFor } from './function-names.ts';
 import { RequestButton } from './request-button.tsx';
+import { ScheduleList } from './schedule-list.tsx';
 import { type TriggerRow, triggerRows } from './shared/trigger-rows.ts';
 import { mayManage } from './state.ts';
 import { POLL_MS, useApi } from './use-api.ts';
@@ -33,6 +34,7 @@ export function TriggersView() {
   return (
     <>
       <h1>Triggers</h1>
+      <ScheduleList />
       {error !== null && <p class="refusal">{error}</p>}
       {durable.value !== null && sources.value !== null && (
         <Section title="Queues and topics">
@@ -48,6 +50,7 @@ export function TriggersView() {
               State: ({ state }) => state,
               Backlog: ({ backlog }) => count(backlog),
               'Per second': ({ rate }) => count(rate),
+              Active: ({ active }) => count(active),
               Done: ({ done }) => count(done),
               Failed: ({ failed }) => count(failed),
               'Last error': (row) => <div class="last-error">{row.error ?? row.lastFailure ?? '–'}</div>,

@@ -4,7 +4,8 @@ import { cluster, link, mayOperate, maySubmit } from './state.ts';
 
 const MAX_REASONS = 4;
 
-export function WarningBanner() {
+/** @param hasProblemList whether the view below lists all problems itself */
+export function WarningBanner({ hasProblemList }: { readonly hasProblemList: boolean }) {
   const { members = [], health } = cluster.value ?? {};
   const connection = link.value;
   if (connection.state === 'lost') {
@@ -31,7 +32,7 @@ export function WarningBanner() {
   }
   // A warning is shown only to a caller who can act on it.
   const own = maySubmit.value ? health?.tenant_reasons : [];
-  const reasons = (mayOperate.value ? health?.reasons : own) ?? [];
+  const reasons = hasProblemList ? [] : ((mayOperate.value ? health?.reasons : own) ?? []);
   if (connection.state !== 'old' && reasons.length === 0) return null;
   return (
     <section class="trouble" aria-label="Health warnings">

@@ -65,3 +65,12 @@ export async function barriers(page: Page): Promise<readonly string[]> {
       .map(({ id, nodes }) => id + ': ' + nodes.slice(0, 3).map(({ target, failureSummary }) => target + ' ' + failureSummary).join('; ')))`,
   );
 }
+
+/** Whether the page needs no sideways scrolling on a phone. Restores the size of the window. */
+export async function fitsPhone(page: Page): Promise<boolean> {
+  const before = page.viewportSize();
+  await page.setViewportSize({ width: 360, height: 700 });
+  const fits = await page.evaluate<boolean>('document.documentElement.scrollWidth <= innerWidth');
+  if (before !== null) await page.setViewportSize(before);
+  return fits;
+}

@@ -128,6 +128,7 @@ test("a function's page", { skip: WITHOUT_BROWSER }, async (t) => {
     await region('Health').getByText('3 of 3 calls failed; the last: HTTP 5').waitFor();
     await region('Last failure').getByText('Status 500: the handler returned this status').waitFor();
     await page.locator('dt:text-is("Rejected") + dd').getByText('0', { exact: true }).waitFor();
+    await page.locator('dt:text-is("Error rate") + dd').getByText('100%').waitFor();
     assert.match(await user.ok('stats', 'down', '--tenant', 'other'), /5xx responses +3 with status 500/);
     assert.equal((await api.ok('GET', '/calls')).refused.length, 1);
   });

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { TenantCaller } from '../../support/tenant-caller.ts';
-import { barriers, launchBrowser, visit, WITHOUT_BROWSER } from './browser.ts';
+import { barriers, fitsPhone, launchBrowser, visit, WITHOUT_BROWSER } from './browser.ts';
 
 test('the dashboard opens on the health of functions', { skip: WITHOUT_BROWSER }, async (t) => {
   await using cluster = await TestCluster.of(1);
@@ -12,13 +12,13 @@ test('the dashboard opens on the health of functions', { skip: WITHOUT_BROWSER }
   const api = new TenantCaller(node);
   using user = new FunctionUser(node);
   user.write({
-    'shop.py': 'def handler(event): return event["item"]',
+    'shop.py': `def handler(event): return event.get("item") or open("/${'orders'.repeat(30)}")`,
     'blog/main.py': 'raise SystemExit(3)',
   });
   await using browser = await launchBrowser();
   const { page, complaints } = await visit(browser, `${node.rest}/ui`, node.apiToken);
   const region = (name: string) => page.getByRole('region', { name, exact: true });
-  const overview = region('Function health');
+  const overview = region('Health');
 
   await t.test('an empty cluster has no functions, and a new function has no problem', async () => {
     await overview.getByText('No functions').waitFor();
@@ -48,16 +48,21 @@ test('the dashboard opens on the health of functions', { skip: WITHOUT_BROWSER }
     }
   });
 
+  await t.test("a long path in a problem fits a phone on the function's page", async () => {
+    await region('Health').getByText('ordersorders').waitFor();
+    assert.ok(await fitsPhone(page));
+  });
+
   await t.test('a function with problems has its cause and a link to its logs', async () => {
     await user.fails(1, 'deploy', 'blog', '--serve', 'python3 main.py');
     await page.goto(`${node.rest}/ui#/`);
     await overview.getByText(/3 of \d calls failed/).waitFor();
-    await overview.getByRole('link', { name: 'Output of blog' }).waitFor();
-    await page.setViewportSize({ width: 375, height: 700 });
+    await overview.getByRole('link', { name: '1 failing, 1 deploy failed' }).waitFor();
+    await page.setViewportSize({ width: 360, height: 700 });
     assert.deepEqual(await barriers(page), []);
-    assert.ok(await page.evaluate('document.documentElement.scrollWidth <= innerWidth'));
-    await overview.getByRole('link', { name: 'Logs of shop' }).click();
-    await region('Logs').getByText('KeyError').first().waitFor();
+    assert.ok(await fitsPhone(page));
+    await overview.getByRole('link', { name: /^Logs ?: shop$/ }).click();
+    await region('Logs').getByText('FileNotFoundError').first().waitFor();
   });
 
   await t.test("a tenant sees no other tenant's problems", async () => {

@@ -6,15 +6,16 @@ import {
   functionRows,
   type HealthReport,
   headlineOf,
+  type ListedProblem,
+  linkOfProblem,
   tabOfProblem,
-  unwellOf,
   withRefused,
 } from '../../../../../node/api/ui/function-status.ts';
+import { MAX_LISTED_PROBLEMS } from '../../../../../protocols/schema/problem.ts';
 
 const version = (name: string, tenant = 'default') => ({ name, tenant, task_id: `id-${name}` });
 const summary = (name: string, health: FunctionSummary['health'], ...problems: string[]) => ({
   ...version(name),
-  kind: name === 'script' ? ('program' as const) : ('handler' as const),
   health,
   problems,
 });
@@ -52,21 +53,43 @@ test("a function's status is the master's health, or that its first deploy faile
   );
 });
 
-test('the output of a program is under its runs, and that of a handler in its log', () => {
-  assert.equal(rows.find(({ name }) => name === 'script')?.outputTab, 'runs');
-  assert.equal(rows.find(({ name }) => name === 'api')?.outputTab, 'logs');
+test('a function that is unwell without a listed problem still needs attention', () => {
+  assert.deepEqual(headlineOf(0, rows, report), {
+    state: 'unwell',
+    title: '3 of 5 functions need attention',
+    detail: 'Functions: 1 failing, 1 degraded, 1 deploy failed, 1 unknown, 1 idle',
+  });
 });
 
-test('the functions with problems are listed with their causes, the worst first', () => {
-  assert.deepEqual(
-    unwellOf(rows).map(({ name, problems }) => `${name}: ${problems}`),
-    ['shop: 3 of 3 calls failed', 'api: the last deploy failed', 'new: it has no version yet'],
-  );
-  assert.deepEqual(headlineOf(rows, report), {
-    state: 'unwell',
-    title: '3 of 5 functions have problems',
-    detail: '1 failing, 1 degraded, 1 deploy failed, 1 unknown, 1 idle',
-  });
+test("the cluster's problems lead the page, whatever is known of the functions", () => {
+  const healthy = reportOf([summary('api', 'healthy')]);
+  for (const given of [
+    healthy,
+    reportOf([]),
+    { value: null, error: null },
+    { ...healthy, error: 'no master' },
+  ]) {
+    const { state, title } = headlineOf(2, functionRows([], given, []), given);
+    assert.deepEqual({ state, title }, { state: 'unwell', title: '2 problems' });
+  }
+});
+
+test('a full list of problems is not taken for all of them', () => {
+  assert.match(headlineOf(MAX_LISTED_PROBLEMS, rows, report).title, /^At least/);
+  assert.match(headlineOf(MAX_LISTED_PROBLEMS - 1, rows, report).title, /^\d/);
+});
+
+test('a problem leads to the screen of its subject, if there is one', () => {
+  const pathOf = (kind: ListedProblem['kind'], name: string, id?: string) =>
+    linkOfProblem({ code: 'calls-failing', kind, tenant: 'Team', name, id }, (named) =>
+      named.name === 'shop' ? `id-${named.tenant}` : undefined,
+    )?.path;
+  assert.deepEqual(pathOf('function', 'shop'), ['functions', 'id-Team', 'logs']);
+  assert.equal(pathOf('function', 'deleted'), undefined);
+  assert.deepEqual(pathOf('node', 'n1', 'peer'), ['nodes', 'peer']);
+  assert.deepEqual(pathOf('schedule', 'shop'), ['triggers']);
+  assert.deepEqual(pathOf('domain', 'example.com'), ['domains']);
+  assert.equal(pathOf('routes', 'shop'), undefined);
 });
 
 test('an earlier report does not count after an error', () => {
@@ -77,6 +100,7 @@ test('an earlier report does not count after an error', () => {
 test('all is well only if every function was checked on every node', () => {
   const stateOf = (given: HealthReport, ...names: string[]) =>
     headlineOf(
+      0,
       functionRows(
         names.map((name) => version(name)),
         given,
@@ -96,7 +120,7 @@ test('all is well only if every function was checked on every node', () => {
 });
 
 test('an idle function is not called healthy', () => {
-  const titleOf = (given: HealthReport) => headlineOf(functionRows([], given, []), given).title;
+  const titleOf = (given: HealthReport) => headlineOf(0, functionRows([], given, []), given).title;
   assert.match(titleOf(reportOf([summary('api', 'healthy')])), /healthy/);
   assert.doesNotMatch(titleOf(reportOf([summary('api', 'healthy'), summary('shop', 'idle')])), /healthy/);
 });

@@ -1,0 +1,11 @@
+/** A node's health in one word. */
+import type { Worker } from '../../../../client/index.ts';
+
+type Node = Pick<Worker, 'alive' | 'stalled' | 'drained' | 'runs' | 'troubles'>;
+
+export function nodeHealth({ alive, stalled, drained, runs, troubles }: Node): string {
+  if (!alive) return 'down';
+  if (stalled) return 'stalled';
+  if (drained) return runs > 0 ? 'draining' : 'drained';
+  return troubles.length > 0 ? 'troubled' : 'well';
+}
