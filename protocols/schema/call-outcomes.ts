@@ -9,6 +9,9 @@ export const OUTCOMES_AT_ONCE = 64;
 export const MAX_CRASH_LOOPS = 100;
 export const MAX_FAILURE_LENGTH = 300;
 
+/** The status in metrics for a client that disconnected before its response began, as in nginx. */
+export const CLIENT_CLOSED = 499;
+
 /** Whether any client can cause the status. Servers answer 501 and 505 to methods and protocols that they lack. */
 export const isStrangersStatus = (status: number): boolean =>
   status < 500 || status === 501 || status === 505;

@@ -763,6 +763,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   dashboard: {
     sources: [
+      'node/api/ui/shared/node-health.ts',
       'node/api/ui/{cache-text,cpu-rates,event-order,function-status,plain-text}.ts',
       'node/master/functions/failed-deploys.ts',
     ],

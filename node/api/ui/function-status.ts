@@ -73,9 +73,6 @@ export function functionRows(
   return [...rows.values()].sort((a, b) => a.name.localeCompare(b.name) || a.tenant.localeCompare(b.tenant));
 }
 
-/** The API lists no more problems than this. Importing its bound would add the schema library to the page. */
-const MAX_LISTED_PROBLEMS = 100;
-
 export interface Headline {
   readonly state: 'loading' | 'unknown' | 'empty' | 'unwell' | 'well';
   readonly title: string;
@@ -85,7 +82,7 @@ export interface Headline {
 /**
  * Sums up the cluster. All is well only if it has no problem, and every function was checked with the calls of every
  * node.
- * @param problems the length of the cluster's list of problems
+ * @param problems the number of the cluster's problems
  */
 export function headlineOf(
   problems: number,
@@ -97,10 +94,7 @@ export function headlineOf(
     return count === 0 ? [] : `${count} ${status}`;
   });
   const detail = error ?? (value === null || rows.length === 0 ? '' : `Functions: ${counts.join(', ')}`);
-  if (problems > 0) {
-    const title = `${problems < MAX_LISTED_PROBLEMS ? '' : 'At least '}${plural(problems, 'problem')}`;
-    return { state: 'unwell', title, detail };
-  }
+  if (problems > 0) return { state: 'unwell', title: plural(problems, 'problem'), detail };
   if (error !== null) return { state: 'unknown', title: 'Health cannot be read', detail };
   if (value === null) return { state: 'loading', title: 'Checking the functions…', detail };
   if (rows.length === 0) return { state: 'empty', title: 'No functions are deployed', detail };

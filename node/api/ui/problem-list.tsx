@@ -12,8 +12,9 @@ const FIRST_ROWS = 8;
 
 export function HealthOverview() {
   const { rows, report } = useFunctionRows();
-  const problems = link.value.state === 'lost' ? [] : (cluster.value?.health.problems ?? []);
-  const { state, title, detail } = headlineOf(problems.length, rows, report);
+  const health = link.value.state === 'lost' ? undefined : cluster.value?.health;
+  const { problems = [], omitted_problems: omitted = 0 } = health ?? {};
+  const { state, title, detail } = headlineOf(problems.length + omitted, rows, report);
   return (
     <section class="health-overview" aria-label="Health">
       <h2 class="big">

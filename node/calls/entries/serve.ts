@@ -3,7 +3,7 @@
  * entries, and runs in a gateway.
  */
 
-import { isStrangersStatus } from '../../../protocols/schema/call-outcomes.ts';
+import { CLIENT_CLOSED, isStrangersStatus } from '../../../protocols/schema/call-outcomes.ts';
 import { isServer } from '../../../protocols/schema/function.ts';
 import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -23,8 +23,6 @@ import type { Control } from './control.ts';
 import { payerOf } from './control.ts';
 import { watchCredentials } from './revocation.ts';
 
-/** The status in metrics for a client that disconnected before its response began, as in nginx. */
-const CLIENT_CLOSED = 499;
 const GAVE_UP = 'its client gave up waiting for a response';
 
 export type CallInput = Pick<Call, 'event' | 'wantsLogTail' | 'stream'>;

@@ -3,7 +3,7 @@
  */
 
 import { type BudgetBlock, type CallUsage, fenceOf } from '../../../protocols/schema/budget.ts';
-import { isStrangersStatus } from '../../../protocols/schema/call-outcomes.ts';
+import { CLIENT_CLOSED, isStrangersStatus } from '../../../protocols/schema/call-outcomes.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import { lacksWebProcess } from '../../../protocols/schema/function.ts';
@@ -322,8 +322,9 @@ export class Invocations implements DirectInvocations {
     if (!task.ok) return;
     this.outcomes.recordResponse(task.value, refusal, status, count);
     const lastAtMs = this.#deps.clock.nowMs();
-    if (outcome === 'value' && isStrangersStatus(status))
-      this.#neutralResponses.record(task.value.id, { cause: '', status: 400, count, lastAtMs }, tenant);
+    const isNeutral = outcome === 'value' ? isStrangersStatus(status) : refusal.isVoid;
+    if (outcome !== undefined && isNeutral && status !== CLIENT_CLOSED)
+      this.#neutralResponses.record(task.value.id, { cause: outcome, status: 400, count, lastAtMs }, tenant);
     // The statistics count a call that fails as an error.
     if (outcome !== undefined && (outcome !== 'value' || status < 500)) return;
     const log = outcome === 'value' ? this.#failedResponses : this.#refusals;

@@ -55,7 +55,7 @@ export interface NodeActivityDependencies {
   readonly stats: CallStats;
   readonly refusals: RefusalLog;
   readonly failedResponses: RefusalLog;
-  /** The responses that count neither as a failure nor as a success. */
+  /** The calls that count neither as a failure nor as a success. The cause is their outcome. */
   readonly neutralResponses: RefusalLog;
   readonly outcomes: OutcomeLog;
   readonly history?: CallHistory;
@@ -161,9 +161,11 @@ function talliesWithin(
     };
     const ids = servingIds(stateStore, { tenant, name });
     const serving = tally(ids);
-    const calls = Math.max(0, serving.calls - sumOf(neutralResponses.read(ids, nowMs), ({ count }) => count));
+    const neutral = neutralResponses.read(ids, nowMs);
+    const calls = Math.max(0, serving.calls - sumOf(neutral, ({ count }) => count));
+    const errors = Math.max(0, serving.errors - (neutral.find(({ cause }) => cause === 'error')?.count ?? 0));
     const all = tally(stateStore.versionsOf(name, tenant).map(({ id }) => id));
-    return { tenant, name, ...all, serving: { ...serving, calls } };
+    return { tenant, name, ...all, serving: { ...serving, calls, errors } };
   });
 }
 

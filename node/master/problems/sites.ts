@@ -1,5 +1,6 @@
 /** Finds the domains, URLs and routes whose visitors reach no function. Pure. */
 
+import { originalName } from '../../../protocols/schema/deleted-name.ts';
 import { ofFunction, type Problem } from '../../../protocols/schema/problem.ts';
 import { calleesOf } from '../../../protocols/schema/route-set.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -39,7 +40,7 @@ export function* findLostSites(
     yield {
       code: 'route-broken',
       subject: { kind: 'routes', tenant, name },
-      details: `${lost.name} fails, because ${lost.functionName} does not exist: set the routes again with a function that does; "fsched routes list" shows them`,
+      details: `${lost.name} fails, because ${lost.functionName.split('@').map(originalName).join('@')} is missing or was deleted: set the routes again; "fsched routes list" shows them`,
     };
   }
 }

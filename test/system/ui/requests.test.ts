@@ -100,7 +100,7 @@ test('the Invoke tab sends HTTP requests to servers', { skip: WITHOUT_BROWSER },
       const summary = await summaryOf('page');
       return summary.calls === 3 && summaryOf('page');
     });
-    assert.notEqual(health, 'failing');
+    assert.match(health, /^(?:idle|healthy)$/);
   });
   assert.deepEqual(complaints, []);
 });

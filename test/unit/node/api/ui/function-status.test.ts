@@ -11,7 +11,6 @@ import {
   tabOfProblem,
   withRefused,
 } from '../../../../../node/api/ui/function-status.ts';
-import { MAX_LISTED_PROBLEMS } from '../../../../../protocols/schema/problem.ts';
 
 const version = (name: string, tenant = 'default') => ({ name, tenant, task_id: `id-${name}` });
 const summary = (name: string, health: FunctionSummary['health'], ...problems: string[]) => ({
@@ -72,11 +71,6 @@ test("the cluster's problems lead the page, whatever is known of the functions",
     const { state, title } = headlineOf(2, functionRows([], given, []), given);
     assert.deepEqual({ state, title }, { state: 'unwell', title: '2 problems' });
   }
-});
-
-test('a full list of problems is not taken for all of them', () => {
-  assert.match(headlineOf(MAX_LISTED_PROBLEMS, rows, report).title, /^At least/);
-  assert.match(headlineOf(MAX_LISTED_PROBLEMS - 1, rows, report).title, /^\d/);
 });
 
 test('a problem leads to the screen of its subject, if there is one', () => {
