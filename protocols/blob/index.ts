@@ -41,17 +41,23 @@ export interface PushGate {
   settle(sha256: string, stored: boolean): void;
 }
 
+export interface IngestOptions {
+  /** Allows use of the node's disk reserve, for data that cannot be stored elsewhere, such as a run's output. */
+  readonly mayUseReserve?: boolean;
+  /** The tenant in whose turns the blob is synced and hashed. All blobs without one share a turn. */
+  readonly tenant?: string;
+}
+
 /** A store for the blobs that this node creates. */
 export interface WritableBlobStore extends Pick<BlobTransferStore, 'open'> {
   /**
    * Stores content whose hash is not known yet. If the content exceeds `limitBytes`, `content` is closed (a Readable
-   * is destroyed). `mayUseReserve` allows use of the node's disk reserve, for data that cannot be stored elsewhere,
-   * such as a run's output.
+   * is destroyed).
    */
   ingest(
     content: AsyncIterable<Uint8Array>,
     limitBytes: number,
-    options?: { readonly mayUseReserve?: boolean },
+    options?: IngestOptions,
   ): Promise<Outcome<{ readonly sha256: string; readonly size: number }, IngestFailure>>;
 }
 

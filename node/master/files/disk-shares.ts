@@ -51,7 +51,8 @@ export class DiskShares {
   /** The blob store for a tenant's uploads. It ends an upload at the tenant's share, which leaves nothing on disk. */
   storeOf(tenant: string): Pick<WritableBlobStore, 'ingest'> {
     const { stateStore, blobStore } = this.#deps;
-    if (!sharesDisks(stateStore)) return blobStore;
+    if (!sharesDisks(stateStore))
+      return { ingest: (content, limitBytes) => blobStore.ingest(content, limitBytes, { tenant }) };
     return { ingest: (content, limitBytes) => this.#ingest(tenant, content, limitBytes) };
   }
 
@@ -83,7 +84,7 @@ export class DiskShares {
         yield chunk;
       }
     }
-    const stored = await this.#deps.blobStore.ingest(metered(), limitBytes);
+    const stored = await this.#deps.blobStore.ingest(metered(), limitBytes, { tenant });
     account.incomingBytes -= written;
     if (stored.ok) this.#remember(tenant, stored.value);
     else if (account.allowance !== null) account.allowance.bytes += written;

@@ -2,7 +2,9 @@
 import { createHash } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
+import pLimit from 'p-limit';
 import { CodedError } from '../../../../protocols/schema/outcome.ts';
+import { TenantMutex } from '../../../base/lib/tenant-shares.ts';
 import { collectBuffers } from '../../../base/os/collect-buffers.ts';
 import type { FileHash } from './hash-pool.ts';
 
@@ -11,6 +13,31 @@ export const INLINE_HASH_BYTES = 64 * 1024;
 
 /** Small chunks are buffered up to this size, to avoid one system call per chunk. */
 const GATHER_BYTES = 256 * 1024;
+
+/** A large blob is synced after each piece of this size, because the Raft log may have to wait for one sync. */
+export const FLUSH_BYTES = 8 * 1024 ** 2;
+/** A sync of up to this many bytes takes about as long as any other. */
+const SMALL_SYNC_BYTES = 1024 ** 2;
+
+/**
+ * A sync holds one of libuv's four threads, and a master whose log waits for a thread steps down. So blobs wait here
+ * instead of in libuv's queue.
+ */
+export class SyncQueue {
+  readonly #small = pLimit(2);
+  readonly #large = new TenantMutex();
+
+  take(tenant: string, bytes: number, sync: () => Promise<void>): Promise<void> {
+    return bytes <= SMALL_SYNC_BYTES ? this.#small(sync) : this.#large.take(tenant, sync);
+  }
+}
+
+interface WriteOptions {
+  readonly limitBytes: number;
+  readonly shortage: () => string | null;
+  readonly tenant: string;
+  readonly syncs: SyncQueue;
+}
 
 /**
  * - `TOO_LARGE`: the content exceeds the limit.
@@ -28,7 +55,7 @@ export class BlobWriteError extends CodedError<'TOO_LARGE' | 'INTERRUPTED' | 'DI
 export async function writeTemporary(
   path: string,
   content: AsyncIterable<Uint8Array>,
-  { limitBytes, shortage }: { readonly limitBytes: number; readonly shortage: () => string | null },
+  { limitBytes, shortage, tenant, syncs }: WriteOptions,
 ): Promise<FileHash | { readonly size: number; readonly sha256: null }> {
   const hash = createHash('sha256');
   let size = 0;
@@ -46,8 +73,14 @@ export async function writeTemporary(
       throw new BlobWriteError('TOO_LARGE', `the file is larger than ${limitBytes} bytes`);
     if (size <= INLINE_HASH_BYTES) hash.update(chunk);
   };
-  await file.writeFile(gathered(content, see));
-  await file.sync();
+  let syncedBytes = 0;
+  for await (const chunk of gathered(content, see)) {
+    await file.writeFile(chunk);
+    if (size - syncedBytes < FLUSH_BYTES) continue;
+    await syncs.take(tenant, size - syncedBytes, () => file.datasync());
+    syncedBytes = size;
+  }
+  await syncs.take(tenant, size - syncedBytes, () => file.sync());
   return { size, sha256: size > INLINE_HASH_BYTES ? null : hash.digest('hex') };
 }
 

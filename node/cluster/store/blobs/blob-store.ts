@@ -2,9 +2,11 @@
 import { mkdir, open, readdir, rm, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
+import pMap from 'p-map';
 import type {
   BlobTransferStore,
   IngestFailure,
+  IngestOptions,
   WritableBlobStore,
 } from '../../../../protocols/blob/index.ts';
 import { MAX_OUTPUT_BYTES } from '../../../../protocols/schema/fields.ts';
@@ -12,9 +14,10 @@ import type { BlobRef } from '../../../../protocols/schema/files.ts';
 import { fail, messageOf, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import { KeyedMutex } from '../../../base/lib/mutex.ts';
 import type { Clock, Logger, Random } from '../../../base/lib/ports.ts';
+import { NO_TENANT } from '../../../base/lib/tenant-shares.ts';
 import { isFull } from '../../../base/os/disk-space.ts';
 import { renameDurably, syncDirectory } from '../../../base/os/durable-file.ts';
-import { BlobWriteError, isErrno, readContent, writeTemporary } from './blob-file.ts';
+import { BlobWriteError, isErrno, readContent, SyncQueue, writeTemporary } from './blob-file.ts';
 import { HashPool } from './hash-pool.ts';
 import { IntactBlobs, type Marks, marksOf } from './intact-blobs.ts';
 
@@ -32,6 +35,8 @@ export interface BlobStoreDependencies {
 }
 
 const TEMPORARY_PREFIX = 'incoming-';
+/** More would queue for libuv's threads, ahead of the Raft log's next write. */
+const STATS_AT_ONCE = 2;
 
 export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDisposable {
   readonly #directory: string;
@@ -41,6 +46,7 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
   readonly #shortage: () => string | null;
   readonly #pool: HashPool;
   readonly #intact: IntactBlobs;
+  readonly #syncs = new SyncQueue();
   /** The time at which each stored blob was last requested. */
   readonly #askedAtMs = new Map<string, number>();
   /** Orders the lookups, writes and removals of each blob, so that none is reported as stored while it is removed. */
@@ -136,7 +142,7 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
     // A blob that is small enough to be a run's output may use the reserved disk space, because outputs must be
     // stored.
     const mayUseReserve = size <= MAX_OUTPUT_BYTES;
-    const stored = await this.#store(content, { limitBytes: size, mayUseReserve }, (found) => {
+    const stored = await this.#store(content, size, { mayUseReserve }, (found) => {
       if (found.sha256 === sha256 && found.size === size) return null;
       return `expected ${size} bytes with SHA-256 ${sha256}, got ${found.size} with ${found.sha256}`;
     });
@@ -147,21 +153,23 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
   async ingest(
     content: AsyncIterable<Uint8Array>,
     limitBytes: number,
-    { mayUseReserve = false }: { readonly mayUseReserve?: boolean } = {},
+    options: IngestOptions = {},
   ): Promise<Outcome<{ readonly sha256: string; readonly size: number }, IngestFailure>> {
-    return this.#store(content, { limitBytes, mayUseReserve }, () => null);
+    return this.#store(content, limitBytes, options, () => null);
   }
 
   /** Every blob, with the time it was last stored or requested, in milliseconds since the Unix epoch. */
   async list(): Promise<{ readonly sha256: string; readonly size: number; readonly usedAtMs: number }[]> {
     const before = this.#bytes ?? 0;
     const names = (await readdir(this.#directory)).filter((name) => this.path(name) !== null);
-    const found = await Promise.all(
-      names.map(async (sha256) => {
+    const found = await pMap(
+      names,
+      async (sha256) => {
         const status = await stat(join(this.#directory, sha256)).catch(() => null);
         const askedAtMs = this.#askedAtMs.get(sha256) ?? 0;
         return status && { sha256, size: status.size, usedAtMs: Math.max(status.mtimeMs, askedAtMs) };
-      }),
+      },
+      { concurrency: STATS_AT_ONCE },
     );
     const blobs = found.filter((blob) => blob !== null);
     // A blob stored during the listing may be counted twice. At worst, the overestimate causes one extra directory
@@ -224,15 +232,22 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
 
   async #store(
     content: AsyncIterable<Uint8Array>,
-    { limitBytes, mayUseReserve }: { readonly limitBytes: number; readonly mayUseReserve: boolean },
+    limitBytes: number,
+    { mayUseReserve = false, tenant = NO_TENANT }: IngestOptions,
     refuse: (found: { sha256: string; size: number }) => string | null,
   ): Promise<Outcome<{ readonly sha256: string; readonly size: number }, IngestFailure>> {
     const temporary = join(this.#directory, `${TEMPORARY_PREFIX}${this.#random.id()}`);
     try {
       const shortage = mayUseReserve ? () => null : this.#shortage;
-      const written = await writeTemporary(temporary, content, { limitBytes, shortage });
+      const written = await writeTemporary(temporary, content, {
+        limitBytes,
+        shortage,
+        tenant,
+        syncs: this.#syncs,
+      });
       const marks = await marksOf(temporary);
-      const found = written.sha256 === null ? await this.#pool.hashFile(temporary) : written;
+      const found =
+        written.sha256 === null ? await this.#pool.hashFile(temporary, written.size, tenant) : written;
       const refusal = refuse(found);
       if (refusal !== null) throw new BlobWriteError('INTERRUPTED', refusal);
       await this.#install(temporary, found, marks);

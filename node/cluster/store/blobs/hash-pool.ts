@@ -2,6 +2,7 @@
 import { Worker } from 'node:worker_threads';
 import { CodedError } from '../../../../protocols/schema/outcome.ts';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
+import { NO_TENANT, TenantMutex } from '../../../base/lib/tenant-shares.ts';
 
 export interface HashRequest {
   readonly id: number;
@@ -44,6 +45,8 @@ export class HashPool implements AsyncDisposable {
   readonly #idleMs: number;
   readonly #clock: Clock;
   readonly #waiting = new Map<number, Waiting>();
+  /** By size class, so that a file never waits for one of more than twice its size. */
+  readonly #queues = new Map<number, TenantMutex>();
   #worker: Worker | null = null;
   #cancelIdle: Cancel | null = null;
   #lastId = 0;
@@ -60,15 +63,10 @@ export class HashPool implements AsyncDisposable {
   }
 
   /** Hashes a file in the worker thread. On failure, the promise rejects with a `HashError`. */
-  hashFile(path: string): Promise<FileHash> {
-    if (this.#stopped) return Promise.reject(new HashError('STOPPED', 'hashing has been stopped'));
-    this.#cancelIdle?.();
-    this.#cancelIdle = null;
-    this.#worker ??= this.#startWorker();
-    const id = ++this.#lastId;
-    const request: HashRequest = { id, path };
-    this.#worker.postMessage(request);
-    return new Promise((resolve, reject) => this.#waiting.set(id, { resolve, reject }));
+  hashFile(path: string, size: number, tenant: string = NO_TENANT): Promise<FileHash> {
+    const sizeClass = Math.ceil(Math.log2(size));
+    const queue = this.#queues.getOrInsertComputed(sizeClass, () => new TenantMutex());
+    return queue.take(tenant, () => this.#request(path));
   }
 
   async stop(): Promise<void> {
@@ -78,6 +76,17 @@ export class HashPool implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
+  }
+
+  #request(path: string): Promise<FileHash> {
+    if (this.#stopped) return Promise.reject(new HashError('STOPPED', 'hashing has been stopped'));
+    this.#cancelIdle?.();
+    this.#cancelIdle = null;
+    this.#worker ??= this.#startWorker();
+    const id = ++this.#lastId;
+    const request: HashRequest = { id, path };
+    this.#worker.postMessage(request);
+    return new Promise((resolve, reject) => this.#waiting.set(id, { resolve, reject }));
   }
 
   #startWorker(): Worker {

@@ -110,7 +110,7 @@ export class IntactBlobs {
   /** Returns the file's SHA-256, or null if the file cannot be read. */
   async #hash(path: string, size: number): Promise<string | null> {
     try {
-      if (size > INLINE_HASH_BYTES) return (await this.#deps.pool.hashFile(path)).sha256;
+      if (size > INLINE_HASH_BYTES) return (await this.#deps.pool.hashFile(path, size)).sha256;
       return createHash('sha256')
         .update(await readFile(path))
         .digest('hex');

@@ -43,9 +43,11 @@ function aDisk(isPolled: boolean, tenants = ['a', 'a.x', 'b']) {
   const first = { ...disk };
   const statusCache = new NodeStatusCache({ ...cluster, logger: silentLogger });
   let ids = 0;
+  const writers: unknown[] = [];
   const blobStore = {
     open: async () => null,
-    async ingest(content: AsyncIterable<Uint8Array>) {
+    async ingest(content: AsyncIterable<Uint8Array>, _limit: number, options?: { readonly tenant?: string }) {
+      writers.push(options?.tenant);
       let size = 0;
       try {
         for await (const { length } of content) {
@@ -79,7 +81,7 @@ function aDisk(isPolled: boolean, tenants = ['a', 'a.x', 'b']) {
   );
   const upload = async (tenant: string, size: number) =>
     (await files.upload(tenant, Readable.from(Array(size).fill(Buffer.alloc(1))))).ok;
-  return { ...cluster, disk, files, upload, statusCache };
+  return { ...cluster, disk, files, upload, statusCache, writers };
 }
 
 test('uploads and outputs of a tenant leave disk space to the next, also between measurements', async () => {
@@ -91,6 +93,14 @@ test('uploads and outputs of a tenant leave disk space to the next, also between
     assert.ok(await upload('b', 19));
   }
   assert.ok(await aDisk(true, ['default']).upload('default', 100));
+});
+
+test("the blob store learns an upload's tenant, whether or not the disks are shared", async () => {
+  for (const tenant of ['a', 'default']) {
+    const { upload, writers } = aDisk(true, [tenant]);
+    await upload(tenant, 1);
+    assert.deepEqual(writers, [tenant]);
+  }
 });
 
 test('a deleted file counts until it can be collected, and a retained one beyond that', async () => {

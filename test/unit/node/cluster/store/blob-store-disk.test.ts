@@ -1,18 +1,21 @@
 /** The blob store's calls to the file system: their order, their failures, and what may happen between them. */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
-import { promises, readdirSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import { fstatSync, promises, readdirSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import type { FileHandle } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { systemRandom } from '../../../../../node/base/os/adapters.ts';
+import { FLUSH_BYTES } from '../../../../../node/cluster/store/blobs/blob-file.ts';
 import { BlobStore } from '../../../../../node/cluster/store/blobs/blob-store.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
-import { FakeClock } from '../../../../support/fake-clock.ts';
+import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 
 const NAME = hash('sha256', 'hello');
+const MIB = 1024 ** 2;
 const failure = (code: string) => Promise.reject(Object.assign(new Error(code), { code }));
 
 /** A store that has the blob `NAME`. */
@@ -122,4 +125,82 @@ test('a failed write names a full disk or else its error, and leaves no file', a
     assert.match(JSON.stringify(await put('abc')), expected);
     assert.deepEqual(readdirSync(directory), [NAME]);
   }
+});
+
+test('a listing leaves threads to the Raft log, however many blobs there are', async (t) => {
+  const { store, directory } = await setUp(t);
+  for (let at = 0; at < 20; at++) writeFileSync(join(directory, hash('sha256', `${at}`)), '');
+  const gate = Promise.withResolvers<void>();
+  const first = Promise.withResolvers<void>();
+  let started = 0;
+  using _ = before('stat', () => {
+    started += 1;
+    first.resolve();
+    return gate.promise;
+  });
+  const listed = store.list();
+  await first.promise;
+  await settled();
+  const atOnce = started;
+  gate.resolve();
+  assert.equal((await listed).length, 21);
+  assert.equal(atOnce, 2);
+});
+
+/** A store whose disk completes no sync before `release`. `synced` has the size of the file at the start of each. */
+async function withSlowDisk(t: TestContext) {
+  const { store, path } = await setUp(t);
+  await using handle = await promises.open(path);
+  const gate = Promise.withResolvers<void>();
+  const synced: number[] = [];
+  for (const method of ['sync', 'datasync'])
+    t.mock.method(Object.getPrototypeOf(handle), method, function (this: FileHandle) {
+      const status = fstatSync(this.fd);
+      if (status.isFile()) synced.push(status.size);
+      return gate.promise;
+    });
+  const stored: Promise<{ readonly ok: boolean }>[] = [];
+  /** Resolves once the content is written, and the file waits for its sync. */
+  async function upload(tenant: string, size: number): Promise<void> {
+    const written = Promise.withResolvers<void>();
+    async function* content(): AsyncGenerator<Uint8Array> {
+      yield Buffer.alloc(size);
+      written.resolve();
+    }
+    stored.push(store.ingest(content(), size, { tenant }));
+    await written.promise;
+    await settled();
+  }
+  async function release(): Promise<void> {
+    gate.resolve();
+    assert.ok((await Promise.all(stored)).every(({ ok }) => ok));
+  }
+  return { store, synced, upload, release };
+}
+
+test('a large blob is synced while it is written, so that no sync takes long', async (t) => {
+  const { store, synced, release } = await withSlowDisk(t);
+  await release();
+  const size = 2 * FLUSH_BYTES + MIB;
+  const content = Buffer.alloc(size, 'content');
+  const chunks = Array.from({ length: size / MIB }, (_, at) => content.subarray(at * MIB, (at + 1) * MIB));
+  assert.ok((await store.put(hash('sha256', content), size, Readable.from(chunks))).ok);
+  assert.deepEqual(synced, [FLUSH_BYTES, 2 * FLUSH_BYTES, size]);
+});
+
+test('tenants take turns at one sync of large blobs, and small blobs have two of their own', async (t) => {
+  const { synced, upload, release } = await withSlowDisk(t);
+  const large = 2 * MIB;
+  const other = 3 * MIB;
+  const small = MIB / 4;
+  for (const tenant of ['a', 'a.x', 'a.y', 'a']) await upload(tenant, large);
+  await upload('b', other);
+  for (let count = 0; count < 4; count++) await upload('b', small);
+  const atOnce = [...synced];
+  await release();
+  assert.deepEqual(atOnce, [large, small, small]);
+  assert.deepEqual(
+    synced.filter((size) => size !== small),
+    [large, other, large, large, large],
+  );
 });
