@@ -67,9 +67,10 @@ export class QuorumBackend implements BlobBackend {
   async collect(live: ReadonlySet<string>): Promise<void> {
     const { blobStore, clock, logger } = this.#deps;
     const beforeMs = certainMs(clock) - UNREFERENCED_MS;
+    let count = 0;
     for (const { sha256, usedAtMs } of await blobStore.list())
-      if (!live.has(sha256) && usedAtMs <= beforeMs && (await blobStore.remove(sha256, beforeMs)))
-        logger.info({ sha256 }, 'unreferenced blob removed');
+      if (!live.has(sha256) && usedAtMs <= beforeMs && (await blobStore.remove(sha256, beforeMs))) count += 1;
+    if (count > 0) logger.info({ count }, 'unreferenced blobs removed');
   }
 
   /** Pushes a blob to a voter. Returns the reason for a failure, or null on success. */

@@ -17,6 +17,7 @@ function setUp(options: { readonly voters?: readonly string[]; readonly holders?
   const asked: string[] = [];
   const atMost = new Set<number>();
   const state = { caughtUp: true, broken: false, askedFor: '' };
+  const logged: unknown[] = [];
   const blobSync = quorumSync(
     { maxBytes: 1000 },
     {
@@ -65,10 +66,10 @@ function setUp(options: { readonly voters?: readonly string[]; readonly holders?
       configuration: () => ({ voters: options.voters ?? ['self', 'a', 'c'], learners: ['b'] }),
       caughtUp: () => state.caughtUp,
       clock,
-      logger: silentLogger,
+      logger: { ...silentLogger, info: (fields) => void logged.push(fields) },
     },
   );
-  return { blobSync, apply, clock, stored, damaged, asked, atMost, state };
+  return { blobSync, apply, clock, stored, damaged, asked, atMost, state, logged };
 }
 
 test('a blob fetch tries voters, then other connected members, and skips disconnected members', async () => {
@@ -170,6 +171,14 @@ test('blob sync deletes unreferenced blobs that are an hour old, but only while 
   state.caughtUp = true;
   await blobSync.collect();
   assert.deepEqual([...stored.keys()], [TASK.sha256, OUTPUT_SHA, 'fresh']);
+});
+
+test('a collection logs one line with the number of removed blobs, and none if there are none', async () => {
+  const { blobSync, clock, stored, logged } = setUp();
+  for (const sha256 of 'abc') stored.set(sha256, clock.nowMs());
+  clock.advance(3_600_001);
+  for (let round = 0; round < 2; round++) await blobSync.collect();
+  assert.deepEqual(logged, [{ count: 3 }]);
 });
 
 test('blob sync recovers after temporary disk errors', async () => {
