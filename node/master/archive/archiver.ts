@@ -8,14 +8,12 @@ import { type Cancel, type Clock, certainMs, type Logger } from '../../base/lib/
 import { hashOf } from '../../cluster/state/hash-list.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
-import { hasRoomFor, nextBatch } from './batch.ts';
+import { hasRoomFor, MEMORY_BYTES, nextBatch } from './batch.ts';
 import { type ExpiryOptions, planExpiry, retentionOf } from './expiry.ts';
 import type { ArchiveWriter, Edit } from './writer.ts';
 
 const PERIOD_MS = 1_000;
 const EXPIRY_PERIOD_MS = 10_000;
-/** Finished runs are archived, however few they are, once their inline output takes more memory than this. */
-const MEMORY_BYTES = 16 * 1024 ** 2;
 /** While archiving fails, new runs are refused once the finished runs reach this multiple of either memory limit. */
 const BACKLOG_FACTOR = 10;
 
@@ -98,7 +96,9 @@ export class Archiver {
 
   async #planSegment(): Promise<Edit | null> {
     const { stateStore, clock } = this.#deps;
-    const evict = this.#exceedsMemory(1) ? nextBatch(stateStore, clock.nowMs()) : [];
+    const evict = this.#exceedsMemory(1)
+      ? nextBatch(stateStore, this.#options.runsInMemory, clock.nowMs())
+      : [];
     if (evict[0] === undefined) return null;
     const tenant = tenantOf(evict[0].spec);
     // Extending the tenant's last archive segment keeps the segment table small when many tenants finish a few runs

@@ -101,8 +101,8 @@ test('a lost release command is not repeated, and blocks the next one while it m
   const requeue = { type: 'run-requeue', runId: id, attempt: 1, reason: 'r', atMs: clock.nowMs() } as const;
   apply(requeue);
   assert.deepEqual([await first, stateStore.run(id)?.state], [['UNPROCESSABLE', 'release'], 'lost']);
-  assert.deepEqual(nextBatch(stateStore, clock.nowMs() + 100_000), []);
-  assert.equal(nextBatch(stateStore, clock.nowMs() + 400_000).length, 1);
+  assert.deepEqual(nextBatch(stateStore, 0, clock.nowMs() + 100_000), []);
+  assert.equal(nextBatch(stateStore, 0, clock.nowMs() + 400_000).length, 1);
   script.isManual = false;
   worker.executing = null;
   assert.deepEqual(await deploy(APP, MIGRATE), ['CONFLICT']);
