@@ -5,6 +5,7 @@
 import type { ApiFailure } from '../../../protocols/schema/outcome.ts';
 import { pause } from '../../base/lib/pause.ts';
 import { type Cancel, certainMs } from '../../base/lib/ports.ts';
+import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import { type ArrayView, parametersOf, runIdOf, stateOf } from '../../cluster/state/array-view.ts';
 import { type ArrayDependencies, isPastDeadline, submissionOf } from './context.ts';
 import { expiresAtMs, releasable } from './limits.ts';
@@ -22,10 +23,18 @@ const TRANSIENT: ReadonlySet<ApiFailure['code']> = new Set([
   'DISK_FULL',
 ]);
 
+function hasWork(array: ArrayView, nowMs: number): boolean {
+  const state = stateOf(array);
+  if (state === 'running') return array.items.counts.pending > 0;
+  return state === 'cancelling' || nowMs > (expiresAtMs(array) ?? nowMs);
+}
+
 export class ArrayController {
   readonly #deps: ArrayDependencies;
+  readonly #turns = new TenantMutex();
+  /** The ids of the arrays that take a step or wait for one. */
+  readonly #advancing = new Set<string>();
   #stops: Cancel[] = [];
-  #isBusy = false;
   #isDue = false;
   #hasPending = false;
 
@@ -49,34 +58,38 @@ export class ArrayController {
   }
 
   async #wake(delayMs: number): Promise<void> {
-    const { stateStore, clock, logger } = this.#deps;
+    const { stateStore, clock } = this.#deps;
+    if (this.#isDue || stateStore.arrays.all().length === 0) return;
     this.#isDue = true;
-    if (this.#isBusy || stateStore.arrays.all().length === 0) return;
-    this.#isBusy = true;
+    await pause(clock, delayMs);
+    this.#isDue = false;
+    const nowMs = clock.nowMs();
+    const due = stateStore.arrays.all().filter((array) => hasWork(array, nowMs));
+    this.#hasPending = due.some(({ items }) => items.counts.pending > 0);
+    for (const { header } of due) void this.#advance(header.spec.id, header.spec.tenant);
+  }
+
+  /** Takes steps while they make progress. Each is a turn of the array's tenant. */
+  async #advance(arrayId: string, tenant: string): Promise<void> {
+    if (this.#advancing.has(arrayId)) return;
+    this.#advancing.add(arrayId);
     try {
-      for (let waitMs = delayMs; this.#isDue && this.#stops.length > 0;) {
-        await pause(clock, waitMs);
-        this.#isDue = false;
-        let progressed = false;
-        for (const array of stateStore.arrays.all())
-          if (this.#stops.length > 0 && (await this.#step(array))) progressed = true;
-        this.#hasPending = stateStore.arrays.all().some(({ items }) => items.counts.pending > 0);
-        this.#isDue ||= progressed;
-        waitMs = progressed ? 0 : REFILL_MS;
-      }
+      while (await this.#turns.take(tenant, () => this.#step(arrayId))) await pause(this.#deps.clock, 0);
     } catch (error) {
-      logger.error({ err: error }, 'arrays could not be advanced');
+      this.#deps.logger.error({ err: error, arrayId }, 'array could not be advanced');
     } finally {
-      this.#isBusy = false;
+      this.#advancing.delete(arrayId);
     }
   }
 
   /** Advances an array by one step. Returns true if another step may make progress right away. */
-  async #step(array: ArrayView): Promise<boolean> {
-    const { propose, clock } = this.#deps;
+  async #step(arrayId: string): Promise<boolean> {
+    const { stateStore, propose, clock } = this.#deps;
     const atMs = clock.nowMs();
+    const array = stateStore.arrays.get(arrayId);
+    if (this.#stops.length === 0 || array === undefined || !hasWork(array, atMs)) return false;
     const state = stateOf(array);
-    if (state === 'running') return array.items.counts.pending > 0 && this.#release(array);
+    if (state === 'running') return this.#release(array);
     if (state === 'cancelling') {
       // Cancel queued runs first. Otherwise the queued runs would start as soon as the running runs are cancelled.
       const indexes = array.items.find(
@@ -88,8 +101,7 @@ export class ArrayController {
       );
       return outcomes.some((outcome) => outcome.ok && outcome.value.ok);
     }
-    if (atMs > (expiresAtMs(array) ?? atMs))
-      await propose({ type: 'array-delete', arrayId: array.header.spec.id, atMs });
+    await propose({ type: 'array-delete', arrayId, atMs });
     return false;
   }
 

@@ -13,8 +13,8 @@ import {
 import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
-import { Mutex } from '../../base/lib/mutex.ts';
 import { pause } from '../../base/lib/pause.ts';
+import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import { type ArrayView, bytesOf, rangeItem, specBytes } from '../../cluster/state/array-view.ts';
 import { STALE_KEY } from '../access/secret-service.ts';
 import { isTenant, unknownTenant } from '../access/tenants.ts';
@@ -38,7 +38,7 @@ const digestOf = (value: unknown): string => createHash('sha256').update(JSON.st
 
 export class ArrayIntake {
   readonly #deps: ArrayDependencies;
-  readonly #commits = new Mutex();
+  readonly #commits = new TenantMutex();
 
   constructor(dependencies: ArrayDependencies) {
     this.#deps = dependencies;
@@ -177,7 +177,7 @@ export class ArrayIntake {
   /** Commits are serialized, so that concurrent requests cannot exceed a tenant's limits together. */
   #commit(command: ArrayCommand, tenant: string, bytes: number): Promise<Answer<void>> {
     const { stateStore, propose, clock } = this.#deps;
-    return this.#commits.take(async (): Promise<Answer<void>> => {
+    return this.#commits.take(tenant, async (): Promise<Answer<void>> => {
       const evicted = planEviction(stateStore.arrays.all(), tenant, {
         arrays: command.type === 'array-create' ? 1 : 0,
         bytes,
