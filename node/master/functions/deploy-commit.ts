@@ -7,8 +7,8 @@ import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import { Mutex } from '../../base/lib/mutex.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
+import { NO_TENANT, TenantMutex } from '../../base/lib/tenant-shares.ts';
 import { dependencyBlobs } from '../../cluster/state/blobs.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type FunctionKey, keyOfFunction, withEnvironment } from '../../cluster/state/task-versions.ts';
@@ -71,7 +71,7 @@ export function isUnchanged(
 
 export class VersionCommitter {
   readonly #deps: CommitDependencies;
-  readonly #lock = new Mutex();
+  readonly #lock = new TenantMutex();
   /** By function: the sequence number of the last deployment that went live. */
   readonly #published = new Map<FunctionKey, number>();
 
@@ -80,7 +80,8 @@ export class VersionCommitter {
   }
 
   async commit(prepared: readonly Prepared[], write?: WriteVersions): Promise<Answer<readonly Deployed[]>> {
-    const written = await this.#lock.take(() =>
+    const tenant = prepared[0] ? tenantOf(prepared[0].task) : NO_TENANT;
+    const written = await this.#lock.take(tenant, () =>
       this.#write(prepared, write ?? ((tasks) => this.#create(tasks))),
     );
     if (!written.ok) return written;
