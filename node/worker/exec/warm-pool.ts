@@ -5,7 +5,9 @@
 
 import { totalmem } from 'node:os';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import { TenantLru } from '../../base/lib/tenant-shares.ts';
 import { workOf } from '../isolation/priority/managed-process.ts';
 import type { LaunchedProcess, LaunchFailure, LaunchSpec } from '../process/launch.ts';
 import type { AttemptJob } from '../workload.ts';
@@ -34,7 +36,8 @@ export interface WarmPoolDependencies {
   readonly logger: Logger;
 }
 
-const DEFAULTS = { processes: 32, memoryBytes: totalmem() / 8, idleMs: 600_000 };
+export const MAX_WARM_PROCESSES = 32;
+const DEFAULTS = { processes: MAX_WARM_PROCESSES, memoryBytes: totalmem() / 8, idleMs: 600_000 };
 /** The timeout of a warm-up. */
 const WARM_UP_MS = 30_000;
 /** After a failed warm-up or an eviction, a task gets no new processes for this long. */
@@ -52,6 +55,7 @@ interface IdleProcess {
 /** The pre-warmed processes for one group of interchangeable runs. */
 interface Bucket {
   readonly taskId: string;
+  readonly tenant: string;
   readonly ready: IdleProcess[];
   warming: number;
   usedAtMs: number;
@@ -155,7 +159,8 @@ export class WarmPool {
       bucket.ready.push(idle);
       // An idle process can be killed from outside, for example when memory runs out.
       void process.ended.then(() => remove(bucket.ready, idle));
-      this.#trim();
+      this.#trim(this.#options.memoryBytes, ({ memoryBytes }) => Math.max(1, memoryBytes));
+      this.#trim(this.#options.processes, () => 1);
     } else if (!this.#isStopped && end.signal.reason !== EVICTED) {
       bucket.cooldownUntilMs = clock.monotonicMs() + COOLDOWN_MS;
       logger.warn(
@@ -181,25 +186,25 @@ export class WarmPool {
     this.#cancel = null;
   }
 
-  /** Evicts idle processes beyond the limits, starting with the least recently used task. */
-  #trim(): void {
-    const { processes, memoryBytes } = this.#options;
-    const buckets = [...this.#buckets.values()].sort((a, b) => a.usedAtMs - b.usedAtMs);
-    const idle = buckets.flatMap((bucket) => bucket.ready.map((each) => ({ shelf: bucket, each })));
-    let bytes = idle.reduce((sum, { each }) => sum + each.memoryBytes, 0);
-    for (let count = idle.length; count > processes || bytes > memoryBytes; count--) {
-      const [first] = idle.splice(0, 1);
-      if (first === undefined) return;
-      remove(first.shelf.ready, first.each);
-      first.shelf.cooldownUntilMs = this.#deps.clock.monotonicMs() + COOLDOWN_MS;
-      first.each.end.abort();
-      bytes -= first.each.memoryBytes;
-    }
+  /** Evicts idle processes beyond a limit, starting with the least recently used task of the tenant with the most. */
+  #trim(limit: number, sizeOf: (idle: IdleProcess) => number): void {
+    const kept = new TenantLru<number, () => void>(limit, (evict) => evict());
+    for (const bucket of [...this.#buckets.values()].sort((a, b) => a.usedAtMs - b.usedAtMs))
+      for (const idle of [...bucket.ready]) {
+        const evict = (): void => {
+          remove(bucket.ready, idle);
+          bucket.cooldownUntilMs = this.#deps.clock.monotonicMs() + COOLDOWN_MS;
+          idle.end.abort();
+        };
+        if (sizeOf(idle) > limit) evict();
+        else kept.set(bucket.tenant, idle.process.pid, evict, sizeOf(idle));
+      }
   }
 }
 
-const newBucket = ({ taskId }: LaunchSpec): Bucket => ({
+const newBucket = ({ taskId, policy }: LaunchSpec): Bucket => ({
   taskId,
+  tenant: policy.tenant?.name ?? DEFAULT_TENANT,
   ready: [],
   warming: 0,
   usedAtMs: LONG_AGO,

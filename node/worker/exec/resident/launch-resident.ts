@@ -2,6 +2,7 @@
 import { rm } from 'node:fs/promises';
 import { isServer } from '../../../../protocols/schema/function.ts';
 import { messageOf, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
+import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
 import { dialerPathOf, workDirectoryOf } from '../../isolation/work-directory.ts';
 import type { Driver } from '../../process/driver.ts';
 import { type LaunchFailure, type LaunchSpec, notStarted, type ResidentHooks } from '../../process/launch.ts';
@@ -101,6 +102,7 @@ export async function launchResident(
   const pager =
     state.group && tools
       ? new Pager({
+          tenant: launch.policy.tenant?.name ?? DEFAULT_TENANT,
           memory: state.group.memory,
           tools,
           onSwap: state.watchMemory,

@@ -3,8 +3,8 @@ import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Writable } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
-import { Mutex } from '../../../base/lib/mutex.ts';
 import type { Logger } from '../../../base/lib/ports.ts';
+import { NO_TENANT, TenantMutex } from '../../../base/lib/tenant-shares.ts';
 import { startProcess } from '../../../base/os/start-process.ts';
 
 /** A helper that has not ended by then would hold up all others. */
@@ -15,7 +15,7 @@ const MAX_UNREAD_BYTES = 8 * 1024 ** 2;
 export class PageTools {
   readonly #launcherPath: string;
   readonly #logger: Logger;
-  readonly #pagingOut = new Mutex();
+  readonly #pagingOut = new TenantMutex();
   #prefetcher: ChildProcessByStdio<Writable, null, null> | null = null;
 
   constructor(launcherPath: string, logger: Logger) {
@@ -28,8 +28,8 @@ export class PageTools {
    * @param lists whether to return the pages that were in memory
    * @returns null if it failed or was cancelled
    */
-  pageOut(cgroup: string, lists: boolean, cancel: AbortSignal): Promise<Buffer | null> {
-    return this.#pagingOut.take(async () => {
+  pageOut(cgroup: string, lists: boolean, cancel: AbortSignal, tenant: string): Promise<Buffer | null> {
+    return this.#pagingOut.take(tenant, async () => {
       if (cancel.aborted) return null;
       if (lists) await this.#startPrefetcher();
       const words = ['--page-out', cgroup, ...(lists ? ['--list'] : [])];
@@ -63,8 +63,9 @@ export class PageTools {
     else if (input.writableLength < MAX_UNREAD_BYTES) input.write(list);
   }
 
+  /** Call this once all processes have ended, which cancels the page-outs that wait. */
   async stop(): Promise<void> {
-    await this.#pagingOut.done();
+    await this.#pagingOut.take(NO_TENANT, async () => {});
     const prefetcher = this.#prefetcher;
     if (prefetcher?.kill('SIGKILL')) await once(prefetcher, 'exit');
   }

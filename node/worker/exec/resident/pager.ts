@@ -18,6 +18,7 @@ const WAITING_SHARE = 0.2;
 const NEGLIGIBLE_BYTES = 1024 ** 2;
 
 interface PagerDependencies {
+  readonly tenant: string;
   readonly memory: Pick<
     CgroupMemory,
     'directory' | 'read' | 'stalledMs' | 'openSwap' | 'closeSwap' | 'forbidSwap'
@@ -62,7 +63,7 @@ export class Pager implements Paging {
 
   async pageOut(): Promise<boolean> {
     if (this.state !== 'resident') return true;
-    const { memory, tools, onSwap } = this.#deps;
+    const { tenant, memory, tools, onSwap } = this.#deps;
     const leaving = new AbortController();
     if (this.#memory === null) onSwap();
     const before = memory.read();
@@ -70,7 +71,7 @@ export class Pager implements Paging {
     this.#leaving = leaving;
     this.state = 'leaving';
     memory.openSwap();
-    const list = await tools.pageOut(memory.directory, this.#hasWorkingSet, leaving.signal);
+    const list = await tools.pageOut(memory.directory, this.#hasWorkingSet, leaving.signal, tenant);
     if (leaving.signal.aborted) return true;
     memory.closeSwap();
     this.#memory = memory.read();

@@ -16,6 +16,7 @@ export function pagerOf(clock: FakeClock, mib = 100) {
   };
   const requests: { lists: boolean; cancel: AbortSignal; end(list: Buffer | null): void }[] = [];
   const pager = new Pager({
+    tenant: 'a',
     clock,
     onSwap: () => void seen.watches++,
     onWaking: (isWaking) => void Object.assign(seen, { isWaking }),

@@ -60,8 +60,8 @@ test('the pages that a process has used are listed, and are read again by a pref
   assert.equal(await inMemory(), '1024 3072');
   const { tools } = toolsFor(t);
   const group = directoryWith(t, { 'cgroup.procs': `${child.pid}\n`, 'memory.reclaim': '' });
-  assert.equal((await tools.pageOut(group, false, NEVER))?.length, 0);
-  const list = (await tools.pageOut(group, true, NEVER)) ?? assert.fail();
+  assert.equal((await tools.pageOut(group, false, NEVER, 'a'))?.length, 0);
+  const list = (await tools.pageOut(group, true, NEVER, 'a')) ?? assert.fail();
   assert.equal(await inMemory('drop'), '');
   tools.prefetch(list);
   await eventually('the prefetch', async () => (await inMemory()) === '1024 3072');
@@ -70,13 +70,27 @@ test('the pages that a process has used are listed, and are read again by a pref
 test('a page-out that fails is logged, and one that is cancelled is not', { skip }, async (t) => {
   const { tools, warnings } = toolsFor(t);
   const withoutReclaim = directoryWith(t, { 'cgroup.procs': '' });
-  assert.equal(await tools.pageOut(withoutReclaim, false, NEVER), null);
+  assert.equal(await tools.pageOut(withoutReclaim, false, NEVER, 'a'), null);
   assert.match(JSON.stringify(warnings), /No such file/);
   const cancel = new AbortController();
   const group = directoryWith(t, { 'cgroup.procs': '', 'memory.reclaim': '' });
-  const both = [tools.pageOut(group, false, cancel.signal), tools.pageOut(group, false, cancel.signal)];
+  const both = [
+    tools.pageOut(group, false, cancel.signal, 'a'),
+    tools.pageOut(group, false, cancel.signal, 'a'),
+  ];
   await Promise.resolve();
   cancel.abort();
   assert.deepEqual(await Promise.all(both), [null, null]);
   assert.equal(warnings.length, 1);
+});
+
+test('tenants take turns at paging out', async () => {
+  const tools = new PageTools('/bin/true', silentLogger);
+  const order: string[] = [];
+  await Promise.all(
+    ['a', 'a.x', 'a.y', 'b'].map((tenant) =>
+      tools.pageOut('/group', false, NEVER, tenant).then(() => order.push(tenant)),
+    ),
+  );
+  assert.deepEqual(order, ['a', 'b', 'a.x', 'a.y']);
 });

@@ -20,7 +20,7 @@ function setUp(options: WarmPoolOptions = {}) {
   const clock = new FakeClock();
   /** The live processes, by pid. */
   const living = new Map<number, { readonly taskId: string; readonly requests: string[] }>();
-  const world = { canWarm: true, started: 0, observed: [] as string[] };
+  const world = { canWarm: true, started: 0, memoryBytes: 10, observed: [] as string[] };
   const pool = new WarmPool(options, {
     start: async ({ taskId }, end) => {
       world.started += 1;
@@ -40,7 +40,7 @@ function setUp(options: WarmPoolOptions = {}) {
       return { pid, program, observed, ended: ended.promise } as unknown as NativeProcess;
     },
     variablesOf: ({ name }) => ({ RUN: name }),
-    readMemoryBytes: () => 10,
+    readMemoryBytes: () => world.memoryBytes,
     clock,
     logger: silentLogger,
   });
@@ -101,6 +101,27 @@ test("idle pre-warmed processes expire, and the least recently used are evicted 
   const small = setUp({ memoryBytes: 19 });
   await small.refill(orderOf('a'));
   assert.deepEqual(small.tasks(), ['a']);
+});
+
+test('at either limit, the tenant with the most pre-warmed processes loses one', async () => {
+  for (const limit of [{ processes: 4 }, { memoryBytes: 40 }]) {
+    const { clock, tasks, refill } = setUp(limit);
+    await refill(orderOf('quiet', { tenant: { name: 'b', weights: [1] }, warm: 1 }));
+    for (const name of ['w', 'x', 'y', 'z']) {
+      clock.advance(1);
+      await refill(orderOf(name, { tenant: { name: `a.${name}`, weights: [1, 1] }, warm: 1 }));
+    }
+    assert.deepEqual(tasks(), ['quiet', 'x', 'y', 'z']);
+  }
+});
+
+test('a process that exceeds the memory of the pool evicts only itself', async () => {
+  const { tasks, refill, world, clock } = setUp({ memoryBytes: 40 });
+  await refill(orderOf('small'));
+  clock.advance(1);
+  world.memoryBytes = 41;
+  await refill(orderOf('large'));
+  assert.deepEqual(tasks(), ['small', 'small']);
 });
 
 test('the processes of a deleted task are stopped, including one that is still warming up', async () => {
