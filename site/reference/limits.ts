@@ -19,6 +19,9 @@ import { MAX_EXPORT_QUEUE_BYTES } from '../../node/calls/logs/otlp-logs.ts';
 import { MAX_CREDENTIAL_BYTES } from '../../node/master/sources/coordinator.ts';
 import { DOMAIN_LIMIT } from '../../node/master/certificates/schedule.ts';
 import { MAX_QUEUED_SPANS } from '../../node/base/tracing/tracing.ts';
+import { FLUSH_BYTES } from '../../node/cluster/store/blobs/blob-file.ts';
+import { MEMORY_BYTES as FINISHED_BYTES } from '../../node/master/archive/batch.ts';
+import { MAX_WARM_PROCESSES } from '../../node/worker/exec/warm-pool.ts';
 import { plural, formatBytes as size } from '../../node/base/lib/format.ts';
 import { NARROW_RUN_UIDS, type UidRange, WIDE_RUN_UIDS } from '../../node/base/os/uid-range.ts';
 import { MAX_CACHED_BYTES } from '../../node/calls/entries/authorizers/authorizers.ts';
@@ -212,6 +215,9 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ['Fetched Kafka records, per node, if there are tenants', 'pool', `${size(MAX_PREFETCHED_BYTES)}. Beyond that, a source fetches only when it has none`],
     ["Event sources' credentials sent to a node", 'weight', `${size(MAX_CREDENTIAL_BYTES)} at a time. The rest follow`],
     ['Messages of a RabbitMQ trigger in memory', 'object', 'Its `--prefetch`, which needs the scope `operate`'],
+    ['Paging out idle instances, per node', 'turns', 'One at a time'],
+    ['Loads that no call waits for, per node', 'turns', 'A few at a time for each tenant'],
+    ['Parsing JSON requests and reading logs', 'tenant', 'A quarter of the event loop, after a burst'],
   ],
   'Runs and arrays': [
     ['Event of a durable run or asynchronous event, for a handler', 'object', size(MAX_RUN_EVENT_BYTES)],
@@ -278,6 +284,9 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
       'tenant',
       `${count(TENANT_ARRAYS)} arrays and ${TENANT_MIB} MiB. A finished array is retained for ${days(KEEP_FINISHED_MS)}`,
     ],
+    ['Storing, starting and cancelling array items', 'turns', 'One batch at a time'],
+    ['Finished runs in memory', 'history', `${count(NODE.runsInMemory)} or ${size(FINISHED_BYTES)}. Others are archived`, '--runs-in-memory'],
+    ['Pre-warmed processes, per node', 'history', `${MAX_WARM_PROCESSES}, and an eighth of the memory`],
   ],
   'Code and configuration': [
     [
@@ -377,6 +386,12 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ],
     ['Uploaded files', 'tenant', count(MAX_UPLOADS)],
     ['Registry logins', 'tenant', count(MAX_LOGINS_PER_TENANT)],
+    ['Committing deploys, schedules and event sources; placing and creating volumes', 'turns', 'One of each at a time'],
+    ['Compiling, per node', 'turns', 'One version at a time'],
+    ['Syncing large files to disk, and hashing them, per node', 'turns', `${size(FLUSH_BYTES)} at a time, and one hash of each size class. All files but uploads and events share one turn`],
+    ['Syncing small files, per node', 'none', 'Two at a time, each too brief to divide'],
+    ['Cache of files from a bucket, per node', 'none', 'The least recently used is evicted, which costs one download', '--blob-cache-bytes'],
+    ['Functions and versions', 'none', "No limit but a tenant's quota of stored bytes"],
   ],
   'Name lookups': [
     ["The daemon's lookups for a tenant, per node", 'tenant', `${LOOKUPS_PER_TENANT} at a time, for up to ${seconds(LOOKUP_LIMIT_MS)}. Those of the operator are separate`],
