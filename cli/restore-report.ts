@@ -15,11 +15,15 @@ export interface Circumstances extends StoppedNode {
 
 const exactly = (atMs: number): string => formatIso(atMs).replace(/\.\d+/, '');
 
-function describeVolume({ tenant, name, sizeBytes, savedAtMs, isOlder, problem }: PlannedVolume): string {
-  const volume = labelOf({ tenant, name });
+const nameOf = (volume: PlannedVolume): string =>
+  `${labelOf(volume)}${volume.functionName === undefined ? '' : ` (function ${volume.functionName})`}`;
+
+function describeVolume(planned: PlannedVolume): string {
+  const { sizeBytes, savedAtMs, isOlder, problem } = planned;
+  const volume = nameOf(planned);
   if (savedAtMs === null) return `no files  of the volume ${volume}: see "fsched volume import --help"`;
   if (problem !== undefined) return `volume    ${volume} CANNOT BE READ: ${problem}`;
-  const age = isOlder ? `, from the EARLIER backup of ${exactly(savedAtMs)}` : '';
+  const age = isOlder ? `, from an EARLIER or incomplete copy of ${exactly(savedAtMs)}` : '';
   return `volume    ${volume} (${formatBytes(sizeBytes)}) is imported when the node starts${age}`;
 }
 
@@ -64,19 +68,21 @@ export function describeRestore(restored: Restored, how: Circumstances): string[
 export function lacksOf({ isComplete, hidesLater, earlierAtMs, withoutFile, volumes }: Restored): string[] {
   if (isComplete === undefined) return [];
   const naming = (matches: (volume: PlannedVolume) => boolean, say: (names: string) => string): string[] =>
-    volumes.some(matches) ? [say(volumes.filter(matches).map(labelOf).join(', '))] : [];
+    volumes.some(matches) ? [say(volumes.filter(matches).map(nameOf).join(', '))] : [];
+  const unreadable = naming(
+    ({ problem }) => problem !== undefined,
+    (names) => `the backup of these volumes cannot be read: ${names} (keep any other copy of them)`,
+  );
   const lacks = [
-    ...naming(
-      ({ problem }) => problem !== undefined,
-      (names) => `the backup of these volumes cannot be read: ${names} (keep any other copy of them)`,
-    ),
+    ...unreadable,
     ...naming(
       ({ savedAtMs }) => savedAtMs === null,
       (names) => `no backup has the files of these volumes: ${names}`,
     ),
     ...naming(
       ({ savedAtMs, isOlder }) => savedAtMs !== null && isOlder,
-      (names) => `these volumes are older than the rest: ${names}`,
+      (names) =>
+        `these volumes are older than the rest: ${names}, so their functions stay stopped until "fsched volume accept" or an import of newer files`,
     ),
     ...(withoutFile.length === 0
       ? []
@@ -84,12 +90,13 @@ export function lacksOf({ isComplete, hidesLater, earlierAtMs, withoutFile, volu
   ];
   const unfit = 'this backup failed when it was made, so a volume may not fit the code of its function';
   const own = lacks.length === 0 && !isComplete ? [unfit] : lacks;
-  // A single volume from another backup would not fit the function's other volumes.
+  // A volume that is older or missing is no better in the backup before, which would age all others.
+  const mayHelp = unreadable.length > 0 || withoutFile.length > 0 || !isComplete;
   const retry = (atMs: number): string =>
     `the backup before may be whole: move the data directory away, and restore with --at ${exactly(atMs)}`;
   return [
     ...own,
-    ...(own.length > 0 && earlierAtMs ? [retry(earlierAtMs)] : []),
+    ...(mayHelp && earlierAtMs ? [retry(earlierAtMs)] : []),
     ...(hidesLater ? ['a later backup is damaged, so this one may not be the newest'] : []),
   ];
 }

@@ -262,12 +262,16 @@ export type BackupList = {
     /** A restore with this time selects the backup. */
     finished_at: string;
     complete: boolean | null;
+    /** Whether it has the cluster's complete state. */
+    has_state?: boolean | undefined;
     /** Its volumes that the caller may see. */
     volumes: Array<{
       /** The name of a volume. */
       name: string;
       /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
       tenant: string;
+      /** Whether it has all volumes of that volume's function, as of one moment. Absent if unknown. */
+      complete?: boolean | undefined;
     }>;
   }>;
 };

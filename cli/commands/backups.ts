@@ -76,7 +76,7 @@ const describe = (plan: Plan): string[] => [
   `kept for    ${plan.keep_seconds % 86_400 === 0 ? `${plan.keep_seconds / 86_400} d` : `${plan.keep_seconds / 3600} h`}`,
   `complete    ${plan.complete_at === null ? 'never' : formatMoment(plan.complete_at)}`,
   ...(plan.next_at === null ? [] : [`next        ${formatMoment(plan.next_at)}`]),
-  ...(plan.warning === null ? [] : wrap(`warning: ${plan.warning}`)),
+  ...((plan.warning ?? plan.problem) === null ? [] : wrap(`warning: ${plan.warning ?? plan.problem}`)),
 ];
 
 async function setUp(repository: string, flags: SetupFlags, environment: Environment): Promise<void> {
@@ -130,25 +130,29 @@ export async function awaitBackup(flags: ApiFlags): Promise<Plan> {
     }
   };
   const plan = await read().finally(showProgress(() => 'backing up'));
-  if (plan.problem !== null) throw new CliError(EXIT.FAILED, `the backup failed: ${plan.problem}`);
+  if (plan.problem !== null) throw new CliError(EXIT.FAILED, `the backup is not complete: ${plan.problem}`);
   return plan;
 }
 
 interface Listed {
   readonly finished_at: string;
   readonly complete: boolean | null;
-  readonly volumes: readonly Record<'name' | 'tenant', string>[];
+  readonly has_state?: boolean;
+  readonly volumes: readonly (Record<'name' | 'tenant', string> & { readonly complete?: boolean })[];
 }
 
 const COLUMNS: readonly Column<Listed>[] = [
   { title: 'FINISHED', value: (each) => exactly(each.finished_at) },
   {
     title: 'COMPLETE',
-    value: ({ complete }) => (complete === true ? 'yes' : complete === false ? 'NO' : '?'),
+    value: ({ complete, has_state }) =>
+      complete === null ? '?' : complete ? 'yes' : has_state ? 'PARTLY' : 'NO',
   },
   {
     title: 'VOLUMES',
-    value: ({ volumes }) => volumes.map(labelOf).join(', ') || '-',
+    value: ({ volumes }) =>
+      volumes.map((each) => `${labelOf(each)}${each.complete === false ? ' (incomplete)' : ''}`).join(', ') ||
+      '-',
     cut: 'end',
   },
 ];

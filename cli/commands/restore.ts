@@ -19,9 +19,9 @@ The original's node options are added to the service's configuration, or else
 printed. The cluster tells no monitor until you run "fsched promote".
 
 A repository also restores the secrets, and the node imports the volumes when it
-starts. The newest complete backup is used, and the exit code is 1 unless all of
-it is there. A file has no volumes, and its secrets need the "cluster-key" of an
-old member: copy that into the data directory as "cluster-key.saved".`;
+starts. The newest complete state is used, and the exit code is 1 if a volume is
+missing or older. A file has no volumes, and its secrets need the "cluster-key"
+of an old member: copy that into the data directory as "cluster-key.saved".`;
 
 interface Flags {
   readonly dataDir?: string;

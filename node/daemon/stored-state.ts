@@ -98,6 +98,7 @@ const CHANGES_CALLS: Readonly<Record<Command['type'], boolean>> = {
   'runs-unpin': false,
   'schedule-pause': false,
   'schedule-skip': false,
+  'volume-backups': false,
   'webhook-delete': false,
   'webhook-notified': false,
   'webhook-put': false,

@@ -5,7 +5,7 @@ import { Schedule } from './schedule.ts';
 import { SealedSecrets } from './secret.ts';
 import { VolumeId } from './volume.ts';
 
-export const MAX_UNSAVED = 1000;
+const MAX_UNSAVED = 1000;
 export const MAX_PROBLEM_LENGTH = 2000;
 export const DEFAULT_BACKUP_CRON = '0 3 * * *';
 export const DEFAULT_KEEP_SECONDS = 30 * 86_400;
@@ -65,10 +65,11 @@ export const BackupPlan = Type.Object({
   dueAtMs: nullable(moment()),
   /** The last backup that had everything. */
   complete: nullable(Type.Object({ startedAtMs: moment(), endedAtMs: moment() })),
-  /** The failures since then, and the last one's cause. */
+  /** The backups in a row that have failed, for the cluster or for a function. */
   failures: whole(),
+  /** Why the last backup failed for the cluster. */
   problem: nullable(Type.String({ maxLength: MAX_PROBLEM_LENGTH })),
-  /** The volumes that the last backup tried to save, and could not. */
+  /** Only logs before the feature `partialBackups` have entries. See `Volume.unsaved`. */
   unsaved: listOf(VolumeId, MAX_UNSAVED),
   /** Set after a check or a restore could not read the repository, until a check has read all of its data. */
   isSuspect: Type.Optional(Type.Boolean()),

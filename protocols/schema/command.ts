@@ -52,7 +52,7 @@ import { MaxRunning, Profile, Task } from './task.ts';
 import { Tenant, TenantName } from './tenant.ts';
 import { ApiToken, AuditEntry, JoinToken, TokenId } from './token.ts';
 import { TRIGGER_COMMANDS } from './trigger.ts';
-import { MAX_CHECKED_VOLUMES, MAX_MOUNTS, Volume, VolumeChange, VolumeId } from './volume.ts';
+import { MAX_CHECKED_VOLUMES, MAX_MOUNTS, Unsaved, Volume, VolumeChange, VolumeId } from './volume.ts';
 import { Webhook, WebhookId } from './webhook.ts';
 
 export const Command = Type.Union([
@@ -302,6 +302,10 @@ export const Command = Type.Union([
   /** Raises the marks of volumes. Needs the feature `volumeHistory`. */
   variant('volume-marks', {
     marks: listOf(Type.Object({ id: VolumeId, mark: moment() }), MAX_CHECKED_VOLUMES),
+  }),
+  /** Records whether the last backup has these volumes. Needs the feature `partialBackups`. */
+  variant('volume-backups', {
+    results: listOf(Type.Object({ id: VolumeId, unsaved: nullable(Unsaved) }), MAX_CHECKED_VOLUMES),
   }),
   variant('call-times', { series: listOf(CallTimes, MAX_CALL_SERIES) }),
   /**

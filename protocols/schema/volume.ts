@@ -8,6 +8,7 @@ import {
   moment,
   NodeId,
   name,
+  nullable,
   oneOf,
   sentence,
   type Value,
@@ -47,6 +48,16 @@ export const VolumeBytes = whole({
 });
 export const VolumeId = id('volume');
 
+/** Why the last backup has no complete copy of a volume's function. Needs the feature `partialBackups`. */
+export const Unsaved = Type.Object({
+  cause: sentence({ maxLength: MAX_PROBLEM_LENGTH }),
+  /** When the function's last complete copy was finished. */
+  savedAtMs: nullable(moment()),
+  /** Set if the copy is still being made, which is no problem before this time. */
+  overdueAtMs: Type.Optional(moment()),
+});
+export type Unsaved = Value<typeof Unsaved>;
+
 export const Volume = Type.Object({
   /** Names the storage on the node. An import gives the volume a new id. */
   id: VolumeId,
@@ -61,6 +72,7 @@ export const Volume = Type.Object({
   state: oneOf(['creating', 'ready', 'deleted']),
   /** The newest `VolumeReport.mark`. Needs the feature `volumeHistory`. */
   mark: Type.Optional(moment()),
+  unsaved: Type.Optional(Unsaved),
 });
 export type Volume = Value<typeof Volume>;
 

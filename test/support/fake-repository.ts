@@ -30,6 +30,7 @@ export class FakeRepository implements BackupRepository {
   #add(backup: string, part: Part, file: string, content: string) {
     const time = new Date(this.#nowMs()).toISOString();
     this.snapshots.push({ id: `s${++this.#ids}`, time, tags: tagsOf(backup, part), file, content });
+    return { snapshot: `s${this.#ids}`, file };
   }
 
   id = () => this.#enter('id').then(() => this.repositoryId);
@@ -53,12 +54,12 @@ export class FakeRepository implements BackupRepository {
 
   async saveStream(backup: string, part: Part, file: string, input: AsyncIterable<Uint8Array>) {
     await this.#enter('saveStream');
-    this.#add(backup, part, file, await text(input));
+    return this.#add(backup, part, file, await text(input));
   }
 
   async saveFile(backup: string, part: Part, path: string) {
     await this.#enter('saveFile');
-    this.#add(backup, part, path, '');
+    return this.#add(backup, part, path, '');
   }
 
   async *read(snapshot: string, file: string) {

@@ -24,11 +24,11 @@ import { assertRestorable, STAGING_DIRECTORY, setAside } from './restore-target.
 
 /** What a repository says about the backup that was chosen. */
 export interface Choice {
-  /** False if the backup failed when it was made. */
+  /** False if its state failed when it was made. Volumes are judged on their own. */
   readonly isComplete: boolean;
   /** When each later backup was finished that was not chosen because it had failed. Newest first. */
   readonly passedOverAtMs: readonly number[];
-  /** When the complete backup before it was finished, if there is one. */
+  /** When the backup with the complete state before it was finished, if there is one. */
   readonly earlierAtMs: number | null;
   /** Whether a later backup may have been complete, but cannot be read. */
   readonly hidesLater: boolean;
@@ -44,9 +44,11 @@ export interface Restored extends BackupSummary, Partial<Choice> {
 }
 
 export interface PlannedVolume extends Pick<Volume, 'tenant' | 'name' | 'sizeBytes'> {
+  /** The function that mounts it. */
+  readonly functionName?: string;
   /** When the backup with its files was finished. Null if no backup has them. */
   readonly savedAtMs: number | null;
-  /** Whether the restored backup itself lacks it. */
+  /** Whether the restored backup itself has no complete copy of it. Its function then waits for `volume accept`. */
   readonly isOlder: boolean;
   /** Why those files cannot be read, if they cannot. */
   readonly problem?: string;

@@ -3,43 +3,52 @@
  * credentials. A backup that this master leaves unfinished is still due under the next.
  */
 
-import { type BackupPlan, isInBucket } from '../../../protocols/schema/backup-plan.ts';
+import { type BackupPlan, isInBucket, MAX_PROBLEM_LENGTH } from '../../../protocols/schema/backup-plan.ts';
 import { type Answer, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { isRehearsal } from '../../../protocols/schema/restoration.ts';
-import type { Volume } from '../../../protocols/schema/volume.ts';
+import { shortened } from '../../../protocols/schema/text.ts';
 import { PeriodicService } from '../../base/lib/periodic.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import { isOwn, type SavedBackup } from '../../cluster/recovery/repository/catalog.ts';
+import { isOwn, type SavedBackup, type SavedFile } from '../../cluster/recovery/repository/catalog.ts';
+import type { BackupRepository } from '../../cluster/recovery/repository/repository.ts';
 import { withRemedy } from '../../cluster/recovery/repository/restic-error.ts';
+import { unsavedWarning } from '../volumes/condition.ts';
 import { BackupSetup, type BackupSetupDependencies, type SetUpRequest } from './backup-setup.ts';
-import { afterBackup, backupWarning, isDue, isPaused, replacedBy } from './plan.ts';
+import { afterBackup, backupWarning, isDue, isPaused, joinProblems, replacedBy } from './plan.ts';
 import { NO_PLAN } from './plan-store.ts';
 import { endSilence, REHEARSAL, type RestorationDependencies } from './restoration.ts';
-import { joinProblems, type TakeBackupDependencies, takeBackup } from './take-backup.ts';
-import { REPLACE, Upkeep } from './upkeep.ts';
+import { type TakeBackupDependencies, type TakenBackup, takeBackup } from './take-backup.ts';
+import { type NewBackup, REPLACE, Upkeep } from './upkeep.ts';
 import type { VolumeRestores } from './volume-restores.ts';
+import { VolumeSets, type VolumeSetsDependencies } from './volume-sets.ts';
 
 export const TICK_MS = 5000;
 
-export type BackupServiceDependencies = TakeBackupDependencies &
+export type BackupServiceDependencies = Omit<TakeBackupDependencies, 'sets'> &
+  VolumeSetsDependencies &
   BackupSetupDependencies &
   RestorationDependencies & {
-    readonly restores: Pick<VolumeRestores, 'unlessRestoring' | 'forgetCatalog' | 'isImporting'>;
+    readonly restores: Pick<VolumeRestores, 'isInUse' | 'unlessInUse' | 'forgetCatalog' | 'isImporting'>;
     readonly clock: Clock;
   };
+
+type Outcome = Pick<TakenBackup, 'problems' | 'volumes'> & Partial<Pick<TakenBackup, 'late'>>;
 
 export class BackupService extends PeriodicService {
   readonly #deps: BackupServiceDependencies;
   readonly #stopped = new AbortController();
   readonly #setup: BackupSetup;
   readonly #upkeep: Upkeep;
+  readonly #sets: VolumeSets;
   #isRunning = false;
+  #isNewMaster = true;
 
   constructor(dependencies: BackupServiceDependencies) {
     super(dependencies.clock, TICK_MS);
     this.#deps = dependencies;
     this.#setup = new BackupSetup(this.#stopped, dependencies);
     this.#upkeep = new Upkeep(this.#stopped, dependencies);
+    this.#sets = new VolumeSets(this.#stopped, dependencies);
   }
 
   override stop(): void {
@@ -50,6 +59,15 @@ export class BackupService extends PeriodicService {
   get healthWarning(): string | null {
     const { stateStore, plans, clusterId, clock } = this.#deps;
     return isRehearsal(stateStore) ? null : backupWarning(plans.plan, clusterId(), clock.nowMs());
+  }
+
+  /** Why the last backup failed, or else which volumes it lacks. */
+  get problem(): string | null {
+    const { stateStore, plans } = this.#deps;
+    const gaps = stateStore.volumes
+      .ready()
+      .flatMap((each) => (each.unsaved ? unsavedWarning(each, each.unsaved) : []));
+    return plans.plan?.problem ?? joinProblems(gaps);
   }
 
   get state(): 'off' | 'paused' | 'running' | 'waiting' {
@@ -120,7 +138,7 @@ export class BackupService extends PeriodicService {
   }
 
   protected async tick(): Promise<void> {
-    const { plans, restores, clusterId, clock, logger } = this.#deps;
+    const { stateStore, plans, restores, clusterId, clock } = this.#deps;
     const began = plans.plan;
     const startedAtMs = clock.nowMs();
     if (began === null || clusterId() === null) return;
@@ -131,47 +149,91 @@ export class BackupService extends PeriodicService {
         );
       return;
     }
-    if (this.#isRunning || !isDue(began, startedAtMs) || restores.isImporting) return;
+    if (this.#isRunning || restores.isImporting) return;
+    // The sets that the previous master was still saving have ended with it.
+    const resumes =
+      this.#isNewMaster && stateStore.volumes.ready().some(({ unsaved }) => unsaved?.overdueAtMs);
+    this.#isNewMaster = false;
+    const isBackupDue = resumes || isDue(began, startedAtMs);
+    const postponed = isBackupDue || restores.isInUse ? null : this.#upkeep.postponed;
+    if (!isBackupDue && postponed?.repositoryId !== began.repositoryId) return;
     this.#isRunning = true;
-    const unsaved: string[] = [];
-    const problem = await this.#backUp(began, ({ id }) => unsaved.push(id)).then(joinProblems, (error) =>
-      withRemedy(error, REPLACE),
-    );
-    if (!this.#stopped.signal.aborted) {
-      if (problem === null) logger.info({ repository: began.address }, 'backup finished');
-      else logger.error({ repository: began.address, problem }, 'backup failed');
-      await plans.change((plan) =>
-        afterBackup(plan, { began, startedAtMs, endedAtMs: clock.nowMs(), problem, unsaved }),
-      );
-    }
+    await (postponed === null ? this.#run(began, startedAtMs) : this.#catchUp(postponed));
     this.#isRunning = false;
   }
 
-  async #backUp(plan: BackupPlan, onUnsaved: (volume: Volume) => void): Promise<string[]> {
-    const { plans, restores } = this.#deps;
-    const connected = plans.connect({ signal: this.#stopped.signal, isBackground: true });
-    if (!connected.ok) return [connected.error.message];
+  async #run(began: BackupPlan, startedAtMs: number): Promise<void> {
+    const { plans, restores, clock, logger } = this.#deps;
+    const { problems, volumes, late } = await this.#backUp(began).catch(
+      (error): Outcome => ({ problems: [withRemedy(error, REPLACE)], volumes: 'failed' }),
+    );
+    if (this.#stopped.signal.aborted) return;
+    const problem = joinProblems(problems);
+    if (problem === null) logger.info({ repository: began.address, volumes }, 'backup finished');
+    else logger.error({ repository: began.address, problem }, 'backup failed');
+    await plans.change((plan) =>
+      afterBackup(plan, { began, startedAtMs, endedAtMs: clock.nowMs(), problem, volumes }),
+    );
+    void late?.then(async (result) => {
+      restores.forgetCatalog();
+      await this.#report(began, result.problems);
+      if (problem !== null || volumes !== 'late' || result.volumes !== 'saved') return;
+      const complete = { startedAtMs, endedAtMs: clock.nowMs() };
+      await plans.change((plan) => (plan.repositoryId === began.repositoryId ? { ...plan, complete } : plan));
+    });
+  }
+
+  /** Checks and prunes the repository, which was in use at the end of the last backup. */
+  async #catchUp(backup: NewBackup): Promise<void> {
+    const { restores } = this.#deps;
+    const repository = this.#connect();
+    if (!repository.ok) return;
+    await this.#report(backup, await this.#upkeep.after(backup, repository.value, this.#sets.openBackups));
+    restores.forgetCatalog();
+  }
+
+  /** Records the problems that are found between backups. */
+  async #report(
+    { repositoryId }: Pick<BackupPlan, 'repositoryId'>,
+    problems: readonly string[],
+  ): Promise<void> {
+    const { plans, logger } = this.#deps;
+    const text = joinProblems(problems);
+    if (text === null || this.#stopped.signal.aborted) return;
+    const problem = shortened(text, MAX_PROBLEM_LENGTH);
+    logger.error({ problem }, 'backup failed');
+    await plans.change((plan) => (plan.repositoryId === repositoryId ? { ...plan, problem } : plan));
+  }
+
+  #connect(): Answer<BackupRepository> {
+    return this.#deps.plans.connect({ signal: this.#stopped.signal, isBackground: true });
+  }
+
+  /** @throws if nothing was saved */
+  async #backUp(plan: BackupPlan): Promise<Outcome> {
+    const { restores } = this.#deps;
+    const connected = this.#connect();
+    if (!connected.ok) throw new Error(connected.error.message);
     const repository = connected.value;
     if ((await repository.id()) !== plan.repositoryId)
-      return [
+      throw new Error(
         `the master does not find the repository at ${plan.address}${isInBucket(plan.address) ? '' : ': mount that directory on every voter'}`,
-      ];
-    const [newest] = (await repository.catalog()).backups;
-    if (newest !== undefined && !isOwn(newest, plan)) return [replacedBy(newest, plan.address)];
+      );
+    const { backups: earlier } = await repository.catalog();
+    const [newest] = earlier;
+    if (newest !== undefined && !isOwn(newest, plan)) throw new Error(replacedBy(newest, plan.address));
     await repository.unlock();
     const backup = { ...plan, number: (newest?.number ?? 0) + 1 };
-    let unreadable: string[] = [];
-    const readBack = async (id: string): Promise<string[]> => {
-      unreadable = await this.#upkeep.readBack(plan, repository, ({ unfinished }) =>
-        unfinished.filter((part) => part.backup === id),
-      );
-      return unreadable;
-    };
-    const gaps = await takeBackup(backup, repository, this.#deps, { onUnsaved, readBack });
+    const readBack = (part: SavedFile): Promise<string[]> => this.#upkeep.readBack(plan, repository, part);
+    const taken = await takeBackup(
+      backup,
+      { repository, earlier, readBack },
+      { ...this.#deps, sets: this.#sets },
+    );
     restores.forgetCatalog();
-    if (unreadable.length > 0) return gaps;
-    const problems = await this.#upkeep.after({ ...backup, isComplete: gaps.length === 0 }, repository);
+    if (!taken.isReadable) return taken;
+    const problems = await this.#upkeep.after({ ...backup, ...taken }, repository, this.#sets.openBackups);
     restores.forgetCatalog();
-    return [...problems, ...gaps];
+    return { ...taken, problems: [...problems, ...taken.problems] };
   }
 }

@@ -32,7 +32,8 @@ import { retentionOf } from './upkeep.ts';
 export interface BackupSetupDependencies
   extends Omit<ClusterState, 'stateStore'>,
     Pick<PlanStoreDependencies, 'connectRepository'> {
-  readonly stateStore: ClusterState['stateStore'] & Pick<StateStore, 'volumes' | 'tenants' | 'restoration'>;
+  readonly stateStore: ClusterState['stateStore'] &
+    Pick<StateStore, 'volumes' | 'tenants' | 'tasks' | 'taskNamed' | 'restoration'>;
   readonly plans: PlanStore;
   readonly secretService: Pick<SecretService, 'seal'>;
   readonly clusterId: () => string | null;
@@ -95,11 +96,11 @@ export class BackupSetup {
     const [newest] = backups;
     if (newest === undefined) return succeed([]);
     // Old backups are removed only after the one that the request begins.
-    const next = { ...newest, isComplete: true, atMs: this.#deps.clock.nowMs() };
+    const next = { ...newest, isStateComplete: true, atMs: this.#deps.clock.nowMs() };
     const expiredWith = (given: Partial<Settings>): SavedBackup[] =>
       expiredBackups([next, ...backups], retentionOf(this.#settingsOf(given, found.value), this.#deps));
     const anyway = new Set(expiredWith({}));
-    return succeed(expiredWith(request).filter((each) => !anyway.has(each)));
+    return succeed(expiredWith(request).filter((each) => each.state !== null && !anyway.has(each)));
   }
 
   /** The plan stays, so that volumes can still be restored. */

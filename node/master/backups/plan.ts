@@ -4,7 +4,6 @@ import {
   DEFAULT_BACKUP_CRON,
   DEFAULT_KEEP_SECONDS,
   MAX_PROBLEM_LENGTH,
-  MAX_UNSAVED,
 } from '../../../protocols/schema/backup-plan.ts';
 import { shortened } from '../../../protocols/schema/text.ts';
 import { backOff } from '../../base/lib/back-off.ts';
@@ -15,6 +14,13 @@ export const RETRY = { firstMs: 60_000, longestMs: 6 * 3_600_000 };
 /** A backup counts as missed this long after it was due, or after twice the time that the last one took. */
 export const GRACE_MS = 3_600_000;
 export const SUSPECT = 'some data of the backups could not be read, so their repository may be damaged';
+
+const MAX_NAMED = 3;
+
+export function joinProblems(problems: readonly string[]): string | null {
+  const more = problems.length > MAX_NAMED ? [`and ${problems.length - MAX_NAMED} more`] : [];
+  return problems.length === 0 ? null : [...problems.slice(0, MAX_NAMED), ...more].join('; ');
+}
 
 export interface Settings extends Pick<BackupPlan, 'timezone' | 'keepSeconds'> {
   readonly cron: string;
@@ -61,23 +67,25 @@ export interface BackupResult {
   readonly startedAtMs: number;
   readonly endedAtMs: number;
   readonly problem: string | null;
-  readonly unsaved?: readonly string[];
+  /** Whether all functions' volumes are saved, some are still being copied, or some have failed. */
+  readonly volumes?: 'saved' | 'late' | 'failed';
 }
 
 /** A request or a change of the plan during the backup keeps its due time, and so gets a backup of its own. */
 export function afterBackup(
   plan: BackupPlan,
-  { began, startedAtMs, endedAtMs, problem, unsaved = [] }: BackupResult,
+  { began, startedAtMs, endedAtMs, problem, volumes = 'saved' }: BackupResult,
 ): BackupPlan {
   if (plan.repositoryId !== began.repositoryId) return plan;
   const nextMs = nextAfter(plan, endedAtMs);
-  const retryMs = problem === null ? Number.POSITIVE_INFINITY : endedAtMs + backOff(RETRY, plan.failures);
+  const hasFailed = problem !== null || volumes === 'failed';
+  const retryMs = hasFailed ? endedAtMs + backOff(RETRY, plan.failures) : Number.POSITIVE_INFINITY;
   return {
     ...plan,
     dueAtMs: plan.dueAtMs === began.dueAtMs ? nextMs && Math.min(nextMs, retryMs) : plan.dueAtMs,
-    complete: problem === null ? { startedAtMs, endedAtMs } : plan.complete,
-    unsaved: unsaved.slice(0, MAX_UNSAVED),
-    failures: problem === null ? 0 : plan.failures + 1,
+    complete: problem === null && volumes === 'saved' ? { startedAtMs, endedAtMs } : plan.complete,
+    unsaved: [],
+    failures: hasFailed ? plan.failures + 1 : 0,
     problem: problem && shortened(problem, MAX_PROBLEM_LENGTH),
   };
 }

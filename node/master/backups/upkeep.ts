@@ -3,9 +3,7 @@ import type { BackupPlan } from '../../../protocols/schema/backup-plan.ts';
 import { messageOf } from '../../../protocols/schema/outcome.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import {
-  type Catalog,
   expiredIn,
-  KEY_FILE,
   type Retention,
   type SavedFile,
   volumeKeyOf,
@@ -13,6 +11,7 @@ import {
 import type { BackupRepository } from '../../cluster/recovery/repository/repository.ts';
 import { damageOf, withRemedy } from '../../cluster/recovery/repository/restic-error.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { volumeGroups } from '../volumes/groups.ts';
 import { SUSPECT } from './plan.ts';
 import type { PlanStore } from './plan-store.ts';
 import type { VolumeRestores } from './volume-restores.ts';
@@ -22,15 +21,15 @@ export const MAX_UNCHECKED = 5;
 export const REPLACE = 'keep it, and give "fsched backups setup" another one';
 
 export interface UpkeepDependencies {
-  readonly stateStore: Pick<StateStore, 'volumes' | 'tenants'>;
+  readonly stateStore: Pick<StateStore, 'volumes' | 'tenants' | 'tasks' | 'taskNamed'>;
   readonly plans: PlanStore;
-  readonly restores: Pick<VolumeRestores, 'unlessRestoring'>;
+  readonly restores: Pick<VolumeRestores, 'unlessInUse'>;
   readonly clock: Pick<Clock, 'nowMs'>;
 }
 
 export interface NewBackup extends Pick<BackupPlan, 'repositoryId'> {
   readonly number: number;
-  readonly isComplete: boolean;
+  readonly isStateComplete: boolean;
 }
 
 export const retentionOf = (
@@ -39,13 +38,15 @@ export const retentionOf = (
 ): Retention => ({
   keepMs: 1000 * keepSeconds,
   nowMs: clock.nowMs(),
-  volumes: stateStore.volumes.ready().map((each) => volumeKeyOf(each, stateStore.tenants)),
+  groups: volumeGroups(stateStore).map((group) => group.map((each) => volumeKeyOf(each, stateStore.tenants))),
 });
 
 export class Upkeep {
   readonly #signal: AbortSignal;
   readonly #deps: UpkeepDependencies;
   #unchecked = 0;
+  /** The backup after which the repository was in use by this master. */
+  postponed: NewBackup | null = null;
 
   constructor({ signal }: { readonly signal: AbortSignal }, dependencies: UpkeepDependencies) {
     this.#signal = signal;
@@ -59,12 +60,10 @@ export class Upkeep {
   async readBack(
     { repositoryId }: Pick<NewBackup, 'repositoryId'>,
     repository: BackupRepository,
-    select: (catalog: Catalog) => readonly SavedFile[],
+    part: SavedFile,
   ): Promise<string[]> {
     try {
-      const parts = select(await repository.catalog());
-      if (parts.length === 0) throw new Error('the repository does not list it');
-      for (const part of parts) await repository.verify(part);
+      await repository.verify(part);
       return [];
     } catch (error) {
       if (damageOf(error) !== null) await this.#deps.plans.setSuspect(repositoryId, true);
@@ -72,16 +71,17 @@ export class Upkeep {
     }
   }
 
-  /** Follows a backup whose other parts have been read back. Resolves with the problems that it has found. */
-  async after(backup: NewBackup, repository: BackupRepository): Promise<string[]> {
+  /**
+   * Follows a backup that has been read back. Resolves with the problems that it has found.
+   * @param open see `Retention`
+   */
+  async after(backup: NewBackup, repository: BackupRepository, open: ReadonlySet<string>): Promise<string[]> {
     const { plans, restores } = this.#deps;
-    const unreadable = await this.readBack(backup, repository, ({ backups }) =>
-      backups.flatMap(({ number, keys }) =>
-        number === backup.number ? { snapshot: keys, file: KEY_FILE } : [],
-      ),
-    );
-    if (unreadable.length > 0) return unreadable;
-    const problems = await restores.unlessRestoring(() => this.#checkAndPrune(backup, repository));
+    this.postponed = backup;
+    const problems = await restores.unlessInUse(() => {
+      this.postponed = null;
+      return this.#checkAndPrune(backup, repository, open);
+    });
     this.#unchecked = problems === null ? this.#unchecked + 1 : 0;
     if (problems !== null) return problems;
     if (plans.plan?.isSuspect) return [SUSPECT];
@@ -93,12 +93,13 @@ export class Upkeep {
   }
 
   /**
-   * Nothing is removed from a damaged repository, or for the sake of an incomplete backup. Resolves with null if another
+   * Nothing is removed from a damaged repository, or for the sake of an incomplete state. Resolves with null if another
    * process has locked the repository.
    */
   async #checkAndPrune(
-    { repositoryId, number, isComplete }: NewBackup,
+    { repositoryId, number, isStateComplete }: NewBackup,
     repository: BackupRepository,
+    open: ReadonlySet<string>,
   ): Promise<string[] | null> {
     const { plans } = this.#deps;
     let isChecked = false;
@@ -106,10 +107,10 @@ export class Upkeep {
       await repository.check(plans.plan?.isSuspect ? 'all' : number);
       isChecked = true;
       await plans.setSuspect(repositoryId, false);
-      const catalog = isComplete ? await repository.catalog() : null;
-      // The retention may have been raised during the backup.
-      if (catalog !== null && plans.plan?.repositoryId === repositoryId)
-        await repository.remove(expiredIn(catalog, retentionOf(plans.plan, this.#deps)));
+      const catalog = isStateComplete ? await repository.catalog() : null;
+      // Since the backup began, the retention may have been raised, and another cluster may have replaced this one.
+      if (catalog?.backups[0]?.number === number && plans.plan?.repositoryId === repositoryId)
+        await repository.remove(expiredIn(catalog, { ...retentionOf(plans.plan, this.#deps), open }));
       return [];
     } catch (error) {
       // biome-ignore lint/plugin: The message is restic's.

@@ -16,10 +16,12 @@ import { PeriodicService } from '../../base/lib/periodic.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import {
   archiveOf,
-  finishedBy,
+  copiesBy,
   fittingCopies,
   isCopyOf,
+  isCurrent,
   isOwn,
+  newestCopies,
   type SavedBackup,
   type SavedVolume,
   volumeKeyOf,
@@ -30,8 +32,8 @@ import type { Name } from '../../cluster/state/table.ts';
 import { mountedWith, userOf } from '../../cluster/state/volumes.ts';
 import type { Archive, ImportRequest, VolumeTransfers } from '../volumes/transfers.ts';
 import type { VolumeView } from '../volumes/volume-service.ts';
+import { joinProblems } from './plan.ts';
 import type { PlanStore } from './plan-store.ts';
-import { joinProblems } from './take-backup.ts';
 
 const TICK_MS = 1000;
 const UNREADABLE = 'the backups cannot be read';
@@ -40,7 +42,7 @@ export const RETRY_MS = 15_000;
 export const CATALOG_MS = 30_000;
 
 export interface VolumeRestoresDependencies {
-  readonly stateStore: Pick<StateStore, 'volumes' | 'tenants' | 'tasks' | 'taskNamed'>;
+  readonly stateStore: Pick<StateStore, 'volumes' | 'tenants' | 'tasks' | 'taskNamed' | 'restoration'>;
   readonly plans: PlanStore;
   readonly transfers: Pick<VolumeTransfers, 'import'>;
   /** The nodes that are up. */
@@ -75,7 +77,7 @@ export class VolumeRestores extends PeriodicService {
   readonly #stopped = new AbortController();
   #catalog: { readonly atMs: number; readonly backups: Promise<Answer<readonly SavedBackup[]>> } | null =
     null;
-  #readers = 0;
+  #users = 0;
   #upkeep: Promise<unknown> = Promise.resolve();
   #nextTryMs = 0;
   #problem: string | null = null;
@@ -105,12 +107,23 @@ export class VolumeRestores extends PeriodicService {
     this.#catalog = null;
   }
 
-  /** Pruning rewrites the data that a restore reads, so `work` is left out during one, and later ones wait for it. */
-  async unlessRestoring<T>(work: () => Promise<T>): Promise<T | null> {
-    if (this.#readers > 0 || this.#deps.plans.plan?.restoring) return null;
+  get isInUse(): boolean {
+    return this.#users > 0 || Boolean(this.#deps.plans.plan?.restoring);
+  }
+
+  /** Pruning locks the repository and rewrites its data, so `work` is left out during a use, and later ones wait for it. */
+  async unlessInUse<T>(work: () => Promise<T>): Promise<T | null> {
+    if (this.isInUse) return null;
     const done = work();
     this.#upkeep = done.catch(() => null);
     return done;
+  }
+
+  /** Waits for the end of any pruning, and allows no other until disposal. */
+  async use(): Promise<Disposable> {
+    this.#users++;
+    await this.#upkeep;
+    return { [Symbol.dispose]: () => void this.#users-- };
   }
 
   /** This cluster's backups, newest first. Each has only the volumes of today's tenants. */
@@ -137,8 +150,12 @@ export class VolumeRestores extends PeriodicService {
       return conflict(
         `one function mounts ${nameVolumes(group)}: replace all these volumes with ${volumeCommand('restore', existing, '--force')}; ${alone}`,
       );
-    const finished = finishedBy(backups.value, atMs);
-    const [copy, ...others] = this.#copiesOf(group, finished);
+    const finished = copiesBy(backups.value, atMs);
+    const [copy, ...others] = this.#copiesOf(
+      group,
+      finished,
+      target === undefined ? fittingCopies : newestCopies,
+    );
     if (copy === undefined || others.length + 1 < group.length) {
       const when = atMs === undefined ? '' : ` that was finished by ${formatIso(atMs)}`;
       const advice =
@@ -193,7 +210,8 @@ export class VolumeRestores extends PeriodicService {
     const listed = await this.list();
     if (!listed.ok) return [listed.error.message];
     const at = listed.value.findIndex(({ id }) => id === backup);
-    if (at < 0) return ['the repository no longer has that backup: use "fsched volume restore"'];
+    const restored = listed.value[at];
+    if (!restored?.state) return ['the repository no longer has that backup: use "fsched volume restore"'];
     const problems: string[] = [];
     for (const volume of this.#pending()) {
       // Its function does not start before all of these copies are on one node.
@@ -207,6 +225,10 @@ export class VolumeRestores extends PeriodicService {
         name,
         force: true,
         signal: this.#stopped.signal,
+        // Older files must not serve as if they were current, and writes to them could not be merged with newer ones.
+        ...(!isCurrent(copy, restored) && {
+          outdated: { savedAtMs: copy.atMs, mark: stateStore.restoration?.takenAtMs ?? restored.atMs },
+        }),
       });
       if (imported.ok)
         logger.info({ tenant, volume: name, savedAt: formatIso(copy.atMs) }, 'volume restored');
@@ -215,9 +237,9 @@ export class VolumeRestores extends PeriodicService {
     return problems;
   }
 
-  #copiesOf(group: readonly Name[], backups: readonly SavedBackup[]): SavedVolume[] {
+  #copiesOf(group: readonly Name[], backups: readonly SavedBackup[], choose = fittingCopies): SavedVolume[] {
     const keys = group.map((each) => volumeKeyOf(each, this.#deps.stateStore.tenants));
-    return fittingCopies(backups, keys);
+    return choose(backups, keys);
   }
 
   /**
@@ -249,7 +271,7 @@ export class VolumeRestores extends PeriodicService {
   async #import(
     first: SavedVolume,
     others: readonly SavedVolume[],
-    wanted: Omit<RestoreRequest, 'target' | 'atMs'>,
+    wanted: Omit<RestoreRequest, 'target' | 'atMs'> & Pick<ImportRequest, 'outdated'>,
   ): Promise<Answer<VolumeView>> {
     const { stateStore, plans, transfers } = this.#deps;
     const signal = AbortSignal.any([wanted.signal, this.#stopped.signal]);
@@ -292,16 +314,11 @@ export class VolumeRestores extends PeriodicService {
       enlarged.add(lastRead);
       return attempt();
     };
-    this.#readers++;
-    try {
-      await this.#upkeep;
-      const imported = await attempt();
-      if (failure === undefined) return imported;
-      if (!signal.aborted) await plans.setSuspect(repositoryId, true);
-      return unreadable(withRemedy(failure, '--at selects an earlier backup'));
-    } finally {
-      this.#readers--;
-    }
+    using _use = await this.use();
+    const imported = await attempt();
+    if (failure === undefined) return imported;
+    if (!signal.aborted) await plans.setSuspect(repositoryId, true);
+    return unreadable(withRemedy(failure, '--at selects an earlier backup'));
   }
 }
 

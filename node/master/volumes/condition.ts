@@ -1,5 +1,5 @@
 /** Decides the status of a volume, and what its owner is told. Pure. */
-import type { Volume, VolumeReport } from '../../../protocols/schema/volume.ts';
+import type { Unsaved, Volume, VolumeReport } from '../../../protocols/schema/volume.ts';
 import {
   adoptCommand,
   fillAdvice,
@@ -27,8 +27,9 @@ export interface Condition {
 
 export interface Facts extends Partial<Omit<VolumeReport, 'id'>> {
   readonly node: 'up' | 'drained' | 'away' | 'removed';
-  /** Whether the last scheduled backup failed on it. */
-  readonly isUnsaved?: boolean;
+  readonly unsaved?: Unsaved;
+  /** Whether the volume's mark is the time of the state that this cluster was restored from. */
+  readonly isRestored?: boolean;
 }
 
 export const stopsFunction = ({ status }: Condition): boolean => status !== 'ready' && status !== 'full';
@@ -42,9 +43,12 @@ export const removedWarning = (volume: Volume): string =>
 export const deletedWarning = (volume: Pick<Volume, 'tenant' | 'name'>): string =>
   `the volume ${labelOf(volume)} was deleted: restore a backup with ${volumeCommand('restore', volume)}, or deploy again for an empty one`;
 
+export const unsavedWarning = (volume: Volume, { cause, savedAtMs }: Unsaved): string =>
+  `the volume ${labelOf(volume)} ${cause}, so ${savedAtMs === null ? 'it has no complete backup' : `its last complete backup is that of ${formatIso(savedAtMs)}`}`;
+
 export function conditionOf(
   volume: Volume,
-  { node, problem, wentBack, mark, usedShare = 0, isUnsaved }: Facts,
+  { node, problem, wentBack, mark, usedShare = 0, unsaved, isRestored }: Facts,
 ): Condition {
   const subject = `the volume ${labelOf(volume)}`;
   const restore = volumeCommand('restore', volume, '--force');
@@ -54,6 +58,11 @@ export function conditionOf(
     return {
       status: 'damaged',
       warning: `${subject} is damaged on node ${volume.nodeName} (${problem}): adopt another copy with ${adoptCommand(volume)}, or restore a backup with ${restore}; both leave the damaged files on the node`,
+    };
+  if (wentBack && isRestored)
+    return {
+      status: 'went-back',
+      warning: `${subject} went back in time: the cluster was restored as of ${formatIso(volume.mark ?? 0)}, but that backup has no complete copy of it, so its files are those of ${formatIso(mark ?? 0)}; adopt newer ones from the original's node (see "fsched volume import --help"), or keep these with ${volumeCommand('accept', volume)}`,
     };
   if (wentBack)
     return {
@@ -65,8 +74,6 @@ export function conditionOf(
       status: 'node-drained',
       warning: `${subject} is on node ${volume.nodeName}, which is drained: run "fsched undrain ${volume.nodeName}", or move the volume (see "fsched volume import --help")`,
     };
-  const unsaved = isUnsaved
-    ? `${subject} is missing from the last backup; "fsched backups" tells an admin why`
-    : null;
-  return { status: usedShare < 1 ? 'ready' : 'full', warning: fillAdvice(volume, usedShare) ?? unsaved };
+  const warnings = [fillAdvice(volume, usedShare), unsaved && unsavedWarning(volume, unsaved)];
+  return { status: usedShare < 1 ? 'ready' : 'full', warning: warnings.filter(Boolean).join('; ') || null };
 }

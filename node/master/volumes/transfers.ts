@@ -8,7 +8,7 @@ import type { Name } from '../../cluster/state/table.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { type AttachDependencies, suits } from './attach.ts';
 import type { VolumeJob } from './volume-job.ts';
-import type { NewVolume, VolumeView } from './volume-service.ts';
+import type { Creation, NewVolume, VolumeView } from './volume-service.ts';
 
 /** Each has a copy of its archive on a node's disk. */
 export const MAX_TRANSFERS_PER_TENANT = 2;
@@ -18,7 +18,7 @@ export interface Archive extends Pick<Name, 'name'> {
   readonly sizeBytes: number | undefined;
 }
 
-export interface ImportRequest extends Name, Archive {
+export interface ImportRequest extends Name, Archive, Pick<Creation, 'outdated'> {
   /** These volumes of the tenant are replaced at the same moment, or none is. */
   readonly others?: readonly Archive[];
   /** A node's name or id. */
@@ -100,6 +100,7 @@ export class VolumeTransfers {
     node,
     force,
     signal,
+    outdated,
     others = [],
     ...first
   }: ImportRequest): Promise<Answer<VolumeView>> {
@@ -136,7 +137,7 @@ export class VolumeTransfers {
       (each) => stateStore.volumes.named({ tenant, name: each.name })?.node,
     );
     const near = able.filter((each) => homes.includes(each.node));
-    const created = await service.create(volumes, { hosts: near.length > 0 ? near : able, signal });
+    const created = await service.create(volumes, { hosts: near.length > 0 ? near : able, signal, outdated });
     return created.ok ? succeed(await service.view(created.value)) : created;
   }
 

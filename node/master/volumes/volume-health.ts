@@ -67,13 +67,18 @@ export class VolumeHealth extends PeriodicService {
     });
   }
 
-  factsOf({ id, node }: Volume, isUp: boolean): Facts {
-    const { stateStore } = this.#deps;
+  factsOf({ id, node, mark }: Volume, isUp: boolean): Facts {
+    const { stateStore, clock } = this.#deps;
     if (stateStore.member(node) === undefined) return { node: 'removed' };
     if (!isUp) return { node: 'away' };
-    const plan = stateStore.backupPlan;
-    const isUnsaved = Boolean(plan?.cron && plan.unsaved.includes(id));
-    return { ...this.#reports.get(id), isUnsaved, node: stateStore.isDrained(node) ? 'drained' : 'up' };
+    const { unsaved } = stateStore.volumes.get({ id }) ?? {};
+    const isAtRisk = stateStore.backupPlan?.cron && unsaved && (unsaved.overdueAtMs ?? 0) <= clock.nowMs();
+    return {
+      ...this.#reports.get(id),
+      ...(isAtRisk && { unsaved }),
+      isRestored: mark !== undefined && mark === stateStore.restoration?.takenAtMs,
+      node: stateStore.isDrained(node) ? 'drained' : 'up',
+    };
   }
 
   /** Checks volumes of one node now. Resolves with no reports if the node does not respond or is too old. */

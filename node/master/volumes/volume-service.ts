@@ -50,6 +50,8 @@ export interface NewVolume {
 export interface Creation {
   readonly hosts: readonly Host[];
   readonly signal?: AbortSignal;
+  /** Makes the volumes appear as having gone back in time: from `mark`, to the time of their files. */
+  readonly outdated?: { readonly savedAtMs: number; readonly mark: number } | undefined;
 }
 
 /** The files of a volume in another status cannot be exported, or may have writes that no other copy has. */
@@ -138,8 +140,8 @@ export class VolumeService {
     );
   }
 
-  async view(volume: Volume, tasks?: readonly Task[]): Promise<VolumeView> {
-    using job = this.open(volume);
+  async view(volume: Volume, tasks?: readonly Task[], signal?: AbortSignal): Promise<VolumeView> {
+    using job = this.open(volume, signal);
     const answer = await job.ask({ type: 'usage' });
     const isUp = answer.ok || answer.error.code === 'CONFLICT';
     if (isUp) await this.health.check(volume.node, [volume]);
@@ -172,17 +174,27 @@ export class VolumeService {
    * The volumes appear on one node, or replace their namesakes, in one log entry once all are complete. Resolves with
    * the first. Several need the feature `jointRestores`.
    */
-  async create(volumes: readonly NewVolume[], { hosts, signal }: Creation): Promise<Answer<Volume>> {
+  async create(
+    volumes: readonly NewVolume[],
+    { hosts, signal, outdated }: Creation,
+  ): Promise<Answer<Volume>> {
     using cleanup = new DisposableStack();
     const rows: Volume[] = [];
+    const own = outdated && { mark: Math.min(outdated.savedAtMs, outdated.mark - 1) };
     for (const { wanted, fill } of volumes) {
-      const row = await this.#place(wanted, rows, hosts, cleanup);
+      const row = await this.#place({ ...wanted, ...own }, rows, hosts, cleanup);
       if (!row.ok) return row;
       using job = this.open(row.value, signal);
       const created = await job.ask({ type: 'create' });
       const filled = created.ok && fill ? await fill(job) : created;
       if (!filled.ok) return filled;
-      rows.push(row.value);
+      // A check with the lower mark would let the node raise its own.
+      rows.push({ ...row.value, ...(outdated && { mark: outdated.mark }) });
+    }
+    if (outdated !== undefined) {
+      const marks = rows.map(({ id }) => ({ id, mark: outdated.mark }));
+      const raised = await this.#deps.propose({ type: 'volume-marks', marks });
+      if (!raised.ok) return unavailable(raised.error);
     }
     const [first, ...others] = await Array.fromAsync(rows, (row, at) =>
       this.#readying(row, volumes[at]?.replaces),
@@ -201,7 +213,7 @@ export class VolumeService {
 
   /** Commits the row of a new volume. Unless that is ready when `cleanup` is disposed, it is removed. */
   #place(
-    wanted: Wanted,
+    wanted: Wanted & Pick<Volume, 'mark'>,
     beside: readonly Volume[],
     hosts: readonly Host[],
     cleanup: DisposableStack,

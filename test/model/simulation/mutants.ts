@@ -60,7 +60,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'a failed backup prunes',
     on: 'swarm',
     file: 'node/master/backups/upkeep.ts',
-    find: 'isComplete ? await repository.catalog() : null',
+    find: 'isStateComplete ? await repository.catalog() : null',
     replace: 'await repository.catalog()',
   },
   {

@@ -241,6 +241,11 @@ function drawVolume(random: Prng, atMs: number): Command {
   const [from = null, state] = states.slice(turn % states.length);
   if (!state) return { type: 'volume-forget', id };
   if (state === 'deleted' && number % 3 === 1) return { type: 'volume-marks', marks: [{ id, mark: atMs }] };
+  if (state === 'deleted' && number % 3 === 2)
+    return {
+      type: 'volume-backups',
+      results: [{ id, unsaved: { cause: 'it is damaged', savedAtMs: atMs } }],
+    };
   return {
     type: 'volume-put',
     volume: aVolume({ id, state, createdAtMs: atMs }),

@@ -50,8 +50,8 @@ test('a restore from a repository is whole only if nothing is missing, older or 
   assert.match(lacks({ isComplete: false, earlierAtMs: 7500 }), /restore with --at 1970-01-01T00:00:07Z$/);
   assert.match(lacks({ volumes: FROM_FILE.volumes }), /^no backup has the files of these volumes: data$/);
   assert.match(
-    lacks({ volumes: [{ ...VOLUME, isOlder: true }], isComplete: false }),
-    /^these volumes are older than the rest: data$/,
+    lacks({ volumes: [{ ...VOLUME, isOlder: true, functionName: 'shop' }], earlierAtMs: 500 }),
+    /^these volumes are older than the rest: data \(function shop\), so .*accept[^\n]*$/,
   );
   assert.match(
     lacks({ volumes: [VOLUME, { ...VOLUME, name: 'bad', problem: 'damaged' }] }),

@@ -133,10 +133,17 @@ export function backupRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: BackupList, ...masterErrors(404, 409) },
     handler: async (request) => ({
       backups: shownTo(request, await backend.withBackups(({ restores }) => restores.list())).map(
-        ({ atMs, isComplete, volumes }) => ({
+        ({ atMs, isComplete, isStateComplete, volumes }) => ({
           finished_at: formatIso(atMs),
           complete: isComplete ?? null,
-          volumes: visibleTo(request, volumes, (each) => each).map(({ name, tenant }) => ({ name, tenant })),
+          ...(isStateComplete !== undefined && { has_state: isStateComplete }),
+          volumes: visibleTo(request, volumes, (each) => each).map(
+            ({ name, tenant, isComplete: complete }) => ({
+              name,
+              tenant,
+              ...(complete !== undefined && { complete }),
+            }),
+          ),
         }),
       ),
     }),

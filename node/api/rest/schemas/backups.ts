@@ -73,7 +73,7 @@ export const PlanAnswer = documented('BackupPlan', {
     next_at: nullable(time('When the next backup is due.')),
     complete_at: nullable(time('When the last backup began that had everything.')),
     problem: nullable(Type.String({ description: 'Why the last backup failed, or what it lacks.' })),
-    warning: nullable(Type.String({ description: 'The health warning.' })),
+    warning: nullable(Type.String({ description: "The cluster's health warning. A volume has its own." })),
   },
   examples: [
     {
@@ -92,7 +92,7 @@ export const PlanAnswer = documented('BackupPlan', {
 
 export const presentPlan = (
   plan: BackupPlan,
-  { state, healthWarning }: Pick<BackupService, 'state' | 'healthWarning'>,
+  { state, problem, healthWarning }: Pick<BackupService, 'state' | 'problem' | 'healthWarning'>,
 ): Static<typeof PlanAnswer> => ({
   repository: plan.address,
   cron: plan.cron,
@@ -101,7 +101,7 @@ export const presentPlan = (
   state,
   next_at: plan.dueAtMs === null || state === 'paused' ? null : formatIso(plan.dueAtMs),
   complete_at: plan.complete && formatIso(plan.complete.startedAtMs),
-  problem: plan.problem,
+  problem,
   warning: healthWarning,
 });
 
@@ -112,11 +112,24 @@ export const BackupList = documented('BackupList', {
       Type.Object({
         finished_at: time('A restore with this time selects the backup.'),
         complete: nullable(
-          Type.Boolean({ description: 'Whether it had everything. Null if 0.6.0 made it.' }),
+          Type.Boolean({ description: 'Whether it has everything. Null if 0.6.0 made it.' }),
         ),
-        volumes: Type.Array(Type.Object({ name: VolumeName, tenant: TenantName }), {
-          description: 'Its volumes that the caller may see.',
-        }),
+        has_state: Type.Optional(
+          Type.Boolean({ description: "Whether it has the cluster's complete state." }),
+        ),
+        volumes: Type.Array(
+          Type.Object({
+            name: VolumeName,
+            tenant: TenantName,
+            complete: Type.Optional(
+              Type.Boolean({
+                description:
+                  "Whether it has all volumes of that volume's function, as of one moment. Absent if unknown.",
+              }),
+            ),
+          }),
+          { description: 'Its volumes that the caller may see.' },
+        ),
       }),
       { description: 'Newest first.' },
     ),

@@ -3,7 +3,7 @@ import { basename, dirname } from 'node:path';
 import type { RepositoryCredentials } from '../../../../protocols/schema/backup-plan.ts';
 import type { Secret } from '../../../../protocols/schema/secret.ts';
 import { type Catalog, catalogOf, type Part, type SavedFile, type Snapshot, tagsOf } from './catalog.ts';
-import { type Restic, SILENCE_MS, textOf } from './restic.ts';
+import { type Restic, type ResticCall, SILENCE_MS, textOf } from './restic.ts';
 import { ResticError } from './restic-error.ts';
 
 const MISSING = /unable to open config file.*(?:no such file|does not exist)|repository does not exist/i;
@@ -70,17 +70,17 @@ export class Repository {
   }
 
   /** Saves nothing if `input` throws. */
-  async saveStream(
-    backup: string,
-    part: Part,
-    file: string,
-    input: AsyncIterable<Uint8Array>,
-  ): Promise<void> {
-    await textOf(this.#restic([...saving(backup, part), '--stdin', '--stdin-filename', file], { input }));
+  saveStream(backup: string, part: Part, file: string, input: AsyncIterable<Uint8Array>): Promise<SavedFile> {
+    return this.#save([...saving(backup, part), '--stdin', '--stdin-filename'], file, { input });
   }
 
-  async saveFile(backup: string, part: Part, path: string): Promise<void> {
-    await textOf(this.#restic([...saving(backup, part), basename(path)], { cwd: dirname(path) }));
+  saveFile(backup: string, part: Part, path: string): Promise<SavedFile> {
+    return this.#save(saving(backup, part), basename(path), { cwd: dirname(path) });
+  }
+
+  async #save(words: readonly string[], file: string, call: ResticCall): Promise<SavedFile> {
+    const summary = (await textOf(this.#restic([...words, file], call))).trim().split('\n').at(-1);
+    return { snapshot: String(JSON.parse(summary ?? '').snapshot_id), file };
   }
 
   /** restic verifies each piece, and the stream throws unless it is complete. */
@@ -112,6 +112,6 @@ export class Repository {
 }
 
 const saving = (backup: string, part: Part): string[] => [
-  ...['backup', '--host', 'fsched'],
+  ...['backup', '--json', '--host', 'fsched'],
   ...tagsOf(backup, part).flatMap((tag) => ['--tag', tag]),
 ];

@@ -8,7 +8,7 @@ import type { Volume } from '../../../../protocols/schema/volume.ts';
 import { formatIso } from '../../../base/lib/format.ts';
 import { KeyRing } from '../../../base/secrets/key-ring.ts';
 import { BACKUP_OWNER, seal } from '../../../base/secrets/sealing.ts';
-import { mountedWith } from '../../state/volumes.ts';
+import { mountedWith, userOf } from '../../state/volumes.ts';
 import { readBackup } from '../backup-file.ts';
 import { RecoveryError } from '../recover.ts';
 import type { PlannedVolume, RestoreSource } from '../restore.ts';
@@ -17,7 +17,9 @@ import {
   chooseBackup,
   finishedBy,
   fittingCopies,
+  isCurrent,
   KEY_FILE,
+  type RestorableBackup,
   type SavedBackup,
   type SavedVolume,
   STATE_FILE,
@@ -25,7 +27,7 @@ import {
 } from './catalog.ts';
 import { type BackupRepository, secretsOf } from './repository.ts';
 
-/** One volume can fail every backup. Going back further than this for its sake is the operator's decision. */
+/** Passing over failed backups for longer than this is the operator's decision. */
 export const MAX_PASSED_OVER_MS = 2 * 86_400_000;
 
 export interface RepositoryChoice {
@@ -43,7 +45,7 @@ const problemOf = (repository: BackupRepository, copy: SavedVolume): Promise<str
  */
 async function withVerdicts(
   backups: readonly SavedBackup[],
-  chosen: SavedBackup | undefined,
+  chosen: RestorableBackup | undefined,
   repository: BackupRepository,
 ): Promise<readonly SavedBackup[]> {
   if (chosen === undefined || chosen.isComplete !== undefined) return backups;
@@ -54,7 +56,9 @@ async function withVerdicts(
   const hasFailed = (each: SavedBackup): boolean =>
     each === chosen ||
     (each.isComplete === undefined && each.number < chosen.number && each.atMs > completeMs);
-  return backups.map((each) => (hasFailed(each) ? { ...each, isComplete: false } : each));
+  return backups.map((each) =>
+    hasFailed(each) ? { ...each, isComplete: false, isStateComplete: false } : each,
+  );
 }
 
 export async function sourceIn(
@@ -66,7 +70,7 @@ export async function sourceIn(
   const { backups: listed, unfinished } = await repository.catalog();
   const all = await withVerdicts(listed, chooseBackup(listed, atMs), repository);
   const backup = chooseBackup(all, atMs);
-  const oldest = all.at(-1);
+  const oldest = all.findLast(({ state }) => state !== null);
   if (backup === undefined)
     throw new RecoveryError(
       oldest
@@ -74,19 +78,21 @@ export async function sourceIn(
         : `${address} has no finished backup`,
     );
   const backups = all.slice(all.indexOf(backup));
-  const later = finishedBy(all.slice(0, all.indexOf(backup)), atMs);
+  const after = finishedBy(all.slice(0, all.indexOf(backup)), atMs);
+  const later = after.filter(({ state }) => state !== null);
   const [newest = backup] = later;
   if (atMs === undefined && newest.atMs - backup.atMs > MAX_PASSED_OVER_MS)
     throw new RecoveryError(
       `all backups after the last complete one have failed, and are much newer: choose the complete one with --at ${formatIso(backup.atMs)}, or the newest with --at ${formatIso(newest.atMs)}`,
     );
   // A backup whose state or keys cannot be listed looks like one that a crash has interrupted.
-  const hasLaterParts = finishedBy(unfinished, atMs).some((part) => part.atMs > backup.atMs);
+  const hasLaterParts =
+    after.length > later.length || finishedBy(unfinished, atMs).some((part) => part.atMs > backup.atMs);
   return {
     choice: {
-      isComplete: backup.isComplete !== false,
+      isComplete: backup.isStateComplete !== false,
       passedOverAtMs: later.map((each) => each.atMs),
-      earlierAtMs: backups.slice(1).find((each) => each.isComplete !== false)?.atMs ?? null,
+      earlierAtMs: backups.slice(1).find((each) => each.isStateComplete !== false)?.atMs ?? null,
       hidesLater: hasLaterParts && (await repository.hasUnreadableSnapshot()),
     },
     open: () => repository.read(backup.state, STATE_FILE),
@@ -118,12 +124,16 @@ export async function sourceIn(
         const copy = fittingCopies(backups, keys).find((each) => each.name === name);
         // The operator may give up other copies once a restore succeeds, so the first read is not left to the node.
         const problem = copy && (await problemOf(repository, copy));
+        const user = userOf({ tenant, name }, stateStore.tasks(), (task) =>
+          stateStore.taskNamed(task.name, tenant),
+        );
         return {
+          ...(user && { functionName: user.name }),
           tenant,
           name,
           sizeBytes,
           savedAtMs: copy?.atMs ?? null,
-          isOlder: copy === undefined || !backup.volumes.includes(copy),
+          isOlder: copy === undefined || !isCurrent(copy, backup),
           ...(problem !== undefined && { problem }),
         };
       };

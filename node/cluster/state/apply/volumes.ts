@@ -1,7 +1,7 @@
 /** Commands for volumes. */
 
 import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
-import type { Volume, VolumeChange } from '../../../../protocols/schema/volume.ts';
+import type { Unsaved, Volume, VolumeChange } from '../../../../protocols/schema/volume.ts';
 import type { State } from '../registry.ts';
 import { EXISTS, IN_USE, NOT_FOUND, STALE } from '../results.ts';
 import { keyOfFunction } from '../task-versions.ts';
@@ -21,6 +21,11 @@ function refusalOf(state: State, { volume, replaces }: VolumeChange, from: From)
   return appears && volumes.named(volume)?.id !== replaces ? EXISTS : null;
 }
 
+const withUnsaved = ({ unsaved: _, ...volume }: Volume, unsaved: Unsaved | null | undefined): Volume => ({
+  ...volume,
+  ...(unsaved && { unsaved }),
+});
+
 function store({ volumes, versions }: State, { volume, keepsFiles }: VolumeChange, from: From): void {
   const put = (row: Volume): void => {
     if (row.state === 'deleted' && keepsFiles && versions.supports('volumeHistory')) volumes.delete(row);
@@ -28,9 +33,9 @@ function store({ volumes, versions }: State, { volume, keepsFiles }: VolumeChang
   };
   const namesake = from !== 'ready' && volume.state === 'ready' ? volumes.named(volume) : undefined;
   if (namesake !== undefined) put({ ...namesake, state: 'deleted' });
-  // The proposer's copy of the row may have an earlier mark.
-  const mark = volumes.get(volume)?.mark;
-  put({ ...volume, ...(mark !== undefined && { mark }) });
+  // The proposer's copy of the row may have an earlier mark, and the result of an earlier backup.
+  const { mark, unsaved } = volumes.get(volume) ?? {};
+  put(withUnsaved({ ...volume, ...(mark !== undefined && { mark }) }, unsaved));
 }
 
 export const VOLUME_HANDLERS = {
@@ -54,6 +59,15 @@ export const VOLUME_HANDLERS = {
     for (const { id, mark } of marks) {
       const volume = state.volumes.get({ id });
       if (volume !== undefined && mark > (volume.mark ?? 0)) state.volumes.put({ ...volume, mark });
+    }
+    return changed(state, 'tasks');
+  },
+
+  'volume-backups': (state, { results }) => {
+    if (!state.versions.supports('partialBackups')) return STALE;
+    for (const { id, unsaved } of results) {
+      const volume = state.volumes.get({ id });
+      if (volume !== undefined) state.volumes.put(withUnsaved(volume, unsaved));
     }
     return changed(state, 'tasks');
   },

@@ -2,9 +2,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SimulatedCluster } from '../cluster.ts';
+import type { SimulatedNode } from '../node.ts';
 import { runOf, untilHas, untilWarns, WAIT, warningsOf } from './steps.ts';
 
 const HANDLER = 'exports.handler = () => 1';
+const NOTES = `const fs = require('node:fs');
+exports.handler = ({ note }) => {
+  if (note) fs.writeFileSync('/data/note', note);
+  return String(fs.readFileSync('/data/note'));
+};`;
 const ACCESS = { address: 's3:https://s3.test/backups', password: 'a long enough password' };
 const PLAN = {
   repository: ACCESS.address,
@@ -28,7 +34,9 @@ test('a failed backup is a short warning and a metric, and a restore passes over
   const metrics = async () => (await first.api.request('GET', '/metrics')).text;
   assert.match(await metrics(), /^fsched_backup_failing 0$/m);
 
-  for (const node of cluster.nodes) node.faults.toolError = `${'d'.repeat(5000)}: File name too long`;
+  let dumps = 0;
+  cluster.world.outside.repositories.fault = ([command]) =>
+    command === 'dump' && dumps++ === 0 ? 'd'.repeat(5000) : null;
   await first.api.ok('POST', '/backups');
   await untilWarns(await cluster.follower(), /the last backup failed.*….*tries again/);
   assert.match(await metrics(), /^fsched_backup_failing 1$/m);
@@ -144,4 +152,39 @@ test('a restored cluster accepts no token of the original until an administrator
   assert.equal(await statusOf((await copy.api.ok('POST', `/tokens/${rotated.id}/rotate`)).token), 200);
   for (const revoked of [rotated, join]) assert.equal((await confirm(revoked)).status, 409);
   assert.equal(await statusOf(leaked.token), 401);
+});
+
+test('a volume that cannot be saved is its own problem, and serves its older files only once they are accepted', async () => {
+  using cluster = await SimulatedCluster.of(1);
+  const { first } = cluster;
+  const call = ({ api }: SimulatedNode, name: string, note?: string) =>
+    api.request('POST', `/functions/${name}/invoke`, { note });
+  await first.api.deploy('deep', NOTES, { volumes: ['deep:/data'] });
+  await call(first, 'deep', 'old');
+  await first.api.ok('PUT', '/backups/plan', PLAN);
+  await untilHas(first, '/backups/plan', { state: 'waiting' });
+  await call(first, 'deep', 'new');
+  await first.api.deploy('later', HANDLER);
+  first.faults.toolError = `${'d'.repeat(5000)}: File name too long`;
+  await first.api.ok('POST', '/backups');
+  await untilWarns(first, /the volume deep was not saved.*4,000 bytes.*last complete backup is that of/);
+  await untilHas(first, '/backups/plan', { state: 'waiting', warning: null });
+  assert.match((await first.api.ok('GET', '/backups/plan')).problem, /the volume deep was not saved/);
+  assert.partialDeepStrictEqual((await first.api.ok('GET', '/backups')).backups, [
+    { complete: false, has_state: true },
+    { complete: true, volumes: [{ name: 'deep', complete: true }] },
+  ]);
+  first.crash();
+
+  const [{ first: copy }, { volumes }] = await cluster.restore(ACCESS);
+  assert.partialDeepStrictEqual(volumes, [{ name: 'deep', functionName: 'deep', isOlder: true }]);
+  await untilHas(copy, '/volumes', { volumes: [{ name: 'deep', status: 'went-back' }] });
+  await untilWarns(copy, /deep went back in time: the cluster was restored.*volume accept deep/);
+  assert.equal((await call(copy, 'later')).status, 200);
+  assert.notEqual((await call(copy, 'deep', 'fork')).status, 200);
+  await copy.api.ok('POST', '/volumes/deep/accept');
+  assert.equal(
+    await cluster.time.until('a call', () => copy.api.ok('POST', '/functions/deep/invoke', {}), 120_000),
+    'old',
+  );
 });

@@ -61,7 +61,7 @@ export class Repositories {
           file: last,
           content: content ?? readFileSync(join(cwd, last)),
         });
-      return '';
+      return command === 'backup' ? JSON.stringify({ snapshot_id: snapshots.at(-1)?.id }) : '';
     };
     return async function* (...call) {
       yield Buffer.from(await execute(...call));

@@ -2,7 +2,12 @@
 
 import { hash } from 'node:crypto';
 import { globSync, readFileSync } from 'node:fs';
-import { catalogOf, MIN_KEPT } from '../../../../node/cluster/recovery/repository/catalog.ts';
+import {
+  catalogOf,
+  MIN_KEPT,
+  type SavedBackup,
+} from '../../../../node/cluster/recovery/repository/catalog.ts';
+import type { PlannedVolume } from '../../../../node/cluster/recovery/restore.ts';
 import { DEFAULT_KEEP_SECONDS } from '../../../../protocols/schema/backup-plan.ts';
 import { parseOccurrenceKey } from '../../../../protocols/schema/schedule.ts';
 import { REPOSITORY } from './draw.ts';
@@ -11,7 +16,8 @@ import { rowsOf } from './rows.ts';
 import type { Exchange, Session } from './session.ts';
 
 const KEPT = 'backups stay for as long as the operator has asked';
-const RESTORED = 'a restore gives what the last complete backup had';
+const RESTORED =
+  'a restore gives the last complete state, and the volumes of that time or else none that serves';
 /** A restored cluster has its own machines and plan. */
 const OWN = /^(member|drained|join-token|backup-plan|restoration) /;
 
@@ -34,7 +40,13 @@ export class BackupChecks {
 
   /** Whether a restore has something to give. */
   get hasBackup(): boolean {
-    return rowsOf(this.#session.state.rows, 'backup-plan').some(({ plan }) => plan.complete !== null);
+    const hasPlan = rowsOf(this.#session.state.rows, 'backup-plan').length > 0;
+    return hasPlan && this.#backups.some(({ isStateComplete }) => isStateComplete);
+  }
+
+  get #backups(): readonly SavedBackup[] {
+    const stored = this.#session.cluster.world.outside.repositories.stored.get(REPOSITORY.address);
+    return catalogOf(stored?.snapshots ?? [])?.backups ?? [];
   }
 
   onExchange({ request: { route, body }, reply: { status } }: Exchange): void {
@@ -47,15 +59,25 @@ export class BackupChecks {
 
   /** Call this before restic executes a command. */
   onCommand(words: readonly string[]): void {
-    const { world, time } = this.#session.cluster;
     if (words[0] !== 'forget') return;
-    const { backups = [] } =
-      catalogOf(world.outside.repositories.stored.get(REPOSITORY.address)?.snapshots ?? []) ?? {};
-    const last = backups.filter(({ isComplete }) => isComplete).slice(0, MIN_KEPT);
-    for (const each of backups.filter(({ state }) => words.includes(state))) {
-      if (!backups[0]?.isComplete) this.#removed ??= `number ${each.number} was removed for a failed backup`;
+    const { state, cluster } = this.#session;
+    const backups = this.#backups;
+    const last = backups.filter(({ isStateComplete }) => isStateComplete).slice(0, MIN_KEPT);
+    const copies = backups.flatMap(({ volumes }) => volumes).filter(({ isComplete }) => isComplete);
+    for (const { volume } of rowsOf(state.rows, 'volume').filter((each) => each.volume.state === 'ready')) {
+      const copy = copies.find(({ tenant, name }) => tenant === volume.tenant && name === volume.name);
+      // An earlier copy may be that of a deleted namesake.
+      if (copy && copy.atMs > volume.createdAtMs && words.includes(copy.snapshot))
+        this.#removed ??= `the last complete copy of ${volume.name} was removed`;
+    }
+    for (const each of backups.filter((backup) => words.includes(String(backup.state)))) {
+      if (!backups[0]?.isStateComplete)
+        this.#removed ??= `number ${each.number} was removed for a failed backup`;
       if (last.includes(each)) this.#removed ??= `number ${each.number} was one of the last complete ones`;
-      if (time.nowMs() - each.atMs < 1000 * Math.min(...this.#moments.slice(-3).map((at) => at.keepSeconds)))
+      if (
+        cluster.time.nowMs() - each.atMs <
+        1000 * Math.min(...this.#moments.slice(-3).map((at) => at.keepSeconds))
+      )
         this.#removed ??= `number ${each.number} was younger than the retention`;
     }
   }
@@ -85,6 +107,7 @@ export class BackupChecks {
     this.observe();
     for (const node of nodes) node.crash();
     const lostAtMs = time.nowMs();
+    const newest = this.#backups.find(({ isStateComplete }) => isStateComplete);
     // The very second of a failed backup would select that one.
     const [copy, restored] = await session.cluster.restore({ ...REPOSITORY, atMs: time.nowMs() + 1000 });
     const { takenAtMs, isComplete, volumes } = restored;
@@ -112,13 +135,20 @@ export class BackupChecks {
     const end = this.#moments.findIndex(({ atMs }) => atMs > endMs);
     const during = this.#moments.slice(first, end < 0 ? undefined : end + 1);
     const content = this.#content();
-    // A volume that is deleted during a backup is no gap in it. The restore then names what it lacks.
     const keys = new Set(
       [content, ...during.map((each) => each.content)].flatMap((each) => [...each.keys()]),
     );
-    for (const { tenant, name, isOlder } of volumes)
-      if (isOlder && this.#moments.slice(first).some((each) => !each.content.has(`volume ${tenant}/${name}`)))
-        keys.delete(`the file in ${tenant}/${name}`);
+    for (const { tenant, name, savedAtMs } of volumes.filter(({ isOlder }) => isOlder)) {
+      keys.delete(`the file in ${tenant}/${name}`);
+      const volume = stateStore.volumes.named({ tenant, name });
+      const mark = savedAtMs && readFileSync(`${copy.first.dataDir}/volumes/${volume?.id}/mark`, 'utf8');
+      expect(mark === null || Number(mark) < Number(volume?.mark), RESTORED, `${name} serves older files`);
+    }
+    const aged = volumes.filter(({ isOlder }) => isOlder);
+    // A volume that is deleted during a backup is no gap in it. The restore then names what it lacks.
+    const lasted = ({ tenant, name }: PlannedVolume): boolean =>
+      this.#moments.slice(first).every((each) => each.content.has(`volume ${tenant}/${name}`));
+    expect(!newest?.isComplete || !aged.every(lasted) || aged.length === 0, RESTORED, JSON.stringify(aged));
     // An array expires an hour after its last change at the earliest, also in a copy.
     if (time.nowMs() - (this.#moments[0]?.atMs ?? 0) > 3_600_000)
       for (const key of keys) if (key.startsWith('array ') && !content.has(key)) keys.delete(key);

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TICK_MS } from '../../../../../node/master/backups/backup-service.ts';
-import { SUSPECT } from '../../../../../node/master/backups/plan.ts';
+import { joinProblems, SUSPECT } from '../../../../../node/master/backups/plan.ts';
 import { PlanStore } from '../../../../../node/master/backups/plan-store.ts';
-import { copyLimitMs, joinProblems } from '../../../../../node/master/backups/take-backup.ts';
+import { copyLimitMs } from '../../../../../node/master/backups/save-set.ts';
 import { MAX_UNCHECKED } from '../../../../../node/master/backups/upkeep.ts';
 import { conflict, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aPlan } from '../../../../support/builders/backups.ts';
@@ -23,7 +23,7 @@ test('setting up creates the repository, and saves the state, then the volumes, 
   assert.equal(codeOf(await setUp()), 'OK');
   assert.deepEqual(
     repository.snapshots.map(({ file, content }) => `${file}: ${content}`),
-    ['cluster.backup: state', 'default_data.tar: data v1', 'cluster-key: '],
+    ['cluster.backup: state', 'default_data.tar: data v1', 'set: data\n', 'cluster-key: '],
   );
   assert.deepEqual(connections.at(0), { password: 'hunter2', isBackground: false });
   assert.deepEqual(connections.at(-1), { password: 'hunter2', isBackground: true });
@@ -84,14 +84,14 @@ test('the next master repeats a backup that its predecessor did not finish', asy
   assert.notEqual(plan().complete, null);
 });
 
-test('a volume that cannot be read fails the backup, but the others are saved', async () => {
+test('a volume that cannot be read leaves the backup incomplete, but the others are saved', async () => {
   const { setUp, addVolume, replies, repository, backups, backUp, plan } = backupCluster();
   addVolume();
   addVolume({ id: 'v2', name: 'other' });
   const { read } = replies;
   replies.read = (request) => (request.volume.name === 'data' ? null : (read?.(request) ?? null));
   await setUp();
-  assert.match(backups.healthWarning ?? '', /the volume data was not saved/);
+  assert.match(backups.problem ?? '', /the volume data was not saved/);
   assert.equal(plan().complete, null);
   const [saved] = (await repository.catalog()).backups;
   assert.deepEqual(
@@ -100,11 +100,11 @@ test('a volume that cannot be read fails the backup, but the others are saved', 
   );
   replies.read = read ?? assert.fail();
   await backUp();
-  assert.equal(backups.healthWarning, null);
+  assert.equal(backups.problem, null);
 });
 
 test('a volume that is deleted during the backup is no gap, but lost code is one', async () => {
-  const { setUp, addVolume, replies, apply, stateStore, plan, world, backUp } = backupCluster();
+  const { setUp, addVolume, replies, apply, stateStore, plan, world, backUp, backups } = backupCluster();
   addVolume();
   addVolume({ id: 'v2', name: 'other' });
   replies.snapshot = () => {
@@ -114,21 +114,21 @@ test('a volume that is deleted during the backup is no gap, but lost code is one
   };
   world.missing.add('an output');
   await setUp();
-  assert.equal(plan().problem, null);
+  assert.equal(backups.problem, null);
   world.missing.add(TASK.sha256);
   await backUp();
   assert.match(plan().problem ?? '', /no node has the code of/);
 });
 
 test('a node that copies for too long is given up', async () => {
-  const { setUp, addVolume, replies, clock, plan } = backupCluster();
+  const { setUp, addVolume, replies, clock, backups } = backupCluster();
   addVolume();
   replies.snapshot = () => {
     clock.advance(copyLimitMs(aVolume()) / 4);
     return { type: 'volume-busy' };
   };
   await setUp();
-  assert.match(plan().problem ?? '', /took too long/);
+  assert.match(backups.problem ?? '', /took too long/);
 });
 
 test('a master that finds another repository, or none, creates none and writes nothing', async () => {
@@ -241,19 +241,18 @@ test('only the first problems are named', () => {
   assert.equal(joinProblems(['a', 'b', 'c', 'd', 'e']), 'a; b; c; and 2 more');
 });
 
-test('a failed backup removes nothing, and does not count as one of the last three', async () => {
-  const { setUp, addVolume, replies, repository, backUp, clock } = backupCluster();
+test('a backup whose state has failed removes nothing, and does not count as one of the last three', async () => {
+  const { setUp, addVolume, world, repository, backUp, clock } = backupCluster();
   const kept = async () => (await repository.catalog()).backups.map(({ id }) => id).join(' ');
-  const { snapshot = assert.fail() } = replies;
   addVolume();
   await setUp();
   for (let count = 0; count < 3; count++) await backUp();
-  replies.snapshot = () => null;
+  world.missing.add(TASK.sha256);
   for (let count = 0; count < 3; count++) await backUp();
   clock.advance(3_600_000);
   await backUp();
   assert.equal(await kept(), 'b8 b7 b6 b5 b4 b3 b2 b1');
-  replies.snapshot = snapshot;
+  world.missing.clear();
   await backUp();
   assert.equal(await kept(), 'b9 b8 b4 b3');
 });
@@ -317,7 +316,7 @@ test("another repository does not inherit the first one's complete backup", asyn
 });
 
 test('a volume that is replaced before its turn is saved, and one replaced during its copy is a gap', async () => {
-  const { setUp, addVolume, apply, replies, plan } = backupCluster();
+  const { setUp, addVolume, apply, replies, backups } = backupCluster();
   const replace = (id: string, name: string) => {
     apply(putVolume({ id: `${id}-new`, name, state: 'creating' }));
     apply({ ...putVolume({ id: `${id}-new`, name }, 'creating'), replaces: id });
@@ -334,7 +333,7 @@ test('a volume that is replaced before its turn is saved, and one replaced durin
   };
   await setUp();
   assert.deepEqual(copied, ['v1', 'v2-new']);
-  assert.match(plan().problem ?? '', /^the volume data was not saved/);
+  assert.match(backups.problem ?? '', /^the volume data was not saved/);
 });
 
 test('a change that the state refuses is made again from the newer plan, or else fails', async () => {
@@ -356,27 +355,27 @@ test('a change that the state refuses is made again from the newer plan, or else
   assert.equal(codeOf(await changeAgainst(2)), 'UNAVAILABLE');
 });
 
-test('a backup fails if the function of a volume is deployed during it', async () => {
+test('a set is incomplete if its function is deployed during the backup', async () => {
   for (const staged of [undefined, true] as const) {
-    const { setUp, addVolume, repository, apply, plan, backUp } = backupCluster();
+    const { setUp, addVolume, repository, apply, backups, backUp } = backupCluster();
     addVolume();
     repository.before.saveStream = () => {
       delete repository.before.saveStream;
       assert.ok(apply({ type: 'task-create', task: mounting({ id: 'new', ...(staged && { staged }) }) }).ok);
     };
     await setUp();
-    assert.match(plan().problem ?? '', /deployed during the backup/);
+    assert.match(backups.problem ?? '', /deployed during the backup/);
     await backUp();
-    assert.equal(plan().problem === null, !staged);
+    assert.equal(backups.problem === null, !staged);
   }
 });
 
 test('a volume that went back in time is not saved over its newer copy', async (t) => {
-  const { setUp, addVolume, service, plan, steps } = backupCluster();
+  const { setUp, addVolume, service, backups, steps } = backupCluster();
   addVolume();
   t.mock.method(service, 'view', async () => ({ status: 'went-back' }));
   await setUp();
-  assert.match(plan().problem ?? '', /went back in time/);
+  assert.match(backups.problem ?? '', /went back in time/);
   assert.deepEqual(steps, []);
 });
 
@@ -395,11 +394,14 @@ test('a repository that can never be checked becomes a problem', async () => {
 
 test('the stored failure of a volume has no remedy, which could replace newer files later', async () => {
   for (const step of ['snapshot', 'read'] as const) {
-    const { setUp, addVolume, replies, plan } = backupCluster();
+    const { setUp, addVolume, replies, backups } = backupCluster();
     addVolume();
     replies[step] = () => null;
     await setUp();
-    assert.equal(plan().problem, 'the volume data was not saved (its node a did not respond)');
+    assert.equal(
+      backups.problem,
+      'the volume data was not saved (its node a did not respond), so it has no complete backup',
+    );
   }
 });
 
@@ -420,7 +422,7 @@ test("a volume's own health says that the last backup lacks it", async () => {
   addVolume();
   refuse('snapshot');
   await setUp();
-  assert.match((await warning()) ?? '', /missing from the last backup/);
+  assert.match((await warning()) ?? '', /was not saved.*broken/);
   replies.snapshot = snapshot;
   await backUp();
   assert.equal(await warning(), null);
@@ -431,7 +433,7 @@ test("a volume's own health says that the last backup lacks it", async () => {
 });
 
 test("a deploy that mounts another volume, or another tenant's namesake, does not fail a backup", async () => {
-  const { setUp, addVolume, repository, apply, plan } = backupCluster();
+  const { setUp, addVolume, repository, apply, backups } = backupCluster();
   addVolume({ name: 'other' });
   addVolume({ id: 'v2', tenant: 'acme' });
   repository.before.saveStream = () => {
@@ -439,7 +441,7 @@ test("a deploy that mounts another volume, or another tenant's namesake, does no
     assert.ok(apply({ type: 'task-create', task: mounting({ id: 'new' }) }).ok);
   };
   await setUp();
-  assert.equal(plan().problem, null);
+  assert.equal(backups.problem, null);
 });
 
 test('a password that cannot be decrypted opens no repository, and the error has the remedy', async (t) => {
@@ -455,12 +457,12 @@ test('a password that cannot be decrypted opens no repository, and the error has
 });
 
 test("a node's own reason for not copying a volume is reported", async (t) => {
-  const { setUp, addVolume, service, plan } = backupCluster();
+  const { setUp, addVolume, service, backups } = backupCluster();
   addVolume();
   t.mock.method(service, 'open', () => ({
     ask: async () => conflict('the disk is full'),
     [Symbol.dispose]() {},
   }));
   await setUp();
-  assert.match(plan().problem ?? '', /the volume data was not saved \(the disk is full\)/);
+  assert.match(backups.problem ?? '', /the volume data was not saved \(the disk is full\)/);
 });

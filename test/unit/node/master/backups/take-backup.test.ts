@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { copyLimitMs } from '../../../../../node/master/backups/take-backup.ts';
+import { copyLimitMs } from '../../../../../node/master/backups/save-set.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { VOLUME_BYTES, type Volume, type VolumeRequest } from '../../../../../protocols/schema/volume.ts';
 import { putTenant } from '../../../../support/builders/tenants.ts';
@@ -36,11 +36,13 @@ function setUp() {
   add('db');
   add('uploads');
   deploy({ id: 'f1' }, 'db', 'uploads');
+  const unsaved = () =>
+    cluster.stateStore.volumes.ready().flatMap(({ name, unsaved }) => (unsaved ? name : []));
   const saved = () =>
     repository.snapshots
       .filter(({ file }) => file.endsWith('.tar'))
       .map(({ file, content }) => `${file} ${content}`);
-  return { ...cluster, node, copies, add, deploy, saved, problem: () => cluster.plan().problem };
+  return { ...cluster, node, copies, add, deploy, saved, unsaved, problem: () => cluster.backups.problem };
 }
 
 test("a function's volumes are copied together, and saved one by one", async () => {
@@ -78,13 +80,16 @@ test('a function whose volumes are on two nodes cannot run, so each node copies 
   assert.deepEqual({ copies, problem: problem() }, { copies: ['db+uploads', 'moved'], problem: null });
 });
 
-test('volumes that cannot be copied together are saved, but the backup is not complete', async () => {
-  const { setUp: backUp, node, saved, problem, plan, open } = setUp();
+test('volumes that cannot be copied together are saved, but their set is not complete', async () => {
+  const { setUp: backUp, node, saved, problem, repository, open } = setUp();
   node.refusal = (ids) => (ids.length > 1 ? 'the disk is too small' : null);
   await backUp();
   assert.equal(saved().length, 2);
-  assert.match(problem() ?? '', /^the volumes db, uploads may not fit each other.*the disk is too small/);
-  assert.deepEqual({ unsaved: plan().unsaved, jobs: open.size }, { unsaved: [], jobs: 0 });
+  assert.match(problem() ?? '', /^the volume db may not fit its function's others.*the disk is too small/);
+  assert.partialDeepStrictEqual((await repository.catalog()).backups, [
+    { isComplete: false, isStateComplete: true, volumes: [{ isComplete: false }, { isComplete: false }] },
+  ]);
+  assert.equal(open.size, 0);
 });
 
 test('so are those on a node of 0.6.0, which copies only the first', async () => {
@@ -92,19 +97,19 @@ test('so are those on a node of 0.6.0, which copies only the first', async () =>
   node.isOld = true;
   await backUp();
   assert.deepEqual(saved(), ['default_db.tar db', 'default_uploads.tar uploads']);
-  assert.match(problem() ?? '', /may not fit each other.*upgrade fsched on node a/);
+  assert.match(problem() ?? '', /may not fit its function's others.*upgrade fsched on node a/);
 });
 
 for (const step of ['snapshot', 'read'] as const)
   test(`a volume that fails its ${step} does not keep the function's others from being saved`, async () => {
-    const { setUp: backUp, node, replies, saved, problem, plan } = setUp();
+    const { setUp: backUp, node, replies, saved, problem, unsaved } = setUp();
     const { read } = replies;
     if (step === 'snapshot') node.refusal = (ids) => (ids.includes('db') ? 'it is damaged' : null);
     else replies.read = (request) => (request.volume.id === 'db' ? null : (read?.(request) ?? null));
     await backUp();
     assert.deepEqual(saved(), ['default_uploads.tar uploads']);
-    assert.match(problem() ?? '', /^the volume db was not saved \([^;]*\)$/);
-    assert.deepEqual(plan().unsaved, ['db']);
+    assert.match(problem() ?? '', /^the volume db was not saved \([^;]*\), so it has no complete backup$/);
+    assert.deepEqual(unsaved(), ['db']);
   });
 
 test('a volume that went back in time is left out of its group', async (t) => {

@@ -66,7 +66,7 @@ test("a tenant sees and restores only its own volumes, and none of a deleted nam
     rest.call(method, path, body, { 'fsched-tenant': 'acme' });
   const listed = async () =>
     ((await call('GET', '/backups')).json as { backups: { volumes: unknown }[] }).backups[0]?.volumes;
-  assert.deepEqual(await listed(), [{ name: 'books', tenant: 'acme' }]);
+  assert.deepEqual(await listed(), [{ name: 'books', tenant: 'acme', complete: true }]);
   assert.equal((await call('POST', '/volumes/data/restore', { as: 'copy' })).status, 404);
   assert.equal((await call('POST', '/volumes/books/restore', { as: 'copy' })).status, 200);
   assert.deepEqual(world.imported, ['acme/copy: books v2']);
@@ -205,7 +205,7 @@ test('a restored cluster says so if its backup has been removed', async () => {
 
 test('a restored cluster prunes nothing until its volumes are back', async () => {
   const { loseNodes, restores, wait } = await setUp();
-  const prune = () => restores.unlessRestoring(async () => 'pruned');
+  const prune = () => restores.unlessInUse(async () => 'pruned');
   await loseNodes();
   assert.equal(await prune(), null);
   await wait(1000);

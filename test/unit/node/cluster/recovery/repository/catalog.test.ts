@@ -4,6 +4,7 @@ import {
   ABANDONED_MS,
   catalogOf,
   chooseBackup,
+  copiesBy,
   expiredBackups,
   expiredIn,
   finishedBy,
@@ -75,7 +76,6 @@ test('the newest copy is in the newest finished backup that has the volume', () 
     onDay(2, STATE, VOLUME, KEYS),
     onDay(3, STATE, KEYS),
     onDay(4, STATE, VOLUME),
-    onDay(5, VOLUME, KEYS),
   );
   assert.equal(fittingCopies(backups, [KEY])[0]?.snapshot, 'volume2');
   assert.equal(
@@ -107,16 +107,16 @@ test('old backups expire, except the last three and the last copy of a volume th
     ...[3, 4, 5, 6, 7].map((day) => onDay(day, STATE, KEYS)),
   );
   const expired = (day: number, volumes = [KEY]) =>
-    expiredIn(catalog, { keepMs: 4 * DAY_MS, nowMs: day * DAY_MS + 500, volumes }).join(' ');
+    expiredIn(catalog, { keepMs: 4 * DAY_MS, nowMs: day * DAY_MS + 500, groups: [volumes] }).join(' ');
   assert.equal(expired(5), '');
-  assert.equal(expired(7), 'keys1 state1 volume1');
-  assert.equal(expired(7, []), 'keys2 state2 volume2 keys1 state1 volume1');
-  assert.equal(expired(9999), 'keys4 state4 keys3 state3 keys1 state1 volume1');
+  assert.equal(expired(7), 'state2 state1 volume1 keys1');
+  assert.equal(expired(7, []), 'state2 volume2 keys2 state1 volume1 keys1');
+  assert.equal(expired(9999), 'state4 keys4 state3 keys3 state2 state1 volume1 keys1');
 });
 
 test('the parts of an unfinished backup expire after a day', () => {
   const expired = (nowMs: number) =>
-    expiredIn(read(onDay(0, STATE, VOLUME)), { keepMs: 0, nowMs, volumes: [KEY] });
+    expiredIn(read(onDay(0, STATE, VOLUME)), { keepMs: 0, nowMs, groups: [[KEY]] });
   assert.deepEqual(expired(ABANDONED_MS + 500), []);
   assert.deepEqual(expired(ABANDONED_MS + 501), ['state0', 'volume0']);
 });
@@ -131,7 +131,7 @@ test('a backup of a clock that was ahead does not stay the newest', () => {
 
 const daysOf = (...keys: Part[]) => read(...keys.map((each, day) => onDay(day, STATE, each))).backups;
 const expiredOf = (...keys: Part[]) =>
-  expiredBackups(daysOf(...keys), { keepMs: DAY_MS, nowMs: 99 * DAY_MS, volumes: [] }).map(({ id }) => id);
+  expiredBackups(daysOf(...keys), { keepMs: DAY_MS, nowMs: 99 * DAY_MS, groups: [] }).map(({ id }) => id);
 
 test('only complete backups count as the last three', () => {
   assert.deepEqual(expiredOf(KEYS, KEYS, KEYS, FAILED, FAILED, KEYS), ['b4', 'b3', 'b0']);
@@ -151,4 +151,51 @@ test('a failed backup is chosen only by its very time, or for lack of another', 
   assert.equal(chosen(2 * DAY_MS - 1), 'b1');
   assert.equal(chosen(DAY_MS - 1), 'b0');
   assert.equal(chosen(-1), undefined);
+});
+
+const PARTIAL = { ...FAILED, sets: 1 };
+const IN_SET = { ...VOLUME, setId: 'v' };
+const WHOLE = { part: 'set', setId: 'v', isComplete: true } as const;
+
+test('a volume counts only with its set, and a complete set is preferred to a newer one that is not', () => {
+  const catalog = read(
+    onDay(1, STATE, IN_SET, WHOLE, PARTIAL),
+    onDay(2, STATE, IN_SET, { ...WHOLE, isComplete: false }, PARTIAL),
+    onDay(3, STATE, IN_SET, PARTIAL),
+  );
+  const { backups, unfinished } = catalog;
+  assert.deepEqual(
+    backups.map(({ isComplete }) => isComplete),
+    [false, false, true],
+  );
+  assert.deepEqual(
+    unfinished.map(({ snapshot }) => snapshot),
+    ['volume3'],
+  );
+  assert.equal(chooseBackup(backups)?.id, 'b3');
+  assert.equal(fittingCopies(backups, [KEY])[0]?.snapshot, 'volume1');
+  assert.equal(fittingCopies(backups.slice(0, 2), [KEY])[0]?.snapshot, 'volume2', 'for lack of another');
+});
+
+test('a set that followed its keys is not given for a time before it, unless that names the backup', () => {
+  const late = onDay(1, IN_SET, WHOLE).map((each) => ({ ...each, time: new Date(2 * DAY_MS).toISOString() }));
+  const { backups } = read(onDay(1, STATE, PARTIAL), late);
+  const countBy = (atMs: number) => fittingCopies(copiesBy(backups, atMs), [KEY]).length;
+  assert.deepEqual(
+    { named: countBy(DAY_MS), between: countBy(1.5 * DAY_MS), after: countBy(2 * DAY_MS) },
+    { named: 1, between: 0, after: 1 },
+  );
+});
+
+test('the failed backups of 0.7.1 expire, apart from the last complete and the newest copy of a volume', () => {
+  const catalog = read(
+    ...[1, 2].map((day) => onDay(day, STATE, VOLUME, KEYS)),
+    ...[3, 4].map((day) => onDay(day, STATE, VOLUME, FAILED)),
+    ...[5, 6, 7].map((day) => onDay(day, STATE, PARTIAL)),
+  );
+  assert.equal(fittingCopies(catalog.backups, [KEY])[0]?.snapshot, 'volume4');
+  assert.equal(
+    expiredIn(catalog, { keepMs: 0, nowMs: 99 * DAY_MS, groups: [[KEY]] }).join(' '),
+    'state4 state3 volume3 keys3 state2 state1 volume1 keys1',
+  );
 });

@@ -41,7 +41,7 @@ for (const kind of ['restic', 'the fake'])
     assert.equal(await repository.id(), null);
     await repository.create();
     assert.ok(await repository.id());
-    await repository.saveStream('b1', { part: 'state' }, 'state', bytesOf('the state'));
+    const state = await repository.saveStream('b1', { part: 'state' }, 'state', bytesOf('the state'));
     async function* broken() {
       yield randomBytes(2 ** 20);
       throw new Error('the node has died');
@@ -50,15 +50,15 @@ for (const kind of ['restic', 'the fake'])
     await repository.unlock();
     await repository.saveStream('b1', VOLUME, 'a.tar', bytesOf('files'));
     assert.equal((await repository.catalog()).unfinished.length, 2);
-    await repository.saveFile('b1', KEYS, root.at('cluster-key'));
+    await repository.verify(await repository.saveFile('b1', KEYS, root.at('cluster-key')));
     const [backup = assert.fail()] = (await repository.catalog()).backups;
     const { part: _, ...volume } = VOLUME;
     assert.equal(backup.volumes.length, 1);
     assert.partialDeepStrictEqual(backup, { id: 'b1', clusterId: 'c', series: 's', volumes: [volume] });
     assert.equal(await textOf(repository.read(backup.volumes[0]?.snapshot ?? '', 'a.tar')), 'files');
-    await assert.rejects(textOf(repository.read(backup.state, 'a.tar')));
-    await repository.verify({ snapshot: backup.state, file: 'state' });
-    await assert.rejects(repository.verify({ snapshot: backup.state, file: 'a.tar' }));
+    await assert.rejects(textOf(repository.read(state.snapshot, 'a.tar')));
+    await repository.verify(state);
+    await assert.rejects(repository.verify({ ...state, file: 'a.tar' }));
     assert.equal(await repository.hasUnreadableSnapshot(), false);
     await repository.check(0);
     await repository.remove([backup.keys]);

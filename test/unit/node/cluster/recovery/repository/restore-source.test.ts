@@ -17,10 +17,19 @@ import { openLevelLogStore } from '../../../../../../node/cluster/store/level-lo
 import { SUPPORTED_LEVEL } from '../../../../../../protocols/schema/features.ts';
 import { directoryWith } from '../../../../../support/builders/directories.ts';
 import { aVolume } from '../../../../../support/builders/volumes.ts';
+import type { FakeRepository } from '../../../../../support/fake-repository.ts';
 import { backupCluster, KEY } from '../../../master/backups/fixture.ts';
+import { TASK } from '../../state/fixtures.ts';
 import { backupOf, bytesOf } from '../fixtures.ts';
 
 const ACCESS = { address: '/moved', credentials: { password: 'new password' } };
+
+/** Leaves what 0.7.1 writes. */
+function removeSets(repository: FakeRepository): void {
+  repository.snapshots = repository.snapshots
+    .filter(({ tags }) => !tags.includes('part=set'))
+    .map((each) => ({ ...each, tags: each.tags.filter((tag) => !/^(sets|setId)=/.test(tag)) }));
+}
 
 /** The second of three backups lacks the volume `data`, and only the third has `late`. */
 async function setUp(t: TestContext) {
@@ -109,10 +118,10 @@ test('a volume whose backup ends in damage is named, and the rest is restored', 
   assert.ok(readdirSync(dataDir).includes('log'));
 });
 
-test('a restore passes over the failed backups, and says which', async (t) => {
-  const { restoreAt, replies, backUp, clock } = await setUp(t);
+test('a restore passes over the backups whose state has failed, and says which', async (t) => {
+  const { restoreAt, world, backUp, clock } = await setUp(t);
   const completeMs = clock.nowMs();
-  replies.snapshot = () => null;
+  world.missing.add(TASK.sha256);
   await backUp();
   await backUp();
   await backUp();
@@ -126,8 +135,10 @@ test('a restore passes over the failed backups, and says which', async (t) => {
 });
 
 test('a failed backup that is named by its time is restored as incomplete', async (t) => {
-  const { restoreAt, firstMs } = await setUp(t);
-  assert.partialDeepStrictEqual(await restoreAt(firstMs + 1000), { isComplete: false, passedOverAtMs: [] });
+  const { restoreAt, world, backUp, clock } = await setUp(t);
+  world.missing.add(TASK.sha256);
+  await backUp();
+  assert.partialDeepStrictEqual(await restoreAt(clock.nowMs()), { isComplete: false, passedOverAtMs: [] });
 });
 
 test('a later backup with an unreadable snapshot is told from one that was interrupted', async (t) => {
@@ -145,9 +156,9 @@ test('a later backup with an unreadable snapshot is told from one that was inter
 });
 
 test('a restore does not go back for days unless it is told to', async (t) => {
-  const { restoreAt, repository, replies, backUp, clock } = await setUp(t);
+  const { restoreAt, repository, world, backUp, clock } = await setUp(t);
   const completeMs = clock.nowMs();
-  replies.snapshot = () => null;
+  world.missing.add(TASK.sha256);
   clock.advance(MAX_PASSED_OVER_MS - 1000);
   await backUp();
   assert.ok(await sourceIn(repository, { ...ACCESS, atMs: undefined }));
@@ -156,12 +167,13 @@ test('a restore does not go back for days unless it is told to', async (t) => {
   assert.equal((await restoreAt(completeMs)).isComplete, true);
 });
 
-test('a restore takes no volume from a failed backup that it has passed over', async (t) => {
-  const { restoreAt, replies, backUp, clock } = await setUp(t);
+test('a restore takes no volume from a failed backup of 0.7.1 that it has passed over', async (t) => {
+  const { restoreAt, repository, replies, backUp, clock } = await setUp(t);
   const completeMs = clock.nowMs();
   const { snapshot = assert.fail() } = replies;
   replies.snapshot = (request) => (request.volume.name === 'data' ? null : snapshot(request));
   await backUp();
+  removeSets(repository);
   const { passedOverAtMs, volumes } = await restoreAt(undefined);
   assert.deepEqual(passedOverAtMs, [completeMs + 1000]);
   assert.deepEqual(
@@ -172,7 +184,7 @@ test('a restore takes no volume from a failed backup that it has passed over', a
 
 test('the restored plan calls its own backup the last complete one, and the one before is named', async (t) => {
   const { restoreAt, firstMs, dataDir, clock } = await setUp(t);
-  assert.equal((await restoreAt(undefined)).earlierAtMs, firstMs);
+  assert.equal((await restoreAt(undefined)).earlierAtMs, firstMs + 1000);
   await using store = await openLevelLogStore({ directory: join(dataDir, 'log') });
   const { image, entries } = await store.load();
   assert.deepEqual((await replayLog(store, image, entries)).backupPlan?.complete, {
@@ -187,6 +199,7 @@ test('backups of 0.6.0 that lack a volume are passed over too', async (t) => {
     const completeMs = clock.nowMs();
     replies.snapshot = () => null;
     for (let count = 0; count < failures; count++) await backUp();
+    removeSets(repository);
     for (const each of repository.snapshots)
       each.tags = each.tags.filter((tag) => !tag.startsWith('isComplete'));
     const { isComplete, passedOverAtMs, volumes } = await restoreAt(undefined);
@@ -196,4 +209,23 @@ test('backups of 0.6.0 that lack a volume are passed over too', async (t) => {
     );
     assert.ok(volumes.every(({ savedAtMs, isOlder }) => savedAtMs === completeMs && !isOlder));
   }
+});
+
+test('a volume that has failed for weeks ages neither the state nor another volume', async (t) => {
+  const { restoreAt, replies, backUp, clock } = await setUp(t);
+  const completeMs = clock.nowMs();
+  const { snapshot = assert.fail() } = replies;
+  replies.snapshot = (request) => (request.volume.name === 'data' ? null : snapshot(request));
+  for (let week = 0; week < 5; week++) {
+    clock.advance(7 * 86_400_000);
+    await backUp();
+  }
+  assert.partialDeepStrictEqual(await restoreAt(undefined), {
+    isComplete: true,
+    passedOverAtMs: [],
+    volumes: [
+      { name: 'data', savedAtMs: completeMs, isOlder: true },
+      { name: 'other', savedAtMs: clock.nowMs(), isOlder: false },
+    ],
+  });
 });
