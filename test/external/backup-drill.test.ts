@@ -67,10 +67,10 @@ test('a cluster that has lost every data directory serves again, with every row 
     const master = await cluster.master();
     const victim = role === 'master' ? master : home;
     const { complete_at: before } = await plan();
-    const saved = master.logs.split('volume backed up').length;
+    const saved = master.logs.split('volume stored').length;
     await begin();
     // The master dies between the parts of a backup, and the other node before it is asked for its volume.
-    if (role === 'master') await untilLogged(master, 'volume backed up', saved);
+    if (role === 'master') await untilLogged(master, 'volume stored', saved);
     await victim.kill('SIGKILL');
     await cluster.master();
     await eventually('the end of the backup', async () => (await plan()).state === 'waiting');

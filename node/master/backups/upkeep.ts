@@ -1,11 +1,13 @@
 /** Reads each backup back, checks the repository, and removes old backups. */
 import type { BackupPlan } from '../../../protocols/schema/backup-plan.ts';
 import { messageOf } from '../../../protocols/schema/outcome.ts';
+import type { Volume } from '../../../protocols/schema/volume.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import {
   expiredIn,
   type Retention,
   type SavedFile,
+  type VolumeKey,
   volumeKeyOf,
 } from '../../cluster/recovery/repository/catalog.ts';
 import type { BackupRepository } from '../../cluster/recovery/repository/repository.ts';
@@ -32,14 +34,21 @@ export interface NewBackup extends Pick<BackupPlan, 'repositoryId'> {
   readonly isStateComplete: boolean;
 }
 
-export const retentionOf = (
-  { keepSeconds }: Pick<BackupPlan, 'keepSeconds'>,
+export function retentionOf(
+  { keepSeconds, restoring }: Pick<BackupPlan, 'keepSeconds'> & Partial<Pick<BackupPlan, 'restoring'>>,
   { stateStore, clock }: Pick<UpkeepDependencies, 'stateStore' | 'clock'>,
-): Retention => ({
-  keepMs: 1000 * keepSeconds,
-  nowMs: clock.nowMs(),
-  groups: volumeGroups(stateStore).map((group) => group.map((each) => volumeKeyOf(each, stateStore.tenants))),
-});
+): Retention {
+  const groups = volumeGroups(stateStore);
+  const keysOf = (group: readonly Volume[]): VolumeKey[] =>
+    group.map((each) => volumeKeyOf(each, stateStore.tenants));
+  const waiting = groups.filter((group) => group.some(({ node }) => restoring?.nodes.includes(node)));
+  return {
+    keepMs: 1000 * keepSeconds,
+    nowMs: clock.nowMs(),
+    groups: groups.map(keysOf),
+    ...(restoring && { restoring: { backup: restoring.backup, groups: waiting.map(keysOf) } }),
+  };
+}
 
 export class Upkeep {
   readonly #signal: AbortSignal;

@@ -108,7 +108,7 @@ export class VolumeRestores extends PeriodicService {
   }
 
   get isInUse(): boolean {
-    return this.#users > 0 || Boolean(this.#deps.plans.plan?.restoring);
+    return this.#users > 0;
   }
 
   /** Pruning locks the repository and rewrites its data, so `work` is left out during a use, and later ones wait for it. */
@@ -211,9 +211,10 @@ export class VolumeRestores extends PeriodicService {
     if (!listed.ok) return [listed.error.message];
     const at = listed.value.findIndex(({ id }) => id === backup);
     const restored = listed.value[at];
-    if (!restored?.state) return ['the repository no longer has that backup: use "fsched volume restore"'];
+    if (restored === undefined)
+      return ['the repository no longer has that backup: use "fsched volume restore"'];
     const problems: string[] = [];
-    for (const volume of this.#pending()) {
+    for (const volume of this.#pending().sort((a, b) => a.sizeBytes - b.sizeBytes)) {
       // Its function does not start before all of these copies are on one node.
       const copies = this.#copiesOf(mountedWith(volume, stateStore), listed.value.slice(at));
       const copy = copies.find(({ name }) => name === volume.name);

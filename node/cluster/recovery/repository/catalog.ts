@@ -270,6 +270,8 @@ export interface Retention {
   readonly groups: readonly (readonly VolumeKey[])[];
   /** The ids of the backups that still get sets. */
   readonly open?: ReadonlySet<string>;
+  /** The backup that this cluster was restored from, and the functions that still wait for their volumes. */
+  readonly restoring?: Pick<Retention, 'groups'> & { readonly backup: string };
 }
 
 /** Backups that may or may not be complete stay until enough are known to be. */
@@ -292,11 +294,16 @@ const neededCopies = (backups: readonly SavedBackup[], group: readonly VolumeKey
 
 /** Returns the snapshots to remove. A needed copy keeps neither the state nor other functions' volumes with it. */
 export function expiredIn({ backups, unfinished }: Catalog, retention: Retention): string[] {
-  const { groups, open = new Set(), nowMs } = retention;
-  const needed = new Set(groups.flatMap((group) => neededCopies(backups, group)));
+  const { groups, open = new Set(), restoring, nowMs } = retention;
+  const restored = backups.find(({ id }) => id === restoring?.backup);
+  const sources = restored === undefined ? [] : backups.slice(backups.indexOf(restored));
+  const needed = new Set([
+    ...groups.flatMap((group) => neededCopies(backups, group)),
+    ...(restoring?.groups ?? []).flatMap((group) => fittingCopies(sources, group)),
+  ]);
   const expired = expiredBackups(backups, retention).flatMap((backup) => {
     const volumes = backup.volumes.filter((copy) => needed.has(copy));
-    const stays = volumes.length > 0 || open.has(backup.id);
+    const stays = volumes.length > 0 || open.has(backup.id) || backup === restored;
     const kept = new Set(stays ? snapshotsOf({ ...backup, state: null, volumes }) : []);
     return snapshotsOf(backup).filter((snapshot) => !kept.has(snapshot));
   });

@@ -197,19 +197,28 @@ test('a restored cluster does not replace files that the operator has brought ba
 
 test('a restored cluster says so if its backup has been removed', async () => {
   const { loseNodes, repository, restores, wait } = await setUp();
-  await repository.remove(['s1']);
+  repository.snapshots = repository.snapshots.filter(({ tags }) => !tags.includes('backup=b1'));
   await loseNodes();
   await wait(1000);
   assert.match(restores.healthWarning ?? '', /no longer has that backup/);
 });
 
-test('a restored cluster prunes nothing until its volumes are back', async () => {
-  const { loseNodes, restores, wait } = await setUp();
-  const prune = () => restores.unlessInUse(async () => 'pruned');
+test('a volume that a restored cluster cannot import yet keeps its own copy, and the rest is pruned', async () => {
+  const { loseNodes, replies, wait, backUp, clock, repository, world } = await setUp();
+  replies.create = ({ volume }) =>
+    volume.name === 'data' ? { type: 'refused', code: 'VOLUME', message: 'no space' } : { type: 'volume' };
   await loseNodes();
-  assert.equal(await prune(), null);
   await wait(1000);
-  assert.equal(await prune(), 'pruned');
+  await wait(3_600_000);
+  for (let count = 0; count < 3; count++) await backUp();
+  const old = (await repository.catalog()).backups.filter(({ atMs }) => clock.nowMs() - atMs > 3_600_000);
+  assert.deepEqual(
+    old.map(({ id, state, volumes }) => `${id} ${state} ${volumes.map(({ name }) => name)}`),
+    ['b2 null data', 'b1 null data'],
+  );
+  delete replies.create;
+  await wait(RETRY_MS);
+  assert.equal(world.imported.at(-1), 'default/data: data v1');
 });
 
 test('a restored cluster takes a volume that its backup lacks from the one before', async () => {
