@@ -137,8 +137,12 @@ export async function awaitBackup(flags: ApiFlags): Promise<Plan> {
 interface Listed {
   readonly finished_at: string;
   readonly complete: boolean | null;
-  readonly has_state?: boolean;
-  readonly volumes: readonly (Record<'name' | 'tenant', string> & { readonly complete?: boolean })[];
+  readonly has_state?: boolean | undefined;
+  readonly volumes: readonly {
+    readonly name: string;
+    readonly tenant: string;
+    readonly complete?: boolean | undefined;
+  }[];
 }
 
 const COLUMNS: readonly Column<Listed>[] = [
