@@ -39,6 +39,7 @@ export class World implements Surroundings, Disposable {
   /** What has ended a node, or would have ended a real one. */
   readonly failures: unknown[] = [];
   onLog: (line: LogLine) => void = () => {};
+  onExecution: Surroundings['onExecution'] = () => {};
 
   constructor(seed: number) {
     this.random = prng(seed);

@@ -45,6 +45,11 @@ function runTool(tool: string, from: string, to: string, inner: string): void {
   else cpSync(from, tool.startsWith('mirror') ? join(to, MIRRORED) : to, { recursive: true });
 }
 
+interface Host extends Pick<ProcessSetup, 'onExecution'> {
+  readonly name: string;
+  readonly faults: ProcessFaults;
+}
+
 export class SimulatedExecutor implements NodeExecutor {
   readonly instanceApis = new InstanceApis();
   readonly usage: UsageMeter;
@@ -61,15 +66,12 @@ export class SimulatedExecutor implements NodeExecutor {
   readonly runsImages = true;
   /** The processes that have not ended, by pid. */
   readonly processes = new Map<number, SimulatedProcess>();
-  readonly #node: { readonly name: string; readonly faults: ProcessFaults };
+  readonly #node: Host;
   readonly #deps: ProcessExecutorDependencies;
   /** Linux has no higher pid, so the emulated resctrl finds no real process for a simulated one. */
   #lastPid = 2 ** 22;
 
-  constructor(
-    node: { readonly name: string; readonly faults: ProcessFaults },
-    deps: ProcessExecutorDependencies,
-  ) {
+  constructor(node: Host, deps: ProcessExecutorDependencies) {
     this.#node = node;
     this.#deps = deps;
     this.sandboxNotice = node.faults.lacksSandbox ? { trustedOnly: true } : {};
@@ -150,7 +152,8 @@ export class SimulatedExecutor implements NodeExecutor {
       mounts.set(path, lease.value.source);
     }
     if (kill.aborted) return fail(KILLED);
-    const process = create({ launch, pid, mounts, clock, kill, nodeName: this.#node.name });
+    const { name: nodeName, onExecution } = this.#node;
+    const process = create({ launch, pid, mounts, clock, kill, nodeName, onExecution });
     const leases = held.move();
     this.starts.cold += 1;
     this.processes.set(pid, process);

@@ -11,6 +11,7 @@ import type { QueueSending, Source } from '../../../../node/calls/sources/types.
 import type { System } from '../../../../node/daemon/system.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { unconfined } from '../../../support/builders/permits.ts';
+import { Queues } from './queues.ts';
 import { Repositories } from './restic.ts';
 
 const ROUND_TRIP_MS = 30;
@@ -31,6 +32,8 @@ type OutsidePorts = Pick<
 
 export class Outside {
   readonly repositories = new Repositories();
+  /** The messages that wait for triggers, by a RabbitMQ queue's name or an SQS queue's URL. */
+  readonly queues = new Queues();
   /** The requests that were accepted: those of webhooks, heartbeats and HTTP destinations. */
   readonly posts: Post[] = [];
   /** The messages that SQS queues have accepted. */
@@ -41,7 +44,6 @@ export class Outside {
   fault: (receiver: Receiver, address: string) => string | null = () => null;
   readonly #pair = selfSigned('simulated');
 
-  /** Brokers have no messages. `test/model/brokers/` simulates those that do. */
   portsOf(clock: Clock, random: Random): OutsidePorts {
     const reach = async (receiver: Receiver, address: string): Promise<string | null> => {
       await pause(clock, ROUND_TRIP_MS);
@@ -76,11 +78,14 @@ export class Outside {
       });
       return AbortSignal.any([signal, lost.signal]);
     };
-    const sourceAt = (address: string): Source => ({
+    const sourceAt = (address: string, queue: string): Source => ({
       check: () => reaching('broker', address, () => undefined),
       backlog: () => reaching('broker', address, () => ({ messages: 0, partitions: null })),
-      next: (signal) => pause(clock, 5000, signal).then(() => reaching('broker', address, () => null)),
-      eventOf: () => '{}',
+      next: async (signal) => {
+        await pause(clock, 5000, signal);
+        return reaching('broker', address, () => (signal.aborted ? null : this.queues.batchOf(queue, clock)));
+      },
+      eventOf: (messages) => `{"Records":[${messages.map(({ json }) => json).join()}]}`,
       async close() {},
     });
     return {
@@ -93,10 +98,15 @@ export class Outside {
         this.posts.push({ atMs: clock.nowMs(), url, headers: { ...headers }, body });
         return succeed(undefined);
       },
-      connectBroker: async ({ url }, _access, signal): Promise<Broker> => ({
+      connectBroker: async ({ url, queue }, _access, signal): Promise<Broker> => ({
         blocked: null,
         check: () => reaching('broker', url, () => undefined),
-        consume: () => reaching('broker', url, () => sessionAt(url, signal)),
+        consume: (onDelivery) =>
+          reaching('broker', url, () => {
+            const session = sessionAt(url, signal);
+            this.queues.consume(queue, clock, session, onDelivery);
+            return session;
+          }),
       }),
       spawnHost: (onMessage) => {
         const links = new LocalLinks(clock);
@@ -104,7 +114,7 @@ export class Outside {
           confine: unconfined,
           clock,
           random,
-          connect: async ({ settings }) => sourceAt(settings.name),
+          connect: async ({ settings }) => sourceAt(settings.name, settings.sqs?.queueUrl ?? ''),
           callGateway: (address, { tenant, functionName }, call) =>
             links.callByName(address, { tenant, reference: functionName }, call),
           send: (message) => clock.soon(() => onMessage(message)),

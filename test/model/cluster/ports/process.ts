@@ -20,6 +20,16 @@ import type { HandlerException } from '../../../../protocols/schema/function.ts'
 import { variableOf } from '../../../../protocols/schema/secret.ts';
 import { ProcessClock } from './process-clock.ts';
 
+/** What a function's code can see when it is loaded, and at each call. */
+export interface Execution extends Pick<ProcessSetup, 'launch' | 'mounts'> {
+  readonly source: string;
+  readonly variables: Readonly<Record<string, string>>;
+  /** The event as JSON, a request's body or else its target, or a command's arguments. Empty if there is none. */
+  readonly input: string;
+  /** The id of the run or call, if the code is told it. */
+  readonly id: string | undefined;
+}
+
 export interface ProcessSetup {
   readonly launch: LaunchSpec;
   readonly pid: number;
@@ -28,6 +38,7 @@ export interface ProcessSetup {
   readonly mounts: ReadonlyMap<string, string>;
   readonly clock: Clock;
   readonly kill: AbortSignal;
+  readonly onExecution: (execution: Execution) => void;
 }
 
 type Handler = (event: unknown, context: object) => unknown;
@@ -49,6 +60,7 @@ export class SimulatedProcess {
     network: false,
     pinned: true,
   } as const;
+  readonly launch: LaunchSpec;
   readonly pid: number;
   readonly cpus: readonly number[];
   readonly preparedAtMs: number;
@@ -60,11 +72,13 @@ export class SimulatedProcess {
   protected readonly setup: ProcessSetup;
   readonly #output = { stdout: '', stderr: '' };
   #exports: Record<string, Handler> = {};
+  #loaded: Pick<Execution, 'source' | 'variables'> = { source: '', variables: {} };
   #timers = 0;
   readonly #spins: { readonly fromMs: number; untilMs?: number }[] = [];
 
   constructor(setup: ProcessSetup) {
     this.setup = setup;
+    this.launch = setup.launch;
     this.pid = setup.pid;
     this.cpus = setup.launch.cpus;
     this.clock = new ProcessClock(setup.clock, 0);
@@ -166,6 +180,10 @@ export class SimulatedProcess {
         });
       },
     };
+    this.#loaded = { source, variables: env };
+    const words =
+      launch.job.kind === 'command' ? argv.slice(1).filter((word) => !word.endsWith('main.js')) : [];
+    this.#observe(variables.FSCHED_PARAMETERS ?? words.join(' '), variables.FSCHED_RUN_ID);
     new Function(...Object.keys(globals), source)(...Object.values(globals));
   }
 
@@ -173,7 +191,9 @@ export class SimulatedProcess {
     event: unknown,
     requestId: string,
     variables: Readonly<Record<string, string>> = {},
+    input = JSON.stringify(event),
   ): Promise<Result> {
+    this.#observe(input, requestId);
     const { deployment, function: own } = this.setup.launch.process;
     const context = { requestId, functionName: own?.name, functionVersion: String(own?.version), variables };
     try {
@@ -182,6 +202,11 @@ export class SimulatedProcess {
     } catch (error) {
       return { exception: exceptionOf(error) };
     }
+  }
+
+  #observe(input: string, id: string | undefined): void {
+    const { launch, mounts, onExecution } = this.setup;
+    onExecution({ ...this.#loaded, launch, mounts, input, id: id || undefined });
   }
 
   #guarded(task: () => void): void {

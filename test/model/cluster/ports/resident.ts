@@ -82,16 +82,18 @@ export class SimulatedResident extends SimulatedProcess implements ResidentProce
     onFrozen?.({ pids: [this.pid] });
   }
 
-  /** Each connection serves one request, whose body is not read. */
+  /** Each connection serves one request, whose body the handler does not get. */
   connect(): ServerConnection {
     let isReleased = false;
+    let piped = '';
     return {
       isReused: false,
       isRequestSent: true,
-      send: ({ method, target }, _traceparent, listener) => {
+      send: ({ method, target }, _traceparent, listener, whole) => {
         void this.ended.then(() => isReleased || listener.onError('it closed the connection', 'unknown'));
         this.clock.after(1, async () => {
-          const result = await this.call({ method, target }, '');
+          const input = String(Buffer.from(whole ?? [])) || piped || target;
+          const result = await this.call({ method, target }, '', {}, input);
           const { status = 200, body = '' } =
             ('json' in result ? JSON.parse(result.json) : { status: 500 }) ?? {};
           if (isReleased || this.hasEnded) return;
@@ -100,7 +102,7 @@ export class SimulatedResident extends SimulatedProcess implements ResidentProce
           if (!isReleased) listener.onEnd(false);
         });
       },
-      pipe: (input) => void input.resume(),
+      pipe: (input) => void input.on('data', (chunk) => (piped += chunk)),
       breakOffRequest() {},
       pause() {},
       resume() {},

@@ -15,6 +15,7 @@ import { MEMORY, type ProcessFaults, SimulatedExecutor } from './executor.ts';
 import { SimulatedMesh } from './mesh.ts';
 import type { Network } from './network.ts';
 import type { Outside } from './outside.ts';
+import type { Execution } from './process.ts';
 import type { ProcessClock } from './process-clock.ts';
 import { loanPortsOf, SimulatedResident } from './resident.ts';
 
@@ -42,6 +43,7 @@ export interface Surroundings {
   readonly outside: Outside;
   /** The content of the Raft logs. A log's directory has its index. */
   readonly logs: MemoryDisk[];
+  onExecution: (execution: Execution) => void;
 }
 
 export interface Machine {
@@ -105,7 +107,10 @@ export function simulatedSystem(machine: Machine, surroundings: Surroundings): S
     openLogStore: logOpener(surroundings, clock),
     openLauncher: async () => succeed(null),
     createExecutor(_options, dependencies) {
-      executor = new SimulatedExecutor(machine, dependencies);
+      executor = new SimulatedExecutor(
+        { ...machine, onExecution: (each) => surroundings.onExecution(each) },
+        dependencies,
+      );
       return executor;
     },
     findRuntimes: () => ({ scan: async () => [NODE_24] }),
