@@ -28,6 +28,20 @@ export interface Mutant {
 
 export const MUTANTS: readonly Mutant[] = [
   {
+    name: 'a schedule runs as another tenant',
+    on: 'swarm',
+    file: 'node/master/triggers/cron-runner.ts',
+    find: '...(tenant !== undefined && { tenant }),',
+    replace: '',
+  },
+  {
+    name: "a function's deletion leaves the schedules of its aliases",
+    on: 'swarm',
+    file: 'node/cluster/state/relations.ts',
+    find: '(schedule, { isTarget }) => isTarget(schedule)',
+    replace: '(schedule, { name }) => schedule.functionName === name',
+  },
+  {
     name: 'a long warning makes the status too long to encode',
     on: 'swarm',
     file: 'protocols/schema/problem.ts',

@@ -1,10 +1,11 @@
 /** The steps that are more than one request: faults, and what operators do in several steps. */
 import type { BackupChecks } from './backups.ts';
 import type { Draw } from './draw.ts';
+import { type Request, requestOf } from './routes.ts';
 import { rowsOf, tenantOfRow } from './rows.ts';
 import type { Session } from './session.ts';
 import { checkSettled, endOutages, settle } from './settled.ts';
-import { visit } from './traffic.ts';
+import { publish, visit, visitDomain } from './traffic.ts';
 
 type Action = (session: Session, draw: Draw, backups: BackupChecks) => unknown;
 
@@ -56,19 +57,33 @@ async function awaitBackup(session: Session): Promise<void> {
 }
 
 /** Creates objects of one kind until the limit refuses one. A check of each request would take too long. */
-async function fill({ cluster }: Session, draw: Draw): Promise<void> {
+async function fill(session: Session, draw: Draw): Promise<void> {
   const name = draw.function();
   const url = draw.url();
-  const queue = 'amqp://user:password@broker.test';
-  const create = draw.of<((own: string) => [string, string, object])[]>(
-    (own) => ['PUT', `/functions/${encodeURIComponent(name)}/aliases/${own}`, { version: 'latest' }],
-    (own) => ['POST', '/webhooks', { name: own, url, events: 'heartbeat' }],
-    (own) => ['POST', '/triggers', { name: own, function_name: name, url: queue, queue: own }],
-    (own) => ['PUT', `/registries/${own}`, { username: 'user', password: 'password' }],
+  const broker = 'amqp://user:password@broker.test';
+  const create = draw.of<((own: string) => Request)[]>(
+    (own) => requestOf('PUT /functions/{name}/aliases/{alias}', [name, own], { version: 'latest' }),
+    (own) => requestOf('POST /webhooks', [], { name: own, url, events: 'heartbeat' }),
+    (own) =>
+      requestOf('POST /triggers', [], { name: own, function_name: name, url: broker, queue: draw.stamp() }),
+    (own) => requestOf('PUT /registries/{registry}', [own], { username: 'user', password: 'password' }),
   );
-  const api = cluster.first.as({ actsFor: draw.tenant });
   for (let count = 0; count <= 100; count++)
-    if ((await api.request(...create(`n${count}`.padEnd(63, 'n')))).status >= 300) return;
+    if ((await session.sendUnchecked(draw.tenant, create(`n${count}`.padEnd(63, 'n')))).status >= 300) return;
+}
+
+/** Skips to the next minute, when schedules are due. */
+async function reachNextMinute({ cluster: { time } }: Session): Promise<void> {
+  time.suspend(59_999 - (time.nowMs() % 60_000));
+  await time.pass(1500);
+}
+
+/** Publishes to a queue that a trigger has, or once had. */
+async function sendMessage(session: Session, { random, of }: Draw): Promise<void> {
+  const triggers = session.ledger.bindings.all.filter(({ kind }) => kind === 'trigger');
+  if (triggers.length === 0) return;
+  await publish(session, random.pick(triggers));
+  await session.cluster.time.pass(of(0, 1500));
 }
 
 /** By the feature that turns them on. */
@@ -77,6 +92,13 @@ export const ACTIONS: Readonly<Record<string, Readonly<Record<string, Action>>>>
     wait: ({ cluster }, { of }) => cluster.time.pass(of(100, 3000, 12_000)),
     visit: (session, { random }) => visit(session, random),
     settle: (session) => checkSettled(session, false),
+  },
+  schedules: { 'reach the next minute': reachNextMinute },
+  triggers: { 'publish a message': sendMessage },
+  'event-sources': { 'publish a message': sendMessage },
+  domains: {
+    'visit a domain': (session, draw) =>
+      visitDomain(session, draw.existing('domain', 'domain.name', draw.domain())),
   },
   tenants: { 'remove a tenant': removeTenant },
   limits: { 'fill a table': fault(fill) },
@@ -91,7 +113,9 @@ export const ACTIONS: Readonly<Record<string, Readonly<Record<string, Action>>>>
     async 'lose all machines, and restore'(session, _draw, backups) {
       await settle(session);
       endOutages(session);
-      if (backups.hasBackup) await backups.restore();
+      if (!backups.hasBackup) return;
+      session.ledger.restores.push(session.ledger.now());
+      await backups.restore();
     },
   },
   time: {

@@ -3,9 +3,16 @@ import { hash } from 'node:crypto';
 import type { Row } from '../../../../node/cluster/state/snapshot.ts';
 import { referenceOf } from '../../../../protocols/schema/alias.ts';
 import type { Prng } from '../../simulation/prng.ts';
-import { rowsOf, stringsAt, tenantOfRow } from './rows.ts';
+import { nameIn } from './ledger/sent.ts';
+import { fieldsOf, isLive, rowsOf, stringsAt, tenantOfRow } from './rows.ts';
 
 export const TENANTS = ['default', 'red', 'red.sub', 'blue', 'z'.repeat(128)] as const;
+/** The tenant that fills its limits, and the one that must not notice. */
+export const HOG = 'hog';
+export const VICTIM = 'victim';
+/** Marks the code that throws while it is loaded. */
+export const DOES_NOT_LOAD = '/* does not load */';
+export const NIGHTLY = { cron: '0 3 * * *', offsetMs: 3 * 3_600_000, periodMs: 86_400_000 };
 export const REPOSITORY = { address: 's3:https://s3.test/backups', password: 'password' };
 /** Matches the names that only one tenant uses. Group 1 identifies that tenant. */
 export const PRIVATE = /own-([0-9a-f]{6})/g;
@@ -20,6 +27,9 @@ const TEXTS = [
 /** A tenant that is created again under the same name has another mark. */
 export const markOf = (tenant: string, generation: number): string =>
   hash('sha256', `${tenant} ${generation}`).slice(0, 6);
+
+/** See `stampIn`. */
+export const drawStamp = (random: Prng): string => `cause-${random.between(1e9, 4e9)}`;
 
 export class Draw {
   readonly random: Prng;
@@ -42,6 +52,8 @@ export class Draw {
     Object.fromEntries(Object.entries(fields).filter(() => this.random.chance(probability)));
 
   text = (): string => this.of(...TEXTS);
+
+  stamp = (): string => drawStamp(this.random);
 
   name = (longest = 63): string => this.of('a', 'a', 'b', this.#own, 'n'.repeat(longest));
 
@@ -68,7 +80,24 @@ export class Draw {
         );
 
   newFunction = (): string => (this.random.chance(0.1) ? this.of('f'.repeat(255), 'Größe 😀') : this.name());
-  function = (): string => this.existing('task', 'task.name');
+  /** Prefers a function that other objects name, because features meet there. */
+  function = (): string => {
+    const own = this.rows.filter((row) => tenantOfRow(row) === this.tenant);
+    const names = rowsOf(own, 'task').map(({ task }) => task.name);
+    const named = own
+      .filter((row) => isLive(row))
+      .flatMap((row) => [...fieldsOf(row)])
+      .flatMap(([key, value]) => (key === 'functionName' ? nameIn(String(value)) : []))
+      .filter((name) => names.includes(name));
+    return this.among(named.length > 0 && this.random.chance(0.5) ? named : names, this.name());
+  };
+  /** Mostly the number of a version that exists. */
+  version = (name: string): number => {
+    const own = rowsOf(this.rows, 'task').filter(
+      (row) => tenantOfRow(row) === this.tenant && row.task.name === name,
+    );
+    return this.random.between(1, own.length + (own.length === 0 || this.random.chance(0.1) ? 1 : 0));
+  };
   alias = (): string => this.of('live', 'live', 'A'.repeat(128));
   aliased = (): string => {
     const own = rowsOf(this.rows, 'alias').filter(({ alias }) => alias.tenant === this.tenant);
@@ -77,7 +106,10 @@ export class Draw {
       `${this.function()}@1`,
     );
   };
-  reference = (): string => (this.random.chance(0.25) ? this.aliased() : this.function());
+  reference = (): string => {
+    const name = this.function();
+    return this.of(name, name, `${name}@${this.version(name)}`, this.aliased(), this.aliased());
+  };
   anyTenant = (): string =>
     this.among(
       rowsOf(this.rows, 'tenant').map(({ tenant }) => tenant.name),
@@ -86,19 +118,29 @@ export class Draw {
   domain = (): string =>
     `${this.of('www', this.#own, `${'d'.repeat(63)}.`.repeat(3).slice(0, -1))}.example.org`;
   url = (): string => `https://hooks.test/${this.of(this.#own, 'u'.repeat(2000))}`;
-  event = (): object =>
-    this.of({}, {}, { fail: this.text().slice(0, 5000) }, { sleepMs: 3000 }, { write: this.#write() });
+  event = (): object => {
+    const cause = this.stamp();
+    const fail = this.text().slice(0, 5000);
+    return this.of(
+      { cause },
+      { cause },
+      { cause, fail },
+      { cause, sleepMs: 3000 },
+      { write: `${this.#own} ${cause}` },
+    );
+  };
+  command = (): string[] => ['node', 'main.js', this.stamp()];
 
   /** What runs as a handler, a server, a worker or a command. It reveals its secret variable. */
   code(): string {
     const failure = `throw new Error(${JSON.stringify(`${this.#own}: ${this.text()}`)});`;
     const flaw = this.random.chance(0.25) ? this.of('throws', 'exits', 'does not load') : null;
     return `// ${this.of(1, 2)}
-      ${flaw === 'does not load' ? failure : ''}
+      ${flaw === 'does not load' ? DOES_NOT_LOAD + failure : ''}
       exports.handler = async (event) => {
         ${flaw === 'throws' ? failure : flaw === 'exits' ? 'process.exit(3);' : ''}
         if (event?.fail) throw new Error(event.fail);
-        if (event?.target === '/fail') return { status: 500, body: '' };
+        if (event?.target?.startsWith('/fail')) return { status: 500, body: '' };
         if (event?.write) try { require('node:fs').writeFileSync('/data/note', event.write); } catch {}
         if (event?.sleepMs) await new Promise((resolve) => setTimeout(resolve, event.sleepMs));
         return { body: process.env.KEY ?? '' };
@@ -109,23 +151,31 @@ export class Draw {
   settings(): Readonly<Record<string, object>> {
     const { of, some } = this;
     const other = this.anyTenant();
-    const destination = of(this.function(), `https://sqs.eu-west-1.amazonaws.com/123456789012/${this.#own}`);
+    const queue = `https://sqs.eu-west-1.amazonaws.com/123456789012/${this.#own}`;
+    const destination = () => of(this.function(), this.reference(), queue);
+    // Most secrets differ, so that one of another version is noticed.
+    const secret = () => `${this.#own} ${this.random.between(0, 20)}`;
     return {
       functions: some(0.2, {
         url: of('public', 'token'),
-        environment: { NOTE: of(this.#own, 'e'.repeat(8192)) },
+        environment: { NOTE: of(secret(), 'e'.repeat(8192)) },
         max_running: of(1, 5),
         min_instances: 1,
         idle_timeout_seconds: of(0, 2),
         release: 'node main.js',
       }),
       secrets: some(0.6, {
-        secret_environment: { KEY: `secret of ${this.#own}` },
-        secrets: { file: btoa(this.#own) },
+        secret_environment: { KEY: `secret of ${secret()}` },
+        secrets: { file: btoa(secret()) },
       }),
       tenants: some(0.5, { callers: [`${other}/${of('a', '*')}`], calls: [`${other}/a`] }),
       volumes: some(0.7, { volumes: [`${this.name()}:/data:16M`, ...of([], [], ['second:/more:16M'])] }),
-      'failed-events': some(0.4, { on_failure: destination, on_success: destination, event_retries: 0 }),
+      'failed-events': some(0.6, {
+        on_failure: destination(),
+        on_success: destination(),
+        event_retries: 0,
+        environment: { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'key' },
+      }),
       domains: some(0.7, { url: 'public' }),
       servers: this.random.chance(0.4)
         ? {
@@ -136,6 +186,4 @@ export class Draw {
         : {},
     };
   }
-
-  #write = (): string => `${this.#own} ${this.random.between(0, 1e9)}`;
 }

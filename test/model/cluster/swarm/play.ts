@@ -14,11 +14,15 @@ import type { Flags } from '../node.ts';
 import { ACTIONS } from './actions.ts';
 import { BackupChecks } from './backups.ts';
 import { type Draw, TENANTS } from './draw.ts';
+import { checkDue } from './due.ts';
 import { brief } from './expect.ts';
-import { DRAWN, drawRequest, type Request } from './routes.ts';
-import { tenantOfRow } from './rows.ts';
+import { fillLimits } from './hog.ts';
+import { MONITOR } from './messages.ts';
+import { prerequisitesOf } from './prerequisites.ts';
+import { DRAWN, drawRequest, type Request, type Supplies } from './routes.ts';
 import { type Actor, operatorFor, Session } from './session.ts';
-import { checkSettled, MONITOR, settle } from './settled.ts';
+import { checkHealth, checkSettled, settle } from './settled.ts';
+import { tearDown } from './teardown.ts';
 
 export interface Step {
   /** A route, or an action. */
@@ -59,9 +63,12 @@ const FEATURE_OF: Readonly<Record<string, string>> = {
 };
 /** What a feature needs, to reach its own code. */
 const NEEDS: Readonly<Record<string, readonly string[]>> = {
+  'failed-events': ['runs'],
   disasters: ['backups'],
   backups: ['volumes', 'time', 'outages'],
 };
+/** Each seed has some of these, because they execute functions in different ways. */
+const CAUSES = ['schedules', 'triggers', 'event-sources', 'failed-events', 'arrays', 'runs', 'projects'];
 const ACTION = Object.assign({}, ...Object.values(ACTIONS)) as (typeof ACTIONS)[string];
 
 const featureOf = (route: string): string => {
@@ -75,7 +82,13 @@ const FEATURES = [...new Set([...WRITES.map(featureOf), ...Object.keys(ACTIONS),
 export function planOf(seed: number): Plan {
   const random = prng(seed);
   const share = random.pick([0.12, 0.25, 0.5]);
-  const features = new Set(['functions', ...FEATURES.filter(() => random.chance(share))]);
+  const features = new Set([
+    'functions',
+    random.pick(CAUSES),
+    random.pick(CAUSES),
+    ...FEATURES.filter(() => random.chance(share)),
+  ]);
+  if (random.chance(0.08)) features.add('hog');
   for (const feature of features) for (const each of NEEDS[feature] ?? []) features.add(each);
   // Creations outweigh deletions, so that there is something to combine.
   const menus = [...features].flatMap((feature) => {
@@ -100,7 +113,7 @@ export function planOf(seed: number): Plan {
     seed,
     features: [...features],
     size: random.pick([1, 3, 3]),
-    tenants: TENANTS.slice(1, random.pick([1, 2, 3, 5])),
+    tenants: TENANTS.slice(1, random.pick([1, 2, 3, 3, 5])),
     flags: {
       heartbeatMs: '300',
       electionTimeoutMs: '1800',
@@ -130,11 +143,27 @@ function actorOf(route: string, { random, tenant }: Draw): Actor {
 /** A user whose request is forbidden often asks an operator to send it. */
 async function sendAsUser(session: Session, request: Request, draw: Draw): Promise<void> {
   const { status } = await session.send(actorOf(request.route, draw), request);
-  if (status === 403 && draw.random.chance(0.7)) await session.send(operatorFor(draw.tenant), request);
+  if ((status === 401 || status === 403) && draw.random.chance(0.7))
+    await session.send(operatorFor(draw.tenant), request);
+}
+
+function suppliesOf(session: Session, draw: Draw, features: readonly string[]): Supplies {
+  const send = (request: Request) => session.send(operatorFor(draw.tenant), request);
+  return {
+    async code() {
+      const { json } = await send({ route: 'POST /files', path: '/files', body: draw.code(), headers: RAW });
+      return { sha256: json?.sha256 ?? '0'.repeat(64), file_name: 'main.js' };
+    },
+    settings() {
+      const settings = draw.settings();
+      return Object.assign({}, ...features.map((feature) => settings[feature]));
+    },
+    read: async (path) => (await send({ route: `GET ${path}`, path })).json,
+  };
 }
 
 async function playSteps(
-  { steps, features, tenants }: Plan,
+  { seed: ofPlan, steps, features, tenants }: Plan,
   session: Session,
   served: Set<string>,
 ): Promise<void> {
@@ -152,26 +181,26 @@ async function playSteps(
   for (const tenant of tenants) await api.ok('PUT', `/tenants/${tenant}`, {});
   await api.ok('POST', '/webhooks', { name: 'monitor', url: MONITOR, events: 'problems' });
   let unsettledSteps = 0;
-  for (const { name: drawn, seed } of steps) {
+  for (const { name, seed } of steps) {
     unsettledSteps = session.isUnsettled ? unsettledSteps + 1 : 0;
     if (unsettledSteps > LONGEST_FAULT_STEPS) await settle(session);
-    const draw = session.drawFor(prng(seed));
-    // Little can be done without a function.
-    const isBare = !draw.rows.some((row) => row.type === 'task' && tenantOfRow(row) === draw.tenant);
-    const name = isBare && !ACTION[drawn] && draw.random.chance(0.7) ? 'POST /functions' : drawn;
+    const random = prng(seed);
+    let draw = session.drawFor(random);
+    for (const route of prerequisitesOf(name, draw)) {
+      await sendAsUser(session, await drawRequest(route, draw, suppliesOf(session, draw, features)), draw);
+      backups.observe();
+      draw = session.drawFor(random, draw.tenant);
+    }
     const action = ACTION[name];
-    if (action) session.trace(name);
-    const code = async () => {
-      const upload = { route: 'POST /files', path: '/files', body: draw.code(), headers: RAW };
-      const { json } = await session.send(operatorFor(draw.tenant), upload);
-      return { sha256: json?.sha256 ?? '0'.repeat(64), file_name: 'main.js' };
-    };
-    const settings = () => Object.assign({}, ...features.map((feature) => draw.settings()[feature]));
-    const read = async (path: string) =>
-      (await session.send(operatorFor(draw.tenant), { route: `GET ${path}`, path })).json;
-    if (action) await action(session, draw, backups);
-    else {
-      const sent = sendAsUser(session, await drawRequest(name, draw, { code, settings, read }), draw);
+    if (action) {
+      session.trace(name);
+      await action(session, draw, backups);
+    } else {
+      const sent = sendAsUser(
+        session,
+        await drawRequest(name, draw, suppliesOf(session, draw, features)),
+        draw,
+      );
       // The checks of backups need to know the order of their settings.
       const overlaps = features.includes('races') && name !== 'PUT /backups/plan' && draw.random.chance(0.4);
       if (overlaps) session.overlap(sent);
@@ -181,7 +210,11 @@ async function playSteps(
     backups.observe();
   }
   await checkSettled(session, true);
+  if (features.includes('hog')) await fillLimits(session, prng(ofPlan));
+  await checkHealth(session);
+  await checkDue(session);
   backups.observe();
+  await tearDown(session);
 }
 
 export async function play(plan: Plan, onLine: (line: string) => void = () => {}): Promise<Played> {

@@ -1,13 +1,20 @@
 /** How the swarm calls each route. A GET route joins by itself, once `parameterOf` knows its parameters. */
 import { SCOPE_OF } from '../../../unit/node/api/rest/routes.ts';
 import { type Body, formOf, RAW, type Reply } from '../caller.ts';
-import { type Draw, REPOSITORY, TENANTS } from './draw.ts';
+import { type Draw, NIGHTLY, REPOSITORY, TENANTS } from './draw.ts';
 
 export interface Request {
   readonly route: string;
   readonly path: string;
   readonly body?: Body;
   readonly headers?: Readonly<Record<string, string>>;
+}
+
+/** @param words the parameters of the route's path, in their order */
+export function requestOf(route: string, words: readonly string[], body?: object): Request {
+  const left = [...words];
+  const path = route.replace(/^\w+ /, '').replace(/\{\w+\}/g, () => encodeURIComponent(left.shift() ?? ''));
+  return { route, path, body };
 }
 
 /** `code` uploads a file, and `settings` draws from the features of the seed. */
@@ -47,7 +54,7 @@ const deployment = async (d: Draw, s: Supplies) => ({
 });
 const source = (d: Draw, functionName: string) => ({
   function_name: functionName,
-  sqs: { queue_url: `https://sqs.eu-west-1.amazonaws.com/123456789012/${d.name()}` },
+  sqs: { queue_url: `https://sqs.eu-west-1.amazonaws.com/123456789012/${d.stamp()}` },
 });
 const routes = (d: Draw, name: string) => ({
   routes: Array.from({ length: d.of(1, 1, 300) }, (_, at) => ({
@@ -56,7 +63,7 @@ const routes = (d: Draw, name: string) => ({
     function_name: name,
   })),
 });
-const cron = (d: Draw) => d.of('* * * * *', '0 3 * * *');
+const cron = (d: Draw) => d.of('* * * * *', NIGHTLY.cron);
 const backupSettings = json((d) => ({
   repository: REPOSITORY.address,
   password:
@@ -70,13 +77,16 @@ const failedEvents = json((d) =>
 );
 
 async function project(d: Draw, s: Supplies): Promise<object> {
-  const main = { ...(await deployment(d, s)), ...d.some(0.2, { alias: d.alias() }) };
+  const main = { ...(await deployment(d, s)), ...d.some(0.4, { alias: d.alias() }) };
+  const reference = 'alias' in main ? `${main.name}@${main.alias}` : main.name;
   return {
     functions: [main, ...d.of([], [], [{ ...main, name: 'second', ...d.of({}, { volumes: [] }) }])],
     ...d.some(0.5, {
-      schedules: [{ name: d.name(), function_name: main.name, cron: cron(d) }],
-      event_sources: [{ name: d.name(), ...source(d, main.name) }],
-      http: routes(d, main.name),
+      schedules: [
+        { name: d.name(), function_name: reference, cron: cron(d), ...d.some(0.7, { event: d.event() }) },
+      ],
+      event_sources: [{ name: d.name(), ...source(d, reference) }],
+      http: routes(d, reference),
     }),
   };
 }
@@ -107,6 +117,7 @@ export const RECIPES: Readonly<Record<string, Recipe | string>> = {
     task_id: d.id('task', 'task.id'),
     command: 'node',
     input_size: 1,
+    parameters: d.event(),
     unmeasured: true,
   })),
   'POST /files': (d) => ({ body: d.code(), headers: RAW }),
@@ -116,18 +127,28 @@ export const RECIPES: Readonly<Record<string, Recipe | string>> = {
     ...s.settings(),
     ...d.some(0.1, { url: null, volumes: null }),
   })),
-  'POST /functions/{name}/rollback': json((d) => ({ version: d.of(1, 1, 2) })),
+  'POST /functions/{name}/rollback': (d) => {
+    const name = d.function();
+    return { name, body: { version: d.version(name) } };
+  },
   'POST /functions/{name}/volume-plan': json(() => ({ rollback: 1 })),
-  'POST /functions/{name}/exec': json(() => ({ command: ['node', 'main.js'] })),
+  'POST /functions/{name}/exec': json((d) => ({ command: d.command() })),
   'POST /functions/{name}/invoke': (d) => ({
     name: d.reference(),
     body: d.event(),
     ...d.of({}, {}, { query: 'durable=true' }, { headers: { prefer: 'respond-async' } }),
   }),
-  'PUT /functions/{name}/aliases/{alias}': json((d) => ({
-    version: d.of(1, 'latest'),
-    ...d.some(0.2, { canary: { version: 2, weight: 0.5 }, url: 'public' }),
-  })),
+  'PUT /functions/{name}/aliases/{alias}': (d) => {
+    const name = d.function();
+    const pinned = {
+      version: d.version(name),
+      ...d.some(0.3, { canary: { version: d.version(name), weight: 0.5 } }),
+    };
+    return {
+      name,
+      body: { ...d.of(pinned, pinned, { version: 'latest' }), ...d.some(0.2, { url: 'public' }) },
+    };
+  },
   'PUT /tasks/{task_id}/limits': json((d) => ({ max_running: d.of(1, null) })),
   'DELETE /tasks/{task_id}': (d) => ({ query: `force=${d.of(true, false)}` }),
   'PUT /projects/{name}': async (d, s) => ({
@@ -139,9 +160,9 @@ export const RECIPES: Readonly<Record<string, Recipe | string>> = {
   'POST /runs/cancel': json((d) => ({ run_ids: [d.id('run', 'run.spec.id')] })),
   'POST /arrays': json((d) => ({
     function_name: d.reference(),
-    ...d.of({ items: [d.event(), {}] }, { items: [{}], size: 3 }),
+    ...d.of({ items: [d.event(), d.event()] }, { items: [d.event()], size: 3 }),
   })),
-  'POST /arrays/{array_id}/items': json(() => ({ offset: 1, items: [{}, {}] })),
+  'POST /arrays/{array_id}/items': json((d) => ({ offset: 1, items: [d.event(), d.event()] })),
   'POST /arrays/{array_id}/cancel': plain,
   'POST /arrays/{array_id}/retry-failed': json(() => ({ include_cancelled: true })),
   'POST /failed-events/replay': failedEvents,
@@ -150,7 +171,7 @@ export const RECIPES: Readonly<Record<string, Recipe | string>> = {
     name: d.name(64),
     function_name: d.reference(),
     cron: cron(d),
-    ...d.of({ parameters: d.event() }, { command: ['node', 'main.js'] }),
+    ...d.of({ parameters: d.event() }, { parameters: d.event() }, { command: d.command() }),
   })),
   'POST /schedules/{name}/pause': json((d) => ({ paused: d.of(true, false) })),
   'POST /webhooks': json((d) => ({
@@ -164,7 +185,7 @@ export const RECIPES: Readonly<Record<string, Recipe | string>> = {
     name: d.name(64),
     function_name: d.reference(),
     url: 'amqp://user:password@broker.test',
-    queue: d.name(200),
+    queue: d.stamp().padEnd(d.of(0, 200), 'n'),
   })),
   'PUT /event-sources/{name}': (d) => ({
     name: d.name(64),

@@ -10,8 +10,10 @@ import type { SimulatedCluster } from '../cluster.ts';
 import type { LogLine, SimulatedNode } from '../node.ts';
 import { checkFunctionIsGone, checkTenantIsGone } from './deletions.ts';
 import { Draw, markOf, PRIVATE, TENANTS } from './draw.ts';
+import { ExecutionChecks } from './executions.ts';
 import { brief, expect } from './expect.ts';
-import type { Request } from './routes.ts';
+import { Ledger } from './ledger/ledger.ts';
+import { type Request, requestOf } from './routes.ts';
 import { changesOf, rowsOf, type Settings, settingsOf } from './rows.ts';
 import { checkSchema } from './schemas.ts';
 
@@ -49,6 +51,8 @@ export class Session {
   resticFault: { readonly command: string; readonly text: string } | null = null;
   onExchange: (exchange: Exchange) => void = () => {};
   readonly trace: (line: string) => void;
+  readonly ledger: Ledger;
+  readonly executions: ExecutionChecks;
   readonly #tokens = new Map<string, string>();
   /** How often each tenant was deleted. */
   readonly #generations = new Map<string, number>();
@@ -59,6 +63,8 @@ export class Session {
   constructor(cluster: SimulatedCluster, trace: (line: string) => void) {
     this.cluster = cluster;
     this.trace = trace;
+    this.ledger = new Ledger(cluster.world, this);
+    this.executions = new ExecutionChecks(this.ledger);
     cluster.world.onLog = (line) => {
       if (line.level === 'error' && !EXPECTED_ERRORS.test(line.message)) this.#error ??= line;
     };
@@ -76,12 +82,14 @@ export class Session {
     return this.#seen ?? { rows: [], settings: new Map() };
   }
 
-  drawFor(random: Prng): Draw {
+  /** @param wanted the tenant to act for. By default, it is drawn */
+  drawFor(random: Prng, wanted?: string): Draw {
     const { rows } = this.state;
     const tenants = [...new Set(['default', ...rowsOf(rows, 'tenant').map((row) => row.tenant.name)])];
     // Most steps act for the previous step's tenant, whose objects they then meet.
-    if (!tenants.includes(this.#tenant) || random.chance(0.15)) this.#tenant = random.pick(tenants);
-    const tenant = this.#tenant;
+    if (!wanted && (!tenants.includes(this.#tenant) || random.chance(0.15)))
+      this.#tenant = random.pick(tenants);
+    const tenant = wanted ?? this.#tenant;
     return new Draw(random, tenant, this.markOf(tenant), rows);
   }
 
@@ -115,9 +123,7 @@ export class Session {
 
   /** Sends a request for `route` as an operator, with the path's parameters in their order. */
   operate(tenant: string, route: string, words: readonly string[] = [], body?: object): Promise<Reply> {
-    const left = [...words];
-    const path = route.replace(/^\w+ /, '').replace(/\{\w+\}/g, () => encodeURIComponent(left.shift() ?? ''));
-    return this.send(operatorFor(tenant), { route, path, body });
+    return this.send(operatorFor(tenant), requestOf(route, words, body));
   }
 
   async send(actor: Actor, request: Request, via = this.#reachable()): Promise<Reply> {
@@ -126,9 +132,10 @@ export class Session {
     const token = await this.#tokenOf(actor, via);
     const before = this.state.settings;
     const patienceMs = WAITS_FOR_RUN.test(route) ? PATIENCE_MS : undefined;
-    const reply = await via
-      .as({ token, actsFor: actor.actsFor, patienceMs })
-      .request(method, path, body, headers);
+    const sender = { tenant: actor.actsFor, mayOperate: includes(actor.scope, 'operate') };
+    const reply = await this.ledger.record(sender, request, () =>
+      via.as({ token, actsFor: actor.actsFor, patienceMs }).request(method, path, body, headers),
+    );
     const { status, text } = reply;
     const who = `${actor.scope}${actor.bound ? ` of ${actor.bound}` : ''} for ${actor.actsFor}`;
     const sent = typeof body === 'object' ? JSON.stringify(body) : '';
@@ -154,6 +161,15 @@ export class Session {
     }
     this.onExchange({ request, reply });
     return reply;
+  }
+
+  /** Sends a request as an operator. Only the ledger sees it, because the other checks read the whole state. */
+  sendUnchecked(tenant: string, request: Request): Promise<Reply> {
+    const [method = ''] = request.route.split(' ');
+    const api = this.cluster.first.as({ actsFor: tenant });
+    return this.ledger.record({ tenant, mayOperate: true }, request, () =>
+      api.request(method, request.path, request.body),
+    );
   }
 
   #reachable(): SimulatedNode {

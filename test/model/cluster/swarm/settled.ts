@@ -3,19 +3,22 @@ import type { Problem } from '../../../../protocols/schema/problem.ts';
 import type { WebhookState } from '../../../../protocols/schema/webhook.ts';
 import { CALM } from '../ports/network.ts';
 import { checkNoOrphans } from './deletions.ts';
+import { HOG } from './draw.ts';
 import { expect } from './expect.ts';
+import { checkInventory } from './inventory.ts';
+import { checkMessages, MONITOR } from './messages.ts';
 import { fieldsOf, rowsOf } from './rows.ts';
 import type { Session } from './session.ts';
 import { type Callable, call, callables, checkTraffic } from './traffic.ts';
 
-export const MONITOR = 'https://hooks.test/monitor';
 const TOLD = 'webhooks are told the problems';
 /** Enough for a request that was under way to take effect. */
 const SETTLE_MS = 12_000;
 const RECOVERY_MS = 180_000;
 const CALLS = 6;
 
-async function recovers(session: Session, what: string, probe: () => unknown): Promise<void> {
+/** Waits until `probe` holds. If it never does, its last violation is thrown. */
+export async function recovers(session: Session, what: string, probe: () => unknown): Promise<void> {
   const failure = await session.cluster.time.until(what, probe, RECOVERY_MS).then(() => null, Object);
   session.checkNodes();
   if (failure?.cause?.property) throw failure.cause;
@@ -58,7 +61,11 @@ export async function settle(session: Session): Promise<void> {
     'equal states',
     () => new Set(cluster.up.map(({ parts }) => parts.stateStore.fingerprint())).size === 1,
   );
+  session.ledger.settle();
   session.isUnsettled = false;
+  session.executions.check();
+  checkMessages(session.ledger, cluster.world.outside);
+  checkInventory(session);
 }
 
 /** Each voter can open every secret, and none is still sealed with a key that a removed member knows. */
@@ -123,8 +130,9 @@ function openAtMonitor({ cluster, restored }: Session): Set<string> {
   );
   for (const { url, body } of cluster.world.outside.posts.slice(restored.posts)) {
     const { type, data } = url === MONITOR ? JSON.parse(body) : { type: '', data: {} };
-    if (type === 'problem.started') open.add(keyOf(data));
-    else open.delete(keyOf(data));
+    for (const each of [data, ...(data.others ?? [])])
+      if (type === 'problem.started') open.add(keyOf(each));
+      else open.delete(keyOf(each));
   }
   return open;
 }
@@ -134,23 +142,29 @@ async function checkMonitor(session: Session): Promise<true> {
   const { first } = cluster;
   const open = openAtMonitor(session);
   const shown: string[] = (await first.api.ok('GET', '/cluster')).health.problems.map(keyOf);
-  for (const key of shown) expect(open.has(key), TOLD, key);
+  // A tenant's problems beyond its share are not reported one by one.
+  for (const key of shown) expect(open.has(key) || key.includes(` ${HOG}/`), TOLD, key);
   const known = (await cluster.master()).parts.backend.allProblems().map(keyOfProblem);
   for (const key of open) expect(known.includes(key), TOLD, `${key} has no end`);
   return true;
 }
 
-export async function checkSettled(session: Session, withHealth: boolean): Promise<void> {
+/** A restored copy of a cluster sends and starts nothing by itself. */
+export const isSilent = ({ state }: Session): boolean =>
+  rowsOf(state.rows, 'restoration').some(({ restoration }) => restoration.role === 'copy');
+
+export async function checkSettled(session: Session, endsOutages: boolean): Promise<void> {
   await settle(session);
-  if (withHealth) await session.cluster.time.pass(3000);
-  if (withHealth) endOutages(session);
+  if (endsOutages) await session.cluster.time.pass(3000);
+  if (endsOutages) endOutages(session);
   await recovers(session, 'the end of what was deleted', () => checkNoOrphans(session.state.rows) ?? true);
   await recovers(session, 'the rotation of the key', () => checkSecrets(session));
-  if (!withHealth) return;
+}
+
+/** The cluster must have settled, and its outages must have ended. */
+export async function checkHealth(session: Session): Promise<void> {
   await checkFunctions(session);
-  const { rows } = session.state;
-  const isSilent = rowsOf(rows, 'restoration').some(({ restoration }) => restoration.role === 'copy');
-  if (!isSilent && rowsOf(rows, 'webhook').some(isMonitor)) {
+  if (!isSilent(session) && rowsOf(session.state.rows, 'webhook').some(isMonitor)) {
     const failing = ({ tenant, name }: Callable): string =>
       keyOf({ code: 'calls-failing', kind: 'function', tenant, name });
     const confirmed = (): string[] =>

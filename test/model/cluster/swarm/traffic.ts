@@ -1,7 +1,11 @@
 /** Visitors call the functions, and the owner must hear of what they saw, and of nothing else. */
 import type { Prng } from '../../simulation/prng.ts';
-import type { Reply } from '../caller.ts';
+import { type Reply, URL_PORT } from '../caller.ts';
+import { drawStamp, HOG, VICTIM } from './draw.ts';
 import { expect } from './expect.ts';
+import { type Binding, queueOf } from './ledger/bindings.ts';
+import { PUBLISH, VISIT_DOMAIN } from './ledger/orders.ts';
+import { type Request, requestOf } from './routes.ts';
 import type { Session } from './session.ts';
 
 const ROUND_MS = 3000;
@@ -27,12 +31,54 @@ export async function callables({ cluster: { first } }: Session): Promise<Callab
   });
 }
 
-/** Calls through any node that runs. */
-export function call({ cluster }: Session, { tenant, name, url }: Callable, fails = false): Promise<Reply> {
+const INVOKE = 'POST /functions/{name}/invoke';
+
+/** Sends a call through any node that runs. The ledger records it as `request`. */
+function send({ cluster, ledger }: Session, tenant: string, request: Request, url?: string): Promise<Reply> {
   const node = cluster.world.random.pick(cluster.up);
   const api = node.as({ actsFor: tenant, token: node.apiToken, patienceMs: 40_000 });
-  if (url !== null) return api.request('GET', fails ? new URL('/fail', url).href : url);
-  return api.request('POST', `/functions/${encodeURIComponent(name)}/invoke`, fails ? { fail: 'no' } : {});
+  return ledger.record({ tenant, mayOperate: true }, request, () =>
+    url === undefined ? api.request('POST', request.path, request.body) : api.request('GET', url),
+  );
+}
+
+const newStamp = ({ cluster }: Session): string => drawStamp(cluster.world.random);
+
+export function call(
+  session: Session,
+  { tenant, name, url }: Pick<Callable, 'tenant' | 'name' | 'url'>,
+  fails = false,
+): Promise<Reply> {
+  const cause = newStamp(session);
+  const request = requestOf(INVOKE, [name], { cause, ...(fails && { fail: 'no' }) });
+  return send(
+    session,
+    tenant,
+    request,
+    url ? new URL(`/${fails ? 'fail' : ''}?${cause}`, url).href : undefined,
+  );
+}
+
+export async function visitDomain(session: Session, domain: string): Promise<void> {
+  if (session.cluster.up.length === 0) return;
+  const url = `http://${domain}:${URL_PORT}/0?${newStamp(session)}`;
+  const { status } = await send(session, 'default', { route: VISIT_DOMAIN, path: url }, url);
+  session.trace(`a visitor of ${url} gets ${status}`);
+}
+
+/** Puts a message into the queue of a trigger, and returns its stamp. */
+export async function publish(session: Session, trigger: Binding): Promise<string> {
+  const body = { cause: newStamp(session) };
+  const path = queueOf(trigger);
+  await session.ledger.record(
+    { tenant: trigger.tenant, mayOperate: true },
+    { route: PUBLISH, path, body },
+    async () => {
+      session.cluster.world.outside.queues.publish(path, JSON.stringify(body));
+      return { status: 202, headers: {}, text: '', json: null };
+    },
+  );
+  return body.cause;
 }
 
 /** Leaves a history of calls, which later faults, deploys and deletions meet. */
@@ -59,7 +105,7 @@ export async function checkTraffic(
 ): Promise<void> {
   const { time, world } = session.cluster;
   const visitor = async (callable: Callable): Promise<void> => {
-    const fails = world.random.chance(0.3);
+    const fails = callable.tenant === VICTIM || world.random.chance(0.3);
     let since = { works: true, atMs: time.monotonicMs(), wasReported: true };
     for (;;) {
       const { status, text } = await call(session, callable, fails);
@@ -79,6 +125,6 @@ export async function checkTraffic(
       await time.pass(ROUND_MS);
     }
   };
-  const unsettled = new Set(await callables(session));
+  const unsettled = new Set((await callables(session)).filter(({ tenant }) => tenant !== HOG));
   await Promise.all([...unsettled].map(visitor));
 }
