@@ -82,7 +82,7 @@ function versionsOfRun(ledger: Ledger, target: Target, chosen: Span, at: number)
   ];
 }
 
-export function targetsOf({ bindings }: Ledger, { to, tenant, sent, kind }: Order, at: number): Target[] {
+function targetsOf({ bindings }: Ledger, { to, tenant, sent, kind }: Order, at: number): Target[] {
   if ('domain' in to) return bindings.targetsOf(to.domain, { from: sent.seenFrom, until: at });
   if ('reference' in to)
     return [

@@ -1,7 +1,7 @@
 /** A tenant fills its limits. Another must still be able to do the same things, and its outage must be reported. */
 import type { Prng } from '../../simulation/prng.ts';
 import { RAW } from '../caller.ts';
-import { HOG, VICTIM } from './draw.ts';
+import { HOG, NIGHTLY, VICTIM } from './draw.ts';
 import { release } from './due.ts';
 import { expect } from './expect.ts';
 import { requestOf } from './routes.ts';
@@ -17,7 +17,11 @@ const NAME = 'site';
 const CREATIONS: Readonly<Record<string, Creation>> = {
   domains: (tenant, name) => ['PUT /domains/{name}', [`${name}.${tenant}.test`], { target: NAME }],
   'queued runs': () => ['POST /submit', [], { function_name: NAME, requires: ['gpu'] }],
-  schedules: (_, name) => ['POST /schedules', [], { name, function_name: NAME, cron: 'rate(9999 days)' }],
+  schedules: (tenant, name) => {
+    // Only the victim's schedule becomes due, because a thousand runs would take too long.
+    const cron = tenant === HOG ? 'rate(9999 days)' : NIGHTLY.cron;
+    return ['POST /schedules', [], { name, function_name: NAME, cron, parameters: { cause: 'cause-1' } }];
+  },
   webhooks: (_, name) => [
     'POST /webhooks',
     [],

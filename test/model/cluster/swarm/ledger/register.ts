@@ -22,7 +22,7 @@ export class Register<Value> {
   }
 
   /** @param isCertain false if even an accepted request may have left the value as it was */
-  write({ span, fate }: Sent, values: readonly Value[], isCertain = true): void {
+  write({ span, fate }: Pick<Sent, 'span' | 'fate'>, values: readonly Value[], isCertain = true): void {
     if (fate !== 'refused') this.#writes.push({ values, span, isCertain: isCertain && fate === 'accepted' });
   }
 

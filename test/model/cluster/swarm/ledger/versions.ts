@@ -6,6 +6,8 @@ import { nameIn, type Sent, type Span } from './sent.ts';
 
 type Json = Reply['json'];
 
+const FORM_VALUES = /(?<=\r\n\r\n).*?(?=\r\n--part)/gs;
+
 const volumesIn = (list: readonly string[] | null) =>
   list
     ?.map((each) => each.split(':')[0])
@@ -66,9 +68,7 @@ export class Versions {
     if (route === 'PATCH /functions/{name}') this.#add(sent, name, body, reply.json);
     if (route === 'POST /functions/{name}/rollback') this.#rollBack(sent, name);
     if (route === 'POST /controller/task/new') {
-      const [, uploaded = '', code = ''] = String(body)
-        .split(/\r\n\r\n|\r\n--part/)
-        .filter((_, at) => at === 0 || at % 2 === 1);
+      const [uploaded = '', code = ''] = String(body).match(FORM_VALUES) ?? [];
       this.#add(sent, uploaded, { sha256: hash('sha256', code) }, reply.json);
     }
     if (route === 'PUT /projects/{name}')
