@@ -222,7 +222,9 @@ export async function play(plan: Plan, onLine: (line: string) => void = () => {}
   const served = new Set<string>();
   const cluster = await SimulatedCluster.of(plan.size, plan.flags, plan.seed);
   const note = (line: string): void => {
-    trace.push(`${(cluster.time.monotonicMs() / 1000).toFixed(1)} s: ${brief(line, 900)}`);
+    // The directory differs between two plays of a seed.
+    const text = brief(line.replaceAll(cluster.world.root, ''), 900);
+    trace.push(`${(cluster.time.monotonicMs() / 1000).toFixed(1)} s: ${text}`);
     onLine(trace.at(-1) ?? '');
   };
   // A real daemon would exit.
