@@ -4,26 +4,10 @@ import { YAML_LIMITS } from '../../cli/projects/reading/yaml.ts';
 import { MAX_METRIC_FUNCTIONS } from '../../node/api/rest/invocation-metrics.ts';
 import { BUDGET_BYTES } from '../../node/api/rest/lambda/raw-body.ts';
 import { RETAINED_EVENTS } from '../../node/api/service/events/event-log.ts';
-import { LOOKUP_LIMIT_MS, LOOKUPS_PER_TENANT } from '../../node/base/net/lookup.ts';
-import { TENANTS_SUBJECTS } from '../../node/master/triggers/problems/steps.ts';
-import { BACKLOG } from '../../node/master/triggers/webhook-sender.ts';
-import { MAX_ANSWER_ADDRESSES, MAX_QUERY_BYTES } from '../../node/worker/firewall/dns-message.ts';
-import { AT_A_TIME, PER_PERIOD, PERIOD_MS } from '../../node/worker/firewall/name-shares.ts';
-import { MAX_ADDRESSES } from '../../node/worker/firewall/resolved-names.ts';
-import { DNS_PACKETS } from '../../node/worker/firewall/ruleset.ts';
-import { MAX_CRASH_LOOPS, MAX_OUTCOME_VERSIONS } from '../../protocols/schema/call-outcomes.ts';
-import { MAX_LISTED_PROBLEMS } from '../../protocols/schema/problem.ts';
-import { MAX_OWN_BACKOFF_MS } from '../../node/master/runs/dispatcher.ts';
-import { LARGE_EVENTS } from '../../node/master/runs/scheduling-loop.ts';
-import { MAX_EXPORT_QUEUE_BYTES } from '../../node/calls/logs/otlp-logs.ts';
-import { MAX_CREDENTIAL_BYTES } from '../../node/master/sources/coordinator.ts';
-import { DOMAIN_LIMIT } from '../../node/master/certificates/schedule.ts';
-import { MAX_QUEUED_SPANS } from '../../node/base/tracing/tracing.ts';
-import { FLUSH_BYTES } from '../../node/cluster/store/blobs/blob-file.ts';
-import { MEMORY_BYTES as FINISHED_BYTES } from '../../node/master/archive/batch.ts';
-import { MAX_WARM_PROCESSES } from '../../node/worker/exec/warm-pool.ts';
 import { plural, formatBytes as size } from '../../node/base/lib/format.ts';
+import { LOOKUP_LIMIT_MS, LOOKUPS_PER_TENANT } from '../../node/base/net/lookup.ts';
 import { NARROW_RUN_UIDS, type UidRange, WIDE_RUN_UIDS } from '../../node/base/os/uid-range.ts';
+import { MAX_QUEUED_SPANS } from '../../node/base/tracing/tracing.ts';
 import { MAX_CACHED_BYTES } from '../../node/calls/entries/authorizers/authorizers.ts';
 import { MAX_RESULT_BYTES } from '../../node/calls/entries/authorizers/decision.ts';
 import { MAX_IMPORTED_BYTES } from '../../node/calls/entries/authorizers/jwt.ts';
@@ -38,6 +22,7 @@ import { MAX_ROUTES as MAX_PEER_ROUTES } from '../../node/calls/gateway/peers/pe
 import { MAX_LOG_BYTES, RETAINED_BYTES } from '../../node/calls/host/call-log.ts';
 import { restDefaults } from '../../node/calls/http/options.ts';
 import { INVOCATION_FACTOR, WINDOW_MS } from '../../node/calls/http/rate-limits.ts';
+import { MAX_EXPORT_QUEUE_BYTES } from '../../node/calls/logs/otlp-logs.ts';
 import { QUEUE_BYTES } from '../../node/calls/logs/writer.ts';
 import { MAX_QUEUED_BYTES, MAX_QUEUED_CALLS } from '../../node/calls/queue/call-queue.ts';
 import { MAX_FUNCTIONS } from '../../node/calls/routing/call-stats.ts';
@@ -47,6 +32,7 @@ import { QUEUE_TIMEOUT_MS } from '../../node/calls/routing/route.ts';
 import { MAX_HELD_BATCH_BYTES, MAX_PREFETCHED_BYTES } from '../../node/calls/sources/host.ts';
 import { KEPT_AUDIT_ENTRIES } from '../../node/cluster/state/audit-trail.ts';
 import { KEPT_SERIES } from '../../node/cluster/state/run-times.ts';
+import { FLUSH_BYTES } from '../../node/cluster/store/blobs/blob-file.ts';
 import { TENANT_FETCHES } from '../../node/cluster/store/blobs/fetch-shares.ts';
 import { MAX_UNCOMMITTED, UNCOMMITTED_LARGEST } from '../../node/cluster/store/blobs/push-intake.ts';
 import { CACHED_SEGMENTS } from '../../node/cluster/store/history/segment-reader.ts';
@@ -57,23 +43,36 @@ import { FIXED_DEFAULTS as NODE } from '../../node/daemon/config/config.ts';
 import { CLUSTER_LIMITS } from '../../node/master/access/cluster-limits.ts';
 import { MAX_TENANTS } from '../../node/master/access/tenant-service.ts';
 import { MAX_LIVE_TOKENS } from '../../node/master/access/token-service.ts';
+import { MEMORY_BYTES as FINISHED_BYTES } from '../../node/master/archive/batch.ts';
 import { KEEP_FINISHED_MS, TENANT_ARRAYS, TENANT_MIB } from '../../node/master/arrays/limits.ts';
 import { TENANT_SLOTS } from '../../node/master/async-events/delivery-loop.ts';
+import { MAX_SETS_PER_TENANT, SET_TURN_MS } from '../../node/master/backups/volume-sets.ts';
 import {
   MAX_CERTIFICATES_PER_TENANT,
   TENANT_ORDERS,
 } from '../../node/master/certificates/certificate-service.ts';
+import { DOMAIN_LIMIT } from '../../node/master/certificates/schedule.ts';
 import { MAX_UPLOADS } from '../../node/master/files/file-service.ts';
 import { TENANT_PUSHES } from '../../node/master/files/push-shares.ts';
 import { MAX_ACTIVE_PER_TENANT } from '../../node/master/functions/deploy-jobs.ts';
 import { FAILURE_LIMITS } from '../../node/master/functions/failed-deploys.ts';
+import { MAX_OWN_BACKOFF_MS } from '../../node/master/runs/dispatcher.ts';
 import { MAX_PENDING_DELIVERIES, STALLED_MS } from '../../node/master/runs/event-backlog.ts';
 import { MAX_RECORD_BYTES } from '../../node/master/runs/event-store.ts';
+import { LARGE_EVENTS } from '../../node/master/runs/scheduling-loop.ts';
 import { MAX_COPIES_PER_CPU } from '../../node/master/scheduler/filters/schedule-copies.ts';
 import { MAX_TRAINING_TASKS } from '../../node/master/sizing/trainer.ts';
+import { MAX_CREDENTIAL_BYTES } from '../../node/master/sources/coordinator.ts';
 import { MAX_BACKLOG } from '../../node/master/triggers/cron-runner.ts';
+import { TENANTS_SUBJECTS } from '../../node/master/triggers/problems/steps.ts';
+import { BACKLOG } from '../../node/master/triggers/webhook-sender.ts';
 import { MAX_TRANSFERS_PER_TENANT } from '../../node/master/volumes/transfers.ts';
 import { LIMITS as TASK_ARCHIVE } from '../../node/worker/archive.ts';
+import { MAX_WARM_PROCESSES } from '../../node/worker/exec/warm-pool.ts';
+import { MAX_ANSWER_ADDRESSES, MAX_QUERY_BYTES } from '../../node/worker/firewall/dns-message.ts';
+import { AT_A_TIME, PER_PERIOD, PERIOD_MS } from '../../node/worker/firewall/name-shares.ts';
+import { MAX_ADDRESSES } from '../../node/worker/firewall/resolved-names.ts';
+import { DNS_PACKETS } from '../../node/worker/firewall/ruleset.ts';
 import { MAX_SERIES } from '../../node/worker/observation/observer.ts';
 import { BUDGETS } from '../../node/worker/observation/sample-budget.ts';
 import { BUDGET as COMPILER } from '../../node/worker/workspace/compiled.ts';
@@ -87,6 +86,7 @@ import {
   MAX_CHUNK_ITEMS,
 } from '../../protocols/schema/array.ts';
 import { MAX_HOPS, MAX_RUN_EVENT_BYTES } from '../../protocols/schema/async-event.ts';
+import { MAX_CRASH_LOOPS, MAX_OUTCOME_VERSIONS } from '../../protocols/schema/call-outcomes.ts';
 import { MAX_CHAIN, MAX_LISTED } from '../../protocols/schema/callers.ts';
 import { MAX_DOMAINS_PER_TENANT } from '../../protocols/schema/domain.ts';
 import {
@@ -100,6 +100,7 @@ import { MAX_RUN_FILES } from '../../protocols/schema/files.ts';
 import { MAX_INSTANCES, MAX_VALUE_BYTES } from '../../protocols/schema/function.ts';
 import { LOG_TAIL_BYTES, MAX_EVENT_BYTES } from '../../protocols/schema/invocation.ts';
 import { MAX_LAYERS } from '../../protocols/schema/oci-image.ts';
+import { MAX_LISTED_PROBLEMS } from '../../protocols/schema/problem.ts';
 import { MAX_PROCESS_TYPES, MAX_WORKERS } from '../../protocols/schema/process-types.ts';
 import {
   MAX_PROJECT_FUNCTIONS,
@@ -211,10 +212,26 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ['Buffered Lambda events and management requests, per node', 'pool', size(BUDGET_BYTES)],
     ['Stored logs, per node', 'tenant', size(NODE.keepLogsBytes), '--keep-logs-bytes'],
     ['Log entries that wait for the collector, per node', 'pool', size(MAX_EXPORT_QUEUE_BYTES)],
-    ['Spans that wait for the collector, per process', 'none', `${count(MAX_QUEUED_SPANS)}. A request's span begins before its tenant is known`],
-    ['Fetched Kafka records, per node, if there are tenants', 'pool', `${size(MAX_PREFETCHED_BYTES)}. Beyond that, a source fetches only when it has none`],
-    ["Event sources' credentials sent to a node", 'weight', `${size(MAX_CREDENTIAL_BYTES)} at a time. The rest follow`],
-    ['Messages of a RabbitMQ trigger in memory', 'object', 'Its `--prefetch`, which needs the scope `operate`'],
+    [
+      'Spans that wait for the collector, per process',
+      'none',
+      `${count(MAX_QUEUED_SPANS)}. A request's span begins before its tenant is known`,
+    ],
+    [
+      'Fetched Kafka records, per node, if there are tenants',
+      'pool',
+      `${size(MAX_PREFETCHED_BYTES)}. Beyond that, a source fetches only when it has none`,
+    ],
+    [
+      "Event sources' credentials sent to a node",
+      'weight',
+      `${size(MAX_CREDENTIAL_BYTES)} at a time. The rest follow`,
+    ],
+    [
+      'Messages of a RabbitMQ trigger in memory',
+      'object',
+      'Its `--prefetch`, which needs the scope `operate`',
+    ],
     ['Paging out idle instances, per node', 'turns', 'One at a time'],
     ['Loads that no call waits for, per node', 'turns', 'A few at a time for each tenant'],
     ['Parsing JSON requests and reading logs', 'tenant', 'A quarter of the event loop, after a burst'],
@@ -269,8 +286,16 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ],
     ['Processes and threads of a run', 'object', count(NODE.processLimit), '--process-limit'],
     ['Open files per process', 'object', count(NODE.openFileLimit), '--open-file-limit'],
-    ['Events that wait for their commit', 'tenant', `${LARGE_EVENTS.atOnce} of ${size(LARGE_EVENTS.fromLength)} or more. Further ones wait`],
-    ["Pause of a node's runs after one did not fit, or lacked its file", 'none', `Up to ${seconds(MAX_OWN_BACKOFF_MS)}`],
+    [
+      'Events that wait for their commit',
+      'tenant',
+      `${LARGE_EVENTS.atOnce} of ${size(LARGE_EVENTS.fromLength)} or more. Further ones wait`,
+    ],
+    [
+      "Pause of a node's runs after one did not fit, or lacked its file",
+      'none',
+      `Up to ${seconds(MAX_OWN_BACKOFF_MS)}`,
+    ],
     ['Speculative attempts', 'turns', 'The slowest runs of each tenant first'],
     ['Queued runs', 'share', count(NODE.queueLimit), '--queue-limit'],
     [
@@ -285,7 +310,12 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
       `${count(TENANT_ARRAYS)} arrays and ${TENANT_MIB} MiB. A finished array is retained for ${days(KEEP_FINISHED_MS)}`,
     ],
     ['Storing, starting and cancelling array items', 'turns', 'One batch at a time'],
-    ['Finished runs in memory', 'history', `${count(NODE.runsInMemory)} or ${size(FINISHED_BYTES)}. Others are archived`, '--runs-in-memory'],
+    [
+      'Finished runs in memory',
+      'history',
+      `${count(NODE.runsInMemory)} or ${size(FINISHED_BYTES)}. Others are archived`,
+      '--runs-in-memory',
+    ],
     ['Pre-warmed processes, per node', 'history', `${MAX_WARM_PROCESSES}, and an eighth of the memory`],
   ],
   'Code and configuration': [
@@ -386,22 +416,47 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ],
     ['Uploaded files', 'tenant', count(MAX_UPLOADS)],
     ['Registry logins', 'tenant', count(MAX_LOGINS_PER_TENANT)],
-    ['Committing deploys, schedules and event sources; placing and creating volumes', 'turns', 'One of each at a time'],
+    [
+      'Committing deploys, schedules and event sources; placing and creating volumes',
+      'turns',
+      'One of each at a time',
+    ],
     ['Compiling, per node', 'turns', 'One version at a time'],
-    ['Syncing large files to disk, and hashing them, per node', 'turns', `${size(FLUSH_BYTES)} at a time, and one hash of each size class. All files but uploads and events share one turn`],
+    [
+      'Syncing large files to disk, and hashing them, per node',
+      'turns',
+      `${size(FLUSH_BYTES)} at a time, and one hash of each size class. All files but uploads and events share one turn`,
+    ],
     ['Syncing small files, per node', 'none', 'Two at a time, each too brief to divide'],
-    ['Cache of files from a bucket, per node', 'none', 'The least recently used is evicted, which costs one download', '--blob-cache-bytes'],
+    [
+      'Cache of files from a bucket, per node',
+      'none',
+      'The least recently used is evicted, which costs one download',
+      '--blob-cache-bytes',
+    ],
     ['Functions and versions', 'none', "No limit but a tenant's quota of stored bytes"],
   ],
   'Name lookups': [
-    ["The daemon's lookups for a tenant, per node", 'tenant', `${LOOKUPS_PER_TENANT} at a time, for up to ${seconds(LOOKUP_LIMIT_MS)}. Those of the operator are separate`],
+    [
+      "The daemon's lookups for a tenant, per node",
+      'tenant',
+      `${LOOKUPS_PER_TENANT} at a time, for up to ${seconds(LOOKUP_LIMIT_MS)}. Those of the operator are separate`,
+    ],
     ['DNS query under network rules', 'object', size(MAX_QUERY_BYTES)],
     ['Addresses in its answer', 'object', count(MAX_ANSWER_ADDRESSES)],
     ['Queries in progress, per node and name server', 'pool', count(AT_A_TIME.queries)],
     ['DNS connections, per node and name server', 'pool', count(AT_A_TIME.connections)],
-    ['DNS packets, per node', 'tenant', `${count(DNS_PACKETS.perSecond)} a second, with bursts of ${count(DNS_PACKETS.burst)}; a third more with sub-tenants`],
+    [
+      'DNS packets, per node',
+      'tenant',
+      `${count(DNS_PACKETS.perSecond)} a second, with bursts of ${count(DNS_PACKETS.burst)}; a third more with sub-tenants`,
+    ],
     ['Queries over TCP, per node', 'tenant', `${count((PER_PERIOD.tcpQueries * 1000) / PERIOD_MS)} a second`],
-    ['Firewall updates for resolved names, per node', 'tenant', `${count((PER_PERIOD.changes * 1000) / PERIOD_MS)} a second`],
+    [
+      'Firewall updates for resolved names, per node',
+      'tenant',
+      `${count((PER_PERIOD.changes * 1000) / PERIOD_MS)} a second`,
+    ],
     ['Resolved addresses, per node', 'tenant', count(MAX_ADDRESSES)],
     ['Work on DNS messages, per node', 'turns', 'Equal time'],
   ],
@@ -419,8 +474,16 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ['Schedules', 'pool', count(CLUSTER_LIMITS.schedules)],
     ['Schedules that are due together', 'turns', 'Started in batches'],
     ['Webhooks', 'pool', count(CLUSTER_LIMITS.webhooks)],
-    ['Pending events of a webhook', 'none', `${count(BACKLOG.events)}, besides those of the last hour. They are sent in order, so give a busy tenant its own webhook`],
-    ['Subjects with problems that the log records for a webhook', 'pool', `${TENANTS_SUBJECTS}. Further ones are still told`],
+    [
+      'Pending events of a webhook',
+      'none',
+      `${count(BACKLOG.events)}, besides those of the last hour. They are sent in order, so give a busy tenant its own webhook`,
+    ],
+    [
+      'Subjects with problems that the log records for a webhook',
+      'pool',
+      `${TENANTS_SUBJECTS}. Further ones are still told`,
+    ],
     ['Messages about problems', 'turns', 'One at a time per webhook'],
     ['Listed problems', 'turns', count(MAX_LISTED_PROBLEMS)],
     ['Crash loops that a node reports', 'turns', count(MAX_CRASH_LOOPS)],
@@ -443,7 +506,16 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ],
     ["Volumes on a node's disk", 'pool', 'Its free space above the reserve'],
     ['Exports and imports in progress', 'tenant', count(MAX_TRANSFERS_PER_TENANT)],
-    ['New certificates of function URLs, if there are tenants', 'weight', `${DOMAIN_LIMIT.count} in ${days(DOMAIN_LIMIT.periodMs)}, once the authority has refused more`],
+    [
+      'New certificates of function URLs, if there are tenants',
+      'weight',
+      `${DOMAIN_LIMIT.count} in ${days(DOMAIN_LIMIT.periodMs)}, once the authority has refused more`,
+    ],
+    [
+      'Functions whose volumes are being backed up',
+      'turns',
+      `A new one at least every ${seconds(SET_TURN_MS)}, and ${MAX_SETS_PER_TENANT} per top-level tenant`,
+    ],
     ['Audit entries', 'history', count(KEPT_AUDIT_ENTRIES)],
     ['Event streams, per node', 'pool', `${restDefaults.maxEventStreams}, and a quarter of that per caller`],
     [

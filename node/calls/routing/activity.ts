@@ -193,9 +193,7 @@ export class ClusterActivity {
   }
 
   /** Returns the recent calls of each function that has any, by `functionKey`, with one request to each member. */
-  async tallies(
-    within: string | null,
-  ): Promise<{
+  async tallies(within: string | null): Promise<{
     byFunction: ReadonlyMap<string, CallTally & { readonly serving?: CallTally }>;
     unreachable: string[];
   }> {

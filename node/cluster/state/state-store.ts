@@ -74,8 +74,10 @@ export class StateStore implements StateMachine<ApplyResult> {
   readonly schedules: Pick<State['schedules'], 'all' | 'named' | 'get'> = this.#state.schedules;
   readonly blocks: Pick<State['blocks'], 'get' | 'all' | 'ofTask' | 'onNode' | 'nodes' | 'allocated'> =
     this.#state.blocks;
-  readonly webhooks: Pick<State['webhooks'], 'get' | 'pendingOf' | 'all' | 'definitions' | 'forNotifications'> =
-    this.#state.webhooks;
+  readonly webhooks: Pick<
+    State['webhooks'],
+    'get' | 'pendingOf' | 'all' | 'definitions' | 'forNotifications'
+  > = this.#state.webhooks;
   readonly lambdaResources: Pick<State['lambdaResources'], 'get' | 'at'> = this.#state.lambdaResources;
   readonly acmeAccounts: Pick<State['acmeAccounts'], 'all' | 'get'> = this.#state.acmeAccounts;
   readonly certificates: Pick<State['certificates'], 'all' | 'get'> = this.#state.certificates;

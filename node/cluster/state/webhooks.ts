@@ -31,6 +31,9 @@ export class WebhookTable implements Table {
   /** By id, oldest first. */
   readonly #entries = new Map<string, Entry>();
 
+  get isEmpty(): boolean {
+    return this.#entries.size === 0;
+  }
   /** Oldest first. */
   all(): readonly WebhookState[] {
     return Array.from(this.#entries.values(), toState);

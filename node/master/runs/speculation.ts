@@ -4,10 +4,10 @@
  * have side effects. Queued runs come first: a speculative attempt uses only spare capacity.
  */
 
-import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import { selectByWeight } from '../../base/lib/tenant-shares.ts';
 import { isPlaced, isTerminal, type Run } from '../../../protocols/schema/run.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
+import { selectByWeight } from '../../base/lib/tenant-shares.ts';
 import { createRun } from '../../cluster/state/run-lifecycle.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';
@@ -88,7 +88,11 @@ export class Speculation {
     try {
       const found = this.#findStragglers();
       if (found.length > 0)
-        await Promise.all(selectByWeight(found, MAX_STARTS_PER_PERIOD, ({ run }) => tenantOf(run.spec)).map((each) => this.#speculate(each)));
+        await Promise.all(
+          selectByWeight(found, MAX_STARTS_PER_PERIOD, ({ run }) => tenantOf(run.spec)).map((each) =>
+            this.#speculate(each),
+          ),
+        );
     } finally {
       this.#isBusy = false;
     }

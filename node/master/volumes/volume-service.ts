@@ -8,9 +8,9 @@ import { type Answer, conflict, notFound, succeed } from '../../../protocols/sch
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Volume, VolumeChange, VolumeUsage } from '../../../protocols/schema/volume.ts';
-import { Mutex } from '../../base/lib/mutex.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
+import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Name } from '../../cluster/state/table.ts';
 import { mountsIn, userOf } from '../../cluster/state/volumes.ts';
@@ -61,7 +61,7 @@ export class VolumeService {
   readonly health: VolumeHealth;
   readonly #deps: VolumeServiceDependencies;
   readonly #stopped = new AbortController();
-  readonly #placing = new Mutex();
+  readonly #placing = new TenantMutex();
   /** The ids of the rows that are being created or removed. */
   readonly #busy = new Set<string>();
   readonly #claims = new Set<Task>();
@@ -225,7 +225,7 @@ export class VolumeService {
       this.#busy.delete(id);
       void this.#remove({ id });
     });
-    return this.#placing.take(async () => {
+    return this.#placing.take(wanted.tenant, async () => {
       const host = placeVolume(wanted, hosts, stateStore, beside);
       if (!host.ok) return host;
       const { node, name: nodeName } = host.value;

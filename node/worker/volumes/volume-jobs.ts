@@ -11,9 +11,10 @@ import {
   type VolumeUsage,
 } from '../../../protocols/schema/volume.ts';
 import { formatBytes } from '../../base/lib/format.ts';
-import { KeyedMutex, Mutex } from '../../base/lib/mutex.ts';
+import { KeyedMutex } from '../../base/lib/mutex.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
+import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import { collectBuffers } from '../../base/os/collect-buffers.ts';
 import { removeTree } from '../../base/os/remove-tree.ts';
 import type { NodeVolumes } from './node-volumes.ts';
@@ -59,7 +60,7 @@ interface Job {
 export class VolumeJobs {
   readonly #deps: VolumeJobsDependencies;
   readonly #jobs = new Map<string, Job>();
-  readonly #allocating = new Mutex();
+  readonly #allocating = new TenantMutex();
   /** By volume id. Growing gives up the loop device that a snapshot reads, and another volume could get it. */
   readonly #copying = new KeyedMutex<string>();
   /** The space that steps in progress may still take. */
@@ -123,7 +124,7 @@ export class VolumeJobs {
         job.directories.set(id, await store.makeTemporary(at === 0 ? job.id : `${job.id}-${at}`));
     switch (step.type) {
       case 'create':
-        await this.#allocating.take(async () => {
+        await this.#allocating.take(volume.tenant, async () => {
           using _space = await this.#reserve(volume.sizeBytes, await this.#promisedBesides(volume));
           await store.create(volume);
         });

@@ -1,9 +1,9 @@
 /** Decides whether a run is on the node's network, and subjects it to its tenant's network rules there. */
 import { DEFAULT_TENANT, isSharedWith, networkAdvice } from '../../../protocols/schema/tenant.ts';
+import { RESOLV_CONF } from '../../base/net/resolv-conf.ts';
 import { NEEDS_SANDBOX } from '../../code/environments/proxy/build-network.ts';
 import { PRIVATE_PORT_ON_NODE } from '../../code/runtimes/http/runtime.ts';
 import type { Admission } from '../firewall/firewall.ts';
-import { RESOLV_CONF } from '../../base/net/resolv-conf.ts';
 import { notStarted } from '../process/launch.ts';
 import {
   type LaunchPlan,

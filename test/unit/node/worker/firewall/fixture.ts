@@ -1,6 +1,6 @@
-import { parseResolverSettings } from '../../../../../node/base/net/resolv-conf.ts';
 import assert from 'node:assert/strict';
 import { mock } from 'node:test';
+import { parseResolverSettings } from '../../../../../node/base/net/resolv-conf.ts';
 import { Firewall } from '../../../../../node/worker/firewall/firewall.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';

@@ -25,7 +25,13 @@ test('the servers are the valid nameserver lines, or else the local machine, and
     timeoutMs: 30_000,
     attempts: 1,
   });
-  assert.deepEqual(parseResolverSettings(''), { servers: ['127.0.0.1'], searchDomains: [], ndots: 1, timeoutMs: 5000, attempts: 2 });
+  assert.deepEqual(parseResolverSettings(''), {
+    servers: ['127.0.0.1'],
+    searchDomains: [],
+    ndots: 1,
+    timeoutMs: 5000,
+    attempts: 2,
+  });
 });
 
 test('the copies follow a replaced file in place, and go with the node', async () => {
