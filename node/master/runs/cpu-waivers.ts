@@ -1,6 +1,7 @@
 /**
- * Decides which commands and scheduled runs in progress hold no CPU against other work. Each is placed with its CPU,
- * which is waived while one of these is true:
+ * Decides which runs in progress hold no CPU against other work. Each is placed with its CPU. That of a build or a
+ * simulation is then always waived, and `filters/background-runs.ts` limits their number. That of a command or a
+ * scheduled run is waived while one of these is true:
  *
  * - It waits, by its node's measurement.
  * - An earlier copy (a run of the same schedule) is still in progress.
@@ -16,7 +17,7 @@ import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { type Allocated, NOTHING_ALLOCATED } from '../../cluster/state/allocated-ways.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { type Demand, mayWaiveCpu, scheduleIdOf } from '../scheduler/demand.ts';
+import { type Demand, isBackground, mayWaiveCpu, scheduleIdOf } from '../scheduler/demand.ts';
 import type { Copy, Waivers } from '../scheduler/types.ts';
 import { type MeasuredUse, MIN_CPUS } from './measured-use.ts';
 
@@ -40,6 +41,8 @@ export interface CpuWaiversDependencies {
 /** A run is late once it has taken this many times as long as the last successful run of its schedule. */
 const LATE_FACTOR = 2;
 
+const isWaivable = (demand: Demand): boolean => mayWaiveCpu(demand) || isBackground(demand);
+
 const waitingIn = memoized(
   ({ runs }: CapacityNotice): ReadonlySet<string> =>
     new Set(runs.flatMap(({ runId, attempt, waiting }) => (waiting ? `${runId} ${attempt}` : []))),
@@ -62,7 +65,7 @@ export class CpuWaivers implements Waivers {
   /** Tracks a placed run. Repeating this for the same attempt changes nothing. */
   hold(demand: Demand, assignment: Assignment): void {
     const scheduleId = scheduleIdOf(demand);
-    if (scheduleId === null && !mayWaiveCpu(demand)) return;
+    if (scheduleId === null && !isWaivable(demand)) return;
     if (this.#placed.get(demand.id)?.assignment.attempt === assignment.attempt) return;
     this.release(demand.id);
     const placed = { demand, assignment, scheduleId, isWaiting: false, isWaived: false };
@@ -95,9 +98,9 @@ export class CpuWaivers implements Waivers {
       if (!this.#deps.stateStore.schedules.get(id)) this.#usualMs.delete(id);
     const changed = new Set<NodeId>();
     for (const placed of this.#placed.values()) {
-      if (!mayWaiveCpu(placed.demand)) continue;
+      if (!isWaivable(placed.demand)) continue;
       placed.isWaiting = this.#isWaiting(placed);
-      const isWaived = placed.isWaiting || this.#overlaps(placed);
+      const isWaived = isBackground(placed.demand) || placed.isWaiting || this.#overlaps(placed);
       if (isWaived !== placed.isWaived) changed.add(placed.assignment.node);
       placed.isWaived = isWaived;
     }
@@ -122,7 +125,7 @@ export class CpuWaivers implements Waivers {
   }
 
   countOn(node: NodeId): number {
-    return this.#waivedOn(node).length;
+    return this.#waivedOn(node).filter(({ demand }) => !isBackground(demand)).length;
   }
 
   copiesOf(demand: Demand): readonly Copy[] {

@@ -124,6 +124,7 @@ export class SchedulingState {
       measurements: measured,
       waivers: this.waivers,
       slotsLeft: (demand) => this.#slotsLeft(demand),
+      tenantSlots: (demand) => this.shares.processHeadroom(tenantOf(demand)),
       health: this.health,
       trustedOnly: this.health.trustedOnly,
       poison,

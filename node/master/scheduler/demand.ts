@@ -7,6 +7,7 @@ import { parseOccurrenceKey } from '../../../protocols/schema/schedule.ts';
 import type { Measure } from '../../../protocols/schema/task.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { CpuDemand } from '../../cluster/state/cpus.ts';
+import { TRAITS } from '../../llc/profiler-traits.ts';
 
 export interface WayRange {
   readonly wanted: number;
@@ -85,6 +86,17 @@ export const scheduleIdOf = ({ idempotencyKey }: Pick<Demand, 'idempotencyKey'>)
 export function mayWaiveCpu(demand: Demand): boolean {
   if (demand.needs?.cpus !== undefined || !isBestEffort(demand)) return false;
   return demand.purpose === 'exec' || demand.purpose === 'release' || scheduleIdOf(demand) !== null;
+}
+
+/**
+ * Whether the demand is a build, or the simulation of a requested benchmark. Both can take minutes, and their results
+ * do not depend on their speed. Background profiling, which has an idempotency key, ends as soon as a run is queued.
+ */
+export function isBackground({ purpose, measure, needs, idempotencyKey }: Demand): boolean {
+  if (purpose === 'build') return true;
+  return (
+    measure !== null && TRAITS[measure.profiler].simulates && needs?.cpus === undefined && !idempotencyKey
+  );
 }
 
 /** A queue entry. A run record already has this shape, so planning copies nothing. */

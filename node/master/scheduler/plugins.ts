@@ -3,6 +3,7 @@
  * filter or score outweighs all later ones. Best fit by free ways breaks the remaining ties.
  */
 
+import { backgroundRuns } from './filters/background-runs.ts';
 import { dispatchCredit, drain, freeWays, labels, pinned, starvation } from './filters/basic.ts';
 import { contention } from './filters/contention.ts';
 import {
@@ -53,6 +54,7 @@ export const PLUGINS: readonly (Filter | Score)[] = [
   contention,
   volumeSlots,
   waivedMemory,
+  backgroundRuns,
   copyLoad,
   lastSlot,
   lastReservation,

@@ -34,7 +34,7 @@ export interface Copy extends Pick<WayPlacement, 'node' | 'domain'> {
 export interface Waivers {
   /** True only if no run's CPU is waived. */
   readonly isEmpty: boolean;
-  /** The number of a node's runs whose CPU is waived. */
+  /** The number of a node's commands and scheduled runs whose CPU is waived. */
   countOn(node: NodeId): number;
   /** The runs in progress of the demand's schedule. Empty for other work. */
   copiesOf(demand: Demand): readonly Copy[];
@@ -69,6 +69,8 @@ export interface ClusterView {
   readonly waivers?: Waivers;
   /** How many more runs the concurrency limits of a demand's function and tenant allow. */
   readonly slotsLeft?: (demand: Demand) => number;
+  /** How many more runs the quotas of a demand's tenant and of each of its parents allow. */
+  readonly tenantSlots?: (demand: Demand) => readonly { readonly tenant: string; readonly room: number }[];
   readonly health?: {
     readonly platforms: { unfitFor: NodesFor };
     readonly runtimes: { lacking: NodesFor; failing: NodesFor };

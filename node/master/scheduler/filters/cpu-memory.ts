@@ -87,6 +87,9 @@ export const measuredMemory: Filter = {
   },
 };
 
+/** A schedule's copies, or builds, outnumber a domain's CPUs only while this share of the node's memory is free. */
+export const MIN_FREE_MEMORY_SHARE = 0.25;
+
 export function hasFreeShare(notice: Partial<CapacityNotice> | undefined, share: number): boolean {
   const { memoryBytes = 0, freeMemoryBytes = 0 } = notice ?? {};
   return freeMemoryBytes >= share * memoryBytes;

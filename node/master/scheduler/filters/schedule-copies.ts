@@ -6,11 +6,9 @@ import { reservedCpus, roundCpus } from '../../../cluster/state/cpus.ts';
 import { type DomainOffer, keyOf, obtainableWays, onlyCountsWays, rangeOn } from '../capacity/offers.ts';
 import { type Demand, isBestEffort, mayWaiveCpu, scheduleIdOf } from '../demand.ts';
 import type { Accepts, Copy, Filter, PluginContext } from '../types.ts';
-import { hasFreeShare } from './cpu-memory.ts';
+import { hasFreeShare, MIN_FREE_MEMORY_SHARE } from './cpu-memory.ts';
 
 export const MAX_COPIES_PER_CPU = 16;
-/** Copies outnumber a domain's CPUs only while this share of the node's memory is free. */
-const MIN_FREE_MEMORY_SHARE = 0.25;
 
 const copyFilter = (
   texts: Pick<Filter, 'code' | 'text'> & { readonly waitText: string },

@@ -1,12 +1,15 @@
 /**
  * Counts each function's concurrent runs across the cluster and checks them against its limit. All versions of a
- * function count together, because a limit protects a resource that they share, such as a database.
+ * function count together, because a limit protects a resource that they share, such as a database. Builds do not
+ * use that resource, so they do not count.
  */
 
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { type FunctionKey, keyOfFunction, nameOfFunction } from '../../../cluster/state/task-versions.ts';
 import { Tally } from '../capacity/tally.ts';
 import type { Demand } from '../demand.ts';
+
+type Counted = Pick<Demand, 'taskId'> & Partial<Pick<Demand, 'purpose'>>;
 
 export interface ConcurrencyLimitsDependencies {
   readonly stateStore: {
@@ -26,9 +29,9 @@ export class ConcurrencyLimits {
   }
 
   /** Counts a committed or pending placement. */
-  hold({ id, taskId }: Pick<Demand, 'id' | 'taskId'>, runs = 1): void {
-    const key = this.#keyOf(taskId);
-    if (key !== null) this.#running.hold(id, key, runs);
+  hold(spec: Counted & Pick<Demand, 'id'>, runs = 1): void {
+    const key = this.#keyOf(spec);
+    if (key !== null) this.#running.hold(spec.id, key, runs);
   }
 
   release(runId: string): void {
@@ -36,8 +39,8 @@ export class ConcurrencyLimits {
   }
 
   /** The key of the run's function; null if the function has no limit. */
-  limited({ taskId }: Pick<Demand, 'taskId'>): FunctionKey | null {
-    const key = this.#keyOf(taskId);
+  limited(spec: Counted): FunctionKey | null {
+    const key = this.#keyOf(spec);
     return key !== null && this.#stateStore.maxRunning(key) !== null ? key : null;
   }
 
@@ -54,15 +57,15 @@ export class ConcurrencyLimits {
   }
 
   /** Why the limit blocks this run, regardless of free capacity; null if it may start. */
-  obstacle(spec: Pick<Demand, 'taskId'>): string | null {
+  obstacle(spec: Counted): string | null {
     const key = this.limited(spec);
     if (key === null || !this.isFull(key)) return null;
     return `${this.#running.of(key)} of ${this.#stateStore.maxRunning(key)} runs of ${nameOfFunction(key)} are running`;
   }
 
-  #keyOf(taskId: string): FunctionKey | null {
+  #keyOf({ taskId, purpose }: Counted): FunctionKey | null {
     const task = this.#stateStore.task(taskId);
-    if (task === undefined) return null;
+    if (task === undefined || purpose === 'build') return null;
     const known = this.#keys.get(task);
     if (known !== undefined) return known;
     const key = keyOfFunction(task);

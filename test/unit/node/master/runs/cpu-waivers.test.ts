@@ -72,10 +72,10 @@ describe('waiting', () => {
   test('other runs, explicit reservations and guaranteed runs keep their CPUs', async () => {
     const { submit, due, asleep, freeCpus } = cluster(node(4));
     await submit('plain');
-    await submit('build', { purpose: 'build' });
+    await submit('baseline', { purpose: 'benchmark' });
     await due('a1', { needs: { cpus: 1 } });
     await due('b1', { sensitive: true });
-    await asleep('plain', 'build', 'a1', 'b1');
+    await asleep('plain', 'baseline', 'a1', 'b1');
     assert.equal(freeCpus(), 0);
   });
 
@@ -272,4 +272,59 @@ test("a schedule's backlog starts in order, and takes turns with later runs", as
   }
   assert.deepEqual(order, ['a1', 'a2', 'later', 'a3', 'a4']);
   assert.equal(scheduler.backlogOf('id-of-a'), 0);
+});
+
+describe('builds and simulations', () => {
+  const SIMULATION = {
+    purpose: 'benchmark',
+    sensitive: true,
+    measure: { profiler: 'cachegrind', ways: 4, wayBytes: 1024 },
+  } as const;
+
+  test('they hold no CPU against other work, but do against each other', async () => {
+    const { submit, placed, end } = cluster(node(2));
+    await submit('build', { purpose: 'build' });
+    await submit('simulation', SIMULATION);
+    await submit('third', { purpose: 'build' });
+    await submit('r1');
+    await submit('r2');
+    assert.deepEqual(placed(), ['build', 'simulation', 'r1', 'r2']);
+    for (const id of ['r1', 'r2', 'simulation']) await end(id);
+    assert.deepEqual(placed(), ['build', 'third']);
+  });
+
+  test('they share only the CPUs that other work leaves', async () => {
+    const { submit, placed } = cluster(node(4));
+    await submit('reserved', { needs: { cpus: 3 } });
+    for (const id of ['b1', 'b2']) await submit(id, { purpose: 'build' });
+    assert.deepEqual(placed(), ['reserved', 'b1']);
+  });
+
+  test('a timed benchmark and background profiling keep their CPUs', async () => {
+    const { submit, freeCpus } = cluster(node(2));
+    await submit('timed', { ...SIMULATION, measure: { ...SIMULATION.measure, profiler: 'wallclock' } });
+    await submit('idle', { ...SIMULATION, idempotencyKey: 'background-profiling 1' });
+    assert.equal(freeCpus(), 0);
+  });
+
+  test('when memory is short, builds do not outnumber the CPUs, and a schedule still runs', async () => {
+    const { apply, submit, due, placed, report } = cluster(node(1, { freeMemoryBytes: GIB / 2 }));
+    apply({ type: 'tenant-put', tenant: { name: 'acme', weight: 1, limits: NO_LIMITS, createdAtMs: 1 } });
+    apply({ type: 'task-create', task: { ...TASK, id: 'of-acme', tenant: 'acme' } });
+    await submit('first', { purpose: 'build' });
+    await submit('second', { purpose: 'build', tenant: 'acme', taskId: 'of-acme' });
+    await due('a1');
+    assert.deepEqual(placed(), ['first', 'a1']);
+    apply(finish('a1'));
+    await report({ freeMemoryBytes: 5 * GIB });
+    assert.deepEqual(placed(), ['first', 'second']);
+  });
+
+  test("a build takes no slot of its function's concurrency limit", async () => {
+    const { apply, submit, placed } = cluster(node(4));
+    apply({ type: 'task-create', task: { ...TASK, id: 'limited', name: 'limited', maxRunning: 1 } });
+    await submit('build', { purpose: 'build', taskId: 'limited' });
+    for (const id of ['r1', 'r2']) await submit(id, { taskId: 'limited' });
+    assert.deepEqual(placed(), ['build', 'r1']);
+  });
 });
