@@ -7,10 +7,10 @@ import type { Column } from './table.ts';
 const known = <T>(value: T | null, show: (value: T) => string = String): string =>
   value === null ? '?' : show(value);
 
-function healthOf({ alive, stalled, drained, runs, troubles }: Worker): string {
+function healthOf({ alive, stalled, drained, drain, runs, troubles }: Worker): string {
   if (!alive) return 'down';
   if (stalled) return 'stalled';
-  if (drained) return runs > 0 ? 'draining' : 'drained';
+  if (drained) return runs > 0 || drain?.in_progress || drain?.obstacles.length ? 'draining' : 'drained';
   return troubles.length > 0 ? 'troubled' : 'well';
 }
 

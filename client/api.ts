@@ -4247,6 +4247,13 @@ export type Worker = {
   /** Runs assigned to the member in the replicated state. */
   runs: number;
   lag: number | null;
+  /** Present for a drained node, unless the token is bound to a tenant. The drain is complete when it is not in progress and has no obstacles. */
+  drain?: {
+    /** Whether work on the node is still ending or moving. */
+    in_progress: boolean;
+    /** The first functions that cannot run without the node, each with the reason. */
+    obstacles: Array<string>;
+  } | undefined;
   /** True if the member is alive but has stopped storing the log. Otherwise absent. */
   stalled?: boolean | undefined;
   last_heard_seconds: number | null;

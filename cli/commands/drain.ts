@@ -7,13 +7,12 @@ import { CliError, EXIT } from '../exit-codes.ts';
 import { plural } from '../format.ts';
 import { pickMember } from '../lookup.ts';
 import { note, show } from '../output.ts';
-import { noteVolumes } from '../volume-notes.ts';
 
 const POLL_MS = 200;
 
 export function registerDrain(program: Command): void {
   withApiOptions(program.command('drain <node>'), { patient: true })
-    .description('stop scheduling on a node and wait for its runs to finish')
+    .description('move all work off a node, and wait until it is safe to stop')
     .addHelpText('after', HELP)
     .action(drain);
 }
@@ -25,9 +24,9 @@ export function registerUndrain(program: Command): void {
 }
 
 const HELP = `
-A drained master transfers leadership. The node stays drained, even across
-restarts, until "fsched undrain". After --timeout the command exits with 7 and
-the node continues to drain.`;
+The command exits with 1 if a function or the quorum still needs the node, and
+with 7 after --timeout. In both cases the node continues to drain. It stays
+drained, even across restarts, until "fsched undrain".`;
 
 const setDrained = (client: ApiClient, id: string, drained: boolean) =>
   client.post('/cluster/workers/{id}/drain', { path: { id }, body: { drained } });
@@ -44,28 +43,29 @@ async function drain(wanted: string, flags: ApiFlags): Promise<void> {
   const client = makeClient({ ...flags, timeout: QUERY_TIMEOUT });
   const before = await client.get('/cluster');
   const { id, name } = pickMember(before.members, wanted, 'change');
-  await setDrained(client, id, true);
-  await noteVolumes(
-    client,
-    (each) => each.node_id === id && each.function_name !== null,
-    (names) =>
-      `these volumes stay on ${name}, so their functions are down until you undrain it or move them (see "fsched volume import --help"): ${names}`,
-  );
-  const obstacleNow = (cluster: Cluster): string | null => obstacleTo(cluster, id);
   const limitMs =
     flags.timeout === undefined ? Number.POSITIVE_INFINITY : durationMs('--timeout', flags.timeout);
+  await setDrained(client, id, true);
   let reported: string | null = null;
   const after = await pollCluster(client, limitMs, (cluster) => {
-    const obstacle = obstacleNow(cluster);
-    if (obstacle !== reported && obstacle !== null) note(`${name} ${obstacle}`);
-    reported = obstacle;
-    return obstacle === null;
+    const awaited = awaitedOn(cluster, id);
+    if (awaited !== reported && awaited !== null) note(`${name} ${awaited}`);
+    reported = awaited;
+    return awaited === null;
   });
-  const left = obstacleNow(after);
-  if (left !== null)
-    throw new CliError(EXIT.TIMED_OUT, `${name} ${left}; it stays drained, so check again later`);
   const member = after.members.find((each) => each.id === id);
-  show(flags, member, () => [`${name} is drained: ${verdictOn(after, id)}`]);
+  if (member?.drained === false) throw new CliError(EXIT.FAILED, `${name} was undrained, so do not stop it`);
+  const obstacles = [...(member?.drain?.obstacles ?? []), ...quorumObstacle(after, id)];
+  const list = obstacles.map((each) => `\n${each}`).join('');
+  const awaited = awaitedOn(after, id);
+  if (awaited !== null)
+    throw new CliError(EXIT.TIMED_OUT, `${name} ${awaited}; it stays drained, so check again later${list}`);
+  if (obstacles.length > 0)
+    throw new CliError(
+      EXIT.FAILED,
+      `do not stop ${name} yet; it stays drained until "fsched undrain":${list}`,
+    );
+  show(flags, member, () => [`${name} is drained: it is safe to stop it`]);
 }
 
 /** The voters besides `id` that count towards a quorum. */
@@ -77,23 +77,25 @@ export function workOf({ runs, instances = [] }: Pick<Worker, 'runs' | 'instance
   return runs > instances.length ? plural(runs - instances.length, 'run') : 'workers or instances';
 }
 
-/** Returns a phrase that says why the member is not drained yet, or null if it is drained. */
-export function obstacleTo(cluster: Cluster, id: string): string | null {
+/** Returns a phrase that says what the drain waits for, or null if waiting would not help. */
+function awaitedOn(cluster: Cluster, id: string): string | null {
   const member = cluster.members.find((each) => each.id === id);
-  if (member === undefined) return null;
-  if (member.runs > 0) return `still has ${workOf(member)}`;
+  if (!member?.drained) return null;
+  // A master of an earlier release reports only the runs.
+  if (member.drain?.in_progress ?? member.runs > 0)
+    return member.runs > 0 ? `still has ${workOf(member)}` : 'is waiting for its work to start elsewhere';
   const hasSuccessor = otherVoters(cluster, id).some((each) => !each.drained);
   return cluster.master === id && hasSuccessor ? 'is still transferring leadership' : null;
 }
 
-/** Says whether the cluster keeps its quorum without this member. */
-export function verdictOn(cluster: Cluster, id: string): string {
+/** Empty if the cluster keeps its quorum without this member. */
+function quorumObstacle(cluster: Cluster, id: string): string[] {
   const { voters } = cluster;
   const others = otherVoters(cluster, id).length;
   const needed = Math.floor(voters.length / 2) + 1;
   return !voters.includes(id) || others >= needed
-    ? 'it is safe to stop it'
-    : `stopping it loses the quorum, because only ${others} of ${voters.length} voters would remain`;
+    ? []
+    : [`stopping it loses the quorum, because only ${others} of ${voters.length} voters would remain`];
 }
 
 /**

@@ -32,7 +32,7 @@ volumes/ID in it, or that volume's disk.img, which needs root. PATH is never
 changed. After a failure, the volume is unchanged.
 
 Example, which moves a volume without losing a write:
-  fsched drain n1
+  fsched drain n1    # stops the function, and exits with 1 because it is down
   fsched volume export shop-data shop.tar
   fsched volume import shop-data shop.tar --node n2 --force`;
 

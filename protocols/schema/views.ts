@@ -51,6 +51,22 @@ export const CapacityView = Type.Object({
 /** A node's capacity, with its runs grouped by LLC domain. */
 export type CapacityView = Value<typeof CapacityView>;
 
+export const MAX_DRAIN_OBSTACLES = 100;
+
+const DrainProgress = Type.Object(
+  {
+    inProgress: Type.Boolean({ description: 'Whether work on the node is still ending or moving.' }),
+    obstacles: listOf(sentence(), MAX_DRAIN_OBSTACLES, {
+      description: 'The first functions that cannot run without the node, each with the reason.',
+    }),
+  },
+  {
+    description:
+      'Present for a drained node, unless the token is bound to a tenant. The drain is complete when it is not in progress and has no obstacles.',
+  },
+);
+export type DrainProgress = Value<typeof DrainProgress>;
+
 export const MemberView = Type.Object({
   member: Member,
   role: oneOf(['master', 'voter', 'learner', 'worker'], {
@@ -67,6 +83,7 @@ export const MemberView = Type.Object({
   drained: Type.Optional(
     Type.Boolean({ description: 'A drained node accepts no new runs and transfers leadership.' }),
   ),
+  drain: Type.Optional(DrainProgress),
   stalled: Type.Optional(
     Type.Boolean({
       description: 'True if the member is alive but has stopped storing the log. Otherwise absent.',

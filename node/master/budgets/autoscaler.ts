@@ -13,6 +13,7 @@ import { changesFunctions } from '../../cluster/state/references.ts';
 import { isTenant } from '../access/tenants.ts';
 import { describeSickNodes } from '../scheduler/ejections.ts';
 import { CachePlacer, type CachePlacerDependencies, PLACEMENT_REVIEW_MS } from './cache/cache-placer.ts';
+import { Drains } from './drains.ts';
 import type { FunctionScalerDependencies } from './function-budget.ts';
 import { type Contention, FunctionScaler } from './function-scaler.ts';
 import { Loads } from './loads.ts';
@@ -34,6 +35,7 @@ export type AutoscalerDependencies = Omit<
 export class Autoscaler {
   readonly workers: WorkerScaler;
   readonly placer: CachePlacer;
+  readonly drains: Drains;
   readonly #deps: AutoscalerDependencies;
   readonly #loads = new Loads();
   readonly #nodes = new NodeConditions();
@@ -56,6 +58,7 @@ export class Autoscaler {
     const parts = { ...dependencies, nodes: this.#nodes, scalerOf: (id: string) => this.scalerOf(id) };
     this.placer = new CachePlacer({ ...parts, loads: this.#loads });
     this.workers = new WorkerScaler(parts);
+    this.drains = new Drains({ ...parts, workers: this.workers.departures });
   }
 
   start(): readonly Cancel[] {
@@ -76,6 +79,10 @@ export class Autoscaler {
         }
         if (changesFunctions(type)) this.#forgetTasks();
         if (type === 'member-remove' && !stateStore.member(command.id)) this.#nodes.noteRemoved(command.id);
+        if (type === 'member-drain') {
+          this.drains.forget();
+          for (const { evacuation } of this.#scalers.values()) evacuation.retry(command.id);
+        }
         if (type !== 'tenant-delete') return;
         // The tenant's name may be in use again before the next review.
         for (const { spec } of stateStore.blocks.all())
@@ -155,6 +162,7 @@ export class Autoscaler {
   #forgetTasks(): void {
     this.#withMinimum = null;
     this.workers.forgetTasks();
+    this.drains.forget();
   }
 
   #isShort(scaler: FunctionScaler): boolean {

@@ -87,6 +87,10 @@ export class BudgetService {
     return this.#autoscaler.workers;
   }
 
+  get drains(): Pick<Autoscaler['drains'], 'progressOf'> {
+    return this.#autoscaler.drains;
+  }
+
   /** Ends the calls in progress of a function that has been deleted. */
   endCalls(taskId: string): void {
     this.#autoscaler.endCalls(taskId);

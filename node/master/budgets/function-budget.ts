@@ -66,6 +66,10 @@ export interface FunctionScalerDependencies extends CandidatesDependencies {
   readonly logger: Logger;
 }
 
+/** Whether the version is its function's newest, or an alias leads to it. */
+export const isCurrentVersion = (stateStore: StateStore, task: Task): boolean =>
+  stateStore.taskNamed(task.name, tenantOf(task))?.id === task.id || stateStore.aliasesUsing(task).length > 0;
+
 export class FunctionBudget {
   readonly task: Task;
   readonly candidates: Candidates;
@@ -97,14 +101,8 @@ export class FunctionBudget {
     return policyOf(this.#deps.stateStore, this.task);
   }
 
-  /** Whether the version is its function's newest, or an alias leads to it. */
   get isCurrent(): boolean {
-    const { stateStore } = this.#deps;
-    const { task } = this;
-    return (
-      stateStore.taskNamed(task.name, tenantOf(task))?.id === task.id ||
-      stateStore.aliasesUsing(task).length > 0
-    );
+    return isCurrentVersion(this.#deps.stateStore, this.task);
   }
 
   /** The number of processes in the function's active blocks on responsive nodes. */

@@ -1,10 +1,14 @@
 /**
  * Moves one function version off the nodes that are drained, stopping or removed, even if it has no calls. Its old
- * instances serve calls until a new one has loaded, but only for a limited time, and only within its maximum number of
- * instances. The load follows even if they had to go first.
+ * instances serve calls until a new one has loaded.
+ *
+ * - On a drained node, they wait without a limit, and a failed load is repeated. Old and new instances overlap as in a
+ *   deploy, even at the maximum number of instances or with `alwaysOn`.
+ * - On any other node, they wait only briefly, and only within that maximum. The load follows even if they went first.
  */
 import { type BudgetBlock, isPreloaded } from '../../../protocols/schema/budget.ts';
 import { supports } from '../../../protocols/schema/features.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { sumProcesses } from '../../calls/host/budget.ts';
 import { STOP_HANDOVER_MS } from '../../calls/routing/policy.ts';
@@ -15,16 +19,42 @@ import type { NodeCandidate } from './candidates.ts';
 import type { FunctionBudget, FunctionScalerDependencies } from './function-budget.ts';
 import { type FunctionMove, MOVE_WAIT_MS } from './function-move.ts';
 
+/** The pause after a version has loaded on no other node. */
+export const RETRY_MS = 30_000;
+export const NO_OTHER_NODE = 'no other node can run it';
+
+/** Work that keeps a drain from being complete. */
+export interface Remainder {
+  readonly task: Task | undefined;
+  /** Null while the work is moving or ending. */
+  readonly obstacle: string | null;
+}
+
+/** Whether the node's work must leave, although the node itself reports that it can go on. */
+export function servesWhileDrained(
+  { nodes, statusCache, domains }: Pick<FunctionScalerDependencies, 'nodes' | 'statusCache' | 'domains'>,
+  node: NodeId,
+): boolean {
+  if (!nodes.of(node).mustLeave || !domains().some((each) => each.node === node)) return false;
+  const { takesRuns = true, lowDisk } = statusCache.get(node)?.notice ?? {};
+  return lowDisk?.takesCalls ?? takesRuns;
+}
+
 interface Departure {
   readonly from: NodeId;
   readonly sinceMs: number;
   /** The processes that the version was allowed on the node, and how many of those were minimum instances. */
   readonly processes: number;
   readonly preloaded: number;
-  /** The nodes on which the version did not load. */
-  readonly failed: Set<NodeId>;
-  /** `queued`: the version has no calls, and waits for its turn. */
-  state: 'queued' | 'loading' | 'over';
+  /** Why the version did not load in this attempt, by node. */
+  readonly failed: Map<NodeId, string>;
+  /** `queued`: the version has no calls, and waits for its turn. `blocked`: it waits for the next attempt. */
+  state: 'queued' | 'loading' | 'blocked' | 'over';
+  stateSinceMs: number;
+  /** Why the last attempt failed. */
+  obstacle: string | null;
+  /** Whether a load has failed in any attempt. */
+  hasFailed: boolean;
 }
 
 interface Plan {
@@ -50,9 +80,19 @@ export class FunctionEvacuation {
     this.#deps = dependencies;
   }
 
-  /** Whether a load is in progress, or waits for its turn. */
+  /** Whether a load is in progress, waits for its turn, or will be tried again. */
   get isPending(): boolean {
     return this.#departures.values().some(({ state }) => state !== 'over');
+  }
+
+  /** Whether the version serves from a drained node, because it does not load on others. */
+  get isStranded(): boolean {
+    return this.#departures.values().some(({ from, hasFailed }) => hasFailed && this.waitsOn(from));
+  }
+
+  /** Whether the version's instances on a drained node wait for their replacement. */
+  waitsOn(node: NodeId): boolean {
+    return (this.#departures.get(node)?.state ?? 'over') !== 'over' && this.#mayWait(node);
   }
 
   /** Call this before the version's blocks on leaving nodes are drained. */
@@ -63,43 +103,84 @@ export class FunctionEvacuation {
     );
     for (const [from, blocks] of leaving) if (!this.#departures.has(from)) this.#begin(from, blocks, nowMs);
     for (const [node, departure] of this.#departures) {
+      if (departure.state === 'blocked' && !(leaving.has(node) && this.#mayWait(node)))
+        departure.state = 'over';
+      if (departure.state === 'blocked' && nowMs >= departure.stateSinceMs + RETRY_MS) this.#queue(departure);
       if (departure.state === 'over' && !leaving.has(node)) this.#departures.delete(node);
       // Calls can begin during the wait, and a new master learns of them only with the next reports.
       else if (!this.#isQuiet) void this.#load(departure);
     }
   }
 
-  /** Whether the blocks on a leaving node should stay for now. */
+  /** Whether the blocks on a leaving node should stay for now. A stopping node serves calls only briefly. */
   retains(node: NodeId, nowMs: number): boolean {
+    const { stateStore, nodes } = this.#deps;
     const departure = this.#departures.get(node);
-    if (departure === undefined || departure.state === 'over') return false;
-    return nowMs - departure.sinceMs < this.#patienceMs(node);
+    if (departure === undefined || departure.state === 'over' || nodes.of(node).silentMs > 0) return false;
+    if (this.#mayWait(node)) return true;
+    return supports(stateStore.featureLevel, 'stopHandovers') && nowMs - departure.sinceMs < STOP_HANDOVER_MS;
   }
 
-  /** A drained node serves calls for as long as it has blocks, and a stopping one only briefly. */
-  #patienceMs(node: NodeId): number {
-    const { stateStore, statusCache, nodes } = this.#deps;
-    if (nodes.of(node).silentMs > 0) return 0;
-    if (statusCache.get(node)?.notice.takesRuns !== false) return MOVE_WAIT_MS;
-    return supports(stateStore.featureLevel, 'stopHandovers') ? STOP_HANDOVER_MS : 0;
+  /** Why the version's instances stay on a drained node. Null if there are none, or if they may yet move in time. */
+  obstacleOn(node: NodeId): string | null {
+    const departure = this.#departures.get(node);
+    if (departure === undefined || departure.state === 'over') return null;
+    const { state, stateSinceMs, obstacle } = departure;
+    const isSlow = state === 'loading' && this.#deps.clock.monotonicMs() - stateSinceMs >= MOVE_WAIT_MS;
+    return isSlow ? `its new instance has not loaded within ${MOVE_WAIT_MS / 1000} s` : obstacle;
+  }
+
+  /** A repeated drain gets a new verdict, because the cause may have been repaired. */
+  retry(node: NodeId): void {
+    const departure = this.#departures.get(node);
+    if (departure === undefined) return;
+    departure.obstacle = null;
+    departure.stateSinceMs = this.#deps.clock.monotonicMs() - (departure.state === 'blocked' ? RETRY_MS : 0);
+  }
+
+  /** Whether the old instances stay for as long as no new one has loaded. */
+  #mayWait(node: NodeId): boolean {
+    return servesWhileDrained(this.#deps, node) && this.#mayLoad(node);
   }
 
   #begin(from: NodeId, blocks: readonly BudgetBlock[], sinceMs: number): void {
-    const { task, policy } = this.#budget;
     const departure: Departure = {
       from,
       sinceMs,
       processes: sumProcesses(blocks),
-      preloaded: Math.min(policy.minInstances, blocks.filter(isPreloaded).length),
-      failed: new Set(),
+      preloaded: Math.min(this.#budget.policy.minInstances, blocks.filter(isPreloaded).length),
+      failed: new Map(),
       state: 'queued',
+      stateSinceMs: sinceMs,
+      obstacle: null,
+      hasFailed: false,
     };
     this.#departures.set(from, departure);
-    if (this.#plan(departure) === null) departure.state = 'over';
-    else if (this.#isQuiet) this.#deps.loadTurns.add(tenantOf(task), () => this.#load(departure));
+    this.#queue(departure);
   }
 
-  /** The load of such a version is optional, so it is limited like a reload. */
+  #queue(departure: Departure): void {
+    departure.failed.clear();
+    this.#enter(departure, 'queued');
+    if (this.#plan(departure) === null) this.#giveUp(departure);
+    else if (this.#isQuiet)
+      this.#deps.loadTurns.add(tenantOf(this.#budget.task), () => this.#load(departure));
+  }
+
+  #enter(departure: Departure, state: Departure['state']): void {
+    departure.state = state;
+    departure.stateSinceMs = this.#deps.clock.monotonicMs();
+  }
+
+  #giveUp(departure: Departure): void {
+    const { from, failed } = departure;
+    const unfit = this.#budget.unfit.values().map(({ reason }) => reason);
+    const [reason] = [...failed.values(), ...unfit];
+    departure.obstacle = reason === undefined ? NO_OTHER_NODE : `its new instance does not start: ${reason}`;
+    this.#enter(departure, this.#mayWait(from) ? 'blocked' : 'over');
+  }
+
+  /** The load of such a version is not urgent, so it is paced like a reload. */
   get #isQuiet(): boolean {
     return this.#budget.policy.minInstances === 0 && !this.#deps.loads.hasCalls(this.#budget.task.id);
   }
@@ -107,19 +188,28 @@ export class FunctionEvacuation {
   async #load(departure: Departure): Promise<void> {
     const { from, failed, state } = departure;
     if (state !== 'queued') return;
-    departure.state = 'loading';
+    this.#enter(departure, 'loading');
     const mustLeave = (): boolean =>
       !this.#deps.nodes.cpusByNode.has(from) || this.#budget.on(from).length === 0;
+    const mayWait = (): boolean => this.#mayWait(from);
     for (let plan = this.#plan(departure); plan !== null && mustLeave(); plan = this.#plan(departure)) {
       const to = plan.to.node;
-      const blockIds = this.#move.preload(plan.to, this.#makeRoom(from, plan.processes));
-      if (!(await this.#move.complete({ from, to, blockIds, mustLeave }))) failed.add(to);
+      const processes = mayWait() ? plan.processes : this.#makeRoom(from, plan.processes);
+      const blockIds = this.#move.preload(plan.to, processes);
+      const onFailure = (reason: string): void => {
+        failed.set(to, reason);
+        departure.hasFailed = true;
+        // Otherwise the calls that the old instances could serve would fail there.
+        if (mayWait() && this.#budget.on(from).length > 0) this.#move.drain(this.#budget.on(to));
+      };
+      if (!(await this.#move.complete({ from, to, blockIds, mustLeave, mayWait, onFailure })))
+        failed.getOrInsert(to, 'its node did not respond');
       else if (!plan.isPartial || blockIds.length === 0) {
         this.#move.drain(this.#budget.on(from));
-        break;
+        return this.#enter(departure, 'over');
       }
     }
-    departure.state = 'over';
+    this.#giveUp(departure);
   }
 
   /** Drains old blocks until the maximum allows one more process. Returns how many of `wanted` it allows. */
@@ -132,18 +222,22 @@ export class FunctionEvacuation {
 
   /** Returns where to load the version next, or null if it is not to be loaded. */
   #plan({ from, processes, preloaded, failed }: Departure): Plan | null {
-    if (!this.#mayLoad) return null;
+    if (!this.#mayLoad(from)) return null;
     const budget = this.#budget;
-    const staying = budget.usable().filter((block) => !this.#isLeaving(block));
+    const staying = budget
+      .usable()
+      .filter((block) => !this.#isLeaving(block) && !failed.has(block.assignment.node));
     const missingMinimum = Math.min(
       preloaded,
       budget.policy.minInstances - staying.filter(isPreloaded).length,
     );
     const missing = Math.max(1, Math.min(budget.needed, processes)) - sumProcesses(staying);
+    // Otherwise a drain would be over without proof that the version starts elsewhere.
+    const isOptional = this.#isQuiet && !this.#mayWait(from);
     const places = budget
       .places(staying)
       .filter(({ node }) => node !== from && !failed.has(node))
-      .filter((place) => !this.#isQuiet || this.#hasRoom(place));
+      .filter((place) => !isOptional || this.#hasRoom(place));
     if (missingMinimum > 0) {
       // Minimum instances go to different nodes, so that they survive the loss of one.
       const spread = places.map((place) => ({ ...place, useful: 0 }));
@@ -155,12 +249,15 @@ export class FunctionEvacuation {
     return to && { to, processes: Math.max(0, Math.min(missing, to.useful)) };
   }
 
-  /** A volume stays on its node, and an always-on instance must not run twice. */
-  get #mayLoad(): boolean {
-    const { stateStore, demands, stopped } = this.#deps;
+  /** A volume stays on its node, and must be at rest for its export. */
+  #mayLoad(from: NodeId): boolean {
+    const { stateStore, demands, loads, stopped } = this.#deps;
     const { task, isCurrent } = this.#budget;
     if (stopped.aborted || !supports(stateStore.featureLevel, 'verifiedDeploys')) return false;
-    return isCurrent && !task.settings?.volumes && !task.settings?.alwaysOn && !demands.isOverQuota(task);
+    if (task.staged || task.settings?.volumes || demands.isOverQuota(task)) return false;
+    return servesWhileDrained(this.#deps, from)
+      ? isCurrent || loads.hasCalls(task.id)
+      : isCurrent && !task.settings?.alwaysOn;
   }
 
   #hasRoom({ node, cpus, sustainedLoad }: NodeCandidate): boolean {

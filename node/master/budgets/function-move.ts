@@ -6,11 +6,12 @@
 import type { BudgetBlock } from '../../../protocols/schema/budget.ts';
 import { isServer } from '../../../protocols/schema/function.ts';
 import { pause } from '../../base/lib/pause.ts';
+import { reasonOf } from '../../calls/host/site-health.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { NodeCandidate } from './candidates.ts';
 import type { FunctionBudget, FunctionScalerDependencies } from './function-budget.ts';
 
-/** The longest time for which old instances wait for their replacement. */
+/** The longest time for which old instances wait for their replacement, except in a drain. */
 export const MOVE_WAIT_MS = 60_000;
 /** The pause between requests. A node that is still loading also delays each response. */
 const POLL_MS = 100;
@@ -22,6 +23,9 @@ export interface Move {
   readonly blockIds: readonly string[];
   /** Present if staying is no choice: whether that is still so. Such a move succeeds even if its load is too slow. */
   readonly mustLeave?: () => boolean;
+  /** While this returns true, the load may take as long as its node allows, and only a complete one is a success. */
+  readonly mayWait?: () => boolean;
+  readonly onFailure?: (reason: string) => void;
 }
 
 type MoveDependencies = Pick<FunctionScalerDependencies, 'ledger' | 'call' | 'stopped' | 'clock'>;
@@ -114,7 +118,7 @@ export class FunctionMove {
     const succeeds = {
       loaded: true,
       failed: false,
-      late: move.mustLeave !== undefined,
+      late: move.mustLeave !== undefined && move.mayWait?.() !== true,
       // The version cannot stay on both nodes beyond its maximum.
       needless: isInUse && this.#budget.need().room < 0,
     }[outcome];
@@ -123,21 +127,32 @@ export class FunctionMove {
     return succeeds;
   }
 
-  async #awaitLoad({ to, mustLeave }: Move): Promise<'loaded' | 'failed' | 'late' | 'needless'> {
+  async #awaitLoad({
+    to,
+    mustLeave,
+    mayWait,
+    onFailure,
+  }: Move): Promise<'loaded' | 'failed' | 'late' | 'needless'> {
     const { call, stopped: signal, clock } = this.#deps;
     const startedAtMs = clock.monotonicMs();
     const elapsedMs = (): number => Math.ceil(clock.monotonicMs() - startedAtMs);
     const taskId = this.#budget.task.id;
+    let limitMs = MOVE_WAIT_MS;
     do {
       const answer = await call(to, { type: 'version-load', taskId, elapsedMs: elapsedMs() }, { signal });
-      const state = answer.ok && answer.value.type === 'version-load' ? answer.value.state : null;
+      const status = answer.ok && answer.value.type === 'version-load' ? answer.value : null;
       // A node loses its blocks if it cannot start the version, and when the version is deleted.
       const hasBlocks = this.#budget.usable().some(({ assignment }) => assignment.node === to);
       if (mustLeave?.() === false) return 'needless';
-      if (state === 'failed' || !hasBlocks) return 'failed';
-      if (state === 'loaded') return 'loaded';
+      if (status?.state === 'failed' || !hasBlocks) {
+        const reason = status?.error ? reasonOf(status.error) : this.#budget.unfit.get(to)?.reason;
+        if (reason !== undefined) onFailure?.(reason);
+        return 'failed';
+      }
+      if (status?.state === 'loaded') return 'loaded';
+      if (status !== null && mayWait?.()) limitMs = elapsedMs() + MOVE_WAIT_MS;
       await pause(clock, POLL_MS, signal);
-    } while (!signal.aborted && elapsedMs() < MOVE_WAIT_MS);
+    } while (!signal.aborted && elapsedMs() < limitMs);
     return 'late';
   }
 

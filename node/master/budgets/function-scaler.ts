@@ -45,11 +45,11 @@ export class FunctionScaler {
   readonly spreader: FunctionSpreader;
   readonly ejector: FunctionEjector;
   readonly move: FunctionMove;
+  readonly evacuation: FunctionEvacuation;
   /** Why the last attempt to add processes failed. */
   shortage: Shortage | null = null;
   grownAtMs = 0;
   readonly #deps: FunctionScalerDependencies;
-  readonly #evacuation: FunctionEvacuation;
   #usedAtMs = new Map<string, number>();
   #defersUntilMs = 0;
   #exceededAtMs = Number.NEGATIVE_INFINITY;
@@ -64,7 +64,7 @@ export class FunctionScaler {
     this.move = new FunctionMove(this.budget, dependencies);
     this.spreader = new FunctionSpreader(this.budget, { ...dependencies, move: this.move });
     this.ejector = new FunctionEjector(this.budget, { ...dependencies, move: this.move });
-    this.#evacuation = new FunctionEvacuation(this.budget, { ...dependencies, move: this.move });
+    this.evacuation = new FunctionEvacuation(this.budget, { ...dependencies, move: this.move });
   }
 
   /** Whether the function's blocks count against a limit or reserve CPUs. */
@@ -97,9 +97,13 @@ export class FunctionScaler {
   grow(): boolean {
     const { policy } = this.budget;
     const exceedsQuota = this.#mayExceedQuota(policy);
-    const hasGrown = policy.isReserved
-      ? this.#growReserved(policy, exceedsQuota)
-      : this.#growUnreserved(policy, exceedsQuota);
+    const waiting = this.budget.idle().find(({ assignment }) => this.evacuation.waitsOn(assignment.node));
+    const hasGrown =
+      waiting !== undefined || this.evacuation.isStranded
+        ? this.#growOnDrained(waiting, policy, exceedsQuota)
+        : policy.isReserved
+          ? this.#growReserved(policy, exceedsQuota)
+          : this.#growUnreserved(policy, exceedsQuota);
     if (hasGrown) this.grownAtMs = this.#deps.clock.monotonicMs();
     if (hasGrown && exceedsQuota) this.#exceededAtMs = this.grownAtMs;
     this.shortage =
@@ -165,7 +169,7 @@ export class FunctionScaler {
     const nowMs = clock.monotonicMs();
     this.budget.expire(nowMs);
     this.ejector.review(nowMs);
-    this.#evacuation.review(nowMs);
+    this.evacuation.review(nowMs);
     const isAlwaysOn = this.task.settings?.alwaysOn === true;
     const isUnfunded = isAlwaysOn && this.#deps.demands.isOverQuota(this.task);
     const isCurrent = !isUnfunded && this.budget.isCurrent;
@@ -193,7 +197,7 @@ export class FunctionScaler {
       const { silentMs, mustLeave } = nodes.of(assignment.node);
       const action = scaleDown({
         silentMs,
-        mustLeave: mustLeave && !this.#evacuation.retains(assignment.node, nowMs),
+        mustLeave: mustLeave && !this.evacuation.retains(assignment.node, nowMs),
         state,
         isAllocated,
         unusedMs: nowMs - usedAtMs,
@@ -213,7 +217,7 @@ export class FunctionScaler {
     if (this.budget.live().filter(isPreloaded).length < minimum) this.#addPreloaded(policy);
     const hasFaults = this.budget.unfit.size > 0 || !this.budget.outliers.isEmpty;
     return (
-      isHeld || this.budget.needed > 0 || this.#usedAtMs.size > 0 || hasFaults || this.#evacuation.isPending
+      isHeld || this.budget.needed > 0 || this.#usedAtMs.size > 0 || hasFaults || this.evacuation.isPending
     );
   }
 
@@ -225,9 +229,9 @@ export class FunctionScaler {
     return demands.mayExceedQuota(this.budget.typicalCall());
   }
 
-  #isExcess({ spec, isAllocated }: BudgetBlock, { isLimited, isReserved }: Policy): boolean {
+  #isExcess({ spec, assignment, isAllocated }: BudgetBlock, { isLimited, isReserved }: Policy): boolean {
     const { demands, ledger } = this.#deps;
-    if (isAllocated !== isReserved) return true;
+    if (isAllocated !== isReserved && !this.evacuation.waitsOn(assignment.node)) return true;
     if (this.#deps.clock.monotonicMs() - this.#exceededAtMs < EXCESS_MS) return false;
     return isLimited && (demands.isOverQuota(spec) || demands.isOverLimit(spec, () => ledger.returning()));
   }
@@ -273,6 +277,19 @@ export class FunctionScaler {
     return this.budget.idle().filter((block) => !loading.includes(block));
   }
 
+  /** Only the old instances are known to work. A drained node reserves no CPUs, so they serve without. */
+  #growOnDrained(idle: BudgetBlock | undefined, { isLimited }: Policy, exceedsQuota: boolean): boolean {
+    const isBarred = isLimited && !exceedsQuota && this.#deps.demands.limitReached(this.budget.typicalCall());
+    if (idle === undefined || isBarred) return false;
+    this.#activate(idle);
+    return true;
+  }
+
+  #activate(idle: BudgetBlock): void {
+    const assignment = this.budget.assignment(this.budget.counted(idle.assignment));
+    void this.#deps.ledger.update(idle, { state: 'active', assignment });
+  }
+
   #growUnreserved({ isLimited }: Policy, exceedsQuota: boolean): boolean {
     const { stateStore, ledger, demands } = this.#deps;
     const need = this.budget.need();
@@ -280,8 +297,7 @@ export class FunctionScaler {
     if (this.budget.active < budgetFor(need) && this.spreader.completeMove()) return true;
     const [idle] = this.budget.active < budgetFor(need) ? this.#spareBlocks() : [];
     if (idle !== undefined) {
-      const assignment = this.budget.assignment(this.budget.counted(idle.assignment));
-      void ledger.update(idle, { state: 'active', assignment });
+      this.#activate(idle);
       return true;
     }
     const block = nextBlock(need, this.budget.places(this.budget.activeBlocks()), this.budget.byCache);

@@ -197,6 +197,11 @@ export class Demands {
     return domains.filter((each) => each.lowDisk?.takesCalls && scheduler.suitsIfOpen(demand, each));
   }
 
+  /** Whether the node could run the demand if it were not drained, and no other node can. */
+  needsNode(demand: Demand, node: NodeId): boolean {
+    return this.#deps.scheduler.needsNode({ ...demand, ignoresEjections: true }, node);
+  }
+
   /** Finds free capacity within the limits of tenant and function. Reserve the result before the next `await`. */
   place(demand: Demand, exceedsQuota = false): WayPlacement | null {
     const { scheduler, kept, changed } = this.#deps;

@@ -124,6 +124,14 @@ export class Scheduler implements Reserver {
     return passing(this.#stack.filters(demand), 'static')({ ...domain, takesRuns: true });
   }
 
+  /** Whether only this node would pass the static and soft filters, if it accepted runs. */
+  needsNode(demand: Demand, node: NodeId): boolean {
+    const offers = this.#cluster.offers();
+    const accepts = passing(this.#stack.filters(demand), 'static', 'soft');
+    if (offers.some((domain) => domain.node !== node && accepts(domain))) return false;
+    return offers.on(node).some((domain) => accepts({ ...domain, takesRuns: true }));
+  }
+
   /** Whether a node outside `except` passes the static filters. */
   hasOther(demand: Demand, except: ReadonlySet<NodeId>): boolean {
     const accepts = this.#stack.static(demand);

@@ -78,6 +78,12 @@ export class SourceCoordinator {
     return this.#live().some(([, { reports, granted }]) => reports.has(id) || granted.has(id));
   }
 
+  /** A new master has not heard from every consumer yet. */
+  mayHaveConsumersOn(node: NodeId): boolean {
+    const [, own] = this.#live().find(([id]) => id === node) ?? [];
+    return own ? own.reports.size + own.granted.size > 0 : this.#isNew && this.#inherited.size > 0;
+  }
+
   statusOf(source: EventSource): SourceStatus {
     const { stateStore } = this.#deps;
     const { id, paused, settings } = source;

@@ -29,7 +29,7 @@ test('a busy function is called from gateway to gateway, counted once, and survi
   await using cluster = await TestCluster.of(2, ['--gateways', '1']);
   const [entry = assert.fail(), host = assert.fail()] = cluster.nodes;
   using user = new FunctionUser(entry);
-  await user.ok('drain', entry.name);
+  await entry.post(`/cluster/workers/${entry.peer}/drain`, { drained: true });
   user.write({ 'f.py': HANDLER });
   await user.ok('deploy', 'f.py', '--max-instances', '1');
   const ids: string[] = [];

@@ -41,7 +41,8 @@ test('event sources', async (t) => {
     site.handle = () => Promise.reject(new Error('not yet'));
     queue.messages.add('one');
     const { nodes } = await site.status('jobs', ({ last_failure }) => /not yet/.test(last_failure?.message));
-    await site.user.ok('drain', nodes[0]);
+    const consumer = site.cluster.nodes.find(({ name }) => name === nodes[0]) ?? assert.fail();
+    await consumer.post(`/cluster/workers/${consumer.peer}/drain`, { drained: true });
     await site.status('jobs', (status) => status.nodes.length === 1 && status.nodes[0] !== nodes[0]);
     assert.equal(queue.messages.size, 1);
     site.handle = () => null;

@@ -50,7 +50,7 @@ test('a master whose disk hangs is named, loses its work, and returns', {
   // The stalled voter neither counts towards the quorum, nor is awaited as the next master.
   await user.ok('cancel', runId);
   for (const { name } of [well, third])
-    assert.match(await user.ok('drain', name, '--timeout', '5m'), /loses the quorum.* 1 of 3/);
+    assert.match(await user.fails(1, 'drain', name, '--timeout', '5m'), /loses the quorum.* 1 of 3/);
   for (const { name } of [well, third]) await user.ok('undrain', name);
 
   disk.repair();

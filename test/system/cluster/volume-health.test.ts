@@ -18,7 +18,7 @@ test('health is true about a volume, and no advice destroys it', async (t) => {
   const home = cluster.nodes[1] ?? assert.fail();
   using user = new FunctionUser(master);
   user.write({ 'shop/app.py': SHELL });
-  await user.ok('drain', master.name);
+  await master.post(`/cluster/workers/${master.peer}/drain`, { drained: true });
   await user.ok('deploy', 'shop', '--volume', 'orders:/data:64M');
   await user.ok('undrain', master.name);
   const sh = (script: string) =>

@@ -124,7 +124,7 @@ test('a SQLite application keeps its rows on two nodes', async (t) => {
   });
 
   await t.test('it moves by drain, export and import', async () => {
-    assert.match((await user.run('drain', home.name)).stderr, /books/);
+    assert.match(await user.fails(1, 'drain', home.name), /books/);
     await user.ok('volume', 'export', 'books', 'books.tar');
     assert.match((await user.run('volume', 'import', 'books', 'books.tar')).stderr, /--force/);
     await user.ok('volume', 'import', 'books', 'books.tar', '--node', other.name, '--force');

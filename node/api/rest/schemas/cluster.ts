@@ -59,6 +59,7 @@ const Domain = { ...jsonOf(DomainView), title: 'Domain' };
 const Worker = named('Worker', {
   ...jsonProperties(memberProperties),
   ...jsonProperties({ role, host, alive, drained, runs, lag }),
+  drain: Type.Optional(jsonOf(MemberView.properties.drain)),
   stalled: Type.Optional(jsonOf(MemberView.properties.stalled)),
   last_heard_seconds: nullable(decimal("Seconds since the node's last heartbeat.")),
   ...jsonProperties(nullableProperties(machineProperties)),
@@ -123,6 +124,7 @@ function presentWorker(view: MemberView, within: string | null): WorkerJson {
     alive,
     ...(view.stalled && { stalled: true }),
     drained,
+    ...(view.drain && within === null && { drain: toJson(view.drain) }),
     runs,
     lag,
     last_heard_seconds: lastHeardMs === null ? null : Math.round(lastHeardMs) / 1000,
@@ -242,7 +244,7 @@ export const DrainBody = documented('DrainRequest', {
 });
 export const Drained = documented('Drained', {
   description:
-    "The drain state is committed and survives a failover. GET /cluster shows the node's remaining runs.",
+    "The drain state is committed and survives a failover. GET /cluster shows its progress in the member's `drain`.",
   properties: { id: Type.String(), drained: Type.Boolean() },
   examples: [{ id: '12D3KooWExample', drained: true }],
 });

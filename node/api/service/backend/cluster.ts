@@ -4,7 +4,7 @@ import type { LogLevel } from '../../../../protocols/schema/fields.ts';
 import type { Member } from '../../../../protocols/schema/member.ts';
 import { type Answer, fail, notFound, succeed } from '../../../../protocols/schema/outcome.ts';
 import { keyOfProblem, type Problem } from '../../../../protocols/schema/problem.ts';
-import type { ClusterView } from '../../../../protocols/schema/views.ts';
+import type { ClusterView, DrainProgress } from '../../../../protocols/schema/views.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
 import type { BlobStorageView, ClusterBackend } from '../../rest/backend.ts';
 import { openBackup } from '../backup.ts';
@@ -21,6 +21,13 @@ export function clusterBackend(deps: BackendDependencies, access: MasterAccess):
     return [...ofServices, ...master.volumes.health.problems(), ...master.finder.found];
   }
 
+  function drainOf(node: NodeId): DrainProgress {
+    const master = deps.master();
+    if (master === null) return { inProgress: true, obstacles: [] };
+    const { inProgress, obstacles } = master.budgets.drains.progressOf(node);
+    return { inProgress: inProgress || master.sources.coordinator.mayHaveConsumersOn(node), obstacles };
+  }
+
   const confirmed = (): readonly Problem[] => deps.master()?.notifier.confirmed ?? [];
 
   return {
@@ -30,7 +37,11 @@ export function clusterBackend(deps: BackendDependencies, access: MasterAccess):
       const problems = ofMaster()?.map((each) =>
         known.has(keyOfProblem(each)) ? { ...each, isTentative: false } : each,
       );
-      return viewCluster(deps, problems, tenant);
+      const view = viewCluster(deps, problems, tenant);
+      const members = view.members.map((each) =>
+        each.drained && tenant === null ? { ...each, drain: drainOf(each.member.id) } : each,
+      );
+      return { ...view, members };
     },
     allProblems: () => listProblems(deps, ofMaster()),
     problems: confirmed,

@@ -13,6 +13,7 @@ import type { NodeId } from '../../../cluster/consensus/types.ts';
 import type { FunctionScalerDependencies } from '../function-budget.ts';
 import type { FunctionScaler } from '../function-scaler.ts';
 import { isLost } from '../scale-down.ts';
+import { WorkerDepartures } from './departures.ts';
 import { fingerprintOf } from './fingerprint.ts';
 import {
   type Circumstances,
@@ -56,6 +57,7 @@ interface Reviewed {
 
 export class WorkerScaler {
   readonly health: WorkerHealth;
+  readonly departures: WorkerDepartures;
   readonly #deps: WorkerScalerDependencies;
   readonly #groups: WorkerGroups;
   readonly #placer: WorkerPlacer;
@@ -74,6 +76,8 @@ export class WorkerScaler {
       avoided: (kind) => this.health.avoided(kind),
       gap: () => Math.max(1, ...this.waiting.map(({ task }) => task.needs?.cpus ?? 0)),
     });
+    const hasRoom = (group: Group): boolean => this.#placer.withRoom(group).length > 0;
+    this.departures = new WorkerDepartures({ ...dependencies, hasRoom });
     this.health = new WorkerHealth({
       ...dependencies,
       isReported: () => this.#isReported,
@@ -145,6 +149,7 @@ export class WorkerScaler {
     this.#reviewed = reviewed;
     for (const [key, own] of byKey) if (!reviewed.has(key)) for (const block of own) this.#stop(block);
     this.health.retain(ids, kinds);
+    this.departures.retain(reviewed);
     this.#spreadNext(ids);
   }
 
@@ -217,15 +222,22 @@ export class WorkerScaler {
     const isFailing =
       failure !== null &&
       (group.fallback !== undefined || current.some(({ condition }) => condition !== 'steady'));
+    const held = this.departures.held(group, workers).filter(({ kind }) => kind !== undefined);
     const stop = workersToStop(
       { retained: group.retained, isHalted: isGrowing || isBlocked || isFailing },
-      workers,
+      workers.map((each) => (held.includes(each) ? { ...each, mustLeave: false } : each)),
     );
     for (const { block } of stop) this.#stop(block);
     for (const { block, condition } of this.#isReported ? workers : [])
       if (condition === 'steady' && !block.isProven) void this.#deps.ledger.update(block, { isProven: true });
     const isUntried = current.length === 0 && !isGrowing && (obstacle === null || hasLasted);
     const isHopeless = current.some(({ remedy }) => remedy === 'none') || (isFailing && isUntried);
+    const status = statusOf(group, workers, {
+      failure,
+      isHopeless,
+      obstacle: lack !== null && hasLasted && stop.length === 0 ? lack.reason : null,
+    });
+    this.departures.note(group, workers, status, isGrowing);
     return {
       group,
       isSteady:
@@ -233,11 +245,7 @@ export class WorkerScaler {
         stop.length === 0 &&
         workers.every((each) => each.isCurrent && each.condition === 'steady'),
       shortfall: lack && { ...lack, sinceMs: obstacle !== null && stop.length > 0 ? nowMs : sinceMs },
-      status: statusOf(group, workers, {
-        failure,
-        isHopeless,
-        obstacle: lack !== null && hasLasted && stop.length === 0 ? lack.reason : null,
-      }),
+      status,
     };
   }
 

@@ -455,9 +455,9 @@ describe('other commands', () => {
     const voters = [alpha.id, beta.id, gamma.id];
     const others = [{ ...beta, alive: true }, gamma];
     const views = [
-      { ...cluster, voters, members: [{ ...alpha, runs: 2 }, ...others] },
-      { ...cluster, voters, members: [{ ...alpha, runs: 2 }, ...others] },
-      { ...cluster, voters, members: [{ ...alpha, runs: 0 }, ...others] },
+      { ...cluster, voters, members: [{ ...alpha, runs: 2, drained: true }, ...others] },
+      { ...cluster, voters, members: [{ ...alpha, runs: 2, drained: true }, ...others] },
+      { ...cluster, voters, members: [{ ...alpha, runs: 0, drained: true }, ...others] },
       { ...cluster, voters, master: gamma.id, members: [{ ...alpha, runs: 0, drained: true }, ...others] },
     ];
     let asked = 0;
@@ -467,20 +467,10 @@ describe('other commands', () => {
       if (request.method === 'POST') {
         seen.push([request.url, JSON.parse(await text(request))]);
         response.end(JSON.stringify({ id: alpha.id, drained: true }));
-      } else if (request.url === '/volumes') {
-        const volumes = [alpha, beta].map(({ id, name }) => ({
-          name: `on-${name}`,
-          tenant: 'default',
-          node_id: id,
-          function_name: 'f',
-        }));
-        const unused = { ...volumes[0], name: 'unused', function_name: null };
-        response.end(JSON.stringify({ volumes: [...volumes, unused] }));
       } else response.end(JSON.stringify(views[Math.min(asked++, views.length - 1)]));
     });
     const drained = await bundle.run(['drain', 'alpha', '--api', node.url]);
     assert.deepEqual(seen, [[`/cluster/workers/${alpha.id}/drain`, { drained: true }]]);
-    assert.match(drained.stderr, /volumes stay on alpha.*:\son-alpha\n/s);
     assert.match(drained.stderr, /alpha still has 2 runs\n.*alpha .*leadership/);
     assert.equal(drained.stdout, 'alpha is drained: it is safe to stop it\n');
     asked = 0;
@@ -488,13 +478,23 @@ describe('other commands', () => {
     assert.deepEqual([late.exitCode, /it stays drained/.test(late.stderr)], [7, true], late.stderr);
   });
 
-  test('drain warns if stopping the voter would lose the quorum', async () => {
-    const answers: Readonly<Record<string, FakeAnswer>> = {
-      'GET /cluster': [200, { ...cluster, members: cluster.members.map((each) => ({ ...each, runs: 0 })) }],
-      [`POST /cluster/workers/${cluster.members[0]?.id}/drain`]: [200, { drained: true }],
-    };
-    const { stdout } = await fsched(['drain', 'alpha'], answers);
-    assert.match(stdout, /quorum.* 0 of 1 voters/);
+  test('drain fails if the quorum or a function needs the node, or if the node is undrained meanwhile', async () => {
+    const [alpha = assert.fail(), beta = assert.fail()] = cluster.members;
+    const stuck = { in_progress: false, obstacles: ['function shop: it does not start'] };
+    for (const [voter, state, reason] of [
+      [alpha, { drained: true, runs: 0 }, /quorum.* 0 of 1 voters/],
+      [beta, { drained: true, runs: 1, drain: stuck }, /function shop: it does not start/],
+      [beta, { drained: false, runs: 0 }, /undrained/],
+    ] as const)
+      for (const format of [[], ['--json']]) {
+        const members = [{ ...alpha, ...state }, beta];
+        const { exitCode, stdout, stderr } = await fsched(['drain', 'alpha', ...format], {
+          'GET /cluster': [200, { ...cluster, master: voter.id, voters: [voter.id], members }],
+          [`POST /cluster/workers/${alpha.id}/drain`]: [200, { drained: true }],
+        });
+        assert.deepEqual({ exitCode, stdout }, { exitCode: 1, stdout: '' });
+        assert.match(stderr, reason);
+      }
   });
 
   test('members transfer reports which node is master afterwards', async () => {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MAX_LOADS_PER_TENANT } from '../../../../../node/calls/routing/load-turns.ts';
 import { STOP_HANDOVER_MS } from '../../../../../node/calls/routing/policy.ts';
+import { RETRY_MS } from '../../../../../node/master/budgets/function-evacuation.ts';
 import { MOVE_WAIT_MS } from '../../../../../node/master/budgets/function-move.ts';
 import { FunctionScaler } from '../../../../../node/master/budgets/function-scaler.ts';
 import { fenceOf } from '../../../../../protocols/schema/budget.ts';
@@ -37,7 +38,15 @@ async function setUp(tasks: readonly Task[] = [F], { others = ['b'], level = SUP
   const gossip = (fields: Parameters<typeof noticeOf>[1]): void => {
     world.status = { notice: noticeOf('a', fields), receivedAtMs: 0, aheadMs: 0, isStalled: false };
   };
-  return { ...rig, after, drain, gossip };
+  const stop = (freeMemoryBytes = 4): Promise<string[]> => {
+    gossip({ takesRuns: false, memoryBytes: 4, freeMemoryBytes });
+    return drain();
+  };
+  const progress = () => {
+    const { inProgress, obstacles } = rig.master().drains.progressOf('a');
+    return { inProgress, obstacles: obstacles.length };
+  };
+  return { ...rig, after, drain, stop, gossip, progress };
 }
 
 test('the old block stays until the new node has loaded the function', async () => {
@@ -49,18 +58,38 @@ test('the old block stays until the new node has loaded the function', async () 
   assert.deepEqual(await after(250), MOVED);
 });
 
-test('a slow load continues without the old block, after a time that depends on why the node leaves', async () => {
-  for (const [takesRuns, patienceMs] of [
-    [true, MOVE_WAIT_MS],
-    [false, STOP_HANDOVER_MS],
-  ] as const) {
-    const { drain, after, gossip } = await setUp();
-    gossip({ takesRuns, memoryBytes: 4, freeMemoryBytes: 4 });
-    await drain();
-    assert.deepEqual(await after(patienceMs - 500), LOADING);
-    assert.deepEqual(await after(250), MOVED);
-    assert.deepEqual(await after(2 * MOVE_WAIT_MS), MOVED);
-  }
+test("a slow load continues without a stopping node's block", async () => {
+  const { stop, after } = await setUp();
+  await stop();
+  assert.deepEqual(await after(STOP_HANDOVER_MS - 500), LOADING);
+  assert.deepEqual(await after(250), MOVED);
+  assert.deepEqual(await after(2 * MOVE_WAIT_MS), MOVED);
+});
+
+test("a drained node's block outlasts a slow load, also with a low disk, but not the node's stop", async () => {
+  const { drain, after, gossip, progress } = await setUp([handlerTask('f', { idleTimeoutMs: 600_000 })]);
+  gossip({ takesRuns: false, lowDisk: { takesCalls: true } });
+  await drain();
+  await after(MOVE_WAIT_MS - 1000);
+  assert.deepEqual(progress(), { inProgress: true, obstacles: 0 });
+  assert.deepEqual(await after(MOVE_WAIT_MS), LOADING);
+  assert.deepEqual(progress(), { inProgress: false, obstacles: 1 });
+  gossip({ takesRuns: false });
+  assert.deepEqual(await after(250), MOVED);
+});
+
+test('a drain loads first even at the maximum, with always-on work, and on a node that is short of memory', async () => {
+  const single = handlerTask('f', { maxInstances: 1 });
+  const { drain, gossip } = await setUp([{ ...single, settings: { ...single.settings, alwaysOn: true } }]);
+  gossip({ memoryBytes: 4, freeMemoryBytes: 1 });
+  assert.deepEqual(await drain(), ['f a active 1', 'f b idle pre']);
+});
+
+test('a drain keeps a replaced version that still has calls', async () => {
+  const { apply, report, drain } = await setUp();
+  apply({ type: 'task-create', task: { ...F, id: 'next', createdAtMs: F.createdAtMs + 1 } });
+  await report({ f: 1 });
+  assert.deepEqual(await drain(), LOADING);
 });
 
 test('a stopping node of an older release takes no calls, so its block does not wait', async () => {
@@ -69,21 +98,21 @@ test('a stopping node of an older release takes no calls, so its block does not 
   assert.deepEqual(await drain(), MOVED);
 });
 
-test('a move stays within the maximum number of instances, and retains an old block if it can', async () => {
+test('a stop stays within the maximum number of instances, and retains an old block if it can', async () => {
   for (const [maxInstances, expected] of [
     [1, ['f a draining 1', 'f b idle pre']],
     [2, ['f a active 1', 'f a draining 1', 'f b idle pre']],
   ] as const) {
-    const { drain } = await setUp([handlerTask('f', { maxInstances })]);
-    assert.deepEqual(await drain(), expected);
+    const { stop } = await setUp([handlerTask('f', { maxInstances })]);
+    assert.deepEqual(await stop(), expected);
   }
 });
 
-test('a volume, always-on work, a newer version and a used-up quota each rule the load out', async () => {
-  for (const settings of [{ volumes: [{ name: 'data', path: '/data' }] }, { alwaysOn: true }]) {
-    const { drain } = await setUp([{ ...F, settings }]);
-    assert.deepEqual(await drain(), COLD, JSON.stringify(settings));
-  }
+test('a volume, always-on work in a stop, a newer version and a used-up quota each rule the load out', async () => {
+  const mounting = await setUp([{ ...F, settings: { volumes: [{ name: 'data', path: '/data' }] } }]);
+  assert.deepEqual(await mounting.drain(), COLD);
+  const alwaysOn = await setUp([{ ...F, settings: { alwaysOn: true } }]);
+  assert.deepEqual(await alwaysOn.stop(), COLD);
   const replaced = await setUp();
   replaced.apply({ type: 'task-create', task: { ...F, id: 'next', createdAtMs: F.createdAtMs + 1 } });
   assert.deepEqual(await replaced.drain(), COLD);
@@ -97,30 +126,42 @@ test('nothing is loaded first while the nodes may be too old to report a load', 
   assert.deepEqual(await drain(), ['f a draining pre']);
 });
 
-test('only a function with calls is loaded on a node that is short of memory', async () => {
+test('in a stop, only a function with calls is loaded on a node that is short of memory', async () => {
   for (const [calls, expected] of [
     [{}, COLD],
     [{ f: 1 }, LOADING],
   ] as const) {
-    const { drain, gossip, report } = await setUp();
-    gossip({ memoryBytes: 4, freeMemoryBytes: 1 });
+    const { stop, report } = await setUp();
     await report(calls);
-    assert.deepEqual(await drain(), expected);
+    assert.deepEqual(await stop(1), expected);
   }
 });
 
-test('a quiet function is not loaded on a node whose calls use half of its CPUs', async () => {
-  const { drain, master, world } = await setUp();
+test('in a stop, a quiet function is not loaded on a node whose calls use half of its CPUs', async () => {
+  const { stop, master, world } = await setUp();
   const work = (world.offers[1]?.cpus ?? 0) / 2;
   for (let count = 0; count < 20; count++)
     await master().handle('b', { type: 'instance-load', loads: [], usage: [], uses: [], work });
-  assert.deepEqual(await drain(), COLD);
+  assert.deepEqual(await stop(), COLD);
 });
 
-test('a function that does not load is tried once on each node, and then leaves all the same', async () => {
-  const { world, drain, after } = await setUp([F], { others: ['b', 'c'] });
+test('a function that does not load stays on a drained node, and is tried again after a pause', async () => {
+  const { world, drain, after, tell, progress } = await setUp();
   world.loads.set('b', 'failed');
-  assert.deepEqual(await drain(), ['f a active 2', 'f b draining pre', 'f c idle pre']);
+  await drain();
+  await tell('instance-released', 'i2');
+  assert.deepEqual(await after(RETRY_MS - 1000), ['f a active 2']);
+  assert.deepEqual(progress(), { inProgress: false, obstacles: 1 });
+  world.loads.set('b', 'loaded');
+  assert.deepEqual(await after(1500), MOVED);
+  await tell('instance-released', 'i1');
+  assert.deepEqual(progress(), { inProgress: false, obstacles: 0 });
+});
+
+test('a function that does not load is tried once on each node, and then leaves a stopping one', async () => {
+  const { world, stop, after } = await setUp([F], { others: ['b', 'c'] });
+  world.loads.set('b', 'failed');
+  assert.deepEqual(await stop(), ['f a active 2', 'f b draining pre', 'f c idle pre']);
   world.loads.set('c', 'failed');
   assert.deepEqual(await after(500), ['f a draining 2', 'f b draining pre', 'f c draining pre']);
 });
@@ -140,9 +181,9 @@ test('an undrain ends the move, and the next drain begins another', async () => 
   assert.deepEqual(await drain(), LOADING);
 });
 
-test('an undrain does not end a move whose old block has gone', async () => {
-  const { drain } = await setUp([handlerTask('f', { maxInstances: 1 })]);
-  await drain();
+test("a node's return does not end a move whose old block has gone", async () => {
+  const { drain, stop } = await setUp([handlerTask('f', { maxInstances: 1 })]);
+  await stop();
   assert.deepEqual(await drain(false), ['f a draining 1', 'f b idle pre']);
 });
 
@@ -217,8 +258,8 @@ test('the master does not forget a function whose load waits for its turn', asyn
 });
 
 test('calls get the block that is still loading if no other is left, and a failed load does not take it away', async () => {
-  const { world, drain, report, after } = await setUp([handlerTask('f', { maxInstances: 1 })]);
-  await drain();
+  const { world, stop, report, after } = await setUp([handlerTask('f', { maxInstances: 1 })]);
+  await stop();
   await report({ f: 1 });
   assert.deepEqual(await after(250), ['f a draining 1', 'f b active pre']);
   world.loads.set('b', 'failed');
@@ -262,9 +303,8 @@ test('a leaving node that falls silent retains no block', async () => {
 });
 
 test('a minimum instance loads first even on a node that is short of memory', async () => {
-  const { drain, gossip } = await setUp([handlerTask('f', { minInstances: 1 })]);
-  gossip({ memoryBytes: 4, freeMemoryBytes: 1 });
-  assert.match((await drain()).join(), /^f a active .*f b idle pre$/);
+  const { stop } = await setUp([handlerTask('f', { minInstances: 1 })]);
+  assert.match((await stop(1)).join(), /^f a active .*f b idle pre$/);
 });
 
 test("one tenant's slow loads do not hold up the move of another tenant's function", async () => {

@@ -64,11 +64,12 @@ test('the master avoids a node that cannot start a function, and ignores its pro
   assert.deepEqual(blocks(), ['f a active 1']);
 });
 
-test("the master moves a process budget off a departing node at once, and drops a silent node's in 5 s", async () => {
+test("the master moves a process budget off a stopping node at once, and drops a silent node's in 5 s", async () => {
   const small = handlerTask('f', { maxInstances: 1 });
   const leaving = masterRig([small], { nodes: ['a', 'b'] });
   await leaving.report({ f: 1 });
   leaving.world.offers.reverse();
+  leaving.stopNodes();
   Object.assign(leaving.world.offers[1] ?? {}, { takesRuns: false, cpus: 1, freeCpus: 0 });
   await leaving.pass(250);
   assert.deepEqual(leaving.blocks(), ['f a draining 1', 'f b idle pre']);

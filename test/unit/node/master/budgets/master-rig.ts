@@ -21,7 +21,7 @@ import type { PreloadStatus } from '../../../../../protocols/schema/preload.ts';
 import type { RunSpec } from '../../../../../protocols/schema/run.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { NO_LIMITS, tenantOf } from '../../../../../protocols/schema/tenant.ts';
-import { dispatchOf, profileOf } from '../../../../support/builders/entities.ts';
+import { dispatchOf, noticeOf, profileOf } from '../../../../support/builders/entities.ts';
 import { offerOf } from '../../../../support/builders/scheduling.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
@@ -87,6 +87,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     blocksRuns: () => world.blocksRuns,
     sharesReachedLimit: () => world.sharesLimit,
     whyNot: () => 'no room',
+    needsNode: () => false,
     suitable: (_spec, domains) => domains.filter(({ takesRuns }) => takesRuns !== false),
     place({ pinnedTo }) {
       if (world.free === 0) return null;
@@ -224,6 +225,11 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
         type: 'tenant-put',
         tenant: { name, weight: 1, limits: { ...NO_LIMITS, runs }, createdAtMs: 1 },
       }),
+    /** Makes the nodes whose offers take no runs stopping ones. Otherwise they are drained. */
+    stopNodes(): void {
+      const notice = noticeOf('a', { takesRuns: false, memoryBytes: 4, freeMemoryBytes: 4 });
+      world.status = { notice, receivedAtMs: 0, aheadMs: 0, isStalled: false };
+    },
     elect() {
       master.stop();
       master = new BudgetService(dependencies);

@@ -180,10 +180,11 @@ test('functions without calls take turns in the review, except when their node l
     [true, false, [2, 2, 2]],
     [false, true, [0, 2, 2]],
   ] as const) {
-    const { report, pass, blocks, world } = masterRig(tasks);
+    const { report, pass, blocks, world, stopNodes } = masterRig(tasks);
     await report(Object.fromEntries(tasks.map(({ id }) => [id, 1])));
     await pass(250);
     await report({});
+    stopNodes();
     Object.assign(world.offers[0] ?? {}, { takesRuns: !isLeaving });
     world.hasQueuedRuns = hasQueuedRuns;
     const draining: number[] = [];
