@@ -421,6 +421,7 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
       'turns',
       'One of each at a time',
     ],
+    ['Builds and simulations, per LLC domain', 'pool', 'Its free CPUs. Other work may use these too'],
     ['Compiling, per node', 'turns', 'One version at a time'],
     [
       'Syncing large files to disk, and hashing them, per node',
