@@ -322,7 +322,8 @@ export class SchedulingLoop {
     }
     try {
       const propose = (): ReturnType<Propose> => this.#deps.propose(command);
-      const isLarge = command.type === 'run-create' && (command.spec.parameters?.length ?? 0) >= LARGE_EVENTS.fromLength;
+      const isLarge =
+        command.type === 'run-create' && (command.spec.parameters?.length ?? 0) >= LARGE_EVENTS.fromLength;
       return await (isLarge ? this.#largeEvents.take(tenantOf(spec), propose) : propose());
     } finally {
       this.#state.pending.delete(spec.id, pending);
