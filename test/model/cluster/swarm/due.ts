@@ -96,7 +96,7 @@ async function checkOrder(session: Session, order: Order): Promise<true> {
     'GET',
     `/${kind === 'item' ? 'arrays' : 'runs'}/${id}`,
   );
-  const what = `the ${kind} ${stamp} (${id}) is ${json?.state ?? status}: ${json?.error ?? json?.waits}`;
+  const what = `the ${kind} ${stamp} (${id}) is ${json?.state ?? status}: ${json?.error ?? JSON.stringify(json?.waits)}`;
   const isSound = areSound(session, versionsOf(ledger, order, Infinity), since);
   const isOver = status === 404 || json.finished_at !== null;
   const [target] =

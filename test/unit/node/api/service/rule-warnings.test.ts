@@ -9,7 +9,7 @@ import {
 } from '../../../../../node/api/service/rule-warnings.ts';
 import { queuesOf } from '../../../../../node/cluster/state/outside-uses.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
-import { FakeClock, settled } from '../../../../support/fake-clock.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
 
 const NAMES: Readonly<Record<string, string>> = { localhost: '127.0.0.1', 'meta.test': '169.254.169.254' };
 
@@ -71,7 +71,7 @@ test('public names a few of the members whose other addresses are unknown', asyn
   assert.equal((await warningsOf(['10.0.3.0/24', 'public'], ['a'])).length, 1);
 });
 
-test('lookups that have not begun when the warnings are returned never begin', async () => {
+test('names without a reply delay neither each other nor the warnings', async () => {
   const clock = new FakeClock();
   const late = Promise.withResolvers<[]>();
   const asked: string[] = [];
@@ -85,9 +85,7 @@ test('lookups that have not begun when the warnings are returned never begin', a
   });
   await clock.pass(LOOKUP_PATIENCE_MS);
   assert.equal((await warnings).length, 3);
-  late.resolve([]);
-  await settled();
-  assert.deepEqual(asked, ['a.test', 'b.test']);
+  assert.deepEqual(asked, ['a.test', 'b.test', 'c.test']);
 });
 
 test('none is warned of an exception for the events of the tenant or a sub-tenant', () => {

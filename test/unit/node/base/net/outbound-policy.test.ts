@@ -32,6 +32,7 @@ function policyWith() {
 test("a permit has the tenant's rules and exception, the options for its purpose, and the machines", async () => {
   const { policy } = policyWith();
   assert.deepEqual(await policy.permitFor({ tenant: 'acme', purpose: 'events', setting: 'stored' }), {
+    tenant: 'acme',
     purpose: 'events',
     allowed: ['10.0.4.0/24'],
     registries: [],
