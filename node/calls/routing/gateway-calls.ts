@@ -1,10 +1,12 @@
 /** The daemon's part in the calls that its gateways execute: it lends processes, names nodes, and records the calls. */
+
 import { LRUCache } from 'lru-cache';
 import type { BudgetBlock } from '../../../protocols/schema/budget.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import type { HostLoad } from '../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -16,6 +18,7 @@ import type { Lease } from './lease.ts';
 import { type Policy, policyOf } from './policy.ts';
 import type { LentWork } from './route.ts';
 import type { Router } from './router.ts';
+import { isShutOut } from './successor.ts';
 import type { CallGroup, FinishedCall } from './types.ts';
 import type { UsableBlocks } from './usable-blocks.ts';
 
@@ -151,6 +154,7 @@ export class GatewayCalls {
     const task = stateStore.task(taskId);
     if (this.#isDraining || task === undefined || stateStore.blocks.ofTask(taskId).length === 0)
       return 'last';
+    if (!task.staged && isShutOut(task, stateStore.taskNamed(task.name, tenantOf(task)))) return 'last';
     if (!this.#wasInTouch || !supports(stateStore.featureLevel, 'callLinks')) return null;
     const records = blocks.ofTask(task.id);
     const nodes = new Set(records.map(({ assignment }) => assignment.node));

@@ -118,9 +118,9 @@ export class Route {
     return this.#policy.isLimited && (this.#period.hasReturnedCall || this.#queue.some(stuck));
   }
 
-  /** Whether gateways should leave the function's calls to this route, which would send them to another node. */
+  /** Whether gateways should leave the calls to this route, which would send them to another node or refuse them. */
   get isBetterElsewhere(): boolean {
-    return this.#balancer.isBetterElsewhere(this.#deps.clock.monotonicMs());
+    return this.#superseded !== null || this.#balancer.isBetterElsewhere(this.#deps.clock.monotonicMs());
   }
 
   invoke(call: RoutedCall, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {

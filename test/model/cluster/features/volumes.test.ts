@@ -56,6 +56,21 @@ test('no queued work runs old code after the release command', async () => {
   assert.equal((await rows()).at(-1), 'release 1', 'a command may still use the old version');
 });
 
+test('a replaced version takes no calls, even if the newest has another volume and leaves it running', async () => {
+  using cluster = await SimulatedCluster.of(1);
+  const { api } = cluster.first;
+  const call = async () => (await api.request('POST', '/functions/till@pinned/invoke', {})).status;
+  await api.deploy('till', TILL, SETTINGS);
+  await api.ok('PUT', '/functions/till/aliases/pinned', { version: 1 });
+  for (let count = 0; count < 3; count++) assert.equal(await call(), 200);
+  await api.ok('PATCH', '/functions/till', { volumes: ['other:/data:16M'] });
+  await cluster.time.pass(3000);
+  for (let count = 0; count < 10; count++) {
+    assert.equal(await call(), 503);
+    await cluster.time.pass(100);
+  }
+});
+
 test('a pinned alias follows a rollback to its version, and otherwise health has the remedy', async () => {
   using cluster = await SimulatedCluster.of(1);
   const { api } = cluster.first;
