@@ -267,7 +267,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'node/api/service/member-problems.ts',
       'node/calls/entries/abandoned-calls.ts',
-      'node/calls/routing/{outage-rule,outcome-log}.ts',
+      'node/calls/routing/{outage-rule,outcome-log,scans}.ts',
       'node/master/access/{hide,run}-secrets.ts',
       'node/cluster/state/serving.ts',
       'node/master/{,triggers/}problems/*.ts',

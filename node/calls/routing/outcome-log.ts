@@ -21,10 +21,12 @@ import { sumOf } from '../../../protocols/schema/statistics.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { shortened } from '../../../protocols/schema/text.ts';
+import { memoized } from '../../base/lib/memoized.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { TenantLru } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { isBadSample, REPEATED } from './outage-rule.ts';
+import { Scan } from './scans.ts';
 import type { FinishedCall, Refusal } from './types.ts';
 
 /** A version is a suspect while one of this many samples is bad. */
@@ -87,6 +89,7 @@ export class OutcomeLog {
   readonly #stateStore: Pick<StateStore, 'task'>;
   readonly #clock: Pick<Clock, 'nowMs'>;
   readonly #entries = new TenantLru<string, Entry>(MAX_OUTCOME_VERSIONS);
+  readonly #scanOf = memoized((_entry: Entry) => new Scan());
 
   constructor({ stateStore, clock }: { stateStore: Pick<StateStore, 'task'>; clock: Pick<Clock, 'nowMs'> }) {
     this.#stateStore = stateStore;
@@ -121,10 +124,14 @@ export class OutcomeLog {
     const hasRoom = ({ calls, failures, doubtful }: Sample): boolean =>
       (outcome === 'error' ? failures - doubtful : calls - failures) > 0;
     const called = isCounted ? entry.samples.slice(-2).findLast(hasRoom) : undefined;
+    const nowMs = this.#clock.nowMs();
+    const scan = this.#scanOf(entry);
     // A site whose database is down still answers 404, so that neither proves a recovery nor dilutes the failures.
-    if (isVoid || (outcome === 'value' && isStrangersStatus(status)))
+    const isNeutral = outcome === 'value' && isStrangersStatus(status);
+    if (isNeutral) scan.add(requests, nowMs);
+    if (isVoid || isNeutral || (isCounted && isDoubtful && scan.excuses(requests, nowMs)))
       return void (called && uncount(called, requests, outcome === 'error'));
-    const sample = called ?? sampleAt(entry.samples, this.#clock.nowMs());
+    const sample = called ?? sampleAt(entry.samples, nowMs);
     if (outcome !== 'error') {
       count(sample, isCounted ? 0 : requests, requests);
       entry.cause = shortened(

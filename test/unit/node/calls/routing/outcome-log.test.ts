@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { OutcomeLog } from '../../../../../node/calls/routing/outcome-log.ts';
+import { SCAN } from '../../../../../node/calls/routing/scans.ts';
 import type { Refusal } from '../../../../../node/calls/routing/types.ts';
 import { KEPT_SAMPLES } from '../../../../../protocols/schema/call-outcomes.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
@@ -50,6 +51,46 @@ test('404 and 501 are neither successes nor failures, and a refused token is no 
   respond(401, {});
   assert.deepEqual(read()?.samples, [{ atMs: 0, calls: 0, failures: 0, doubtful: 0, streak: 0 }]);
   assert.deepEqual(suspects(), []);
+});
+
+function setUpScan() {
+  const parts = setUp();
+  const request = (status: number, isDoubtful = true) => {
+    parts.call('value');
+    parts.respond(status, { outcome: 'value', isDoubtful });
+  };
+  return {
+    ...parts,
+    request,
+    /** Returns whether the 500 after so many 404s counts as a failure. */
+    counts(notFound: number, isDoubtful = true) {
+      for (let at = 0; at < notFound; at++) request(404);
+      const failures = () => parts.read()?.samples.reduce((sum, each) => sum + each.failures, 0) ?? 0;
+      const before = failures();
+      request(500, isDoubtful);
+      return failures() > before;
+    },
+  };
+}
+
+test("a scan excuses strangers' failures at its beginning, and again after a pause", () => {
+  const { counts, time } = setUpScan();
+  for (; time.ms < SCAN.excusesMs; time.ms += 10_000) assert.equal(counts(20), false);
+  assert.equal(counts(20), true);
+  time.ms += SCAN.gapMs + 1;
+  assert.equal(counts(20), false);
+});
+
+test('a scan excuses no request for "/", none after its end, and not more than a fifth', () => {
+  assert.equal(setUpScan().counts(100, false), true);
+  assert.equal(setUpScan().counts(SCAN.requests - 1), true);
+  const { counts, time } = setUpScan();
+  assert.deepEqual(
+    [counts(12), counts(0), counts(0), counts(0), counts(40)],
+    [false, false, false, true, false],
+  );
+  time.ms += 10_001;
+  assert.equal(counts(0), true);
 });
 
 test("a stranger's error is counted once, and keeps its exception", () => {
