@@ -88,14 +88,18 @@ function awaitedOn(cluster: Cluster, id: string): string | null {
   return cluster.master === id && hasSuccessor ? 'is still transferring leadership' : null;
 }
 
-/** Empty if the cluster keeps its quorum without this member. */
+/** Empty if the cluster keeps its quorum without this member, and without the other drained ones. */
 function quorumObstacle(cluster: Cluster, id: string): string[] {
   const { voters } = cluster;
-  const others = otherVoters(cluster, id).length;
+  const others = otherVoters(cluster, id);
+  const drained = others.filter((each) => each.drained).map(({ name }) => name);
   const needed = Math.floor(voters.length / 2) + 1;
-  return !voters.includes(id) || others >= needed
-    ? []
-    : [`stopping it loses the quorum, because only ${others} of ${voters.length} voters would remain`];
+  if (!voters.includes(id) || others.length - drained.length >= needed) return [];
+  return [
+    others.length < needed
+      ? `stopping it loses the quorum, because only ${others.length} of ${voters.length} voters would remain`
+      : `stopping it loses the quorum if the other drained voters stop too (${drained.join(', ')}); run "fsched undrain ${drained[0]}" first`,
+  ];
 }
 
 /**
