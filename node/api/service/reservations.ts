@@ -5,6 +5,7 @@ import type { MemberView } from '../../../protocols/schema/views.ts';
 import { isAlone } from '../../cluster/state/allocated-ways.ts';
 import { reservedCpus, roundCpus } from '../../cluster/state/cpus.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { isBackground } from '../../master/scheduler/demand.ts';
 
 interface Holder {
   readonly spec: RunSpec;
@@ -32,7 +33,8 @@ export function sumReservations(
   let memoryBytes = 0;
   for (const { spec, assignment } of holders) {
     const exclusive = isAlone(spec) ? domains.find(({ id }) => id === assignment.domain) : undefined;
-    cpus += exclusive?.cpus.length ?? reservedCpus(spec);
+    // Other work may use the CPUs of builds and simulations.
+    cpus += exclusive?.cpus.length ?? (isBackground(spec) ? 0 : reservedCpus(spec));
     memoryBytes += spec.needs?.memoryBytes ?? 0;
   }
   return { cpus: roundCpus(cpus), memoryBytes };

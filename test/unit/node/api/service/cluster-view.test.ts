@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { listProblems, viewCluster } from '../../../../../node/api/service/cluster-view.ts';
+import { sumReservations } from '../../../../../node/api/service/reservations.ts';
 import { type PeerViolation, VIOLATIONS } from '../../../../../node/cluster/consensus/protocol-violations.ts';
 import { emptyStatus } from '../../../../../node/cluster/consensus/status-view.ts';
 import { NodeStatusCache } from '../../../../../node/cluster/membership/node-status-cache.ts';
@@ -299,4 +300,13 @@ test("a lost worker does not risk the quorum, and only the master omits a status
   const codes = (ofMaster?: Problem[]) => listProblems(dependencies, ofMaster).map(({ code }) => code);
   assert.deepEqual(codes([]), ['node-down']);
   assert.deepEqual(codes().sort(), ['archive-failing', 'node-down']);
+});
+
+test('a build reserves its memory but no CPU, because other work may use that', () => {
+  const needs = { cpus: 1, memoryBytes: 1000 };
+  const holders = (['run', 'build'] as const).map((purpose) => ({
+    spec: spec(purpose, { purpose, needs }),
+    assignment: assignment(),
+  }));
+  assert.deepEqual(sumReservations(holders, []), { cpus: 1, memoryBytes: 2000 });
 });
