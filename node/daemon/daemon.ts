@@ -126,7 +126,7 @@ async function buildParts(context: Context) {
       has: (taskId) => invocations.invocations.outcomes.unanswered(taskId) !== undefined,
       record: (taskId, problem) => invocations.invocations.outcomes.recordCheck(taskId, problem),
     },
-    probe: (task, signal) => probeServer(task, signal, forProbes()),
+    probe: (task, signal, node) => probeServer(task, signal, forProbes(), node),
     probeDebugMode: (task, signal) => probeDebugMode(task, signal, forProbes()),
   };
   const revisionOf = (taskId: string): number => cluster.stateStore.revisionOf(taskId);

@@ -72,6 +72,7 @@ import { ImageKeeper } from './functions/image-keeper.ts';
 import { PublicGuard, type PublicGuardDependencies } from './functions/public-guard.ts';
 import { RouteService } from './functions/route-service.ts';
 import { SandboxSurvey } from './functions/sandbox-survey.ts';
+import { repeatProbe } from './functions/start-status.ts';
 import { TaskService } from './functions/task-service.ts';
 import { LambdaService } from './lambda/service.ts';
 import { resolveFunction } from './names.ts';
@@ -375,6 +376,7 @@ export class Master {
       domains: () => this.scheduler.domains(),
       specOf: (task, inputSize) => this.runs.typicalCall(task, inputSize),
       awaitsBuild: (spec) => this.functions.awaitsBuild(spec),
+      probeOn: (task, node, stopped) => repeatProbe(task, node, { ...dependencies, load, stopped }),
     });
     const reconciler = new Reconciler({ ...dependencies, dispatcher, call, term });
     const { tracing } = dependencies;

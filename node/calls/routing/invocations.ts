@@ -310,8 +310,23 @@ export class Invocations implements DirectInvocations {
     return answer;
   }
 
-  /** Like `invoke`, but leaves the call out of the function's statistics. */
-  invokeUncounted(task: Task, call: RoutedCall, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
+  /** Like `invoke`, but leaves the call out of the function's statistics. With `node`, only that node is tried, once. */
+  invokeUncounted(
+    task: Task,
+    call: RoutedCall,
+    isAbandoned?: () => boolean,
+    node?: NodeId,
+  ): Promise<Answer<ExecutedCall>> {
+    if (node !== undefined)
+      return this.#send(
+        { node, timeLimitMs: this.#blocks.ofTask(task.id).at(-1)?.spec.timeLimitMs ?? 0 },
+        task.id,
+        call,
+      ).then((result) =>
+        result.type === 'not-started'
+          ? fail({ code: 'UNAVAILABLE', message: result.message })
+          : succeed(result),
+      );
     const obstacle = this.#blocks.obstacle(task.id);
     return obstacle === null ? this.#router.invoke(task, call, isAbandoned) : Promise.resolve(fail(obstacle));
   }

@@ -10,7 +10,7 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { type DrainProgress, MAX_DRAIN_OBSTACLES } from '../../../protocols/schema/views.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { type FunctionScalerDependencies, isCurrentVersion } from './function-budget.ts';
-import { NO_OTHER_NODE, type Remainder } from './function-evacuation.ts';
+import { ONLY_HERE, type Remainder } from './function-evacuation.ts';
 import type { FunctionScaler } from './function-scaler.ts';
 import type { WorkerDepartures } from './workers/departures.ts';
 import { keyOfBlock } from './workers/placer.ts';
@@ -94,16 +94,23 @@ export class Drains {
   #whyOnlyOn(node: NodeId, task: Task): string | null {
     const { stateStore, demands } = this.#deps;
     const { id, command, tenant, needs, settings } = task;
-    if (settings?.volumes?.length)
-      return stateStore.volumes.areOn(task, node)
-        ? `${stateStore.volumes.describe(task)}, so it is down until you undrain the node or move the volume (see "fsched volume import --help")`
-        : null;
+    if (settings?.volumes?.length) {
+      const { volumes } = stateStore;
+      if (
+        !settings.volumes.some(({ name }) => volumes.named({ tenant: tenantOf(task), name })?.node === node)
+      )
+        return null;
+      const remedy = volumes.areOn(task, node)
+        ? 'undrain the node or move the volume'
+        : 'move them to one node';
+      return `${volumes.describe(task)}, so it is down until you ${remedy} (see "fsched volume import --help")`;
+    }
     const demand = {
       ...placeholderSpec({ id, taskId: id, timeLimitMs: 1, createdAtMs: 0 }),
       command: command ?? '',
       ...(tenant !== undefined && { tenant }),
       ...(needs !== undefined && { needs }),
     };
-    return demands.needsNode(demand, node) ? NO_OTHER_NODE : null;
+    return demands.needsNode(demand, node) ? ONLY_HERE : null;
   }
 }

@@ -10,6 +10,7 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { PeakSize } from '../../base/lib/peak-size.ts';
 import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
+import type { Probe } from '../../calls/entries/urls/probe.ts';
 import { sumProcesses } from '../../calls/host/budget.ts';
 import type { LoadTurns } from '../../calls/routing/load-turns.ts';
 import { type Policy, policyOf } from '../../calls/routing/policy.ts';
@@ -55,6 +56,8 @@ export interface FunctionScalerDependencies extends CandidatesDependencies {
   readonly specOf: (task: Task, inputSize: number | null) => RunSpec;
   /** Why the function has to wait for its dependencies; null if it does not. */
   readonly awaitsBuild: (spec: RunSpec) => string | null;
+  /** Repeats the `GET /` of a server's deploy on one node. Null if its deploy sent none. Absent in unit tests. */
+  readonly probeOn?: (task: Task, node: NodeId, signal: AbortSignal) => Promise<Probe | null>;
   readonly term: () => number;
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly loadTurns: Pick<LoadTurns, 'add'>;

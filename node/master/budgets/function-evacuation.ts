@@ -3,7 +3,7 @@
  * instances serve calls until a new one has loaded.
  *
  * - On a drained node, they wait without a limit, and a failed load is repeated. Old and new instances overlap as in a
- *   deploy, even at the maximum number of instances or with `alwaysOn`.
+ *   deploy, even at the maximum number of instances or with `alwaysOn`. A server must also pass its deploy's `GET /`.
  * - On any other node, they wait only briefly, and only within that maximum. The load follows even if they went first.
  */
 import { type BudgetBlock, isPreloaded } from '../../../protocols/schema/budget.ts';
@@ -22,6 +22,7 @@ import { type FunctionMove, MOVE_WAIT_MS } from './function-move.ts';
 /** The pause after a version has loaded on no other node. */
 export const RETRY_MS = 30_000;
 export const NO_OTHER_NODE = 'no other node can run it';
+export const ONLY_HERE = `${NO_OTHER_NODE}, so it is down whenever it has no instance, until you undrain the node`;
 
 /** Work that keeps a drain from being complete. */
 export interface Remainder {
@@ -55,6 +56,8 @@ interface Departure {
   obstacle: string | null;
   /** Whether a load has failed in any attempt. */
   hasFailed: boolean;
+  /** A loaded instance gets some calls, so one that has failed `GET /` is tried again only by another drain. */
+  isUnanswered?: boolean;
 }
 
 interface Plan {
@@ -105,7 +108,8 @@ export class FunctionEvacuation {
     for (const [node, departure] of this.#departures) {
       if (departure.state === 'blocked' && !(leaving.has(node) && this.#mayWait(node)))
         departure.state = 'over';
-      if (departure.state === 'blocked' && nowMs >= departure.stateSinceMs + RETRY_MS) this.#queue(departure);
+      const mayRetry = departure.state === 'blocked' && !departure.isUnanswered;
+      if (mayRetry && nowMs >= departure.stateSinceMs + RETRY_MS) this.#queue(departure);
       if (departure.state === 'over' && !leaving.has(node)) this.#departures.delete(node);
       // Calls can begin during the wait, and a new master learns of them only with the next reports.
       else if (!this.#isQuiet) void this.#load(departure);
@@ -135,6 +139,7 @@ export class FunctionEvacuation {
     const departure = this.#departures.get(node);
     if (departure === undefined) return;
     departure.obstacle = null;
+    departure.isUnanswered = false;
     departure.stateSinceMs = this.#deps.clock.monotonicMs() - (departure.state === 'blocked' ? RETRY_MS : 0);
   }
 
@@ -176,7 +181,7 @@ export class FunctionEvacuation {
     const { from, failed } = departure;
     const unfit = this.#budget.unfit.values().map(({ reason }) => reason);
     const [reason] = [...failed.values(), ...unfit];
-    departure.obstacle = reason === undefined ? NO_OTHER_NODE : `its new instance does not start: ${reason}`;
+    departure.obstacle = reason === undefined ? ONLY_HERE : `its new instance does not start: ${reason}`;
     this.#enter(departure, this.#mayWait(from) ? 'blocked' : 'over');
   }
 
@@ -202,7 +207,8 @@ export class FunctionEvacuation {
         // Otherwise the calls that the old instances could serve would fail there.
         if (mayWait() && this.#budget.on(from).length > 0) this.#move.drain(this.#budget.on(to));
       };
-      if (!(await this.#move.complete({ from, to, blockIds, mustLeave, mayWait, onFailure })))
+      const check = () => this.#whyUnanswered(departure, to).catch(String);
+      if (!(await this.#move.complete({ from, to, blockIds, mustLeave, mayWait, check, onFailure })))
         failed.getOrInsert(to, 'its node did not respond');
       else if (!plan.isPartial || blockIds.length === 0) {
         this.#move.drain(this.#budget.on(from));
@@ -210,6 +216,20 @@ export class FunctionEvacuation {
       }
     }
     this.#giveUp(departure);
+  }
+
+  /** Null unless a server fails `GET /` on `to`, and is not seen to fail it on the drained node too. */
+  async #whyUnanswered(departure: Departure, to: NodeId): Promise<string | null> {
+    const { probeOn, stopped } = this.#deps;
+    const { task, policy } = this.#budget;
+    // Under a limit, the idle block of a new instance takes no request.
+    if (policy.isLimited || !this.#mayWait(departure.from)) return null;
+    const fresh = await probeOn?.(task, to, stopped);
+    if (!fresh?.problem) return null;
+    const old = await probeOn?.(task, departure.from, stopped);
+    if (old?.wasSent && old.problem !== null) return null;
+    departure.isUnanswered ||= fresh.wasSent;
+    return fresh.problem;
   }
 
   /** Drains old blocks until the maximum allows one more process. Returns how many of `wanted` it allows. */

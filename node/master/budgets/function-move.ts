@@ -25,6 +25,8 @@ export interface Move {
   readonly mustLeave?: () => boolean;
   /** While this returns true, the load may take as long as its node allows, and only a complete one is a success. */
   readonly mayWait?: () => boolean;
+  /** Resolves with the reason for which a loaded version counts as failed, or with null. */
+  readonly check?: () => Promise<string | null>;
   readonly onFailure?: (reason: string) => void;
 }
 
@@ -131,6 +133,7 @@ export class FunctionMove {
     to,
     mustLeave,
     mayWait,
+    check,
     onFailure,
   }: Move): Promise<'loaded' | 'failed' | 'late' | 'needless'> {
     const { call, stopped: signal, clock } = this.#deps;
@@ -141,11 +144,14 @@ export class FunctionMove {
     do {
       const answer = await call(to, { type: 'version-load', taskId, elapsedMs: elapsedMs() }, { signal });
       const status = answer.ok && answer.value.type === 'version-load' ? answer.value : null;
+      const problem = status?.state === 'loaded' && check ? await check() : null;
       // A node loses its blocks if it cannot start the version, and when the version is deleted.
       const hasBlocks = this.#budget.usable().some(({ assignment }) => assignment.node === to);
       if (mustLeave?.() === false) return 'needless';
-      if (status?.state === 'failed' || !hasBlocks) {
-        const reason = status?.error ? reasonOf(status.error) : this.#budget.unfit.get(to)?.reason;
+      if (status?.state === 'failed' || problem !== null || !hasBlocks) {
+        const reason = status?.error
+          ? reasonOf(status.error)
+          : (problem ?? this.#budget.unfit.get(to)?.reason);
         if (reason !== undefined) onFailure?.(reason);
         return 'failed';
       }

@@ -10,6 +10,7 @@ import {
   NORMAL_FOR_API,
   type PageSymptom,
 } from '../../../protocols/schema/candidates.ts';
+import type { NodeId } from '../../../protocols/schema/fields.ts';
 import { isServer, lacksWebProcess } from '../../../protocols/schema/function.ts';
 import { isBuiltArchive } from '../../../protocols/schema/oci-image.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -25,7 +26,7 @@ import { explainProbe } from './probe-report.ts';
 
 export interface ProbeStepDependencies extends VerificationDependencies {
   /** Absent in unit tests. */
-  readonly probe?: (task: Task, signal: AbortSignal) => Promise<Probe>;
+  readonly probe?: (task: Task, signal: AbortSignal, node?: NodeId) => Promise<Probe>;
   /** The versions that have passed neither the check of their deploy nor any call. */
   readonly unanswered?: {
     has(taskId: string): boolean;

@@ -4,11 +4,15 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { supports } from '../../../protocols/schema/features.ts';
+import type { NodeId } from '../../../protocols/schema/fields.ts';
+import { isServer, lacksWebProcess } from '../../../protocols/schema/function.ts';
 import { CONFIG_FILE } from '../../../protocols/schema/function-config.ts';
 import { isBuiltArchive } from '../../../protocols/schema/oci-image.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Probe } from '../../calls/entries/urls/probe.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { isPlatformProject } from '../../code/platforms/find.ts';
 import { patchConfig } from './deploy-changes.ts';
 import { type CodeDependencies, detectEarlier } from './deploy-code.ts';
 import { askPrevious, type ProbeStepDependencies } from './deploy-probe.ts';
@@ -50,6 +54,20 @@ async function provesItself(task: Task, deps: Dependencies): Promise<boolean> {
   return isUsable && !(status === 404 && hasPages(earlier?.paths ?? []));
 }
 
+/** Sends `GET /` to a server on one node. Returns null unless its start is one that has answered a deploy's. */
+export async function repeatProbe(task: Task, node: NodeId, deps: Dependencies): Promise<Probe | null> {
+  if (task.startStatus !== 'answered' || !isServer(task) || lacksWebProcess(task)) return null;
+  // A start from fsched.json or a single Fetch handler has that status too, although it gets no request.
+  const { serve, fetch } = patchConfig(task, {});
+  const { candidates = [] } =
+    serve !== undefined && !task.deployment?.image ? await detectEarlier(task, deps) : {};
+  const wasAsked =
+    isBuiltImage(task) ||
+    (fetch !== undefined && isPlatformProject(fetch)) ||
+    candidates.some(({ evidence, settings }) => evidence !== 'given' && settings.serve === serve);
+  return wasAsked && deps.probe ? deps.probe(task, deps.stopped, node) : null;
+}
+
 /** Call this before the release command runs, which takes the volumes from the previous version. */
 export async function standingOf(
   task: Task,
@@ -67,8 +85,8 @@ export async function standingOf(
   if (same !== undefined || previous === undefined) return same?.startStatus;
   // A server's command or a Fetch project that is one of the candidates was copied from a deploy's advice.
   const { serve, fetch } = patchConfig(task, {});
-  const isServer = (serve ?? fetch) !== undefined && task.deployment?.image === undefined;
-  const { candidates = [] } = isServer ? await detectEarlier(task, deps) : {};
+  const hasCommand = (serve ?? fetch) !== undefined && task.deployment?.image === undefined;
+  const { candidates = [] } = hasCommand ? await detectEarlier(task, deps) : {};
   if (candidates.some(({ settings }) => settings.serve === serve && settings.fetch === fetch))
     return 'detected';
   const hasWorked =

@@ -6,6 +6,7 @@ import type {
   ResponseHead,
   StreamProducer,
 } from '../../../../protocols/schema/call-stream.ts';
+import type { NodeId } from '../../../../protocols/schema/fields.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { pause } from '../../../base/lib/pause.ts';
 import type { Clock, Random } from '../../../base/lib/ports.ts';
@@ -52,7 +53,9 @@ export interface Probe {
 
 export interface ProbeDependencies {
   readonly invocations: {
-    readonly invokeUncounted: Invoker['invoke'];
+    readonly invokeUncounted: (
+      ...call: [...Parameters<Invoker['invoke']>, node?: NodeId]
+    ) => ReturnType<Invoker['invoke']>;
     readonly activity: { logs(...query: Parameters<ClusterActivity['logs']>): Promise<Log> };
     readonly outcomes: Pick<OutcomeLog, 'recordCheck'>;
   };
@@ -77,11 +80,15 @@ export interface Reply extends Response, Pick<Probe, 'wasSent'> {
   readonly isWhole: boolean;
 }
 
-/** @param stored a version that has loaded, and may still be staged */
+/**
+ * @param stored a version that has loaded, and may still be staged
+ * @param node if given, only its instances are asked, and the result is neither recorded nor examined further
+ */
 export async function probeServer(
   stored: Task,
   signal: AbortSignal,
   deps: ProbeDependencies,
+  node?: NodeId,
 ): Promise<Probe> {
   const { invocations, clock, urlOf } = deps;
   // The route outlives the probe, and must then treat the version as a live one.
@@ -92,7 +99,7 @@ export async function probeServer(
   const start: Visit = { url: new URL('/', url ?? 'http://localhost'), cookie: '', isAsset: false };
   const visit = (): Promise<Page<Reply>> =>
     follow(start, async (each) => {
-      const reply = await request(task, each, HEAD_LIMIT_MS, signal, deps);
+      const reply = await request(task, { ...each, node }, HEAD_LIMIT_MS, signal, deps);
       if (each === start) status = reply.status;
       return reply;
     });
@@ -111,7 +118,7 @@ export async function probeServer(
     body: problem ? page.reply.body : '',
     ...(page.isRedirected && { targetStatus: page.reply.status }),
   };
-  if (!wasSent) return { ...reply, output: '' };
+  if (!wasSent || node !== undefined) return { ...reply, output: '' };
   invocations.outcomes.recordCheck(task.id, problem, page.reply.status);
   const endMs = clock.monotonicMs() + ASSETS_LIMIT_MS;
   const get = (each: Visit): Promise<Reply> =>
@@ -135,6 +142,7 @@ export async function probeServer(
 
 /** A visit is a GET without a body, unless it says otherwise. */
 interface Request extends Visit {
+  readonly node?: NodeId | undefined;
   readonly method?: string;
   readonly content?: { readonly type: string; readonly bytes: Buffer } | undefined;
 }
@@ -181,7 +189,7 @@ export async function request(
   const unsent = (why: string): Reply => replyWith(`could not be sent: ${why}`, false);
   if (signal.aborted) return unsent('the master has stopped');
   const call = { requestId, event: Buffer.from('{}'), stream };
-  const invoked = invocations.invokeUncounted(task, call, () => stream.closed.aborted);
+  const invoked = invocations.invokeUncounted(task, call, () => stream.closed.aborted, visit.node);
   const waitFor = (event: Promise<void>, forMs: number) =>
     Promise.race([invoked, event, pause(clock, forMs, AbortSignal.any([signal, stream.closed]))]);
   const result = await waitFor(stream.begun.promise, limitMs);

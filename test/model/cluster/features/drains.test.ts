@@ -1,6 +1,8 @@
 /** A drain is complete only when the node's work runs elsewhere. Until then, that work stays. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { storedZip } from '../../../support/builders/archives.ts';
+import { RAW } from '../caller.ts';
 import { SimulatedCluster } from '../cluster.ts';
 import type { SimulatedNode } from '../node.ts';
 import { SimulatedResident } from '../ports/resident.ts';
@@ -196,6 +198,7 @@ test('a function that only this node can run is named, with or without an instan
   for (const { id } of others) await host.api.ok('POST', `/cluster/workers/${id}/drain`, { drained: true });
   const { obstacles } = await scene.drain();
   assert.deepEqual(obstacles.map((each) => each.split(':')[0]).sort(), ['function cold', 'function warm']);
+  for (const each of obstacles) assert.match(each, /down whenever it has no instance, until you undrain/);
   assert.equal(await call(host, 'warm'), host.name);
 });
 
@@ -207,6 +210,78 @@ test('a function with a volume stops for its export, and is named, but not to a 
   const acme = await addTenant(host, 'acme');
   assert.doesNotMatch((await acme.request('GET', '/cluster')).text, /"obstacles"/);
 });
+
+test('a function is named until its last volume has left', async () => {
+  using scene = await setUp(({ api }) => api.deploy('f', APP, { volumes: ['books:/db', 'covers:/covers'] }));
+  const { host, others, time } = scene;
+  const move = async (name: string): Promise<void> => {
+    await host.api.ok('PUT', `/volumes/${name}?force=true&node=${others[0]?.name}`, '{}', RAW);
+    await time.pass(3000);
+  };
+  await scene.drain();
+  await move('books');
+  assert.match(
+    (await scene.drain()).obstacles.join(),
+    RegExp(`^function f: .*covers is on node ${host.name}`),
+  );
+  await move('covers');
+  assert.deepEqual(await scene.drain(), DONE);
+});
+
+/** Deploys a server whose start command is in a file. A deploy sends `GET /` if that file is a Procfile. */
+const startedBy =
+  (files: Record<string, string>, source = APP) =>
+  async ({ api }: SimulatedNode) => {
+    // Detection would prefer a handler that it recognizes.
+    const main = source.replace('exports.handler', "exports['hand' + 'ler']");
+    const { sha256 } = await api.ok('POST', '/files', storedZip({ 'main.js': main, ...files }), RAW);
+    await api.ok('POST', '/functions', { name: 'f', sha256, file_name: 'f.zip', url: 'public' });
+  };
+const PROCFILE = { Procfile: 'web: node main.js' };
+const serverThat = (body: string): string => `setTimeout(() => {}, 1e9); exports.handler = () => ${body};`;
+
+for (const [fault, body] of Object.entries({
+  exits: 'process.exit(1)',
+  hangs: 'new Promise(() => {})',
+  'returns 500': '({ status: 500 })',
+}))
+  test(`a server whose new instance ${fault} at its first request serves on, until a drain finds it repaired`, async () => {
+    using scene = await setUp(startedBy(PROCFILE));
+    const { host, others, time } = scene;
+    scene.startElsewhere(serverThat(body));
+    assert.match((await scene.drain()).obstacles.join(), /^function f: its new instance /);
+    await time.pass(75_000);
+    assert.match((await scene.outcome()).obstacles.join(), /^function f: .*GET \//);
+    for (let second = 0; second < 40; second += 5) {
+      await time.pass(5000);
+      for (const entry of others) assert.equal(await call(entry), host.name);
+    }
+    scene.repair();
+    assert.deepEqual(await scene.drain(), DONE);
+    assert.notEqual(await call(host), host.name);
+  });
+
+test('a server moves if its first request gets 404', async () => {
+  using scene = await setUp(startedBy(PROCFILE));
+  scene.startElsewhere(serverThat('({ status: 404 })'));
+  assert.deepEqual(await scene.drain(), DONE);
+});
+
+test('a server moves if its first request fails on the old instance too', async () => {
+  using scene = await setUp(startedBy(PROCFILE, `let n = 0; ${serverThat('({ status: n++ ? 500 : 200 })')}`));
+  scene.startElsewhere(serverThat('({ status: 500 })'));
+  assert.deepEqual(await scene.drain(), DONE);
+});
+
+for (const [origin, deploy] of Object.entries({
+  'a flag': ofF,
+  'fsched.json': startedBy({ 'fsched.json': '{"serve": "node main.js"}' }),
+}))
+  test(`a drain sends no first request to a server whose command is from ${origin}`, async () => {
+    using scene = await setUp(deploy);
+    scene.startElsewhere(serverThat('process.exit(1)'));
+    assert.deepEqual(await scene.drain(), DONE);
+  });
 
 const withWorkers = (worker: number) => (node: SimulatedNode) =>
   node.api.deploy('f', APP, { ...WORKERS, scale: { worker } });
