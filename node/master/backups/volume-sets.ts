@@ -3,6 +3,9 @@
  *
  * Sets are saved one at a time, and tenants take turns. A set that outlasts its turn continues beside the next ones. One
  * that outlasts its backup joins it when it is done, and the backups that begin meanwhile go without that function.
+ *
+ * Nothing in a backup counts without its keys, so they wait only one turn for the sets. They do wait that long, because
+ * a cluster that is restored from a backup without a function's set holds that function until its volumes are accepted.
  */
 import { supports } from '../../../protocols/schema/features.ts';
 import { sumOf } from '../../../protocols/schema/statistics.ts';
@@ -97,7 +100,10 @@ export class VolumeSets {
     const own = free.map((group) => this.#begin(group, backup));
     const results = new Map<Saving, SetResult>();
     const all = Promise.all(own.map(async (each) => void results.set(each, await each.done)));
-    await this.#atMost(SETS_WAIT_MS, all);
+    const waited = this.#atMost(SETS_WAIT_MS, all);
+    // Release 0.7.1 would take the backup for a failed one if a set followed the keys.
+    const judgesSets = supports(this.#deps.stateStore.featureLevel, 'partialBackups');
+    await (judgesSets ? this.#atMost(SET_TURN_MS, all) : waited);
     const complete = [...results.values()].filter(({ gaps }) => gaps.size === 0);
     let counts = false;
     try {
@@ -105,6 +111,7 @@ export class VolumeSets {
     } finally {
       if (!counts) for (const each of own) this.#abandon(each);
     }
+    if (counts) await waited;
     const late = own.filter((each) => counts && !results.has(each));
     const { free: missed = [], skipped: busy = [] } = this.#divide(skipped);
     const result = await this.#record(backup, [

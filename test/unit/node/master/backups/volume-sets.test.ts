@@ -1,6 +1,12 @@
 /** What one function's volume does to the backups of the others. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import {
+  chooseBackup,
+  fittingCopies,
+  isCurrent,
+  volumeKeyOf,
+} from '../../../../../node/cluster/recovery/repository/catalog.ts';
 import { TICK_MS } from '../../../../../node/master/backups/backup-service.ts';
 import {
   MAX_SETS_PER_TENANT,
@@ -131,6 +137,48 @@ test('sets count only once the keys of their backup are written', async (t) => {
   repository.before.saveFile = () => assert.fail('access denied');
   await backUp();
   assert.deepEqual(problems(), ['volume-at-risk acme/bad']);
+});
+
+test('a master that fails during a slow copy leaves the state and the other copies to a restore', async (t) => {
+  const { hold, backUp, pass, backups, repository, stateStore } = await setUp(t);
+  hold('snapshot bad');
+  await backUp();
+  await pass(SET_TURN_MS);
+  backups.stop();
+  const { backups: saved } = await repository.catalog();
+  const chosen = chooseBackup(saved) ?? assert.fail();
+  const copies = stateStore.volumes
+    .ready()
+    .flatMap((volume) => fittingCopies(saved, [volumeKeyOf(volume, stateStore.tenants)]));
+  assert.partialDeepStrictEqual(chosen, { id: 'b2', isStateComplete: true, isComplete: false });
+  assert.deepEqual(Object.fromEntries(copies.map((copy) => [copy.name, isCurrent(copy, chosen)])), {
+    bad: false,
+    good: true,
+  });
+});
+
+test('a backup still waits for the sets that follow its keys, and is then complete', async (t) => {
+  const { hold, backUp, pass, backups, repository, plan, clock } = await setUp(t);
+  const release = hold('snapshot bad');
+  await backUp();
+  await pass(SET_TURN_MS);
+  assert.deepEqual({ state: backups.state, problem: backups.problem }, { state: 'running', problem: null });
+  await release();
+  assert.partialDeepStrictEqual((await repository.catalog()).backups[0], { id: 'b2', isComplete: true });
+  assert.equal(plan().complete?.endedAtMs, clock.nowMs());
+});
+
+test('until all nodes are upgraded, the keys wait for the sets, because release 0.7.1 reads only their verdict', async (t) => {
+  const { hold, backUp, pass, repository } = await setUp(t, 11);
+  const release = hold('snapshot bad');
+  await backUp();
+  await pass(SET_TURN_MS);
+  await release();
+  const { backups } = await repository.catalog();
+  assert.equal(backups[0]?.id, 'b2');
+  assert.ok(
+    repository.snapshots.find(({ id }) => id === backups[0]?.keys)?.tags?.includes('isComplete=true'),
+  );
 });
 
 for (const step of ['usage', 'snapshot'])
