@@ -40,12 +40,19 @@ export async function copyLive(kill: AbortSignal, deps: LiveCopyDependencies): P
   }
   for (let attempt = 1; ; attempt++) {
     const startedMs = clock.monotonicMs();
+    let copied: Promise<void> | undefined;
     try {
-      await whileFrozen(() => copy({ sinceMs, isFrozen: true }));
-      return clock.monotonicMs() - startedMs;
+      await whileFrozen(() => {
+        copied = copy({ sinceMs, isFrozen: true });
+        return copied.catch(() => undefined);
+      });
     } catch (error) {
       if (attempt === MAX_FREEZES || kill.aborted) throw error;
+      await copyRunning();
+      continue;
     }
-    await copyRunning();
+    // A copy that failed although the function stood still would fail again.
+    await copied;
+    return clock.monotonicMs() - startedMs;
   }
 }

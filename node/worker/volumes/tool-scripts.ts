@@ -1,5 +1,6 @@
 /** The shell scripts that copy, pack and unpack volumes with cp, rsync and GNU tar. Each reads /from and writes /to. */
 import { SEED_MARKER_OPTION } from './seed-marker.ts';
+import { PATH_ERRORS } from './tool-errors.ts';
 
 export const ARCHIVE = 'archive';
 /** The directory of a mirror that has the volume's files. */
@@ -94,8 +95,8 @@ mirror() {
 
 export const SCRIPTS = {
   // Files vanish during this pass, and the next one repairs whatever it misses. A page that has been written back
-  // stamps its file again at the next write.
-  mirrorRunning: `${MIRROR}\nsync -f /from || exit; ${flushing('forget "$1"; mirror; exit 0')}`,
+  // stamps its file again at the next write. A path that is too long would fail every pass, so it ends the copy.
+  mirrorRunning: `${MIRROR}\nsync -f /from || exit; ${flushing(`forget "$1"; ! mirror 2>&1 | grep -aE '${PATH_ERRORS.source}' >&2`)}`,
   mirrorFrozen: `${MIRROR}\nforget "$1" && mirror`,
   copy: flushing(COPY),
   seed: 'cp -Rf /from/. /to && chmod -R u+w /to && sync -f /to',

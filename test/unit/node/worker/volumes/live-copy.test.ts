@@ -56,3 +56,24 @@ test('a freeze that fails is tried again after another pass, but never left out'
   const killed = setUp([], 1, AbortSignal.abort());
   await assert.rejects(killed.copied, /no freeze/);
 });
+
+test('a copy that fails is tried again only if the function did not stand still', async () => {
+  for (const [isHeld, expected] of [
+    [true, 1],
+    [false, MAX_FREEZES],
+  ] as const) {
+    let freezes = 0;
+    const copied = copyLive(new AbortController().signal, {
+      copy: async ({ isFrozen }) => assert.ok(!isFrozen, 'rsync failed'),
+      async whileFrozen(work) {
+        freezes++;
+        await work();
+        assert.ok(isHeld, 'no freeze');
+      },
+      fileTimeMs: () => 0,
+      clock: { monotonicMs: () => 0 },
+    });
+    await assert.rejects(copied, isHeld ? /rsync failed/ : /no freeze/);
+    assert.equal(freezes, expected);
+  }
+});

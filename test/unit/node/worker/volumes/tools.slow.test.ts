@@ -139,6 +139,8 @@ describe('the tools of volumes', { skip: NO_SERVER_SANDBOX }, () => {
     if (!NEEDS_ROOT) execFileSync('chown', ['-R', '--reference=.', '.'], { cwd: volume.directory });
     const short = /^Error: a path has over 4,000 bytes.{0,300}$/;
     await assert.rejects(bench.run('copy', volume.source, await bench.temporary()), short);
+    // The first pass fails, so that the function is not frozen in vain.
+    await assert.rejects(bench.run('mirrorRunning', volume.source, await bench.temporary()), short);
     await assert.rejects(bench.run('mirrorFrozen', volume.source, await bench.temporary()), short);
     await assert.rejects(imported(bench, await packed(bench, volume.source)), short);
   });
