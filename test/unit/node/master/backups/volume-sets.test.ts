@@ -278,3 +278,15 @@ test('a copy for the previous repository does not stand in for one in the next',
   assert.deepEqual(await contents(), ['b3 state bad good']);
   assert.equal(cluster.backups.problem, null);
 });
+
+test('a backup that went without a function is not complete when its own slow copies end', async (t) => {
+  const { hold, backUpSlowly, contents, plan } = await setUp(t);
+  const { complete } = plan();
+  hold('snapshot bad');
+  await backUpSlowly();
+  const releaseGood = hold('snapshot good');
+  await backUpSlowly();
+  await releaseGood();
+  assert.equal((await contents())[0], 'b3 state good');
+  assert.deepEqual(plan().complete, complete);
+});

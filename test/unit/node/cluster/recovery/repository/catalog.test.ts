@@ -199,3 +199,25 @@ test('the failed backups of 0.7.1 expire, apart from the last complete and the n
     'state4 state3 volume3 keys3 state2 state1 volume1 keys1',
   );
 });
+
+test('a volume that waits for its set stays for as long as its backup is open', () => {
+  const catalog = read(onDay(1, STATE, IN_SET, PARTIAL));
+  const expired = (...open: string[]) =>
+    expiredIn(catalog, { keepMs: 0, nowMs: 99 * DAY_MS, groups: [[KEY]], open: new Set(open) });
+  assert.deepEqual(expired('b1'), []);
+  assert.deepEqual(expired(), ['volume1']);
+});
+
+test('a restore keeps the copies that it still needs, although later backups have newer ones', () => {
+  const catalog = read(
+    onDay(1, STATE, VOLUME, KEYS),
+    onDay(2, STATE, KEYS),
+    ...[3, 4, 5].map((day) => onDay(day, STATE, VOLUME, KEYS)),
+  );
+  const retention = { keepMs: 0, nowMs: 99 * DAY_MS, groups: [[KEY]] };
+  assert.deepEqual(expiredIn(catalog, { ...retention, restoring: { backup: 'b2', groups: [[KEY]] } }), [
+    'state2',
+    'state1',
+  ]);
+  assert.ok(expiredIn(catalog, retention).includes('volume1'), 'after the restore');
+});
