@@ -12,6 +12,7 @@ import type { Task } from '../../../../../protocols/schema/task.ts';
 import { noticeOf } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { offerOf } from '../../../../support/builders/scheduling.ts';
+import { assignment, finish, spec } from '../../cluster/state/fixtures.ts';
 import { masterRig } from './master-rig.ts';
 
 const F = handlerTask('f');
@@ -372,4 +373,25 @@ test('the minimum instances of one node go to different nodes, and the old ones 
   world.loads.set('c', 'loaded');
   await pass(500);
   assert.deepEqual(blocks(), ['f a draining pre', 'f a draining pre', 'f b idle pre', 'f c idle pre']);
+});
+
+test('a new instance that fails "GET /" is not excused by an old one that was too busy to be asked', async () => {
+  const { world, drain, after, progress } = await setUp();
+  const empty = { body: '', output: '' };
+  world.probes.set('a', { ...empty, status: null, problem: 'GET / could not be sent', wasSent: false });
+  world.probes.set('b', { ...empty, status: 500, problem: 'GET / returned 500', wasSent: true });
+  world.loads.set('b', 'loaded');
+  await drain();
+  assert.ok((await after(1000)).includes('f a active 2'));
+  assert.equal(progress().obstacles, 1);
+});
+
+test('a drain is in progress until the last run on the node has finished', async () => {
+  const { apply, pass, master } = masterRig([F], { level: SUPPORTED_LEVEL });
+  const run = spec('r', { taskId: F.id });
+  assert.ok(apply({ type: 'run-create', spec: run, assignment: assignment({ node: 'a' }) }).ok);
+  await pass(2000);
+  assert.equal(master().drains.progressOf('a').inProgress, true);
+  apply(finish('r'));
+  assert.equal(master().drains.progressOf('a').inProgress, false);
 });

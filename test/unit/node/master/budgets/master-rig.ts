@@ -3,6 +3,7 @@
  * scheduler.
  */
 
+import type { Probe } from '../../../../../node/calls/entries/urls/probe.ts';
 import { LoadTurns } from '../../../../../node/calls/routing/load-turns.ts';
 import type { ReceivedStatus } from '../../../../../node/cluster/membership/node-status-cache.ts';
 import {
@@ -60,6 +61,8 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     status: undefined as ReceivedStatus | undefined,
     /** What each node responds when it is asked to load a version. The default is `loading`. */
     loads: new Map<string, PreloadStatus['state']>(),
+    /** The result of `GET /`, by node. By default, none is sent. */
+    probes: new Map<string, Probe>(),
     commits: [] as Command[],
     beforeRuns: () => {},
   };
@@ -121,6 +124,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     planner: { guaranteedWays: () => world.neededWays },
     statusCache: { get: () => world.status },
     call: async (to) => succeed({ type: 'version-load', state: world.loads.get(to) ?? 'loading' }),
+    probeOn: async (_task, node) => world.probes.get(node) ?? null,
     async propose(command: Command) {
       await Promise.resolve();
       world.commits.push(command);
