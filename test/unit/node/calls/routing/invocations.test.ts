@@ -14,6 +14,7 @@ import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aHistory, returning, TIMING, unexpected } from '../../../../support/builders/calls.ts';
 import { aCallReport } from '../../../../support/builders/calls-gateway.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { mounting, putVolume } from '../../../../support/builders/volumes.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
 import { assignment, spec, stateAtLevel, TASK } from '../../cluster/state/fixtures.ts';
@@ -247,6 +248,20 @@ test('gateways send calls only to a function that runs elsewhere, also under a q
   );
   tenant('default', { queued: 4 });
   assert.partialDeepStrictEqual(entry.gateways.remotePlacement(f.id), { records: [{}] });
+});
+
+test('gateways send no calls to the instance of a replaced version that has a volume', async () => {
+  const first = mounting();
+  const { call, within, nodes, apply, stateStore } = cluster([]);
+  for (const name of ['data', 'other']) apply(putVolume({ id: name, name, node: NODE_A }));
+  assert.ok(apply({ type: 'task-create', task: first }).ok);
+  await within(100, call(first));
+  const placement = () => nodes[1]?.gateways.remotePlacement(first.id);
+  assert.partialDeepStrictEqual(placement(), { records: [{}] });
+  const next = mounting({ id: 'next', createdAtMs: first.createdAtMs + 1 }, ['other:/data']);
+  assert.ok(apply({ type: 'task-create', task: next }).ok);
+  assert.equal(stateStore.blocks.ofTask(first.id).length, 1);
+  assert.equal(placement(), 'last');
 });
 
 test('gateways send no calls to other nodes while a member lacks call links', async () => {
