@@ -7,7 +7,12 @@ import { emptyStatus } from '../../../../../node/cluster/consensus/status-view.t
 import { NodeStatusCache } from '../../../../../node/cluster/membership/node-status-cache.ts';
 import { STALLED } from '../../../../../node/cluster/membership/stall.ts';
 import { FEATURES } from '../../../../../protocols/schema/features.ts';
-import { ofFunction, type Problem, Subject } from '../../../../../protocols/schema/problem.ts';
+import {
+  MAX_LISTED_PROBLEMS,
+  ofFunction,
+  type Problem,
+  Subject,
+} from '../../../../../protocols/schema/problem.ts';
 import type { PeerView } from '../../../../../protocols/schema/views.ts';
 import { MOVE_AWAY } from '../../../../../protocols/schema/volume-advice.ts';
 import { decode, encode } from '../../../../../protocols/wire/codec.ts';
@@ -309,4 +314,30 @@ test('a build reserves its memory but no CPU, because other work may use that', 
     assignment: assignment(),
   }));
   assert.deepEqual(sumReservations(holders, []), { cpus: 1, memoryBytes: 2000 });
+});
+
+test("a list that is cut still has each kind of a tenant's problems", () => {
+  const self = peerId('self');
+  const clock = new FakeClock();
+  const problem = (name: string, code: Problem['code']): Problem => ({
+    subject: { kind: 'function', tenant: 'acme', name },
+    code,
+    details: code,
+  });
+  const { health } = viewCluster(
+    {
+      consensus: { status: () => emptyStatus(self), violations: () => [] },
+      stateStore: stateWithTask().stateStore,
+      statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
+      mesh: { id: self, peers: () => [], duplicatePeers: () => [] },
+      clusterId: () => null,
+      clock,
+    },
+    [
+      ...Array.from({ length: MAX_LISTED_PROBLEMS }, (_, at) => problem(`f${at}`, 'sandbox-missing')),
+      problem('shop', 'calls-failing'),
+    ],
+  );
+  assert.equal(health.problems?.length, MAX_LISTED_PROBLEMS);
+  assert.partialDeepStrictEqual(health.problems, [{ code: 'calls-failing', name: 'shop' }]);
 });

@@ -4,11 +4,13 @@ import { CallStats } from '../../../../../node/calls/routing/call-stats.ts';
 import { answerActivity, withUsage } from '../../../../../node/calls/routing/node-activity.ts';
 import { OutcomeLog } from '../../../../../node/calls/routing/outcome-log.ts';
 import { RefusalLog } from '../../../../../node/calls/routing/refusal-log.ts';
+import { MAX_CRASH_LOOPS } from '../../../../../protocols/schema/call-outcomes.ts';
 import type { ProcessReport } from '../../../../../protocols/schema/function-activity.ts';
 import { aHistory, unexpected } from '../../../../support/builders/calls.ts';
 import { aHostedProcess } from '../../../../support/builders/calls-host.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
-import { stateWithTask } from '../../cluster/state/fixtures.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
+import { stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 
 const reports = (count: number) =>
   Array.from({ length: count }, (_, id) => ({ id: `${id}` }) as ProcessReport);
@@ -86,4 +88,32 @@ test("a node lists a tenant's processes oldest first, and a function's with its 
       expected,
     );
   }
+});
+
+test("a tenant's many crash loops do not hide another's", async () => {
+  const { stateStore, apply } = stateWithTask();
+  apply(putTenant('beta'));
+  apply({ type: 'task-create', task: { ...TASK, id: 'of-beta', tenant: 'beta' } });
+  const taskIds = [...Array.from({ length: MAX_CRASH_LOOPS }, (_, at) => `f${at}`), 'of-beta'];
+  const clock = { nowMs: () => 0 };
+  const answer = await answerActivity(
+    { type: 'call-outcomes', taskIds: [], recovered: [] },
+    {
+      stateStore,
+      stats: new CallStats(),
+      refusals: new RefusalLog(),
+      failedResponses: new RefusalLog(),
+      neutralResponses: new RefusalLog(),
+      outcomes: new OutcomeLog({ stateStore, clock }),
+      hosted: {
+        crashLoops: () => taskIds.map((taskId) => ({ taskId, reason: 'it exited' })),
+        stopProcess: unexpected,
+        processes: () => [],
+      },
+      clock,
+    },
+  );
+  assert.ok(answer.type === 'call-outcomes');
+  assert.equal(answer.crashLoops?.length, MAX_CRASH_LOOPS);
+  assert.partialDeepStrictEqual(answer.crashLoops, [{ taskId: 'of-beta' }]);
 });

@@ -169,26 +169,33 @@ describe('a node that overstates its capacity', () => {
   });
 });
 
-test("a run that does not fit into its node's memory closes that node to others only briefly", async () => {
-  const { scheduler, answers, clock, reportAll, stateStore } = setUp({ nodes: [notice(NODE_A)] });
-  answers.set(NODE_A, (request) =>
-    request.type === 'dispatch' && request.dispatch.runId === 'large'
-      ? { type: 'refused', code: 'FULL', message: 'no memory' }
-      : { type: 'ok' },
-  );
-  const pass = async (ms: number) => {
-    for (let passed = 0; passed < ms; passed += 250) {
-      clock.advance(250);
-      reportAll();
-      await settled();
+// A run fails after a few refusals with NO_TASK_FILE, so it takes several runs to lengthen the backoff.
+for (const [code, runs] of [
+  ['FULL', 1],
+  ['NO_TASK_FILE', 14],
+] as const)
+  test(`runs that are refused with ${code} close their node to others only briefly`, async () => {
+    const { scheduler, answers, clock, reportAll, stateStore } = setUp({ nodes: [notice(NODE_A)] });
+    answers.set(NODE_A, (request) =>
+      request.type === 'dispatch' && request.dispatch.runId !== 'other'
+        ? { type: 'refused', code, message: 'not this run' }
+        : { type: 'ok' },
+    );
+    const pass = async (ms: number) => {
+      for (let passed = 0; passed < ms; passed += 250) {
+        clock.advance(250);
+        reportAll();
+        await settled();
+      }
+    };
+    for (let at = 0; at < runs; at++) {
+      await scheduler.admit(spec(`refused${at}`, { ways: 1 }));
+      await pass(70_000 / runs);
     }
-  };
-  await scheduler.admit(spec('large', { ways: 1 }));
-  await pass(70_000);
-  await scheduler.admit(spec('small', { ways: 1 }));
-  await pass(MAX_OWN_BACKOFF_MS + 500);
-  assert.equal(stateStore.run('small')?.assignment?.node, NODE_A);
-});
+    await scheduler.admit(spec('other', { ways: 1 }));
+    await pass(MAX_OWN_BACKOFF_MS + 500);
+    assert.equal(stateStore.run('other')?.assignment?.node, NODE_A);
+  });
 
 test("a tenant's large events wait for each other, and leave room in the log for other tenants", async () => {
   const { scheduler, log } = setUp({ queueLimit: 1000 });

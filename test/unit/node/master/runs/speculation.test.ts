@@ -11,6 +11,7 @@ import type { ControlRequest } from '../../../../../protocols/schema/messages.ts
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../../../protocols/schema/run.ts';
 import { domainOf, memberOf, noticeOf, peerId } from '../../../../support/builders/entities.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { emptySecretService } from '../../../../support/empty-secret-service.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
@@ -182,4 +183,27 @@ test("a run's usual duration comes from recent runs of its input size, or else o
   assert.equal(ask(10, 'wallclock', 'other'), null);
   const slower = ofSize(10, ...Array(40).fill(1), ...Array(10).fill(5));
   assert.equal(usualSeconds({ command: 'c', inputSize: 10 }, [slower], []), 5);
+});
+
+test("a tenant's many stragglers do not take all of a period's attempts", async (t) => {
+  const { apply, scheduler, pass, clock } = await setUp();
+  const startElsewhere = t.mock.method(scheduler, 'startElsewhere', async () => false);
+  const start = (id: string, changes: Partial<RunSpec> = {}) =>
+    apply({
+      type: 'run-create',
+      spec: spec(id, { race: true, ...changes }),
+      assignment: assignment({ node: A, atMs: clock.nowMs() }),
+    });
+  for (let at = 0; at < 20; at++) start(`r${at}`);
+  await pass(1);
+  apply(putTenant('beta'));
+  const ofBeta = { tenant: 'beta', taskId: 'of-beta' };
+  apply({ type: 'task-create', task: { ...TASK, id: 'of-beta', tenant: 'beta' } });
+  for (const id of ['b1', 'b2', 'b3']) {
+    start(id, ofBeta);
+    apply(finish(id, 1, 1, { llc: LLC, executionTimeNs: SECONDS * 1e9 }));
+  }
+  start('other', ofBeta);
+  await pass(4 * SECONDS);
+  assert.ok(startElsewhere.mock.calls.some(({ arguments: [run] }) => run?.spec.rivalOf?.runId === 'other'));
 });

@@ -7,6 +7,7 @@ import { CronRunner, MAX_BACKLOG } from '../../../../../node/master/triggers/cro
 import { type ApiFailure, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { occurrenceKey, type Schedule } from '../../../../../protocols/schema/schedule.ts';
 import { scheduleOf } from '../../../../support/builders/entities.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { assignment, finish, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
@@ -388,4 +389,23 @@ test('only Fetch handlers get the expression and the due time, unless the schedu
   );
   assert.equal(await eventOf({ fetch }, '[1]'), '[1]');
   assert.equal(await eventOf({}), undefined);
+});
+
+test("a tenant's many schedules do not delay another's that is due at the same time", async () => {
+  const { newMaster, pass, apply, clock, requests } = setUp({}, '2025-01-31T12:04:59Z');
+  const createdAtMs = clock.nowMs();
+  for (let at = 0; at < 40; at++)
+    apply({ type: 'schedule-put', schedule: scheduleOf(`s${at}`, { createdAtMs }) });
+  apply(putTenant('zeta'));
+  apply({ type: 'task-create', task: { ...TASK, id: 'of-zeta', tenant: 'zeta' } });
+  const schedule = scheduleOf('weekly', { createdAtMs, tenant: 'zeta' });
+  assert.ok(apply({ type: 'schedule-put', schedule }).ok);
+  const master = newMaster();
+  await pass(3000);
+  master.stop();
+  assert.equal(requests.length, 42);
+  assert.equal(
+    requests.findIndex(({ tenant }) => tenant === 'zeta'),
+    1,
+  );
 });
