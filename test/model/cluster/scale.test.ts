@@ -37,12 +37,16 @@ async function addOne({ first }: SimulatedCluster, at: number): Promise<void> {
 }
 
 async function countWork({ first, time }: SimulatedCluster, size: number) {
-  await forEach(0, size, (at) =>
-    first.as({ actsFor: at % 2 === 0 ? `n${at}` : 'default' }).ok('POST', `/functions/n${at}/invoke`, {}),
-  );
+  const load = (at: number) =>
+    first.as({ actsFor: at % 2 === 0 ? `n${at}` : 'default' }).ok('POST', `/functions/n${at}/invoke`, {});
+  await forEach(0, size, load);
+  // Each second, a node stops a few instances beyond half of its memory. That can happen once during the last loads.
+  const { instances } = await first.api.ok('GET', '/instances');
+  const loaded = new Set(instances.map(({ function_name }: { function_name: string }) => function_name));
+  await forEach(0, size, async (at) => loaded.has(`n${at}`) || load(at));
   assert.ok((await first.api.ok('GET', '/instances')).instances.length >= size, 'all functions are loaded');
   const lists = await callsDuring(() => pMap([...PAGED, ...LISTS], (path) => first.api.ok('GET', path)));
-  // A node stops the instances that exceed half of its memory, a few in each second.
+  // The node stops the excess.
   await time.pass(10_000);
   return new Map([
     ['the lists', lists],

@@ -48,7 +48,9 @@ test("a deleted function's routes and authorizers fail until the routes are set 
   assert.deepEqual(await statuses(), { report: 502, admin: 500, site: 200 });
   assert.partialDeepStrictEqual(await summaryOf(api, 'report'), { url: null, problems: [] });
   await cluster.time.until('the problem', async () =>
-    /route-broken.*report~deleted/.test((await api.request('GET', '/cluster')).text),
+    /route-broken.*because report is missing or was deleted/.test(
+      (await api.request('GET', '/cluster')).text,
+    ),
   );
   const { routes, authorizers } = await api.ok('GET', '/routes/shop');
   assert.equal((await api.request('PUT', '/routes/shop', { routes, authorizers })).status, 404);
