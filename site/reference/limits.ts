@@ -5,6 +5,7 @@ import { MAX_METRIC_FUNCTIONS } from '../../node/api/rest/invocation-metrics.ts'
 import { BUDGET_BYTES } from '../../node/api/rest/lambda/raw-body.ts';
 import { RETAINED_EVENTS } from '../../node/api/service/events/event-log.ts';
 import { plural, formatBytes as size } from '../../node/base/lib/format.ts';
+import { SHARE as LOOP_SHARE } from '../../node/base/lib/pacer.ts';
 import { LOOKUP_LIMIT_MS, LOOKUPS_PER_TENANT } from '../../node/base/net/lookup.ts';
 import { NARROW_RUN_UIDS, type UidRange, WIDE_RUN_UIDS } from '../../node/base/os/uid-range.ts';
 import { MAX_QUEUED_SPANS } from '../../node/base/tracing/tracing.ts';
@@ -26,6 +27,7 @@ import { MAX_EXPORT_QUEUE_BYTES } from '../../node/calls/logs/otlp-logs.ts';
 import { QUEUE_BYTES } from '../../node/calls/logs/writer.ts';
 import { MAX_QUEUED_BYTES, MAX_QUEUED_CALLS } from '../../node/calls/queue/call-queue.ts';
 import { MAX_FUNCTIONS } from '../../node/calls/routing/call-stats.ts';
+import { MAX_LOADS_PER_TENANT } from '../../node/calls/routing/load-turns.ts';
 import { MAX_VERSIONS } from '../../node/calls/routing/refusal-log.ts';
 import { MAX_RELOADED } from '../../node/calls/routing/reloader.ts';
 import { QUEUE_TIMEOUT_MS } from '../../node/calls/routing/route.ts';
@@ -233,8 +235,16 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
       'Its `--prefetch`, which needs the scope `operate`',
     ],
     ['Paging out idle instances, per node', 'turns', 'One at a time'],
-    ['Loads that no call waits for, per node', 'turns', 'A few at a time for each tenant'],
-    ['Parsing JSON requests and reading logs', 'tenant', 'A quarter of the event loop, after a burst'],
+    [
+      'Loads that no call waits for, per node',
+      'turns',
+      `${MAX_LOADS_PER_TENANT} at a time per top-level tenant`,
+    ],
+    [
+      'Parsing JSON requests and reading logs',
+      'tenant',
+      `${100 * LOOP_SHARE} % of the event loop, after a burst`,
+    ],
   ],
   'Runs and arrays': [
     ['Event of a durable run or asynchronous event, for a handler', 'object', size(MAX_RUN_EVENT_BYTES)],
