@@ -120,7 +120,13 @@ const executed = {
 };
 
 export const CallResult = Type.Union([
-  Type.Object({ type: Type.Literal('value'), value: bytes(MAX_VALUE_BYTES), ...executed }),
+  Type.Object({
+    type: Type.Literal('value'),
+    value: bytes(MAX_VALUE_BYTES),
+    /** Set if a server has refused the request with a status that any client can cause. That is no success. */
+    isNeutral: Type.Optional(Type.Literal(true)),
+    ...executed,
+  }),
   Type.Object({ type: Type.Literal('error'), failure: CallFailure, error: HandlerException, ...executed }),
   /**
    * The node could not start the call. The handler has certainly not seen the event, so another node may take the

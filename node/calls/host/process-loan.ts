@@ -213,6 +213,7 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     sample,
     periodMs,
     failedCalls,
+    neutralCalls,
     idleSlots,
     inputSize,
     ...activity
@@ -225,7 +226,8 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     if (this.isParked) return;
     for (const failure of failures) this.#serverLog?.link(failure);
     if (sample !== null) runner.addSample(sample, this.terms.sampling?.wantsCpuTime === true);
-    standing.health.record(activity.calls, failedCalls, activity.callMs / Math.max(1, activity.calls));
+    const meanMs = activity.callMs / Math.max(1, activity.calls);
+    standing.health.record(activity.calls - neutralCalls, failedCalls, meanMs);
     standing.onReport(this, activity.callMs / Math.max(1, periodMs), idleSlots);
     if (process.resident?.priority?.pausesNeighbours) this.onRecall();
     if (++this.#reports % REPORTS_PER_USE === 0) borrower?.onUse(process.uses.call);

@@ -230,7 +230,7 @@ export class SiteQueue {
     const isPassedOn = !isReachable(process, kindOf(queued.call), queued.call.holder?.gateway ?? null);
     const result = await runner.run(queued, process, workload, this.#site.budget);
     if (isPassedOn) return result;
-    if (result.type !== 'not-started')
+    if (result.type === 'error' || (result.type === 'value' && !result.isNeutral))
       this.#deps.health.record(1, Number(result.type === 'error'), result.durationMs);
     // If the process died before it read the call, retry the call once instead of failing it.
     return result.type === 'not-started' && process.state === 'ended' && queued.returns === 0 ? null : result;

@@ -75,6 +75,8 @@ export type LoanTerms = LoanAccess & {
 export interface LoanUse extends Activity {
   readonly periodMs: number;
   readonly failedCalls: number;
+  /** The calls that are neither failures nor successes. */
+  readonly neutralCalls: number;
   /** How many of the borrower's slots on the process have no call now. */
   readonly idleSlots: number;
   readonly logs: readonly LogChunk[];

@@ -30,6 +30,7 @@ export const NO_USE: LoanUse = {
   periodMs: 50,
   calls: 0,
   failedCalls: 0,
+  neutralCalls: 0,
   idleSlots: 0,
   busyMs: 0,
   callMs: 0,

@@ -206,7 +206,7 @@ export abstract class Borrowed {
         void this.#addSample(call.event, cpuMs, executed.cache);
       Object.assign(executed, { timing: measurement.timing(handlerMs) });
     }
-    if (executed !== null) this.tally.addCall(executed.type === 'error');
+    if (executed !== null) this.tally.addCall(executed);
     this.usedAtMs = clock.monotonicMs();
     this.tally.account(this.#pending--, this.usedAtMs);
     this.#settle();

@@ -15,7 +15,7 @@ export class LoanTally {
   #failures: FailedRequest[] = [];
   #logs: LogChunk[] = [];
   #logChars = 0;
-  #use = { calls: 0, failedCalls: 0, busyMs: 0, callMs: 0, inputSize: 0 };
+  #use = { calls: 0, failedCalls: 0, neutralCalls: 0, busyMs: 0, callMs: 0, inputSize: 0 };
   #accountedAtMs: number;
   #takenAtMs: number;
 
@@ -54,9 +54,10 @@ export class LoanTally {
     return () => void this.#sizes.splice(this.#sizes.indexOf(inputSize), 1);
   }
 
-  addCall(hasFailed: boolean): void {
+  addCall({ type, isNeutral }: { readonly type: 'value' | 'error'; readonly isNeutral?: true }): void {
     this.#use.calls += 1;
-    if (hasFailed) this.#use.failedCalls += 1;
+    if (type === 'error') this.#use.failedCalls += 1;
+    if (isNeutral) this.#use.neutralCalls += 1;
   }
 
   /** Adds a log chunk, and returns the number of characters logged since the last report. */
@@ -78,7 +79,14 @@ export class LoanTally {
     this.#failures = [];
     this.#logs = [];
     this.#logChars = 0;
-    this.#use = { calls: 0, failedCalls: 0, busyMs: 0, callMs: 0, inputSize: Math.max(0, ...this.#sizes) };
+    this.#use = {
+      calls: 0,
+      failedCalls: 0,
+      neutralCalls: 0,
+      busyMs: 0,
+      callMs: 0,
+      inputSize: Math.max(0, ...this.#sizes),
+    };
     return use;
   }
 }

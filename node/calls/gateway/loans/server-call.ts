@@ -283,9 +283,10 @@ export class ServerCall implements StreamProducer, ResponseListener {
     if (this.#state === 'finished') return;
     this.#release();
     const durationMs = this.#context.clock.monotonicMs() - this.#sentAtMs;
+    const isNeutral = (this.#response?.status ?? 0) >= 400;
     this.#result.resolve(
       fault === null
-        ? { type: 'value', value: STREAMED_VALUE, durationMs }
+        ? { type: 'value', value: STREAMED_VALUE, durationMs, ...(isNeutral && { isNeutral }) }
         : { type: 'error', ...fault, durationMs },
     );
   }

@@ -188,7 +188,7 @@ test('a report groups calls by outcome and latency, counts overlapping time once
     ['value', 0, 9],
   ] as const) {
     calls.add({ type, durationMs, cache }, latencyMs);
-    tally.addCall(type === 'error');
+    tally.addCall({ type });
   }
   const log = { requestId: null, stream: 'stdout', text: 'abc' } as const;
   assert.deepEqual([tally.addLog(log), tally.addLog(log)], [3, 6]);
@@ -208,6 +208,7 @@ test('a report groups calls by outcome and latency, counts overlapping time once
     periodMs: 0,
     calls: 0,
     failedCalls: 0,
+    neutralCalls: 0,
     busyMs: 0,
     callMs: 0,
     inputSize: 0,
@@ -224,7 +225,7 @@ test('a report is due after its period, later with many calls, and at once after
   tally.take();
   const isDueAfter = (...delays: number[]) => delays.map((ms) => tally.isDue(1000 + ms, 50));
   assert.equal(tally.isEmpty, true);
-  const add = () => tally.addCall(false);
+  const add = () => tally.addCall({ type: 'value' });
   for (let call = 1; call < LONG_REPORT.calls; call++) add();
   assert.deepEqual(isDueAfter(49, 50), [false, true]);
   add();
