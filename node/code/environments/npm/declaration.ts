@@ -129,10 +129,12 @@ export async function readNpmDeclaration(inputs: BuildInputs, entry: string): Pr
  * functions.
  */
 function isOwnSource({ packages, root, directory }: NodeProject, path: string): boolean {
-  return ![...packages.keys()].some(
-    (each) =>
-      each !== root && each !== directory && path.startsWith(`${each}/`) && !directory.startsWith(`${each}/`),
-  );
+  // This runs for each file on the master's event loop, so its cost must not grow with the number of members.
+  for (let end = path.indexOf('/'); end >= 0; end = path.indexOf('/', end + 1)) {
+    const parent = path.slice(0, end);
+    if (packages.has(parent) && parent !== root && !`${directory}/`.startsWith(`${parent}/`)) return false;
+  }
+  return true;
 }
 
 /** True if no dependencies are declared, or all of them are in the bundle's node_modules or its layers. */
