@@ -19,6 +19,7 @@ import { SITE_CACHE } from '../../node/calls/entries/urls/site-cache.ts';
 import { MAX_ANSWERS } from '../../node/calls/gateway/child/answer-cache.ts';
 import { BUFFER_BYTES, SMALL_BYTES } from '../../node/calls/gateway/clients/buffer-budget.ts';
 import { RESTING } from '../../node/calls/gateway/loans/ports.ts';
+import { MAX_UNUSED_PASSES } from '../../node/calls/gateway/peers/link-passes.ts';
 import { MAX_ROUTES as MAX_PEER_ROUTES } from '../../node/calls/gateway/peers/peer-router.ts';
 import { MAX_LOG_BYTES, RETAINED_BYTES } from '../../node/calls/host/call-log.ts';
 import { restDefaults } from '../../node/calls/http/options.ts';
@@ -42,6 +43,9 @@ import { BUNDLE_LIMITS } from '../../node/code/bundle/member.ts';
 import { MAX_IMAGE_BYTES } from '../../node/code/images/root-cache.ts';
 import { MAX_ENTRIES } from '../../node/code/images/tree.ts';
 import { FIXED_DEFAULTS as NODE } from '../../node/daemon/config/config.ts';
+import { MAX_BEST_EFFORT_PARTITIONS } from '../../node/llc/allocation/yielding.ts';
+import { MAX_CALL_DELAY_MS } from '../../node/llc/classes/cache-classes.ts';
+import { MAX_SAMPLE_GROUPS } from '../../node/llc/groups/sample-groups.ts';
 import { CLUSTER_LIMITS } from '../../node/master/access/cluster-limits.ts';
 import { MAX_TENANTS } from '../../node/master/access/tenant-service.ts';
 import { MAX_LIVE_TOKENS } from '../../node/master/access/token-service.ts';
@@ -75,6 +79,7 @@ import { MAX_ANSWER_ADDRESSES, MAX_QUERY_BYTES } from '../../node/worker/firewal
 import { AT_A_TIME, PER_PERIOD, PERIOD_MS } from '../../node/worker/firewall/name-shares.ts';
 import { MAX_ADDRESSES } from '../../node/worker/firewall/resolved-names.ts';
 import { DNS_PACKETS } from '../../node/worker/firewall/ruleset.ts';
+import { LONGEST_PAUSE_MS } from '../../node/worker/isolation/priority/call-protection.ts';
 import { MAX_SERIES } from '../../node/worker/observation/observer.ts';
 import { BUDGETS } from '../../node/worker/observation/sample-budget.ts';
 import { BUDGET as COMPILER } from '../../node/worker/workspace/compiled.ts';
@@ -233,6 +238,12 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
       'Messages of a RabbitMQ trigger in memory',
       'object',
       'Its `--prefetch`, which needs the scope `operate`',
+    ],
+    ["A gateway's time", 'weight', 'One CPU'],
+    [
+      'Unused passes for links between gateways, per member',
+      'none',
+      `${MAX_UNUSED_PASSES}. Without one, the daemon relays the call`,
     ],
     ['Paging out idle instances, per node', 'turns', 'One at a time'],
     [
@@ -396,6 +407,7 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
       'history',
       `${FAILURE_LIMITS.total}, and ${FAILURE_LIMITS.perTenant} per tenant`,
     ],
+    ['Inspection of code', 'none', 'That of the deploys in progress. Other work runs between two files'],
     ['Unpacking, per node', 'turns', 'One archive of each kind and size class at a time'],
     [
       'Cache of unpacked code, per node',
@@ -446,6 +458,32 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
       '--blob-cache-bytes',
     ],
     ['Functions and versions', 'none', "No limit but a tenant's quota of stored bytes"],
+  ],
+  'CPUs and cache': [
+    ['CPUs of an LLC domain', 'weight', 'All'],
+    ['Pauses for calls with a target', 'weight', `${LONGEST_PAUSE_MS} ms each, and half of the time`],
+    [
+      'Measuring processes',
+      'none',
+      'A fixed part of the event loop. With more processes, each is measured less often',
+    ],
+    ['Ways of guaranteed calls', 'tenant', 'Up to the quota. The smallest needs come first'],
+    ['CLOSIDs', 'none', "The CPU's, too few to divide. Calls without one get cache time sharing"],
+    [
+      'Best-effort partitions, per LLC domain',
+      'none',
+      `${MAX_BEST_EFFORT_PARTITIONS}. Further runs share them`,
+    ],
+    [
+      'Changes to resctrl',
+      'none',
+      `One at a time, each too brief to divide. A call waits up to ${seconds(MAX_CALL_DELAY_MS)}`,
+    ],
+    [
+      'Samples with cache counters, per node',
+      'none',
+      `${MAX_SAMPLE_GROUPS}. Further samples do without them`,
+    ],
   ],
   'Name lookups': [
     [

@@ -13,7 +13,7 @@ import type { Holder } from './transition.ts';
 import type { DomainState, PoolLimits, Step, WayRequest } from './types.ts';
 
 /** Three partitions are enough to separate streaming runs, cache-sensitive runs and the runs in between. */
-const MAX_BEST_EFFORT_PARTITIONS = 3;
+export const MAX_BEST_EFFORT_PARTITIONS = 3;
 /** Beside yielded partitions, a yielded pool gets at most this share of the ways. */
 const POOL_SHARE = 1 / 3;
 

@@ -29,7 +29,7 @@ export interface CacheClassesDependencies extends PlacementParts {
 }
 
 /** Another program may hold the resctrl lock. After waiting this long, a call starts with its current cache ways. */
-const MAX_CALL_DELAY_MS = 2000;
+export const MAX_CALL_DELAY_MS = 2000;
 /** The threads of idle functions are verified only once in this many maintenance rounds. */
 const IDLE_VERIFY_ROUNDS = 10;
 
