@@ -1,6 +1,7 @@
 /** The steps that are more than one request: faults, and what operators do in several steps. */
 import type { BackupChecks } from './backups.ts';
 import type { Draw } from './draw.ts';
+import { nameIn } from './ledger/sent.ts';
 import { type Request, requestOf } from './routes.ts';
 import { rowsOf, tenantOfRow } from './rows.ts';
 import type { Session } from './session.ts';
@@ -72,6 +73,28 @@ async function fill(session: Session, draw: Draw): Promise<void> {
     if ((await session.sendUnchecked(draw.tenant, create(`n${count}`.padEnd(63, 'n')))).status >= 300) return;
 }
 
+/** Changes nothing else, so that only the secret can make a process start again. */
+async function rotateSecrets(session: Session, { rows, stamp }: Draw): Promise<void> {
+  const users = rowsOf(rows, 'task').filter(({ task }) => task.secrets.length > 0);
+  const byName = new Map(users.map((row) => [`${tenantOfRow(row)}/${row.task.name}`, row]));
+  for (const { task } of byName.values())
+    await session.operate(task.tenant ?? 'default', 'PATCH /functions/{name}', [task.name], {
+      secret_environment: { KEY: `secret of rotation ${stamp().slice(-4)}` },
+    });
+}
+
+/** An event fails, its function gets a new version, and the event is replayed. */
+async function replayAfterFix(session: Session, draw: Draw): Promise<void> {
+  const { tenant } = draw;
+  const reference = draw.reference();
+  const name = nameIn(reference);
+  const parameters = { cause: draw.stamp(), fail: 'a bug' };
+  await session.operate(tenant, 'POST /submit', [], { function_name: reference, parameters, retries: 0 });
+  await session.cluster.time.pass(1000);
+  await session.operate(tenant, 'PATCH /functions/{name}', [name], { idle_timeout_seconds: draw.of(3, 4) });
+  await session.operate(tenant, 'POST /failed-events/replay', [], { function_name: name });
+}
+
 /** Skips to the next minute, when schedules are due. */
 async function reachNextMinute({ cluster: { time } }: Session): Promise<void> {
   time.suspend(59_999 - (time.nowMs() % 60_000));
@@ -102,7 +125,8 @@ export const ACTIONS: Readonly<Record<string, Readonly<Record<string, Action>>>>
   },
   tenants: { 'remove a tenant': removeTenant },
   limits: { 'fill a table': fault(fill) },
-  secrets: { 'replace a node': replaceNode },
+  'failed-events': { 'replay an event after a fix': replayAfterFix },
+  secrets: { 'replace a node': replaceNode, 'rotate all secrets': rotateSecrets },
   backups: {
     'await a backup': awaitBackup,
     'await backups': async (session, { random }) => {

@@ -91,6 +91,13 @@ export class Draw {
       .filter((name) => names.includes(name));
     return this.among(named.length > 0 && this.random.chance(0.5) ? named : names, this.name());
   };
+  server = (): string => {
+    const own = rowsOf(this.rows, 'task').filter((row) => tenantOfRow(row) === this.tenant);
+    return this.among(
+      own.flatMap(({ task }) => (task.settings?.serve ? task.name : [])),
+      this.function(),
+    );
+  };
   /** Mostly the number of a version that exists. */
   version = (name: string): number => {
     const own = rowsOf(this.rows, 'task').filter(
@@ -116,7 +123,7 @@ export class Draw {
       this.of(...TENANTS),
     );
   domain = (): string =>
-    `${this.of('www', this.#own, `${'d'.repeat(63)}.`.repeat(3).slice(0, -1))}.example.org`;
+    `${this.of('www', 'www', this.#own, `${'d'.repeat(63)}.`.repeat(3).slice(0, -1))}.example.org`;
   url = (): string => `https://hooks.test/${this.of(this.#own, 'u'.repeat(2000))}`;
   event = (): object => {
     const cause = this.stamp();
@@ -155,6 +162,7 @@ export class Draw {
     const destination = () => of(this.function(), this.reference(), queue);
     // Most secrets differ, so that one of another version is noticed.
     const secret = () => `${this.#own} ${this.random.between(0, 20)}`;
+    const workers = { processes: { jobs: 'node main.js' }, scale: { jobs: 1 } };
     return {
       functions: some(0.2, {
         url: of('public', 'token'),
@@ -181,7 +189,7 @@ export class Draw {
         ? {
             serve: 'node main.js',
             url: 'public',
-            ...of({}, { processes: { jobs: 'node main.js' }, scale: { jobs: 1 } }),
+            ...of({}, workers, workers),
           }
         : {},
     };

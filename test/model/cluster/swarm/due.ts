@@ -1,10 +1,13 @@
 /** Checks that whatever was due has run: accepted runs and events, their destinations, schedules, messages, workers. */
+import type { Reply } from '../caller.ts';
 import { outcomeIn, stampOf, tenantOfExecution, versionsOf } from './causes.ts';
 import { DOES_NOT_LOAD, NIGHTLY } from './draw.ts';
+import { contentOf } from './executions.ts';
 import { expect } from './expect.ts';
+import type { Binding } from './ledger/bindings.ts';
 import type { Order } from './ledger/orders.ts';
 import { nameIn, type Span } from './ledger/sent.ts';
-import type { Target, Version } from './ledger/versions.ts';
+import { type Field, type Target, UPLOAD, type Version } from './ledger/versions.ts';
 import { rowsOf } from './rows.ts';
 import type { Session } from './session.ts';
 import { isSilent, recovers, settle } from './settled.ts';
@@ -65,6 +68,9 @@ const hasRun = ({ ledger }: Session, stamp: string | undefined, since = 0): bool
       seen.at >= since && stampOf(seen.input, tenant) === stamp && outcomeIn(seen.input, tenant) === null
     );
   });
+
+/** The seed's route for runs answers 200 also if the code has not loaded. */
+const hasSucceeded = ({ status, json }: Reply): boolean => status === 200 && json?.result?.state !== 'failed';
 
 /** The only destination that can have got the outcome of an event, if it must have got it. */
 function destinationOf(session: Session, { tenant, to, sent }: Order, state: string): string | null {
@@ -135,16 +141,31 @@ async function checkWorkers(session: Session): Promise<true> {
     const wanted = candidates
       .flatMap((each) => (each ? versions.valuesOf(each, 'workers') : null))
       .map(Number);
-    const { length } = running.filter(
+    const workers = running.filter(
       ({ job, policy, process }) =>
         job.kind === 'worker' && `${policy.tenant?.name ?? 'default'}/${process.function?.name}` === key,
     );
-    const least = areSound(session, candidates, now) ? Math.min(...wanted) : 0;
+    const { length } = workers;
+    const isSound = areSound(session, candidates, now);
+    // Workers leave one process of a limit to calls.
+    const limits = [
+      ...versions.all.filter(({ tenant, name }) => `${tenant}/${name}` === key),
+      ...ledger.requests.filter(({ owner }) => `${owner?.tenant}/${owner?.name}` === key),
+    ];
+    const mayBeLimited = limits.some(({ body }) => body?.max_running === 1);
+    const least = isSound && !mayBeLimited ? Math.min(...wanted) : 0;
     expect(
       length >= least && length <= Math.max(...wanted),
       DUE,
       `${key} has ${length} workers, not ${wanted}`,
     );
+    for (const seen of ledger.executions.filter(({ launch }) => isSound && workers.includes(launch)))
+      for (const [field, value] of Object.entries(contentOf(seen)) as [Field, string | null][])
+        expect(
+          candidates.some((each) => each && versions.valuesOf(each, field).includes(value)),
+          'a worker has the code and secrets of the newest version',
+          `${field} of ${key} is ${value}`,
+        );
   }
   return true;
 }
@@ -158,7 +179,7 @@ export async function checkDue(session: Session): Promise<void> {
     if (order.fate !== 'accepted') continue;
     if (order.id !== undefined)
       await recovers(session, 'the accepted work', () => checkOrder(session, order));
-    else if (order.kind !== 'message' && order.sent.reply.status === 200)
+    else if (order.kind !== 'message' && hasSucceeded(order.sent.reply))
       expect(
         hasRun(session, order.stamp),
         DUE,
@@ -170,8 +191,13 @@ export async function checkDue(session: Session): Promise<void> {
   if (bindings.length === 0) return;
   const now = { from: ledger.now(), until: Infinity };
   const active = [];
+  // An upload can replace a handler with a plain program, which takes no batches.
+  const lacksHandler = (each: Binding): boolean =>
+    each.body.sqs !== undefined &&
+    ledger.versions.resolve(each, now).some((version) => version?.sent.route === UPLOAD);
   for (const each of bindings)
-    if (ledger.bindings.isActive(each, now) && (await isAble(session, each))) active.push(each);
+    if (ledger.bindings.isActive(each, now) && !lacksHandler(each) && (await isAble(session, each)))
+      active.push(each);
   const dueAt = await reachDueTime(session);
   // Those that were removed or paused get a message too, which must not execute.
   const stamps = new Map<object, string | undefined>();

@@ -12,7 +12,7 @@ const ONCE = 'a cause executes once';
 const REPEATS = new RegExp(`${REPLAYS.source}|retry-failed`);
 const MINUTE_MS = 60_000;
 
-function contentOf({ source, variables, launch }: Seen): Partial<Record<Field, string | null>> {
+export function contentOf({ source, variables, launch }: Seen): Partial<Record<Field, string | null>> {
   const { secrets, volumes = [] } = launch.process;
   const file = secrets.find(({ name }) => name === 'file');
   return {

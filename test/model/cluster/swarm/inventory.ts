@@ -5,6 +5,8 @@ import type { Register } from './ledger/register.ts';
 import { rowsOf, tenantOfRow } from './rows.ts';
 import type { Session } from './session.ts';
 
+const LEFT = 'the cluster has what the requests have left';
+
 export function checkInventory({ ledger, state: { rows } }: Session): void {
   const { versions, bindings } = ledger;
   const now = { from: ledger.now(), until: Infinity };
@@ -30,8 +32,26 @@ export function checkInventory({ ledger, state: { rows } }: Session): void {
     const possible = expected.get(key)?.during(now) ?? [null];
     expect(
       key.includes(` ${HOG}/`) || possible.some((each) => (each !== null) === stored.has(key)),
-      'the cluster has what the requests have left',
+      LEFT,
       `the ${key} ${stored.has(key) ? 'remains' : 'is missing'}`,
+    );
+  }
+  const numbers = new Map(versions.all.map(({ id, number }) => [id, number]));
+  for (const { alias } of rowsOf(rows, 'alias')) {
+    const key = `${alias.tenant}/${alias.functionName}@${alias.name}`;
+    const main = alias.taskId === null ? 'latest' : numbers.get(alias.taskId);
+    const canary = alias.canary ? numbers.get(alias.canary.taskId) : main;
+    // No response has named this version.
+    if (!main || !canary) continue;
+    const possible =
+      versions.aliases
+        .get(key)
+        ?.during(now)
+        .filter((each) => each !== null) ?? [];
+    expect(
+      possible.some(([first, second = first]) => first === 'any' || (first === main && second === canary)),
+      LEFT,
+      `the alias ${key} points to ${main} and ${canary}, and not to ${JSON.stringify(possible)}`,
     );
   }
 }

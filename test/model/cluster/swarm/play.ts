@@ -68,7 +68,16 @@ const NEEDS: Readonly<Record<string, readonly string[]>> = {
   backups: ['volumes', 'time', 'outages'],
 };
 /** Each seed has some of these, because they execute functions in different ways. */
-const CAUSES = ['schedules', 'triggers', 'event-sources', 'failed-events', 'arrays', 'runs', 'projects'];
+const CAUSES = [
+  'schedules',
+  'triggers',
+  'event-sources',
+  'failed-events',
+  'arrays',
+  'runs',
+  'projects',
+  'servers',
+];
 const ACTION = Object.assign({}, ...Object.values(ACTIONS)) as (typeof ACTIONS)[string];
 
 const featureOf = (route: string): string => {
@@ -108,7 +117,9 @@ export function planOf(seed: number): Plan {
       ? random.pick(['POST /functions', 'POST /functions/{name}/invoke', random.pick(READS)])
       : random.pick(random.pick(menus));
   const opening = WRITES.filter((route) => CREATES.test(route) && features.has(featureOf(route)));
-  const names = [...opening, ...Array.from({ length: STEPS }, draw)];
+  // Whatever runs in the end must then have the new secrets.
+  const closing = features.has('secrets') ? ['rotate all secrets'] : [];
+  const names = [...opening, ...Array.from({ length: STEPS }, draw), ...closing];
   return {
     seed,
     features: [...features],
@@ -214,7 +225,7 @@ async function playSteps(
   await checkHealth(session);
   await checkDue(session);
   backups.observe();
-  await tearDown(session);
+  await tearDown(session, ofPlan % 2 === 0);
 }
 
 export async function play(plan: Plan, onLine: (line: string) => void = () => {}): Promise<Played> {

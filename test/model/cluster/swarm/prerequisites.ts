@@ -3,20 +3,21 @@ import type { Row } from '../../../../node/cluster/state/snapshot.ts';
 import type { Draw } from './draw.ts';
 import { isLive, tenantOfRow } from './rows.ts';
 
+const USE_ALIASES =
+  /aliases|schedules|triggers|event-sources|\/submit|\/arrays|\/routes|domain|an event|PUT \/projects/;
+
 /** The steps that need a row, and the route that creates it. An object comes after those that it needs itself. */
 const NEEDS: readonly (readonly [steps: RegExp, type: Row['type'], route: string])[] = [
-  [/\/|visit|publish|minute/, 'task', 'POST /functions'],
-  [
-    /aliases|schedules|triggers|event-sources|\/submit|\/arrays|\/routes|domain/,
-    'alias',
-    'PUT /functions/{name}/aliases/{alias}',
-  ],
+  [/\/|visit|publish|minute|an event/, 'task', 'POST /functions'],
+  // With a second version, an alias can differ from the newest one, and have a canary.
+  [USE_ALIASES, 'alias', 'PATCH /functions/{name}'],
+  [USE_ALIASES, 'alias', 'PUT /functions/{name}/aliases/{alias}'],
   [/schedules\/|minute/, 'schedule', 'POST /schedules'],
   [/triggers\//, 'trigger', 'POST /triggers'],
   [/(DELETE|POST) \/event-sources\//, 'event-source', 'PUT /event-sources/{name}'],
   [/(DELETE|POST) \/arrays\//, 'array', 'POST /arrays'],
   [/DELETE \/projects\//, 'project', 'PUT /projects/{name}'],
-  [/DELETE \/routes\//, 'route-set', 'PUT /routes/{name}'],
+  [/DELETE \/routes\/|PUT \/domains\//, 'route-set', 'PUT /routes/{name}'],
   [/\/domains\/|a domain/, 'domain-grant', 'PUT /domain-grants/{pattern}'],
   [/DELETE \/domains\/|a domain/, 'domain', 'PUT /domains/{name}'],
 ];

@@ -77,7 +77,8 @@ const failedEvents = json((d) =>
 );
 
 async function project(d: Draw, s: Supplies): Promise<object> {
-  const main = { ...(await deployment(d, s)), ...d.some(0.4, { alias: d.alias() }) };
+  const [name, alias] = d.aliased().split('@');
+  const main = { ...(await deployment(d, s)), ...d.of({}, {}, { alias: d.alias() }, { name, alias }) };
   const reference = 'alias' in main ? `${main.name}@${main.alias}` : main.name;
   return {
     functions: [main, ...d.of([], [], [{ ...main, name: 'second', ...d.of({}, { volumes: [] }) }])],
@@ -133,7 +134,7 @@ export const RECIPES: Readonly<Record<string, Recipe | string>> = {
   },
   'POST /functions/{name}/volume-plan': json(() => ({ rollback: 1 })),
   'POST /functions/{name}/exec': json((d) => ({ command: d.command() })),
-  'POST /functions/{name}/request': json(() => ({ path: '/' })),
+  'POST /functions/{name}/request': (d) => ({ name: d.server(), body: { path: '/' } }),
   'POST /functions/{name}/invoke': (d) => ({
     name: d.reference(),
     body: d.event(),
@@ -141,10 +142,8 @@ export const RECIPES: Readonly<Record<string, Recipe | string>> = {
   }),
   'PUT /functions/{name}/aliases/{alias}': (d) => {
     const name = d.function();
-    const pinned = {
-      version: d.version(name),
-      ...d.some(0.3, { canary: { version: d.version(name), weight: 0.5 } }),
-    };
+    const version = d.version(name);
+    const pinned = { version, ...d.some(0.5, { canary: { version: version === 1 ? 2 : 1, weight: 0.5 } }) };
     return {
       name,
       body: { ...d.of(pinned, pinned, { version: 'latest' }), ...d.some(0.2, { url: 'public' }) },
@@ -196,10 +195,12 @@ export const RECIPES: Readonly<Record<string, Recipe | string>> = {
     },
   }),
   'POST /event-sources/{name}/pause': json((d) => ({ paused: d.of(true, false) })),
-  'PUT /routes/{name}': (d) => ({ name: d.name(), body: routes(d, d.reference()) }),
+  'PUT /routes/{name}': (d) => ({ name: d.of('site', d.name()), body: routes(d, d.reference()) }),
   'PUT /domains/{name}': (d) => ({
     name: d.domain(),
-    body: { target: d.of(d.function(), d.aliased(), `routes:${d.existing('route-set', 'routeSet.name')}`) },
+    body: {
+      target: d.of(d.of(d.function(), d.aliased()), `routes:${d.existing('route-set', 'routeSet.name')}`),
+    },
   }),
   'PUT /domain-grants/{pattern}': json((d) => ({ tenant: d.tenant })),
   'DELETE /domain-grants/{pattern}': (d) => ({ query: `force=${d.of(true, false)}` }),
@@ -229,7 +230,10 @@ export const RECIPES: Readonly<Record<string, Recipe | string>> = {
     kind: 'api',
     name: d.name(64),
     tenant: d.tenant,
-    ...d.of({ scope: 'invoke', calls: [`${d.anyTenant()}/a`] }, { scope: 'read', ttl_seconds: 60 }),
+    ...d.of(
+      { scope: 'invoke', calls: [d.of(`${d.anyTenant()}/a`, d.function())] },
+      { scope: 'read', ttl_seconds: 60 },
+    ),
   })),
   'POST /tokens/{id}/rotate': plain,
   'POST /tokens/{id}/confirm': plain,

@@ -8,7 +8,7 @@ import type { Prng } from '../../simulation/prng.ts';
 import type { Reply } from '../caller.ts';
 import type { SimulatedCluster } from '../cluster.ts';
 import type { LogLine, SimulatedNode } from '../node.ts';
-import { checkFunctionIsGone, checkTenantIsGone } from './deletions.ts';
+import { checkAliasIsGone, checkDomainTargets, checkFunctionIsGone, checkTenantIsGone } from './deletions.ts';
 import { Draw, markOf, PRIVATE, TENANTS } from './draw.ts';
 import { ExecutionChecks } from './executions.ts';
 import { brief, expect } from './expect.ts';
@@ -152,13 +152,7 @@ export class Session {
     const isDone = status >= 200 && status < 300;
     expect(isAllowed || !isDone, 'a request stays within its scope', what);
     if (!this.isUnsettled) this.#checkChanges(actor, before, isDone && method !== 'GET', what);
-    const name = decodeURIComponent(path.split('/')[2] ?? '');
-    if (isDone && route === 'DELETE /functions/{name}' && this.overlapping.length === 0)
-      checkFunctionIsGone(this.state.rows, actor.actsFor, name);
-    if (isDone && route === 'DELETE /tenants/{name}' && name !== 'default') {
-      this.#generations.set(name, (this.#generations.get(name) ?? 0) + 1);
-      if (this.overlapping.length === 0) checkTenantIsGone(this.state.rows, name);
-    }
+    if (isDone && method === 'DELETE') this.#onDeleted(actor.actsFor, request);
     this.onExchange({ request, reply });
     return reply;
   }
@@ -170,6 +164,18 @@ export class Session {
     return this.ledger.record({ tenant, mayOperate: true }, request, () =>
       api.request(method, request.path, request.body),
     );
+  }
+
+  #onDeleted(tenant: string, { route, path }: Request): void {
+    const [, , name = '', , alias] = path.split('/').map(decodeURIComponent);
+    const isTenant = route === 'DELETE /tenants/{name}' && name !== 'default';
+    if (isTenant) this.#generations.set(name, (this.#generations.get(name) ?? 0) + 1);
+    if (this.overlapping.length > 0) return;
+    const { rows } = this.state;
+    checkDomainTargets(rows);
+    if (isTenant) checkTenantIsGone(rows, name);
+    if (route === 'DELETE /functions/{name}') checkFunctionIsGone(rows, tenant, name);
+    if (route.endsWith('/aliases/{alias}')) checkAliasIsGone(rows, tenant, `${name}@${alias}`);
   }
 
   #reachable(): SimulatedNode {

@@ -1,4 +1,5 @@
 /** Ends all faults, and checks what must hold in a cluster that has recovered. */
+import { StateStore } from '../../../../node/cluster/state/state-store.ts';
 import type { Problem } from '../../../../protocols/schema/problem.ts';
 import type { WebhookState } from '../../../../protocols/schema/webhook.ts';
 import { CALM } from '../ports/network.ts';
@@ -61,11 +62,22 @@ export async function settle(session: Session): Promise<void> {
     'equal states',
     () => new Set(cluster.up.map(({ parts }) => parts.stateStore.fingerprint())).size === 1,
   );
+  checkSnapshot(session);
   session.ledger.settle();
   session.isUnsettled = false;
   session.executions.check();
   checkMessages(session.ledger, cluster.world.outside);
   checkInventory(session);
+}
+
+/** Few seeds restart a node at the moment at which a table has the row that a snapshot would lose. */
+function checkSnapshot({ cluster }: Session): void {
+  const { stateStore } = cluster.first.parts;
+  const copy = new StateStore();
+  const restoration = copy.restore();
+  for (const chunk of stateStore.snapshot()) restoration.take(chunk);
+  restoration.finish();
+  expect(copy.fingerprint() === stateStore.fingerprint(), 'a snapshot has the whole state', 'it differs');
 }
 
 /** Each voter can open every secret, and none is still sealed with a key that a removed member knows. */

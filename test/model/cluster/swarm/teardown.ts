@@ -25,6 +25,7 @@ const BLOCKING: readonly Deletion[] = [
   ['task', 'DELETE /functions/{name}', 'task.name'],
   ['volume', 'DELETE /volumes/{name}', 'volume.name'],
 ];
+const ROUTE_SETS: Deletion = ['route-set', 'DELETE /routes/{name}', 'routeSet.name'];
 /** The deletion of a tenant takes these with it, so only the default tenant's are left. */
 const OTHERS: readonly Deletion[] = [
   ['project', 'DELETE /projects/{name}', 'project.name'],
@@ -32,7 +33,7 @@ const OTHERS: readonly Deletion[] = [
   ['trigger', 'DELETE /triggers/{name}', 'trigger.settings.name'],
   ['event-source', 'DELETE /event-sources/{name}', 'source.settings.name'],
   ['domain', 'DELETE /domains/{name}', 'domain.name'],
-  ['route-set', 'DELETE /routes/{name}', 'routeSet.name'],
+  ROUTE_SETS,
   ['domain-grant', 'DELETE /domain-grants/{pattern}', 'grant.pattern'],
   ['array', 'DELETE /arrays/{array_id}', 'header.spec.id'],
   ['webhook', 'DELETE /webhooks/{name}', 'state.webhook.name'],
@@ -75,7 +76,12 @@ async function deleteAll(session: Session, deletions: readonly Deletion[], tenan
 /** A deletion may have to wait for an earlier one, as a volume does for the processes of its function. */
 async function insist(session: Session, tenant: string, route: string, name = ''): Promise<void> {
   await recovers(session, route, async () => {
-    const { status, text } = await session.operate(tenant, route, [name]);
+    // A probe that throws is repeated, which would hide what the checks of this request have found.
+    const reply = await session
+      .operate(tenant, route, [name])
+      .catch((error) => session.cluster.world.fail(error));
+    if (!reply) return true;
+    const { status, text } = reply;
     expect(
       status > 0 && (status < 300 || status === 404),
       'everything can be deleted',
@@ -109,7 +115,19 @@ async function checkBlobs({ state, cluster }: Session): Promise<true> {
   return true;
 }
 
-export async function tearDown(session: Session): Promise<void> {
+/** Deletes what routes and domains lead to, while these still exist. */
+async function deleteTargets(session: Session, tenant: string): Promise<void> {
+  const aliases = rowsOf(session.state.rows, 'alias').filter(({ alias }) => alias.tenant === tenant);
+  for (const { alias } of aliases.slice(0, MOST_CHECKED))
+    await session.operate(tenant, 'DELETE /functions/{name}/aliases/{alias}', [
+      alias.functionName,
+      alias.name,
+    ]);
+  await deleteAll(session, [ROUTE_SETS], tenant);
+}
+
+/** @param isPiecemeal whether aliases and route sets go first, and not with their function or tenant */
+export async function tearDown(session: Session, isPiecemeal: boolean): Promise<void> {
   const { cluster, ledger } = session;
   const { outside } = cluster.world;
   session.trace('delete everything');
@@ -120,7 +138,10 @@ export async function tearDown(session: Session): Promise<void> {
     .filter((name) => name !== 'default')
     .sort()
     .reverse();
-  for (const tenant of [...tenants, 'default']) await deleteAll(session, BLOCKING, tenant);
+  for (const tenant of [...tenants, 'default']) {
+    if (isPiecemeal) await deleteTargets(session, tenant);
+    await deleteAll(session, BLOCKING, tenant);
+  }
   checkInventory(session);
   for (const tenant of tenants) await insist(session, 'default', 'DELETE /tenants/{name}', tenant);
   await deleteAll(session, OTHERS, 'default');

@@ -6,6 +6,8 @@ import { nameIn, type Sent, type Span } from './sent.ts';
 
 type Json = Reply['json'];
 
+/** This route creates a plain program. */
+export const UPLOAD = 'POST /controller/task/new';
 const FORM_VALUES = /(?<=\r\n\r\n).*?(?=\r\n--part)/gs;
 
 const volumesIn = (list: readonly string[] | null) =>
@@ -67,7 +69,7 @@ export class Versions {
     if (route === 'POST /functions') this.#add(sent, body.name, body, reply.json);
     if (route === 'PATCH /functions/{name}') this.#add(sent, name, body, reply.json);
     if (route === 'POST /functions/{name}/rollback') this.#rollBack(sent, name);
-    if (route === 'POST /controller/task/new') {
+    if (route === UPLOAD) {
       const [uploaded = '', code = ''] = String(body).match(FORM_VALUES) ?? [];
       this.#add(sent, uploaded, { sha256: hash('sha256', code) }, reply.json);
     }
@@ -126,8 +128,7 @@ export class Versions {
     seen.add(version);
     const { tenant, name, sent, body } = version;
     const given = FIELDS[field](body);
-    if (given !== undefined || sent.route === 'POST /controller/task/new')
-      return [{ value: given ?? null, by: version }];
+    if (given !== undefined || sent.route === UPLOAD) return [{ value: given ?? null, by: version }];
     const isSecret = field.startsWith('secret');
     const reference = sent.route.endsWith('/rollback') && !isSecret ? `${name}@${body.version}` : name;
     const kept = this.resolve({ tenant, reference, namedAt: Infinity }, sent.span).flatMap((basis) =>
