@@ -97,8 +97,8 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'a worker keeps running with a replaced secret',
     on: 'swarm',
     file: 'node/master/budgets/workers/fingerprint.ts',
-    find: 'secrets: secrets.map(({ name }) => `${secretsFrom} ${name}`).sort(),',
-    replace: 'secrets: secretsFrom && secrets.map(({ name }) => name).sort(),',
+    find: '    secretsFrom = id,\n',
+    replace: "    none: secretsFrom = '',\n",
   },
   {
     name: "a snapshot loses a webhook's pending events",
