@@ -122,7 +122,11 @@ export class Bindings {
     ];
     const isOwn = ({ tenant, sent: { words } }: Binding) =>
       tenant === sent.tenant && words.join('/') === `projects/${project}`;
-    this.#remove(sent, (each) => isOwn(each) && !declared.some(({ slot }) => slot === each.slot));
+    const isDropped = (each: Binding): boolean =>
+      isOwn(each) && !declared.some(({ slot }) => slot === each.slot);
+    // What a request has replaced may still belong to the project.
+    for (const { slot } of this.all.filter(isDropped)) slot.binding.write(sent, [null], false);
+    this.#remove(sent, isDropped);
   }
 
   #remove(sent: Sent, isRemoved: (binding: Binding) => boolean): void {
