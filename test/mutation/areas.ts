@@ -708,7 +708,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   waiting: {
     sources: [
       'node/master/runs/{cpu-waivers,schedule-backlog}.ts',
-      'node/master/scheduler/filters/schedule-copies.ts',
+      'node/master/scheduler/filters/{background-runs,schedule-copies}.ts',
       'node/worker/wait-meter.ts',
     ],
     partly: {
