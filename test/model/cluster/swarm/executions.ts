@@ -42,10 +42,13 @@ function checkCause(ledger: Ledger, seen: Seen): Cause {
     .get(stampIn(seen.input))
     ?.map(({ sent: { path, reply } }) => `${path} got ${reply.status} ${reply.text}`);
   expect(causes.length > 0, CAUSED, `${describe(seen)}; ${replies ?? 'no request has sent this'}`);
+  // After a failover, a deploy in progress begins again, with another id.
+  const mayBeAttempt = ({ sent: { span } }: Version): boolean =>
+    span.from <= seen.at && seen.at <= span.until && ledger.faultAt > span.from;
   const isNamed = (version: Version | null): version is Version =>
     version?.tenant === tenantOfExecution(seen) &&
     version.name === (process.function?.name ?? version.name) &&
-    (version.id ?? taskId) === taskId;
+    ((version.id ?? taskId) === taskId || mayBeAttempt(version));
   const allowed = causes.flatMap(({ kind, versions }) =>
     versions.map((each) => `${kind} of ${each && `${each.tenant}/${each.name}@${each.number}`}`),
   );
