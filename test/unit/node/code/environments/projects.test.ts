@@ -226,6 +226,22 @@ describe('the AWS SDK', () => {
     });
   });
 
+  test("a workspace member gets the SDK for its own and the root's files, but not for another member's", async () => {
+    const files = {
+      'package.json': json({ workspaces: ['apps/*'] }),
+      'lib/shared.js': 'require("@aws-sdk/shared")',
+      'apps/api/package.json': json({ name: 'api' }),
+      'apps/api/src/app.js': 'require("@aws-sdk/own")',
+      'apps/api-docs/package.json': json({ name: 'api-docs' }),
+      'apps/api-docs/src/app.js': 'require("@aws-sdk/other")',
+    };
+    const declaration = await node(files, 'apps/api/src/app.js');
+    assert.deepEqual(declaration?.packages['apps/api']?.dependencies, {
+      '@aws-sdk/own': '*',
+      '@aws-sdk/shared': '*',
+    });
+  });
+
   test('adding the AWS SDK causes a warning, and only the SDK is installed if the rest is vendored', async () => {
     const files = { ...NODE, 'node_modules/a/package.json': '', 'app.js': 'require("@aws-sdk/b")' };
     const { isOnlySdk, warnings = [] } = (await detect(files, 'app.js')) ?? {};
