@@ -44,7 +44,10 @@ function checkCause(ledger: Ledger, seen: Seen): Cause {
   expect(causes.length > 0, CAUSED, `${describe(seen)}; ${replies ?? 'no request has sent this'}`);
   // After a failover, a deploy in progress begins again, with another id.
   const mayBeAttempt = ({ sent: { span } }: Version): boolean =>
-    span.from <= seen.at && seen.at <= span.until && ledger.faultAt > span.from;
+    causes.every(({ kind }) => kind === 'start') &&
+    span.from <= seen.at &&
+    seen.at <= span.until &&
+    ledger.faultAt > span.from;
   const isNamed = (version: Version | null): version is Version =>
     version?.tenant === tenantOfExecution(seen) &&
     version.name === (process.function?.name ?? version.name) &&
