@@ -123,7 +123,7 @@ export const CallResult = Type.Union([
   Type.Object({
     type: Type.Literal('value'),
     value: bytes(MAX_VALUE_BYTES),
-    /** Set if a server has refused the request with a status that any client can cause. That is no success. */
+    /** Set if a server's error status is no failure, as with a 4xx. It is no success either. */
     isNeutral: Type.Optional(Type.Literal(true)),
     ...executed,
   }),

@@ -407,7 +407,7 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
       'history',
       `${FAILURE_LIMITS.total}, and ${FAILURE_LIMITS.perTenant} per tenant`,
     ],
-    ['Inspection of code', 'none', 'That of the deploys in progress. Other work runs between two files'],
+    ['Inspecting uploaded code', 'none', 'Once per deploy in progress. Other work runs between its files'],
     ['Unpacking, per node', 'turns', 'One archive of each kind and size class at a time'],
     [
       'Cache of unpacked code, per node',
