@@ -74,12 +74,18 @@ export async function writeTemporary(
     if (size <= INLINE_HASH_BYTES) hash.update(chunk);
   };
   let syncedBytes = 0;
+  // One piece is synced while the next is written.
+  let syncing = Promise.resolve();
   for await (const chunk of gathered(content, see)) {
     await file.writeFile(chunk);
     if (size - syncedBytes < FLUSH_BYTES) continue;
-    await syncs.take(tenant, size - syncedBytes, () => file.datasync());
+    await syncing;
+    syncing = syncs.take(tenant, size - syncedBytes, () => file.datasync());
+    // Its failure is thrown when it is awaited, unless the write has failed before.
+    syncing.catch(() => {});
     syncedBytes = size;
   }
+  await syncing;
   await syncs.take(tenant, size - syncedBytes, () => file.sync());
   return { size, sha256: size > INLINE_HASH_BYTES ? null : hash.digest('hex') };
 }

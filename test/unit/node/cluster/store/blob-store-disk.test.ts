@@ -188,6 +188,24 @@ test('a large blob is synced while it is written, so that no sync takes long', a
   assert.deepEqual(synced, [FLUSH_BYTES, 2 * FLUSH_BYTES, size]);
 });
 
+test('the next piece of a large blob is written during a sync, whose failure fails the upload', async (t) => {
+  const { store, path } = await setUp(t);
+  await using handle = await promises.open(path);
+  const sync = Promise.withResolvers<void>();
+  t.mock.method(Object.getPrototypeOf(handle), 'datasync', () => sync.promise);
+  async function* content(): AsyncGenerator<Uint8Array> {
+    yield Buffer.alloc(FLUSH_BYTES);
+    yield Buffer.alloc(MIB);
+    sync.resolve(failure('EIO'));
+    await settled();
+  }
+  assert.deepEqual(await store.ingest(content(), 2 * FLUSH_BYTES), {
+    ok: false,
+    error: { code: 'DISK', message: 'the file could not be stored: EIO' },
+  });
+  assert.equal((await store.list()).length, 1);
+});
+
 test('tenants take turns at one sync of large blobs, and small blobs have two of their own', async (t) => {
   const { synced, upload, release } = await withSlowDisk(t);
   const large = 2 * MIB;
