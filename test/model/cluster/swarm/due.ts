@@ -191,9 +191,9 @@ export async function checkDue(session: Session): Promise<void> {
   if (bindings.length === 0) return;
   const now = { from: ledger.now(), until: Infinity };
   const active = [];
-  // An upload can replace a handler with a plain program, which takes no batches.
+  // An upload can replace a handler with a plain program, which takes no batches and runs no commands.
   const lacksHandler = (each: Binding): boolean =>
-    each.body.sqs !== undefined &&
+    (each.body.sqs ?? each.body.command) !== undefined &&
     ledger.versions.resolve(each, now).some((version) => version?.sent.route === UPLOAD);
   for (const each of bindings)
     if (ledger.bindings.isActive(each, now) && !lacksHandler(each) && (await isAble(session, each)))

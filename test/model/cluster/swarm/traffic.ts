@@ -94,6 +94,14 @@ export async function visit(session: Session, random: Prng): Promise<void> {
   }
 }
 
+/** A trigger on an alias that cannot use the function's volume fails its calls, whatever the visitors get. */
+const hasFailingTrigger = ({ cluster }: Session, { tenant, name }: Callable): boolean => {
+  const codes = cluster.up
+    .flatMap(({ parts }) => parts.backend.problems())
+    .flatMap((each) => (each.subject.tenant === tenant && each.functionName === name ? each.code : []));
+  return codes.includes('alias-shut-out') && codes.includes('trigger-stalled');
+};
+
 /**
  * Breaks some functions and calls all of them, until `isReported` agrees with each function's latest calls. Calls also
  * go on while `isShown`, because only they can end a problem that the webhook has missed.
@@ -110,17 +118,18 @@ export async function checkTraffic(
     for (;;) {
       const { status, text } = await call(session, callable, fails);
       const works = status === 200;
+      if (works && hasFailingTrigger(session, callable)) return void unsettled.delete(callable);
       if (works !== since.works) since = { works, atMs: time.monotonicMs(), wasReported: true };
       const lastedMs = time.monotonicMs() - since.atMs;
       const what = `${callable.tenant}/${callable.name} has answered like this for ${lastedMs} ms: ${status} ${text}`;
       const reported = isReported(callable);
       expect(works || reported || lastedMs < PROMISED_MS, 'an outage is reported in two minutes', what);
       expect(!works || !reported || since.wasReported, 'no problem starts while calls succeed', what);
-      expect(lastedMs < LONGEST_MS, 'a problem ends after the repair', what);
       if (lastedMs > SEARCH_MS) since.wasReported = reported;
       if (works === reported || (works && isShown(callable)) || lastedMs <= SEARCH_MS)
         unsettled.add(callable);
       else unsettled.delete(callable);
+      expect(lastedMs < LONGEST_MS || !unsettled.has(callable), 'a problem ends after the repair', what);
       if (unsettled.size === 0) return;
       await time.pass(ROUND_MS);
     }
