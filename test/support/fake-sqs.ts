@@ -1,15 +1,16 @@
 /** A minimal imitation of one SQS queue, which checks the access key. */
 import { hash } from 'node:crypto';
+import { once } from 'node:events';
 import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Json } from './event-sources.ts';
-import { listenOnFreePort } from './local-server.ts';
 
 export const KEYS = { AWS_ACCESS_KEY_ID: 'right', AWS_SECRET_ACCESS_KEY: 'not-a-real-secret' };
 
 /** A message is delivered until it is deleted. */
-export async function startQueue() {
+export async function startQueue(host = '127.0.0.1', fixedPort = 0) {
   const messages = new Set<string>();
   const keys = new Set<string>();
   const server = createServer(async (request, response) => {
@@ -35,7 +36,7 @@ export async function startQueue() {
       JSON.stringify({ Messages, Attributes: { ApproximateNumberOfMessages: `${messages.size}` } }),
     );
   });
-  const port = await listenOnFreePort(server);
-  const sqs = { queue_url: `http://127.0.0.1:${port}/1/jobs` };
+  await once(server.listen(fixedPort, host), 'listening');
+  const sqs = { queue_url: `http://${host}:${(server.address() as AddressInfo).port}/1/jobs` };
   return { messages, keys, sqs, [Symbol.dispose]: () => server.close().closeAllConnections() };
 }
