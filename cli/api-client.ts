@@ -10,7 +10,6 @@ import { Readable } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
 import { orNull } from '../node/base/lib/or-null.ts';
 import { readSmallFileSync } from '../node/base/os/small-file.ts';
-import { CLI_ACCEPT } from '../node/calls/http/http-headers.ts';
 import { explainProxyError } from '../node/calls/http/proxy-errors.ts';
 import { isCandidate } from '../protocols/schema/candidates.ts';
 import {
@@ -228,7 +227,7 @@ export class ApiClient {
       method: method.toUpperCase(),
       ...(this.#ca !== null && { ca: this.#ca }),
       headers: {
-        accept: CLI_ACCEPT,
+        accept: 'application/json, */*;q=0.5',
         ...(this.#allowsOld && { 'cache-control': 'max-stale' }),
         ...(token !== null && { authorization: `Bearer ${token}` }),
         ...(this.#tenant !== null && { 'fsched-tenant': this.#tenant }),

@@ -102,7 +102,7 @@ export function makeClient(
   const file = flags.apiTokenFile || known?.apiTokenFile || null;
   return new ApiClient({
     ...(onStaleResponse !== null && { onStaleResponse }),
-    onWarning: (warning) => note(`warning: the node ${warning}; it may run an older release`),
+    onWarning: (warning) => note(`warning: the node ${warning}`),
     api: known?.api ?? flags.api ?? login?.api ?? DEFAULT_API,
     token: (api) => findToken(api, { file, environment: process.env, stored: login?.token }),
     caFile: flags.caFile || (known ?? login)?.caFile || null,
@@ -267,11 +267,11 @@ export const schedulingFieldsOf = (flags: SchedulingFlags): Partial<Submission> 
   finish_by: flagOf('--finish-by', flags.finishBy, deadline),
 });
 
-/** Splits run ids at commas and white space. A single id is returned as a string, because older nodes reject lists. */
-function runIds(flag: string, value: string): string | string[] {
-  const [first, ...others] = value.match(/[^\s,]+/g) ?? [];
-  if (first === undefined) throw usage(flag, 'expected at least one run id');
-  return others.length === 0 ? first : [first, ...others];
+/** Splits run ids at commas and white space. */
+function runIds(flag: string, value: string): string[] {
+  const ids = value.match(/[^\s,]+/g);
+  if (ids === null) throw usage(flag, 'expected at least one run id');
+  return ids;
 }
 
 const exitOrTimeout = (value: string): number | 'timeout' =>

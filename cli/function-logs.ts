@@ -47,30 +47,28 @@ export async function printFunctionLogs(
   let isForward = (options.since ?? options.search) !== undefined;
   let hasEntries = false;
   for (let previous: FunctionLog | undefined; ;) {
-    // A node of an older release sends neither `more` nor `gaps`, and refuses `from` and the filters.
-    const isPaged = isForward && (previous === undefined || 'more' in previous);
     const log = await client.get('/functions/{name}/logs', {
       path: { name },
       query: {
         ...filters,
         request_id: options.request,
         cursor: previous?.cursor,
-        ...(isPaged && { from: 'oldest' as const }),
+        ...(isForward && { from: 'oldest' as const }),
       },
     });
-    if (log.more && !isPaged && options.request !== undefined) {
+    if (log.more && !isForward && options.request !== undefined) {
       isForward = true;
       continue;
     }
     for (const missing of missingFrom(log))
       if (previous === undefined || !missingFrom(previous).includes(missing)) note(missing);
-    if (log.more && !isPaged) note('older entries are not shown; use --since to see them');
+    if (log.more && !isForward) note('older entries are not shown; use --since to see them');
     for (const entry of log.entries.filter(({ stream }) => !options.stderr || stream !== 'stdout'))
       printLogEntry(entry, options.json);
     if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
     hasEntries ||= log.entries.length > 0;
     previous = log;
-    if (log.more && isPaged) continue;
+    if (log.more && isForward) continue;
     if (!hasEntries)
       note(
         isFiltered

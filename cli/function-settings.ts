@@ -4,7 +4,7 @@ import { type Command, Option } from 'commander';
 import type { DeployRequest, Task } from '../client/index.ts';
 import { expected, explain, isValid } from '../protocols/schema/check.ts';
 import { SETTINGS, type SettingKey } from '../protocols/schema/function-config.ts';
-import { REVISION_3_LACKS } from '../protocols/schema/runtime-revision.ts';
+import { LATEST_REVISION } from '../protocols/schema/runtime-revision.ts';
 import { type FlagKind, type FunctionSetting, flagNameOf } from '../protocols/schema/setting-kinds.ts';
 import { VARIABLE_RULE, Variable } from '../protocols/schema/task.ts';
 import { collect, decimalNumber, durationSeconds, sizeBytes, wholeNumber } from './api-command.ts';
@@ -23,7 +23,7 @@ export const UPLOAD_SETTINGS: Entries = SETTINGS.filter(([, { uploads }]) => upl
 export const FUNCTION_OPTION_GROUPS: OptionGroups = {
   'Common options': `--name --url --env --secret-env --secret --memory --time-limit --dry-run --watch --yes
     --reset --keep-settings --unset --unset-env --unset-secret`,
-  'What to run': '--handler --runtime --runtime-revision --image --image-mode --dockerfile --no-dockerfile',
+  'What to run': '--handler --runtime --image --image-mode --dockerfile --no-dockerfile',
   'Web servers and background workers': `--serve --fetch --port --health-path --event-path --always-on --no-always-on
     --process --scale --require-workers`,
   'Static sites': '--static --static-fallback',
@@ -165,12 +165,6 @@ function showValue(setting: FunctionSetting, value: unknown): string {
   return typeof value === 'object' ? JSON.stringify(value) : String(value);
 }
 
-const IMPLIED_REVISION_3: readonly Pair[] = [
-  ['revision from', 'fsched 0.3.0, or a failed first deploy on 0.5.0'],
-  ['runs without', REVISION_3_LACKS],
-  ['to change that', 'deploy with --runtime-revision 4'],
-];
-
 export function describeFunction({ deployment, scaling, settings }: Task): readonly Pair[] {
   const handler = deployment?.handler;
   const values: Partial<Record<SettingKey, unknown>> = { ...settings, ...scaling };
@@ -187,12 +181,8 @@ export function describeFunction({ deployment, scaling, settings }: Task): reado
     ...(handler && handler.runtime !== 'http' && !deployment.image
       ? [['handler', `${handler.name} in ${handler.file}`] as const]
       : []),
-    ...(deployment?.runtime_revision
-      ? [['runtime revision', String(deployment.runtime_revision)] as const]
-      : []),
-    // Release 0.5.0 did not record its fallback, so such a version looks like one from 0.3.0.
-    ...(deployment?.runtime_revision === 3 && settings?.runtime_revision === undefined && !deployment.image
-      ? IMPLIED_REVISION_3
+    ...(deployment?.runtime_revision && deployment.runtime_revision < LATEST_REVISION
+      ? [['runtime revision', `${deployment.runtime_revision}, until the next deploy`] as const]
       : []),
     ...(deployment?.environments ?? []).map(
       ({ platform, size }) => ['dependencies', `${formatBytes(size)} for ${platform}`] as const,

@@ -4,7 +4,7 @@ import type { Paths, Run, RunDetail, RunList, Task, TaskList, Worker } from '../
 import { parseAlias } from '../protocols/schema/alias.ts';
 import { MAX_NAME_BYTES } from '../protocols/schema/fields.ts';
 import { DEFAULT_TENANT, tenantOf } from '../protocols/schema/tenant.ts';
-import type { ApiClient } from './api-client.ts';
+import { type ApiClient, ifFound } from './api-client.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import {
   FULL_ID,
@@ -17,7 +17,6 @@ import {
   refuseEmpty,
   type WantedId,
 } from './ids.ts';
-import { lacksRoute } from './released-texts.ts';
 
 /** Returns a function that maps node ids to names. An unknown node is shown by the end of its id. */
 export async function nodeNames(client: ApiClient): Promise<(id: string) => string> {
@@ -53,35 +52,6 @@ export async function ownTenant(client: ApiClient): Promise<string> {
   return client.tenant ?? (await client.get('/whoami')).tenant ?? DEFAULT_TENANT;
 }
 
-/** Awaits a task lookup. Returns `missing` for an unknown task, and `unsupported` if the server lacks the route. */
-async function lookUp(request: Promise<Task>): Promise<Task | 'missing' | 'unsupported'> {
-  try {
-    return await request;
-  } catch (error) {
-    if (!(error instanceof CliError) || error.exitCode !== EXIT.NOT_FOUND) throw error;
-    return lacksRoute(error) ? 'unsupported' : 'missing';
-  }
-}
-
-const lookUpName = (client: ApiClient, name: string): ReturnType<typeof lookUp> =>
-  lookUp(client.get('/functions/{name}', { path: { name } }));
-
-/** Whether names are scoped per tenant. False while the master or the contacted node runs an older release. */
-export const hasTenantNames = async (client: ApiClient): Promise<boolean> =>
-  (await lookUpName(client, '-')) !== 'unsupported';
-
-/**
- * Throws if the master runs an older release. On the original API's routes, such a master ignores unknown fields and
- * reports success.
- */
-export async function refuseOlderMaster(client: ApiClient, what: string): Promise<void> {
-  if (!(await hasTenantNames(client)))
-    throw new CliError(
-      EXIT.REFUSED,
-      `the cluster runs an older release that would ignore ${what}: upgrade it first`,
-    );
-}
-
 /**
  * Whether a name can be used in a URL path. URLs drop the segments `.` and `..`, and a long name with a version can
  * exceed the route's length limit.
@@ -97,21 +67,22 @@ export async function findTask(client: ApiClient, text: string, purpose: Purpose
   const wanted: WantedId = { kind: 'task', text, purpose };
   refuseEmpty(wanted);
   const byId = FULL_ID.test(text)
-    ? await lookUp(client.get('/tasks/{task_id}', { path: { task_id: text } }))
-    : 'missing';
-  if (typeof byId !== 'string' && purpose === 'read') return byId;
-  const byName = fitsInPath(text) ? await lookUpName(client, text) : 'unsupported';
-  if (typeof byId !== 'string')
-    return unlessAmbiguous(text, byId, typeof byName === 'string' ? null : byName);
+    ? await ifFound(client.get('/tasks/{task_id}', { path: { task_id: text } }))
+    : null;
+  if (byId !== null && purpose === 'read') return byId;
+  const byName = fitsInPath(text)
+    ? await ifFound(client.get('/functions/{name}', { path: { name: text } }))
+    : null;
+  if (byId !== null) return unlessAmbiguous(text, byId, byName);
   const mayBeId = purpose === 'change' && looksLikeId(text) && !isTooShort(wanted);
-  if (typeof byName !== 'string' && !mayBeId) return byName;
+  if (byName !== null && !mayBeId) return byName;
   const [{ tasks }, tenant] = await Promise.all([firstTasks(client), ownTenant(client)]);
   const own = tasks.filter((task) => tenantOf(task) === tenant);
   const pick = (): Task | null => pickById(wanted, own, ({ task_id: id }) => id);
-  if (typeof byName !== 'string') return unlessAmbiguous(text, pick() ?? byName, byName);
+  if (byName !== null) return unlessAmbiguous(text, pick() ?? byName, byName);
   const task =
     tasks.find(({ task_id: id }) => id === text) ??
-    (byName === 'unsupported' ? matchName(own, text) : undefined) ??
+    (fitsInPath(text) ? undefined : matchName(own, text)) ??
     pick();
   if (task !== null) return task;
   const alias = parseAlias(text);

@@ -6,8 +6,8 @@ import { throughElections } from './upload.ts';
 
 export type Losses = Pick<DeployPlan, 'lost_volumes' | 'ephemeral_files'>;
 
-/** An older cluster lacks the route. The request that follows reports a conflict or a missing function itself. */
-const unlessOlder = (plan: () => Promise<Losses>): Promise<Losses> =>
+/** The request that follows reports a conflict or a missing function itself. */
+const unlessRefused = (plan: () => Promise<Losses>): Promise<Losses> =>
   throughElections(plan).catch((error: unknown) => {
     const { code } = error as { readonly code?: unknown };
     if (code === 'NOT_FOUND' || code === 'CONFLICT') return {};
@@ -20,11 +20,11 @@ export const fetchLostVolumes = (
   body: VolumePlanRequest,
   headers: Headers = {},
 ): Promise<Losses> =>
-  unlessOlder(() => client.post('/functions/{name}/volume-plan', { path: { name }, body, headers }));
+  unlessRefused(() => client.post('/functions/{name}/volume-plan', { path: { name }, body, headers }));
 
 /** Finds the data that the newest version has written outside its volumes, and that any new version deletes. */
 export const fetchEphemeral = (client: ApiClient, name: string, headers: Headers = {}): Promise<Losses> =>
-  unlessOlder(() => client.get('/functions/{name}/ephemeral-files', { path: { name }, headers }));
+  unlessRefused(() => client.get('/functions/{name}/ephemeral-files', { path: { name }, headers }));
 
 /** Prints the warnings, and returns whether data that still exists would be lost. */
 export function reportLosses(

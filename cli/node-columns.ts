@@ -1,4 +1,4 @@
-/** The columns from which `fsched node`, `members`, `workers` and `peers` choose. */
+/** The columns from which `fsched node` and `fsched peers` choose. */
 import type { Worker } from '../client/index.ts';
 import { nodeHealth } from '../node/api/ui/shared/node-health.ts';
 import { formatAge, formatBytes } from './format.ts';

@@ -12,7 +12,6 @@ const COMMAND_OF: ReadonlyMap<string, string> = new Map(
     functions: 'function',
     instance: 'instances',
     log: 'logs',
-    member: 'members',
     models: 'model',
     nodes: 'node',
     peer: 'peers',
@@ -27,7 +26,6 @@ const COMMAND_OF: ReadonlyMap<string, string> = new Map(
     triggers: 'trigger',
     volumes: 'volume',
     webhooks: 'webhook',
-    worker: 'workers',
   }),
 );
 

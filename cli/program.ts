@@ -55,6 +55,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Regi
     start: async () => (await import('./commands/start.ts')).registerStart,
     status: async () => (await import('./commands/status.ts')).registerStatus,
     node: async () => (await import('./commands/node.ts')).registerNode,
+    peers: async () => (await import('./commands/node.ts')).registerPeers,
     top: async () => (await import('./commands/top.ts')).registerTop,
     'join-command': async () => (await import('./commands/join-command.ts')).registerJoinCommand,
     'blob-store': async () => (await import('./commands/blob-store.ts')).registerBlobStore,
@@ -83,11 +84,6 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Regi
     restore: async () => (await import('./commands/restore.ts')).registerRestore,
     recover: async () => (await import('./commands/recover.ts')).registerRecover,
     promote: async () => (await import('./commands/promote.ts')).registerPromote,
-  },
-  'Older forms of "node"': {
-    members: async () => (await import('./commands/node.ts')).registerMembers,
-    workers: async () => (await import('./commands/node.ts')).registerWorkers,
-    peers: async () => (await import('./commands/node.ts')).registerPeers,
   },
   Other: {
     demo: async () => (await import('./commands/demo.ts')).registerDemo,

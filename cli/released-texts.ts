@@ -9,16 +9,6 @@ import { messageOf } from '../protocols/schema/outcome.ts';
 import { ApiFailure } from './api-client.ts';
 import type { CliError } from './exit-codes.ts';
 
-/** Whether an older node lacks the route. It has the same status and code for an unknown object. */
-export const lacksRoute = (error: unknown): error is ApiFailure =>
-  error instanceof ApiFailure &&
-  /^(no route for|there is nothing at|GET is not allowed at) /.test(error.message);
-
-export const lacksArrays = ({ message }: CliError): boolean =>
-  /^there is nothing at |^arrays need feature level/.test(message);
-
-export const needsInputSize = ({ message }: CliError): boolean => message.includes('input_size');
-
 export const refusesCalls = (error: unknown): error is ApiFailure =>
   error instanceof ApiFailure && error.message.includes(NO_CALLS);
 
@@ -26,15 +16,6 @@ export const refusesCalls = (error: unknown): error is ApiFailure =>
 export function refusedItem({ message }: CliError): { readonly index: number; readonly rest: string } | null {
   const [, index, rest = ''] = /^item (\d+)(.*)/s.exec(message) ?? [];
   return index === undefined ? null : { index: Number(index), rest };
-}
-
-/** Returns the function that made a project's deploy fail, and why. Masters up to 0.3.0 name it only in the message. */
-export function refusedFunction({ functionName, message }: ApiFailure): {
-  readonly name: unknown;
-  readonly reason: string;
-} {
-  const [blame = '', name] = /^nothing was deployed because of (\S+): /.exec(message) ?? [];
-  return { name: functionName ?? name, reason: message.slice(blame.length) };
 }
 
 /** Returns the platform that the nodes need, if an image was refused because it has another. */

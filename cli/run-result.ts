@@ -50,7 +50,7 @@ export function noteEnd(result: Result, mode: string | null, nameOf: (node: stri
   else if (result.error !== null) note(result.error);
 }
 
-/** Whether a stream has base64 content, which means that it is binary. Older nodes omit the base64 fields. */
+/** Whether a stream has base64 content, which means that it is binary. */
 const isBinary = (base64: string | null | undefined): base64 is string => typeof base64 === 'string';
 
 const bytesOf = (text: string, base64: string | null): Uint8Array | string =>

@@ -6,7 +6,6 @@ import type { ApiClient } from './api-client.ts';
 import { confirm } from './confirm.ts';
 import { messageOf } from './exit-codes.ts';
 import { note } from './output.ts';
-import { lacksRoute } from './released-texts.ts';
 
 export type ListedVolume = Awaited<ReturnType<typeof listVolumes>>[number];
 
@@ -15,7 +14,7 @@ export const listVolumes = async (client: ApiClient) => (await client.get('/volu
 export const tenantOfClient = async (client: ApiClient): Promise<string> =>
   client.tenant ?? (await client.get('/whoami')).tenant ?? DEFAULT_TENANT;
 
-/** Prints a note if any volume matches. An older cluster has neither the route nor volumes. */
+/** Prints a note if any volume matches. */
 export async function noteVolumes(
   client: ApiClient,
   matches: (volume: ListedVolume) => boolean,
@@ -52,8 +51,6 @@ export async function removalWarning(
     if (volumes.length === 0) return null;
     return `${name} has the only copy of these volumes, so keep its data directory: ${volumes.map(labelOf).join(', ')}. Once it is removed, their functions are down until you adopt each on its machine, with the command that "fsched status" then shows`;
   } catch (error) {
-    return lacksRoute(error)
-      ? null
-      : `${name} may have volumes, so keep its data directory: ${messageOf(error)}`;
+    return `${name} may have volumes, so keep its data directory: ${messageOf(error)}`;
   }
 }

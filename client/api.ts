@@ -748,8 +748,6 @@ export type DeployRequest = {
   volumes?: Array<string> | undefined;
   /** Runtime and version, such as python3.13, nodejs22.x or java21. Default: what the bundle's files require, or else each node's default. */
   runtime?: string | undefined;
-  /** The revision of the runtime behaviour. Default: unchanged, or the latest for a new function. */
-  runtime_revision?: number | undefined;
   /** A shell command that runs once in the build sandbox. Its result is the code of the version. */
   build?: string | undefined;
   /** Names of the secrets and secret variables that the build command gets. Default: none. */
@@ -1387,7 +1385,7 @@ export type Explanation = {
     /** The detected change and its remedy. */
     message: string;
   } | null;
-  /** The predictions that cache time sharing uses. Null means unknown. Older masters omit it. */
+  /** The predictions that cache time sharing uses. Null means unknown. */
   interference?: {
     sensitivity: {
       value: number;
@@ -1398,7 +1396,7 @@ export type Explanation = {
       basis: "measurement" | "curve" | "observation";
     } | null;
   } | undefined;
-  /** The predicted cache need and its origin. Older masters omit it. */
+  /** The predicted cache need and its origin. */
   cache_need?: {
     ways: number | null;
     /** The requested slowdown target, else the function's, else the default. */
@@ -1425,7 +1423,7 @@ export type Explanation = {
     sensitivity: number | null;
     pressure: number | null;
   } | undefined;
-  /** The cache need of each type of worker. Older masters omit it. */
+  /** The cache need of each type of worker. */
   workers?: Array<{
     process_type: string;
     ways: number | null;
@@ -1453,7 +1451,7 @@ export type Explanation = {
     sensitivity: number | null;
     pressure: number | null;
   }> | undefined;
-  /** Whether to set a slowdown target. Older masters omit it. */
+  /** Whether to set a slowdown target. */
   recommendation?: {
     verdict: "cache-matters" | "cache-does-not-matter" | "cannot-tell";
     /** The verdict of real calls beside neighbours, without the curve. */
@@ -1578,8 +1576,8 @@ export type FunctionLog = {
   gaps: Array<{
     /** Node name. */
     node: string;
-    /** dropped: the node could not write fast enough, or its disk was full. deleted: by the limits on age and size. damaged: by a crash or a disk fault. unread: the node ran out of time; ask for a shorter range. not_stored: the node runs an older release, which has only recent data. */
-    reason: "dropped" | "deleted" | "damaged" | "unread" | "not_stored";
+    /** dropped: the node could not write fast enough, or its disk was full. deleted: by the limits on age and size. damaged: by a crash or a disk fault. unread: the node ran out of time; ask for a shorter range. */
+    reason: "dropped" | "deleted" | "damaged" | "unread";
     at: string | null;
     count: number | null;
   }>;
@@ -1625,7 +1623,7 @@ export type FunctionStats = {
     p95_ms: number | null;
     p99_ms: number | null;
   };
-  /** Versions that had calls or were asked for, newest first. It omits deleted versions, and calls that entered at a node of an older release. */
+  /** Versions that had calls or were asked for, newest first. It omits deleted versions. */
   versions: Array<{
     /** Function version. */
     version: number;
@@ -1660,7 +1658,7 @@ export type FunctionStats = {
   }>;
   /** The length of an interval: 10, or more for a range above 15 minutes. */
   interval_seconds: number;
-  /** Calls by the cache that they had, the most frequent first. It omits calls that reached no process or passed through a node of an older version. */
+  /** Calls by the cache that they had, the most frequent first. It omits calls that reached no process. */
   cache: Array<{
     /** shared: all ways that no guarantee owns. streaming and sensitive: a part of those, on a node of release 0.5 or earlier. guaranteed: ways that only the tenant's guaranteed calls can fill, and that cover their summed need. */
     class: "shared" | "streaming" | "sensitive" | "guaranteed";
@@ -1671,13 +1669,13 @@ export type FunctionStats = {
     calls: number;
   }>;
   max_slowdown: number | null;
-  /** The mean latency by phase. Absent without samples. Nodes of an older release take none. */
+  /** The mean latency by phase. Absent without samples. */
   latency_split?: {
     /** Calls that were measured. */
     samples: number;
     /** The estimated number of calls for which the samples stand. */
     calls: number;
-    /** The platform's own work and the hop to another node. Older versions count it as queue. */
+    /** The platform's own work and the hop to another node. */
     platform_ms?: number | undefined;
     /** Waiting for a free instance or for a gateway. */
     queue_ms: number;
@@ -1738,14 +1736,15 @@ export type FunctionStats = {
     id: string;
     /** Function version. */
     version: number;
-    /** active: is loading, has a call or is a worker. idle: waits for one. draining: finishes its calls, then stops. releasing: only on nodes of an older version. */
-    state: "active" | "releasing" | "idle" | "draining";
+    /** active: is loading, has a call or is a worker. idle: waits for one. draining: finishes its calls, then stops. */
+    state: "active" | "idle" | "draining";
     /** Node name. */
     node: string;
     /** LLC domain. */
     domain: number;
     /** Ways allocated to its function there; 0 in a best-effort class. `cache` has the ways that it can fill. */
     ways: number;
+    /** What a direct call would get now, or the shared ways if a durable run has used the instance last. */
     cache: {
       /** shared: all ways that no guarantee owns. streaming and sensitive: a part of those, on a node of release 0.5 or earlier. guaranteed: ways that only the tenant's guaranteed calls can fill, and that cover their summed need. */
       class: "shared" | "streaming" | "sensitive" | "guaranteed";
@@ -1754,18 +1753,19 @@ export type FunctionStats = {
       mask: number | null;
       /** enforced: resctrl kept all other classes out of these ways. shared: resctrl let others fill them too. emulated and unenforced: the real cache was not partitioned. */
       enforcement: "enforced" | "shared" | "emulated" | "unenforced";
-    } | null;
-    calls: number | null;
+    };
+    /** Direct calls and durable runs in progress, up to a second ago. */
+    calls: number;
     /** Basis of the cache allocation. INOP: no benchmark or run time gives a prediction, so the run gets the ways that observed live work predicts, or else an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs. */
     mode: "INOP" | "BENCHMARKED" | "ASSISTED";
     /** Present for a worker. */
     process_type?: string | undefined;
     created_at: string;
-    /** Direct calls and durable runs that it has finished. Absent on a node of an older version. */
+    /** Direct calls and durable runs that it has finished. */
     finished_calls?: number | undefined;
-    /** Memory of its processes, resident or in swap, without mapped files. Absent before its process starts, or if its node is of an older version or ran out of time. */
+    /** Memory of its processes, resident or in swap, without mapped files. Absent before its process starts, or if its node ran out of time. */
     memory_bytes?: number | undefined;
-    /** CPU time of its processes since it started. Absent before its process starts, or if its node is of an older version or ran out of time. */
+    /** CPU time of its processes since it started. Absent before its process starts, or if its node ran out of time. */
     cpu_seconds?: number | undefined;
     /** Present and true while it is idle and paged out to swap. */
     paged?: boolean | undefined;
@@ -1778,8 +1778,8 @@ export type FunctionStats = {
   gaps: Array<{
     /** Node name. */
     node: string;
-    /** dropped: the node could not write fast enough, or its disk was full. deleted: by the limits on age and size. damaged: by a crash or a disk fault. unread: the node ran out of time; ask for a shorter range. not_stored: the node runs an older release, which has only recent data. */
-    reason: "dropped" | "deleted" | "damaged" | "unread" | "not_stored";
+    /** dropped: the node could not write fast enough, or its disk was full. deleted: by the limits on age and size. damaged: by a crash or a disk fault. unread: the node ran out of time; ask for a shorter range. */
+    reason: "dropped" | "deleted" | "damaged" | "unread";
     at: string | null;
     count: number | null;
   }>;
@@ -1841,7 +1841,6 @@ export type FunctionUpdate = {
   scale?: { [key: string]: number } | null | undefined;
   volumes?: Array<string> | null | undefined;
   runtime?: string | null | undefined;
-  runtime_revision?: number | null | undefined;
   build?: string | null | undefined;
   build_secrets?: Array<string> | null | undefined;
   release?: string | null | undefined;
@@ -1986,14 +1985,15 @@ export type InstanceList = {
   instances: Array<{
     id: string;
     version: number | null;
-    /** active: is loading, has a call or is a worker. idle: waits for one. draining: finishes its calls, then stops. releasing: only on nodes of an older version. */
-    state: "active" | "releasing" | "idle" | "draining";
+    /** active: is loading, has a call or is a worker. idle: waits for one. draining: finishes its calls, then stops. */
+    state: "active" | "idle" | "draining";
     /** Node name. */
     node: string;
     /** LLC domain. */
     domain: number;
     /** Ways allocated to its function there; 0 in a best-effort class. `cache` has the ways that it can fill. */
     ways: number;
+    /** What a direct call would get now, or the shared ways if a durable run has used the instance last. */
     cache: {
       /** shared: all ways that no guarantee owns. streaming and sensitive: a part of those, on a node of release 0.5 or earlier. guaranteed: ways that only the tenant's guaranteed calls can fill, and that cover their summed need. */
       class: "shared" | "streaming" | "sensitive" | "guaranteed";
@@ -2002,18 +2002,19 @@ export type InstanceList = {
       mask: number | null;
       /** enforced: resctrl kept all other classes out of these ways. shared: resctrl let others fill them too. emulated and unenforced: the real cache was not partitioned. */
       enforcement: "enforced" | "shared" | "emulated" | "unenforced";
-    } | null;
-    calls: number | null;
+    };
+    /** Direct calls and durable runs in progress, up to a second ago. */
+    calls: number;
     /** Basis of the cache allocation. INOP: no benchmark or run time gives a prediction, so the run gets the ways that observed live work predicts, or else an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs. */
     mode: "INOP" | "BENCHMARKED" | "ASSISTED";
     /** Present for a worker. */
     process_type?: string | undefined;
     created_at: string;
-    /** Direct calls and durable runs that it has finished. Absent on a node of an older version. */
+    /** Direct calls and durable runs that it has finished. */
     finished_calls?: number | undefined;
-    /** Memory of its processes, resident or in swap, without mapped files. Absent before its process starts, or if its node is of an older version or ran out of time. */
+    /** Memory of its processes, resident or in swap, without mapped files. Absent before its process starts, or if its node ran out of time. */
     memory_bytes?: number | undefined;
-    /** CPU time of its processes since it started. Absent before its process starts, or if its node is of an older version or ran out of time. */
+    /** CPU time of its processes since it started. Absent before its process starts, or if its node ran out of time. */
     cpu_seconds?: number | undefined;
     /** Present and true while it is idle and paged out to swap. */
     paged?: boolean | undefined;
@@ -2405,7 +2406,7 @@ export type ProjectDeployment = {
         /** Acceptable versions as a PEP 440 specifier, such as ==3.13.*. Empty: any. */
         versions: string;
       } | undefined;
-      /** The revision of the runtime behaviour. Absent below feature level 5. */
+      /** Below 4, the version runs as in the earlier release that deployed its code. */
       runtime_revision?: number | undefined;
       /** Present for a container image. */
       image?: {
@@ -2455,8 +2456,6 @@ export type ProjectDeployment = {
       volumes?: Array<string> | undefined;
       /** Runtime and version, such as python3.13, nodejs22.x or java21. Default: what the bundle's files require, or else each node's default. */
       runtime?: string | undefined;
-      /** The revision of the runtime behaviour. Default: unchanged, or the latest for a new function. */
-      runtime_revision?: number | undefined;
       /** A shell command that runs once in the build sandbox. Its result is the code of the version. */
       build?: string | undefined;
       /** Names of the secrets and secret variables that the build command gets. Default: none. */
@@ -2637,8 +2636,6 @@ export type ProjectRequest = {
     volumes?: Array<string> | undefined;
     /** Runtime and version, such as python3.13, nodejs22.x or java21. Default: what the bundle's files require, or else each node's default. */
     runtime?: string | undefined;
-    /** The revision of the runtime behaviour. Default: unchanged, or the latest for a new function. */
-    runtime_revision?: number | undefined;
     /** A shell command that runs once in the build sandbox. Its result is the code of the version. */
     build?: string | undefined;
     /** Names of the secrets and secret variables that the build command gets. Default: none. */
@@ -3582,14 +3579,15 @@ export type StillWaiting = {
 export type StoppedInstance = {
   id: string;
   version: number | null;
-  /** active: is loading, has a call or is a worker. idle: waits for one. draining: finishes its calls, then stops. releasing: only on nodes of an older version. */
-  state: "active" | "releasing" | "idle" | "draining";
+  /** active: is loading, has a call or is a worker. idle: waits for one. draining: finishes its calls, then stops. */
+  state: "active" | "idle" | "draining";
   /** Node name. */
   node: string;
   /** LLC domain. */
   domain: number;
   /** Ways allocated to its function there; 0 in a best-effort class. `cache` has the ways that it can fill. */
   ways: number;
+  /** What a direct call would get now, or the shared ways if a durable run has used the instance last. */
   cache: {
     /** shared: all ways that no guarantee owns. streaming and sensitive: a part of those, on a node of release 0.5 or earlier. guaranteed: ways that only the tenant's guaranteed calls can fill, and that cover their summed need. */
     class: "shared" | "streaming" | "sensitive" | "guaranteed";
@@ -3598,18 +3596,19 @@ export type StoppedInstance = {
     mask: number | null;
     /** enforced: resctrl kept all other classes out of these ways. shared: resctrl let others fill them too. emulated and unenforced: the real cache was not partitioned. */
     enforcement: "enforced" | "shared" | "emulated" | "unenforced";
-  } | null;
-  calls: number | null;
+  };
+  /** Direct calls and durable runs in progress, up to a second ago. */
+  calls: number;
   /** Basis of the cache allocation. INOP: no benchmark or run time gives a prediction, so the run gets the ways that observed live work predicts, or else an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs. */
   mode: "INOP" | "BENCHMARKED" | "ASSISTED";
   /** Present for a worker. */
   process_type?: string | undefined;
   created_at: string;
-  /** Direct calls and durable runs that it has finished. Absent on a node of an older version. */
+  /** Direct calls and durable runs that it has finished. */
   finished_calls?: number | undefined;
-  /** Memory of its processes, resident or in swap, without mapped files. Absent before its process starts, or if its node is of an older version or ran out of time. */
+  /** Memory of its processes, resident or in swap, without mapped files. Absent before its process starts, or if its node ran out of time. */
   memory_bytes?: number | undefined;
-  /** CPU time of its processes since it started. Absent before its process starts, or if its node is of an older version or ran out of time. */
+  /** CPU time of its processes since it started. Absent before its process starts, or if its node ran out of time. */
   cpu_seconds?: number | undefined;
   /** Present and true while it is idle and paged out to swap. */
   paged?: boolean | undefined;
@@ -3730,7 +3729,7 @@ export type Task = {
       /** Acceptable versions as a PEP 440 specifier, such as ==3.13.*. Empty: any. */
       versions: string;
     } | undefined;
-    /** The revision of the runtime behaviour. Absent below feature level 5. */
+    /** Below 4, the version runs as in the earlier release that deployed its code. */
     runtime_revision?: number | undefined;
     /** Present for a container image. */
     image?: {
@@ -3780,8 +3779,6 @@ export type Task = {
     volumes?: Array<string> | undefined;
     /** Runtime and version, such as python3.13, nodejs22.x or java21. Default: what the bundle's files require, or else each node's default. */
     runtime?: string | undefined;
-    /** The revision of the runtime behaviour. Default: unchanged, or the latest for a new function. */
-    runtime_revision?: number | undefined;
     /** A shell command that runs once in the build sandbox. Its result is the code of the version. */
     build?: string | undefined;
     /** Names of the secrets and secret variables that the build command gets. Default: none. */

@@ -4,7 +4,7 @@
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { constants } from 'node:os';
-import { findCarriedNode, packageRoot } from '../cli/bin/launch.mjs';
+import { findWorkingNode, packageRoot } from '../cli/bin/launch.mjs';
 import { chooseTask, describeTasks, isHelp, TASKS } from './task-table.mjs';
 
 const [kind, ...words] = process.argv.slice(2);
@@ -21,7 +21,7 @@ const preparation = TASKS[kind].needsBuild ? '--prepare' : '--install-only';
 const { status } = spawnSync(process.execPath, ['cli/bin/dev.mjs', preparation], options);
 if (status !== 0) process.exit(status ?? 1);
 
-const child = spawn(findCarriedNode(packageRoot), task, options);
+const child = spawn(findWorkingNode(), task, options);
 // A terminal sends Ctrl-C to the task too, which may need time to stop its daemons.
 process.on('SIGINT', () => {});
 process.on('SIGTERM', () => child.kill());

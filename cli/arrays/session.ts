@@ -7,7 +7,6 @@ import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient } from '../api-command.ts';
 import { CliError, EXIT, type ExitCode } from '../exit-codes.ts';
 import { note } from '../output.ts';
-import { lacksArrays } from '../released-texts.ts';
 import { onInterrupt } from '../signals.ts';
 
 const RETRY_MS = 1000;
@@ -19,10 +18,6 @@ export const hasExitCode = (error: unknown, ...codes: readonly ExitCode[]): erro
 /** Whether the node rejected the request, which therefore had no effect. */
 export const isRefusal = (error: unknown): error is CliError =>
   hasExitCode(error, EXIT.REFUSED, EXIT.NOT_FOUND, EXIT.FAILED);
-
-/** Whether the error means that the master runs an older release, or that a rolling upgrade is in progress. */
-export const isUnsupported = (error: unknown): boolean =>
-  isRefusal(error) && (lacksArrays(error) || ('code' in error && error.code === 'METHOD_NOT_ALLOWED'));
 
 const neverConnected = ({ cause }: CliError): boolean =>
   cause instanceof Error &&

@@ -11,7 +11,7 @@ import { plural } from '../format.ts';
 import { note, print, show } from '../output.ts';
 import { refusedItem } from '../released-texts.ts';
 import { writeSubmission } from '../submit-batch.ts';
-import { isRefusal, isUnsupported, Session, withOutcome } from './session.ts';
+import { isRefusal, Session, withOutcome } from './session.ts';
 import { fitRequest, type Source } from './source.ts';
 import { submitRuns } from './submit-runs.ts';
 
@@ -29,11 +29,8 @@ export async function submitArray(shared: Submission, source: Source, flags: Fla
     source.compact !== undefined ||
     (source.items.length <= MAX_ARRAY_ITEMS &&
       source.items.reduce((sum, item) => sum + Buffer.byteLength(item), 0) <= MAX_ARRAY_BYTES);
-  const array = fits ? await upload(session, shared, source, flags.idempotencyKey ?? randomUUID()) : null;
-  if (array === null) {
-    const reason = fits
-      ? 'the cluster supports arrays only once all its nodes are upgraded'
-      : `an array holds at most ${MAX_ARRAY_ITEMS} items and ${MAX_ARRAY_BYTES / 1024 ** 2} MiB`;
+  if (!fits) {
+    const reason = `an array holds at most ${MAX_ARRAY_ITEMS} items and ${MAX_ARRAY_BYTES / 1024 ** 2} MiB`;
     if (flags.detach || flags.idempotencyKey !== undefined)
       throw new CliError(
         EXIT.REFUSED,
@@ -42,6 +39,7 @@ export async function submitArray(shared: Submission, source: Source, flags: Fla
     note(`${reason}; submitting separate runs, without an array id`);
     return submitRuns(session, shared, source, flags);
   }
+  const array = await upload(session, shared, source, flags.idempotencyKey ?? randomUUID());
   const { array_id: id, size } = array;
   await noteCanary(session, shared.function_name);
   if (flags.detach) return show(flags, array, () => [id]);
@@ -72,13 +70,13 @@ async function noteCanary({ client }: Session, reference: string): Promise<void>
 const withItems = (fields: object, items: readonly string[]): string =>
   `${JSON.stringify(fields).slice(0, -1)},"items":[${items.join()}]}`;
 
-/** Creates the array and uploads its items. Returns null if the cluster does not support arrays. */
+/** Creates the array and uploads its items. */
 async function upload(
   session: Session,
   shared: Submission,
   { items, compact, label }: Source,
   key: string,
-): Promise<ArrayStatus | null> {
+): Promise<ArrayStatus> {
   const chunkAt = (offset: number) => fitRequest(items.slice(offset, offset + ITEMS_PER_REQUEST));
   let sent = compact ? items.length : chunkAt(0).length;
   let array: ArrayStatus | undefined;
@@ -98,7 +96,6 @@ async function upload(
     }
     return array;
   } catch (error) {
-    if (array === undefined && isUnsupported(error)) return null;
     if (array?.uploaded === items.length)
       throw withOutcome(error, `an earlier command with this key submitted array ${array.array_id}`);
     if (session.isUnanswered && sent === items.length)
@@ -114,7 +111,7 @@ async function upload(
         .catch(() => null);
     const item = refusedItem(error);
     const message = `${item === null ? error.message : label(item.index) + item.rest}; nothing was submitted`;
-    // For compatibility, the exit code is 1 if a run was refused. If the whole request was refused, that error's exit
+    // The exit code is 1 if a run was refused. If the whole request was refused, that error's exit
     // code is used.
     const isAboutRun = item !== null || error.exitCode === EXIT.NOT_FOUND;
     throw isAboutRun ? new CliError(EXIT.FAILED, message) : Object.assign(error, { message });

@@ -9,7 +9,6 @@ import { confirm } from '../confirm.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatMoment, plural } from '../format.ts';
 import { note, show, showProgress } from '../output.ts';
-import { lacksRoute } from '../released-texts.ts';
 import { readRepository } from '../repository.ts';
 import { type Column, formatTable, wrap } from '../table.ts';
 import { throughElections } from '../upload.ts';
@@ -103,12 +102,7 @@ async function confirmRetention(
   body: { readonly repository: string; readonly password: string },
   flags: SetupFlags,
 ): Promise<void> {
-  const { deleted } = await throughElections(() =>
-    makeClient(flags).post('/backups/plan/preview', { body }),
-  ).catch((error: unknown) => {
-    if (lacksRoute(error)) return { deleted: [] };
-    throw error;
-  });
+  const { deleted } = await throughElections(() => makeClient(flags).post('/backups/plan/preview', { body }));
   const [newest] = deleted;
   if (newest === undefined) return;
   note(

@@ -16,7 +16,7 @@ import { encodeJson } from '../api-request.ts';
 import { BenchmarkWatch } from '../benchmark-watch.ts';
 import { readEvent } from '../event.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
-import { findTask, refuseOlderMaster } from '../lookup.ts';
+import { findTask } from '../lookup.ts';
 import { drawProgress, note, show } from '../output.ts';
 import { describeProfile, describeRecommendation, plotProfile } from '../profile-table.ts';
 import { type FileFlags, filesOf, withFileOptions } from '../run-files.ts';
@@ -66,17 +66,13 @@ export const executeBody = async (
   task: Task,
   inputSize: number | undefined,
   flags: ExecuteFlags & { readonly event?: unknown },
-): Promise<Omit<BenchmarkRequest, 'profiler' | 'executions'>> => {
-  if ((flags.event ?? flags.input ?? flags.output) !== undefined)
-    await refuseOlderMaster(client, 'events and files');
-  return {
-    command: commandFor(task, flags.command),
-    task_id: task.task_id,
-    input_size: inputSize,
-    time_limit_seconds: flagOf('--time-limit', flags.timeLimit, durationSeconds),
-    ...(await filesOf(client, flags)),
-  };
-};
+): Promise<Omit<BenchmarkRequest, 'profiler' | 'executions'>> => ({
+  command: commandFor(task, flags.command),
+  task_id: task.task_id,
+  input_size: inputSize,
+  time_limit_seconds: flagOf('--time-limit', flags.timeLimit, durationSeconds),
+  ...(await filesOf(client, flags)),
+});
 
 export function registerBenchmark(program: Command): void {
   withExecuteOptions(program.command('benchmark <task> [size]'))

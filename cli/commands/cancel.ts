@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import type { ArrayStatus, CancelAnswer, RunDetail } from '../../client/index.ts';
 import { readText } from '../../protocols/input/text.ts';
 import { type ApiFlags, withApiOptions } from '../api-command.ts';
-import { hasExitCode, isRefusal, isUnsupported, Session, withOutcome } from '../arrays/session.ts';
+import { hasExitCode, isRefusal, Session, withOutcome } from '../arrays/session.ts';
 import { cancelArray, findArray, summarize } from '../arrays/status.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { FULL_ID, isTooShort, SHORTEST_ID } from '../ids.ts';
@@ -83,7 +83,7 @@ async function cancelOne(session: Session, wanted: string): Promise<RunDetail | 
 
 /**
  * Cancels runs and arrays. All full run ids are cancelled in one request. Id prefixes and arrays take one request
- * each, as does every id on a cluster of an older release.
+ * each.
  */
 async function* cancelMany(session: Session, ids: readonly string[]): AsyncGenerator<Outcome> {
   const known = await cancelRuns(
@@ -108,14 +108,10 @@ async function* cancelMany(session: Session, ids: readonly string[]): AsyncGener
 async function cancelRuns(session: Session, ids: string[]): Promise<ReadonlyMap<string, RunOutcome>> {
   const outcomes = new Map<string, RunOutcome>();
   if (ids.length === 0) return outcomes;
-  try {
-    const { runs } = await session.ask((client) => client.post('/runs/cancel', { body: { run_ids: ids } }));
-    for (const run of runs) outcomes.set(run.run_id, run);
-    if (!runs.some((run) => 'code' in run && run.code === 'NOT_FOUND')) return outcomes;
-    const { arrays } = await session.ask((client) => client.get('/arrays', { query: { limit: 1000 } }));
-    for (const { array_id: id } of arrays) outcomes.delete(id);
-  } catch (error) {
-    if (!isUnsupported(error)) throw error;
-  }
+  const { runs } = await session.ask((client) => client.post('/runs/cancel', { body: { run_ids: ids } }));
+  for (const run of runs) outcomes.set(run.run_id, run);
+  if (!runs.some((run) => 'code' in run && run.code === 'NOT_FOUND')) return outcomes;
+  const { arrays } = await session.ask((client) => client.get('/arrays', { query: { limit: 1000 } }));
+  for (const { array_id: id } of arrays) outcomes.delete(id);
   return outcomes;
 }

@@ -132,7 +132,6 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
   const fields: DeployFields = {
     name: flags.name,
     upgrade: flags.upgrade,
-    // Send `verify` only when it is false, because a master of an earlier release rejects the field.
     ...(!flags.verify && { verify: false }),
     keep_settings: flags.reset ? false : flags.keepSettings,
     ...(unset.length > 0 && { unset }),

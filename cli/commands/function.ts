@@ -8,7 +8,6 @@ import { confirm } from '../confirm.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { firstOf, truncationNote } from '../lookup.ts';
 import { note, show } from '../output.ts';
-import { lacksRoute } from '../released-texts.ts';
 import { type Column, formatPairs, formatTable, type Pair, withTenantColumn } from '../table.ts';
 import { noteVolumes } from '../volume-notes.ts';
 import { describeVersion } from './task.ts';
@@ -40,12 +39,6 @@ export function registerFunction(program: Command): void {
     .action(remove);
 }
 
-/** An older node reports a missing route as "not found", which a script would mistake for a deleted function. */
-function explainOlderNode(error: unknown): never {
-  if (!lacksRoute(error) || error.code === 'CONFLICT') throw error;
-  throw new CliError(EXIT.REFUSED, 'the node runs an older release: upgrade it, or use "fsched task"');
-}
-
 const COLUMNS: readonly Column<FunctionSummary>[] = [
   { title: 'NAME', value: ({ name }) => name },
   { title: 'VERSION', value: ({ version }) => String(version), align: 'right' },
@@ -66,7 +59,7 @@ async function list(flags: ApiFlags & { readonly limit: string }): Promise<void>
   const client = makeClient(flags);
   const answer = await firstOf('functions', wholeNumber('--limit', flags.limit), (query) =>
     client.get('/functions', { query }),
-  ).catch(explainOlderNode);
+  );
   noteUnreachable(answer.unreachable);
   show(flags, answer, ({ functions, total }) =>
     functions.length === 0
@@ -82,7 +75,7 @@ function fetchResources(client: ApiClient, name: string): Promise<FunctionResour
   // URLs drop these path segments.
   if (['', '.', '..'].includes(name))
     throw new CliError(EXIT.USAGE, `a URL cannot name the function "${name}": use "fsched task"`);
-  return client.get('/functions/{name}/resources', { path: { name } }).catch(explainOlderNode);
+  return client.get('/functions/{name}/resources', { path: { name } });
 }
 
 async function showFunction(name: string, flags: ApiFlags): Promise<void> {

@@ -67,8 +67,7 @@ const nameOf = ({ function_name: name, version }: Instance): string =>
 
 async function fetchInstances(client: ApiClient): Promise<InstanceList> {
   const listed = await client.get('/instances');
-  for (const node of listed.unreachable)
-    note(`node ${node} did not report its instances; it is unreachable or runs an older version`);
+  for (const node of listed.unreachable) note(`node ${node} did not respond, so its instances are missing`);
   return listed;
 }
 

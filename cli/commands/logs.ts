@@ -131,16 +131,14 @@ export async function copyOutput(
       const headers = { accept: `${FRAMES_TYPE}, */*;q=0.5` };
       const asked = { path: { run_id: id }, query, headers, ...(signal && { signal }) };
       const response = await client.open('get', '/runs/{run_id}/output', asked);
-      const type = response.headers['content-type'];
-      // Older nodes send no heartbeats, and none is read while a pager holds the output.
-      const limitMs = type === FRAMES_TYPE ? idleMs : 0;
-      if (limitMs > 0) response.setTimeout(limitMs, () => response.destroy(new Error('the output stalled')));
-      for await (const fresh of reader.read(type, response)) {
+      response.setTimeout(idleMs, () => response.destroy(new Error('the output stalled')));
+      for await (const fresh of reader.read(response)) {
         failures = 0;
         if (write(fresh)) continue;
+        // No heartbeat is read while a pager holds the output.
         if (!response.complete) response.setTimeout(0);
         await once(to, 'drain');
-        if (!response.complete) response.setTimeout(limitMs);
+        if (!response.complete) response.setTimeout(idleMs);
       }
       return;
     } catch (cause) {

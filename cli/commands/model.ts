@@ -5,7 +5,6 @@ import { CliError, EXIT } from '../exit-codes.ts';
 import { findTask } from '../lookup.ts';
 import { describeExplanation, describeModel } from '../model-view.ts';
 import { note, passOn, show } from '../output.ts';
-import { needsInputSize } from '../released-texts.ts';
 
 export function registerModel(program: Command): void {
   const model = withApiOptions(program.command('model'))
@@ -41,16 +40,12 @@ async function explain(wanted: string, size: string | undefined, flags: ExplainF
   const target = flags.maxSlowdown ?? task.settings?.max_slowdown ?? undefined;
   const query = { task_id: task.task_id, input_size: inputSize, max_slowdown: target };
   const path = '/predictor/explain';
-  const askForSize = (error: unknown): never => {
-    if (size !== undefined || !(error instanceof CliError) || !needsInputSize(error)) throw error;
-    throw new CliError(EXIT.USAGE, 'the cluster runs an older release, which needs an input size: give SIZE');
-  };
   if (flags.svg !== undefined) {
-    await save(flags.svg, await client.text(path, { query: { ...query, format: 'svg' } }).catch(askForSize));
+    await save(flags.svg, await client.text(path, { query: { ...query, format: 'svg' } }));
     // The SVG went to standard output, so do not append text to it.
     if (flags.svg === '-') return;
   }
-  show(flags, await client.get(path, { query }).catch(askForSize), describeExplanation);
+  show(flags, await client.get(path, { query }), describeExplanation);
 }
 
 async function save(file: string, picture: string): Promise<void> {

@@ -1,4 +1,4 @@
-/** `fsched node`, and the three older commands that it covers. Scripts rely on the output of those. */
+/** `fsched node` and `fsched peers`. */
 
 import type { Command } from 'commander';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
@@ -22,47 +22,22 @@ export function registerNode(program: Command): void {
   withStaleOption(withApiOptions(node.command('show <node>')))
     .description('show a node with its address, peer id, cache and last heartbeat')
     .action(showNode);
-  withTransfer(withMembership(node));
-}
-
-export function registerMembers(program: Command): void {
-  withTransfer(withStaleOption(withApiOptions(program.command('members'))))
-    .description('list nodes with their role, health, replication lag and version')
-    .action(lister(['NAME', 'ROLE', 'HEALTH', 'LAG', 'RUNS', 'VERSION', 'PEER ID']));
-}
-
-export function registerWorkers(program: Command): void {
-  const columns = nodeColumns(['NAME', 'HOST', 'STATE', 'CPUS', 'LOAD', 'FREE MEM', 'FREE WAYS', 'PEER ID']);
-  withMembership(withStaleOption(withApiOptions(program.command('workers'))))
-    .description('list, add or remove nodes; shows CPUs, memory, load and cache')
-    .action(async (flags: ApiFlags) => {
-      const nodes = await makeClient(flags).get('/cluster/worker/list');
-      show(flags, nodes, () => formatTable(Object.values(nodes), columns));
-    });
+  withApiOptions(node.command('add <host>'))
+    .description('invite a node that was started with a join token (HOST, HOST:PORT or multiaddr)')
+    .action(add);
+  withApiOptions(node.command('remove <node>'))
+    .description('remove a node from the cluster (name or peer id)')
+    .option('--yes', 'do not ask if the node has volumes')
+    .action(remove);
+  withApiOptions(node.command('transfer [node]'))
+    .description('transfer leadership to another voter (name or peer id)')
+    .action(transfer);
 }
 
 export function registerPeers(program: Command): void {
   withApiOptions(program.command('peers'))
     .description('list nodes with their role, address and last heartbeat')
     .action(lister(['NAME', 'PEER ID', 'ROLE', 'STATE', 'SEEN', 'ADDRESS']));
-}
-
-function withMembership(parent: Command): Command {
-  withApiOptions(parent.command('add <host>'))
-    .description('invite a node that was started with a join token (HOST, HOST:PORT or multiaddr)')
-    .action(add);
-  withApiOptions(parent.command('remove <node>'))
-    .description('remove a node from the cluster (name or peer id)')
-    .option('--yes', 'do not ask if the node has volumes')
-    .action(remove);
-  return parent;
-}
-
-function withTransfer(parent: Command): Command {
-  withApiOptions(parent.command('transfer [node]'))
-    .description('transfer leadership to another voter (name or peer id)')
-    .action(transfer);
-  return parent;
 }
 
 function lister(titles: readonly Title[]): (flags: ApiFlags) => Promise<void> {
@@ -92,8 +67,7 @@ async function remove(wanted: string, flags: ApiFlags & { readonly yes?: true })
   if (warning !== null) note(warning);
   if (warning !== null && !flags.yes) await confirm(`Remove the node ${name}?`, 'nothing was removed');
   const answer = await client.delete('/cluster/workers/{id}', { path: { id } });
-  // Older nodes omit `revoked_tokens`.
-  show(flags, answer, ({ revoked_tokens: revoked = [] }) => [
+  show(flags, answer, ({ revoked_tokens: revoked }) => [
     `${name} (${id}) was removed from the cluster`,
     ...revoked.map((id) => `revoked join token ${id} so that the node cannot rejoin with it`),
   ]);

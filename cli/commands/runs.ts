@@ -8,7 +8,7 @@ import { type ApiFlags, makeClient, wholeNumber, withApiOptions, withStaleOption
 import { describeAttempts } from '../attempts.ts';
 import { describeNeeds } from '../describe-needs.ts';
 import { formatAge, formatBytes, formatSeconds, plural } from '../format.ts';
-import { findRun, findTask, nodeNames, pageOfRuns, refuseOlderMaster, truncationNote } from '../lookup.ts';
+import { findRun, findTask, nodeNames, pageOfRuns, truncationNote } from '../lookup.ts';
 import { note, show } from '../output.ts';
 import { describePhases } from '../run-phases.ts';
 import { describeChoice } from '../run-result.ts';
@@ -54,8 +54,6 @@ async function showRuns(wanted: string | undefined, flags: RunsFlags): Promise<v
     const run = await findRun(client, wanted, 'read');
     return show(flags, run, describeRun);
   }
-  if (flags.search !== undefined) await refuseOlderMaster(client, '--search');
-  if (flags.function !== undefined) await refuseOlderMaster(client, '--function');
   const query = {
     function_name: flags.function,
     state: flags.state,
@@ -117,8 +115,7 @@ function describe(run: RunDetail): readonly Pair[] {
   if (result?.warm) pairs.push(['start', 'warm (pre-started process)']);
   if (result?.usage) pairs.push(...describeUsage(result.usage));
   if (run.choice !== null) pairs.push(['prediction', describeChoice(run.choice)]);
-  // Older nodes omit these fields.
-  if (run.prefers?.length) pairs.push(['prefers', run.prefers.join(', ')]);
+  if (run.prefers.length > 0) pairs.push(['prefers', run.prefers.join(', ')]);
   if (run.spread) pairs.push(['spread', 'across nodes with free capacity']);
   if (run.ways_reason) pairs.push(['ways reason', run.ways_reason]);
   const receipt = run.receipt && describeSlowdownEstimate(run.receipt);

@@ -10,7 +10,6 @@ import {
   TARGET_METHOD,
 } from '../../node/api/ui/shared/latency-text.ts';
 import { type ApiFlags, makeClient, withApiOptions } from '../api-command.ts';
-import { CliError, EXIT } from '../exit-codes.ts';
 import { formatSeconds, formatShare, plural } from '../format.ts';
 import { describeNeeds } from '../model-view.ts';
 import { note, show } from '../output.ts';
@@ -29,23 +28,14 @@ export function registerStats(program: Command): void {
       const range = rangeOf(flags);
       const client = makeClient(flags);
       const stats = await client.get('/functions/{name}/stats', { path: { name }, query: range });
-      if ((range.since ?? range.until) !== undefined) {
-        // A node of an older release ignores the range.
-        const { gaps }: Partial<FunctionStats> = stats;
-        if (gaps === undefined)
-          throw new CliError(
-            EXIT.REFUSED,
-            'this node runs an older release, which cannot select by time; upgrade it or use another node',
-          );
-        for (const gap of gaps) note(describeGap(gap, 'statistics'));
-      }
+      if ((range.since ?? range.until) !== undefined)
+        for (const gap of stats.gaps) note(describeGap(gap, 'statistics'));
       for (const node of stats.unreachable) note(`node ${node} did not respond, so its calls are missing`);
-      // A node of an older release does not report function versions, and does not support aliases.
-      const { versions = [] }: Partial<FunctionStats> = stats;
+      const { versions } = stats;
       const query = { function_name: name };
       const isListed = versions.length > 0 && !flags.json;
       const listed = isListed ? await client.get('/aliases', { query }).catch(() => null) : null;
-      // An older master refuses a request without an input size.
+      // The statistics need no master.
       const explained = await client
         .get('/predictor/explain', { query: { function: name } })
         .catch(() => null);
@@ -128,14 +118,13 @@ function targetFacts({ max_slowdown: limit = null, target }: Partial<FunctionSta
   return target ? [...facts, ['estimate', TARGET_METHOD]] : facts;
 }
 
-/** Formats the cache statistics. The defaults are for nodes of an older release, which send none of these fields. */
-function cacheFacts({ cache = [], guarantee }: Partial<FunctionStats>): Pair[] {
+function cacheFacts({ cache, guarantee }: FunctionStats): Pair[] {
   const facts = cache.map(
     (had, index): Pair => [index === 0 ? 'cache' : '', `${plural(had.calls, 'call')}: ${describeCache(had)}`],
   );
-  const verdict = guarantee === undefined ? null : describeGuarantee(guarantee);
+  const verdict = describeGuarantee(guarantee);
   if (verdict !== null)
-    facts.push(['protection', guarantee?.enforced === 0 ? `${verdict}; ${PRIORITY_NOTE}` : verdict]);
+    facts.push(['protection', guarantee.enforced === 0 ? `${verdict}; ${PRIORITY_NOTE}` : verdict]);
   return facts;
 }
 

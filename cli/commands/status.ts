@@ -1,10 +1,8 @@
 import type { Command } from 'commander';
-import type { Cluster, HealthAnswer, ProcessTypeList, ProcessTypeStatus } from '../../client/index.ts';
+import type { Cluster, HealthAnswer, ProcessTypeStatus } from '../../client/index.ts';
 import { describeWorkers } from '../../node/api/health/workers.ts';
 import { cpuUsage } from '../../node/api/ui/shared/cpu-usage.ts';
-import { BASE_LEVEL, FEATURES } from '../../protocols/schema/features.ts';
 import { isProblemCode, PROBLEMS } from '../../protocols/schema/problem-codes.ts';
-import { ApiFailure } from '../api-client.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatSeconds, plural } from '../format.ts';
@@ -26,7 +24,12 @@ async function showStatus(flags: ApiFlags): Promise<void> {
   try {
     const cluster = await asked;
     const workers =
-      flags.json || cluster.master === null ? [] : await workerRows(client.get('/process-types'));
+      flags.json || cluster.master === null
+        ? []
+        : await client.get('/process-types').then(
+            ({ process_types }) => describeTypes(process_types),
+            () => [],
+          );
     show(flags, cluster, () =>
       formatPairs([...describeNode(health), ...describeCluster(cluster), ...workers]),
     );
@@ -81,24 +84,14 @@ function describeCluster(cluster: Cluster): readonly Pair[] {
 
 /**
  * Describes the cluster's feature level, and names the members that must be upgraded or started before the level can
- * rise. A release at level 1 does not report its level.
+ * rise.
  */
-function describeLevel({ feature_level: level = BASE_LEVEL, members }: Cluster): string {
+function describeLevel({ feature_level: level, members }: Cluster): string {
   const next = Math.max(level, ...members.map((member) => member.feature_level ?? level));
   const behind = members.filter((member) => !member.alive || (member.feature_level ?? level) < next);
   if (next === level || behind.length === 0) return `level ${level}`;
   return `level ${level}; for level ${next}, upgrade or start ${behind.map(({ name }) => name).join(', ')}`;
 }
-
-/** An older master lacks the route, and a cluster at a lower feature level refuses it. */
-export const workerRows = (response: Promise<ProcessTypeList>): Promise<readonly Pair[]> =>
-  response.then(
-    ({ process_types }) => describeTypes(process_types),
-    (error: unknown) =>
-      error instanceof ApiFailure && error.code === 'CONFLICT'
-        ? [['workers', `cannot be checked below feature level ${FEATURES.workHealth.level}`]]
-        : [],
-  );
 
 function describeTypes(types: readonly ProcessTypeStatus[]): readonly Pair[] {
   if (types.length === 0) return [];

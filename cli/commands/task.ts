@@ -25,7 +25,7 @@ import { CliError, EXIT } from '../exit-codes.ts';
 import { formatAge, formatBytes } from '../format.ts';
 import { describeFunction, settingsOf, UPLOAD_SETTINGS, withSettingsOptions } from '../function-settings.ts';
 import { type Purpose, SHORTEST_ID } from '../ids.ts';
-import { findTask, firstTasks, refuseOlderMaster, truncationNote } from '../lookup.ts';
+import { findTask, firstTasks, truncationNote } from '../lookup.ts';
 import { fetchEphemeral, fetchLostVolumes, reportLosses } from '../losses.ts';
 import { note, show, showProgress } from '../output.ts';
 import { describeProfile } from '../profile-table.ts';
@@ -82,7 +82,6 @@ async function upload(file: string, flags: UploadFlags): Promise<void> {
   const { name, command, entry, warm, maxRunning: max_running } = flags;
   const { environment, ...given } = settingsOf(flags, UPLOAD_SETTINGS);
   const settings = Object.keys(given).length > 0 ? given : undefined;
-  if (settings !== undefined) await refuseOlderMaster(client, 'per-function settings');
   const form = await makeForm(
     { name, command, entry, environment, warm, max_running, secrets, settings, ...needsOf(flags) },
     basename(file),
@@ -168,7 +167,6 @@ async function deleteTask(
   show(flags, answer, ({ newest_version: newest, cancelled_runs: cancelled }) => [
     `task ${task_id} (${name}@${version}) deleted`,
     ...(cancelled.length === 0 ? [] : [`runs cancelled: ${cancelled.length}`]),
-    // An older master does not report what is left.
     ...(newest === null ? [`${name} has no other version`] : []),
     ...(newest ? [`${name}@${newest} ${newest < version ? 'now' : 'still'} serves; ${DELETE_ALL}`] : []),
   ]);

@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import type { Tenant, TenantLimits, TenantRequest } from '../../client/index.ts';
 import { type ApiFlags, makeClient, sizeBytes, wholeNumber, withApiOptions } from '../api-command.ts';
-import { CliError, EXIT } from '../exit-codes.ts';
 import { formatBytes } from '../format.ts';
 import { describeNetwork, networkOf } from '../network-rules.ts';
 import { note, show } from '../output.ts';
@@ -117,9 +116,6 @@ async function set(name: string, flags: SetFlags): Promise<void> {
     },
   };
   const made = await client.put('/tenants/{name}', { path: { name }, body });
-  // An older master ignores the field.
-  if (body.network && made.network === undefined)
-    throw new CliError(EXIT.FAILED, 'the cluster does not support network rules: upgrade all its nodes');
   show(flags, made, (tenant) => [
     // Only a listing measures the memory.
     ...formatTable(

@@ -108,10 +108,8 @@ async function create(flags: CreateFlags, command: Command): Promise<void> {
   const body: TokenRequest = {
     kind: join ? 'join' : 'api',
     name,
-    // An older master must refuse the scope, because it may ignore the list.
     scope: scope ?? (callees && 'invoke'),
     calls: callees?.value,
-    // An older master ignores the selected tenant.
     tenant: of ?? selected ?? undefined,
     aws,
     role,

@@ -1,11 +1,9 @@
 import { type Command, Option } from 'commander';
 import type { Webhook, WebhookRequest } from '../../client/index.ts';
 import { WebhookEvents, WebhookFormat } from '../../protocols/schema/webhook.ts';
-import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatMoment } from '../format.ts';
-import { hasTenantNames } from '../lookup.ts';
 import { show } from '../output.ts';
 import { readSecretText } from '../secrets.ts';
 import { type Column, formatTable, wrap } from '../table.ts';
@@ -50,19 +48,6 @@ interface AddFlags extends ApiFlags {
   readonly function?: string;
 }
 
-/**
- * Creates a client, or throws if a tenant is selected and the master is too old. Such a master would ignore the tenant
- * and create or delete a cluster-wide webhook.
- */
-async function webhookClient(flags: ApiFlags): Promise<ApiClient> {
-  const client = makeClient(flags);
-  if (client.tenant === null || (await hasTenantNames(client))) return client;
-  throw new CliError(
-    EXIT.REFUSED,
-    `this cluster cannot limit a webhook to tenant ${client.tenant}: upgrade all members, or omit --tenant for a cluster-wide webhook`,
-  );
-}
-
 async function add(name: string, url: string, flags: AddFlags): Promise<void> {
   const { events, format, secretFile } = flags;
   if (secretFile === undefined && (events ?? 'runs') === 'runs')
@@ -76,7 +61,7 @@ async function add(name: string, url: string, flags: AddFlags): Promise<void> {
     format,
     secret: secret?.trim(),
   };
-  const client = await webhookClient(flags);
+  const client = makeClient(flags);
   show(flags, await client.post('/webhooks', { body }), (made) => [
     `webhook ${name} created`,
     ...(made.events
@@ -125,7 +110,7 @@ function complaints(webhook: Webhook): readonly string[] {
 }
 
 async function remove(name: string, flags: ApiFlags): Promise<void> {
-  const client = await webhookClient(flags);
+  const client = makeClient(flags);
   const answer = await client.delete('/webhooks/{name}', { path: { name } });
   show(flags, answer, () => [`webhook ${name} deleted`]);
 }

@@ -1,6 +1,6 @@
 /**
- * Chooses the mode of an image that the CLI has built. A master takes an image without EXPOSE for a Lambda runtime, as
- * earlier releases did, but the Dockerfiles of many web servers omit that line.
+ * Chooses the mode of an image that the CLI has built. A master takes an image without EXPOSE for a Lambda runtime,
+ * but the Dockerfiles of many web servers omit that line.
  */
 
 import { readArchive } from '../../node/code/images/archive.ts';

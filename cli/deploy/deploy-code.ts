@@ -1,7 +1,7 @@
 /** Deploys a path once: uploads it, requests a plan, asks for confirmation and reports the result. */
 
 import type { Deployment, DeployPlan, DeployRequest } from '../../client/index.ts';
-import { BASE_LEVEL, supports } from '../../protocols/schema/features.ts';
+import { supports } from '../../protocols/schema/features.ts';
 import { covers, isPart, partsIn, valuesOfParts } from '../../protocols/schema/setting-parts.ts';
 import type { ApiClient } from '../api-client.ts';
 import { confirm } from '../confirm.ts';
@@ -26,7 +26,7 @@ export async function withDeclared<T extends DeployRequest>(
   flags: DeployFields,
   defaultSecrets: ReadonlySet<string> = new Set(),
 ): Promise<T[]> {
-  const { feature_level: level = BASE_LEVEL } = await client.get('/cluster');
+  const { feature_level: level } = await client.get('/cluster');
   if (!supports(level, 'keptSettings')) return [...bodies];
   const given = partsIn(flags);
   const isDeclared = (part: string, value: unknown): boolean =>
@@ -57,22 +57,12 @@ export const describeCandidates = ({ candidates = [] }: DeployPlan): string[] =>
     `     ${evidence}: ${source}${doubt === undefined ? '' : `, but ${doubt}`}`,
   ]);
 
-/**
- * Requests a deployment plan. Returns null if the contacted node or the master is too old to make plans. If the same
- * error code had a different cause, the deployment request that follows reports that cause.
- */
-const planUnlessOlder = (client: ApiClient, body: DeployRequest): Promise<DeployPlan | null> =>
-  planDeployment(client, body)
-    .catch((error: unknown) => {
-      const { code } = error as { readonly code?: unknown };
-      if (code === 'NOT_FOUND' || code === 'CONFLICT') return null;
-      throw error;
-    })
-    .finally(showProgress(() => 'unpacking'));
+const planWithProgress = (client: ApiClient, body: DeployRequest): Promise<DeployPlan> =>
+  planDeployment(client, body).finally(showProgress(() => 'unpacking'));
 
-/** Also returns null if a proxy timed out while the master unpacked the upload. */
+/** Returns null if a proxy timed out while the master unpacked the upload. */
 export const tryPlan = (client: ApiClient, body: DeployRequest): Promise<DeployPlan | null> =>
-  planUnlessOlder(client, body).catch((error: unknown) => {
+  planWithProgress(client, body).catch((error: unknown) => {
     if (error instanceof CliError && error.exitCode === EXIT.TIMED_OUT) return null;
     throw error;
   });
@@ -95,7 +85,7 @@ export async function deployCode(
 ): Promise<Deployment> {
   const { report, asks, onStart } = options;
   // Only a plan shows a loss of data, so the first request of a large upload gets a second chance.
-  const plan = (await tryPlan(client, body)) ?? (asks ? await planUnlessOlder(client, body) : null);
+  const plan = (await tryPlan(client, body)) ?? (asks ? await planWithProgress(client, body) : null);
   if (plan !== null) {
     await checkPlan?.(plan);
     for (const line of describeDerived(plan)) report(line);

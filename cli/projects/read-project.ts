@@ -10,7 +10,7 @@ import { DEFAULT_TENANT } from '../../protocols/schema/tenant.ts';
 import { warnOfNotifications } from './aws/async-events.ts';
 import { asServer, detectWebAdapter } from './aws/web-adapter.ts';
 import { readNative } from './native.ts';
-import { withLayerBuilds, withRecipe } from './packaging/builds.ts';
+import { withRecipe } from './packaging/builds.ts';
 import { fieldOf, ProjectError } from './reading/document.ts';
 import { type PlannedFunction, type ProjectPlan, referenceTo } from './reading/plan.ts';
 import { type ProjectTree, treeOf } from './reading/project-tree.ts';
@@ -64,7 +64,7 @@ function complete(planned: PlannedFunction, { http }: ProjectPlan, reading: Read
   const routes = http?.routes.filter(({ functionName }) => functionName === referenceTo(planned)) ?? [];
   const built = withRecipe(detectWebAdapter(amended, tree, reading), tree, reading);
   return asServer(
-    withLayerHandler(withLayerBuilds(built, tree, reading), tree),
+    withLayerHandler(built, tree),
     routes.map(({ path }) => path),
     reading,
   );

@@ -8,7 +8,7 @@ export interface Picture {
   readonly runs: readonly Run[];
   /** The last known tenants. Only the master can report them. */
   readonly tenants: readonly Tenant[];
-  /** Direct call statistics. Null if the node did not report them, for example because it runs an older release. */
+  /** Direct call statistics. Null if the node did not report them. */
   readonly calls: CallOverview | null;
 }
 

@@ -61,7 +61,7 @@ export function backupParts(
       // The cluster key may rotate around the moment of the snapshot.
       const before = held();
       const opened = await openBackup(
-        { forReleasedCli: false, onMissing: (sha256) => missing.add(sha256) },
+        { onMissing: (sha256) => missing.add(sha256) },
         { ...parts, ...ports, clusterId, logger: log('master') },
       );
       if (!opened.ok) return opened;

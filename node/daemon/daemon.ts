@@ -129,13 +129,11 @@ async function buildParts(context: Context) {
     probe: (task, signal, node) => probeServer(task, signal, forProbes(), node),
     probeDebugMode: (task, signal) => probeDebugMode(task, signal, forProbes()),
   };
-  const revisionOf = (taskId: string): number => cluster.stateStore.revisionOf(taskId);
 
   const acquireVolume: AcquireVolume = (order) => execution.volumes.acquire(order);
   const storage = await openStorage(context, {
     ensureBlob,
     onOutput,
-    revisionOf,
     taskOf: (taskId) => cluster.stateStore.task(taskId),
     acquireVolume,
     networkPolicy: {

@@ -32,7 +32,7 @@ interface FunctionSupportOptions
   readonly environment: Environment;
 }
 
-interface FunctionSupportDependencies extends Pick<FunctionServices, 'guardLoopback' | 'revisionOf'> {
+interface FunctionSupportDependencies extends Pick<FunctionServices, 'guardLoopback'> {
   readonly system: Pick<System, 'findRuntimes' | 'lookUp'>;
   readonly blobs: Pick<BlobStore, 'ingest' | 'path' | 'has' | 'put'>;
   /** Fetches a blob from another member unless it is stored here. Resolves to whether it is stored now. */
@@ -45,9 +45,7 @@ interface FunctionSupportDependencies extends Pick<FunctionServices, 'guardLoopb
   readonly logger: Logger;
 }
 
-/**
- * Blob fetches are retried, because the member that has the blob may be reconnecting, for example after a failover.
- */
+/** Blob fetches are retried, because the member that has the blob may be reconnecting, for example after a failover. */
 const FETCH_RETRIES = 2;
 const FETCH_RETRY_MS = 1000;
 /**
@@ -114,7 +112,7 @@ export class FunctionSupport implements AsyncDisposable {
    */
   async start(openRoot: string | null, workRoot = '/'): Promise<void> {
     const { dataDir, bundleCacheBytes, builds, maxFileBytes, searchPath, environment: env } = this.#options;
-    const { guardLoopback, revisionOf, clock } = this.#deps;
+    const { guardLoopback, clock } = this.#deps;
     const blobPath = this.#blobPath.bind(this);
     const directory = openRoot === null ? join(dataDir, 'bundles') : join(openRoot, '.bundles');
     // `rmdir` removes the cache directory only if it is empty.
@@ -151,7 +149,6 @@ export class FunctionSupport implements AsyncDisposable {
       blobPath,
       maxFileBytes,
       guardLoopback,
-      revisionOf,
     };
   }
 

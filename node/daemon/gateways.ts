@@ -36,7 +36,6 @@ export function gatewayFactory(
       logger: log('gateway'),
       servePassed: (taskId, call) => invocations.servePassed(taskId, call),
       describeNode: () => ({
-        featureLevel: stateStore.featureLevel,
         weights: new Map(
           stateStore.tenants.all().flatMap(({ name, weight }) => (weight === 1 ? [] : [[name, weight]])),
         ),

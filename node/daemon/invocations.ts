@@ -2,7 +2,6 @@
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { supports } from '../../protocols/schema/features.ts';
 import { notStarted } from '../../protocols/schema/invocation.ts';
 import { Mutex } from '../base/lib/mutex.ts';
 import { succeeds } from '../base/lib/or-null.ts';
@@ -56,7 +55,7 @@ export async function openInvocations(
   parts.ephemeral.onFound = (taskId, files) => {
     const { stateStore } = common;
     const task = stateStore.task(taskId);
-    if (task === undefined || !supports(stateStore.featureLevel, 'volumes')) return;
+    if (task === undefined) return;
     const text = `[${textOf(warnOfFiles(task.name, files, task, stateStore.volumes))}]\n`;
     history.writerFor(task)({ requestId: null, stream: 'stderr', text });
   };

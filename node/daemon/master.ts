@@ -8,8 +8,10 @@ import { namesOfRun } from '../api/service/run-list.ts';
 import { readOutput } from '../api/service/run-output.ts';
 import { EventLoopMonitor } from '../api/service/status/event-loop-monitor.ts';
 import { optionsWarning, silenceWarning } from '../master/backups/restoration.ts';
+import { LevelRaiser } from '../master/cluster/feature-level.ts';
 import { aliasProblems } from '../master/functions/pinned-aliases.ts';
 import { Master, type MasterDependencies } from '../master/master.ts';
+import { proposeTo } from '../master/propose.ts';
 import { backupParts } from './backups.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
@@ -72,6 +74,14 @@ export function createMasterRole(
   const createMaster = (): Master => new Master(config, masterParts);
   const masterLifecycle = new MasterLifecycle({
     consensus,
+    stateStore,
+    createRaiser: () =>
+      new LevelRaiser({
+        ...masterParts,
+        self: common.mesh.id,
+        voters: () => consensus.status().configuration.voters,
+        propose: proposeTo(consensus, masterParts),
+      }),
     watch,
     onChange,
     create: createMaster,

@@ -1,6 +1,5 @@
 /** Builds the observer of live work, and connects it to resctrl's counters, the model and the master. */
 
-import { supports } from '../../protocols/schema/features.ts';
 import type { Footprint, ReportedSample } from '../../protocols/schema/observation.ts';
 import type { ChosenPartitions } from '../llc/choose-partitions.ts';
 import type { PriorityPolicy } from '../worker/isolation/priority/types.ts';
@@ -14,7 +13,7 @@ import type { SyncParts } from './sync.ts';
 
 export function openObserver(
   { config, stack, ports, log }: Context,
-  { consensus, mesh, stateStore, host }: ClusterParts & SyncParts,
+  { consensus, mesh, host }: ClusterParts & SyncParts,
   { topology, counters }: ChosenPartitions,
 ): Observer {
   const logger = log('worker');
@@ -22,8 +21,7 @@ export function openObserver(
   const report = (sample: ReportedSample): void => {
     logger.debug(sample, 'footprint sampled');
     const { leader } = consensus.status();
-    if (leader !== null && supports(stateStore.featureLevel, 'observations'))
-      void mesh.call(leader, { type: 'footprint-sample', ...sample });
+    if (leader !== null) void mesh.call(leader, { type: 'footprint-sample', ...sample });
   };
   const correct = ({ policy, domain }: Workload, footprint: Footprint): PriorityPolicy => {
     const cache = topology.domains.find(({ id }) => id === domain);

@@ -1,6 +1,5 @@
 /** Builds the services that other members use (status gossip, RPCs and blob pushes), and connects them to the mesh. */
 
-import { supports } from '../../protocols/schema/features.ts';
 import { Gossiper } from '../api/service/status/gossiper.ts';
 import { NodeStatusReporter } from '../api/service/status/node-status.ts';
 import { VERSION } from '../base/lib/version.ts';
@@ -84,7 +83,6 @@ export function createPeerServices(
     changed,
     clock,
     members: () => stateStore.members().length,
-    hasHeartbeats: () => supports(stateStore.featureLevel, 'heartbeats'),
   });
   // A peer's report of a duplicate identity is not trusted. This node checks for itself, and exits only if the other
   // process is older.

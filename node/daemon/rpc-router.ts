@@ -67,8 +67,7 @@ export class RpcRouter {
   async answer(from: NodeId, request: ControlRequest): Promise<ControlResponse> {
     switch (request.type) {
       case 'dispatch': {
-        // Older masters omit `masterTerm`, and dispatch only attempts that they assigned in their own term.
-        const { dispatch, masterTerm = dispatch.term } = request;
+        const { dispatch, masterTerm } = request;
         const refusal = await this.#refusal(from, masterTerm);
         return refusal ?? answerTo(await this.#deps.attempts.dispatch(dispatch));
       }
@@ -238,9 +237,7 @@ export async function deliverReport(
   return answer.value.type === 'refused' && answer.value.code === 'STALE' ? 'stale' : 'retry';
 }
 
-/**
- * Notifies the master that an attempt has started. This is not retried, because the final report has the same data.
- */
+/** Notifies the master that an attempt has started. This is not retried, because the final report has the same data. */
 export function deliverStarted(notice: StartedNotice, dependencies: DeliveryDependencies): void {
   const { leader } = dependencies.consensus.status();
   if (leader !== null) void dependencies.mesh.call(leader, { type: 'started', ...notice });

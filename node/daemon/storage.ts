@@ -35,13 +35,12 @@ interface LaterStages {
   readonly networkPolicy: NetworkPolicy & Pick<OutboundDependencies, 'isExempt'>;
   readonly ensureBlob: (sha256: string) => Promise<boolean>;
   readonly onOutput: (sha256: string) => void;
-  readonly revisionOf: (taskId: string) => number;
   readonly taskOf: (taskId: string) => Task | undefined;
 }
 
 export async function openStorage(
   context: Context,
-  { ensureBlob, onOutput, revisionOf, taskOf, acquireVolume, networkPolicy }: LaterStages,
+  { ensureBlob, onOutput, taskOf, acquireVolume, networkPolicy }: LaterStages,
 ) {
   const { config, options, system, stack, clock, log, health, onChange } = context;
 
@@ -85,7 +84,6 @@ export async function openStorage(
       ensureBlob,
       onOutput,
       permitFor: outbound.permitFor,
-      revisionOf,
       shortage: () => reserve.shortage,
       guardLoopback: () => loopback.enter(),
       clock,

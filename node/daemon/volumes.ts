@@ -1,6 +1,5 @@
 /** Builds this node's volumes, and connects them to its copy of the state. */
 import { join } from 'node:path';
-import { supports } from '../../protocols/schema/features.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { Volume } from '../../protocols/schema/volume.ts';
@@ -45,7 +44,6 @@ export function openVolumes(context: Context, parts: StorageParts & ClusterParts
     store,
     named: (name) => stateStore.volumes.named(name),
     standingOf,
-    refusesReplaced: () => supports(stateStore.featureLevel, 'currentEvents'),
     runTool,
     whileFrozen: context.system.freezeWith(() => executor.launcherPath),
     clock,

@@ -1,7 +1,4 @@
-/** Static properties of each profiler, which the master can read without running the profiler. Pure. */
-import { LINE_BYTES } from '../../predictor/cachegrind.ts';
 import type { ProfilerName } from '../../protocols/schema/task.ts';
-import type { LlcGeometry } from './geometry.ts';
 
 interface Traits {
   readonly deterministic: boolean;
@@ -36,16 +33,3 @@ export const TRAITS: Readonly<Record<ProfilerName, Traits>> = {
   cachegrind: { ...SEES_CACHE, deterministic: true, simulates: true, timeFactor: 100 },
   wallclock: WALLCLOCK,
 };
-
-/**
- * Returns the cache geometry that a profiler measures instead of `domain`, while the cluster lacks the feature
- * `cacheHierarchy`. Cachegrind needs the number of sets to be a power of two. The way size is therefore rounded down
- * to a power of two, and the number of ways is increased: 16 ways of 1.25 MiB are measured as 20 ways of 1 MiB. The
- * total size stays within half a way of the real size.
- */
-export function measuredGeometry(profiler: ProfilerName, domain: LlcGeometry): LlcGeometry {
-  if (profiler !== 'cachegrind') return { ways: domain.ways, wayBytes: domain.wayBytes };
-  const sets = 2 ** Math.floor(Math.log2(Math.max(1, domain.wayBytes / LINE_BYTES)));
-  const wayBytes = sets * LINE_BYTES;
-  return { ways: Math.max(1, Math.round((domain.ways * domain.wayBytes) / wayBytes)), wayBytes };
-}

@@ -19,7 +19,6 @@ import type { Tracing } from '../base/tracing/tracing.ts';
 import type { Consensus, NodeId } from '../cluster/consensus/types.ts';
 import type { NodeStatusCache } from '../cluster/membership/node-status-cache.ts';
 import type { Mesh } from '../cluster/mesh/types.ts';
-import { entryAtLevel } from '../cluster/state/audit-trail.ts';
 import type { StateStore } from '../cluster/state/state-store.ts';
 import type { ApplyResult } from '../cluster/state/types.ts';
 import type { RunHistory } from '../cluster/store/history/run-history.ts';
@@ -37,7 +36,6 @@ import { SecretService } from './access/secret-service.ts';
 import { TenantService } from './access/tenant-service.ts';
 import { TokenService } from './access/token-service.ts';
 import { Archiver, type ArchiverOptions } from './archive/archiver.ts';
-import { Retention } from './archive/retention.ts';
 import { ArchiveWriter } from './archive/writer.ts';
 import { ArrayController } from './arrays/controller.ts';
 import { ArrayService } from './arrays/service.ts';
@@ -55,7 +53,6 @@ import {
 } from './certificates/certificate-service.ts';
 import { Autopilot, type AutopilotOptions } from './cluster/autopilot.ts';
 import { ClockRepair } from './cluster/clock-repair.ts';
-import { LevelRaiser } from './cluster/feature-level.ts';
 import { JoinHandler } from './cluster/join-handler.ts';
 import { LeaderTransfer } from './cluster/leader-transfer.ts';
 import type { BlobService, BlobServiceDependencies } from './files/blob-service.ts';
@@ -397,7 +394,7 @@ export class Master {
               timeLimitMs,
               idempotencyKey,
               ...(owner.untrusted && { untrusted: true }),
-              ...qualifierOf(found.value, name, dependencies.stateStore.featureLevel),
+              ...qualifierOf(found.value, name),
             })
           : found;
       },
@@ -448,7 +445,6 @@ export class Master {
       isRehearsal(dependencies.stateStore) ? [] : services;
     this.#services = [
       ...(tracing === undefined ? [] : [new RunTraces({ ...dependencies, tracing })]),
-      new LevelRaiser({ ...dependencies, self: mesh.id, propose }),
       { start: () => this.#announce() },
       { start: () => void putFoundingToken(options, { ...dependencies, self: mesh.id, propose }) },
       this.budgets,
@@ -456,7 +452,6 @@ export class Master {
       reconciler,
       new Speculation({ ...dependencies, scheduler: this.scheduler, secretService }),
       new Autopilot(options, dependencies),
-      new Retention(options, { ...dependencies, propose }),
       new ClockRepair({ ...dependencies, propose }),
       this.archiver,
       this.leaderTransfer,
@@ -492,9 +487,7 @@ export class Master {
     for (const service of this.#services.toReversed()) service.stop?.();
   }
 
-  /**
-   * Commits an informational event about the new master. A cluster that is being founded has no change to announce.
-   */
+  /** Commits an informational event about the new master. A cluster that is being founded has no change to announce. */
   #announce(): void {
     const { clock, consensus, mesh, stateStore } = this.#deps;
     if (stateStore.member(mesh.id) === undefined) return;
@@ -548,8 +541,7 @@ export class Master {
 
   /** Records an audit event. Call it before the audited action, and skip the action if recording fails. */
   async record(event: AuditEvent): Promise<Answer<void>> {
-    const { clock, stateStore } = this.#deps;
-    const entry = entryAtLevel({ ...event, atMs: clock.nowMs() }, stateStore.featureLevel);
+    const entry = { ...event, atMs: this.#deps.clock.nowMs() };
     const outcome = await this.#propose({ type: 'audit', entry });
     return outcome.ok ? succeed(undefined) : unavailable(outcome.error);
   }

@@ -124,15 +124,11 @@ export function attemptWorkload(dispatch: Dispatch): Workload<AttemptJob> {
   return withJob(measure === null ? { ...fields, kind: 'run' } : { ...fields, kind: 'benchmark', measure });
 }
 
-/**
- * A background worker has its server's code and limits, but not its health path or slowdown target.
- * @param hasOwnPredictions false if the master may have sent the server's
- */
+/** A background worker has its server's code and limits, but not its health path or slowdown target. */
 export function workerWorkload(
   server: Dispatch,
   { settings }: Pick<Task, 'settings'>,
   processType: string,
-  hasOwnPredictions = false,
 ): Workload {
   const { taskId, domain, process } = instanceWorkload({ ...server, scaling: DEFAULT_SCALING });
   const { healthPath: _, graceMs = WORKER_GRACE_MS, ...own } = process;
@@ -144,8 +140,7 @@ export function workerWorkload(
     domain,
     process: { ...own, graceMs },
     policy: {
-      ...pick(server, 'limits', 'ways'),
-      ...(hasOwnPredictions && pick(server, 'predictions')),
+      ...pick(server, 'limits', 'ways', 'predictions'),
       alwaysOn: true,
       scaling: { ...DEFAULT_SCALING, minInstances: 1 },
     },

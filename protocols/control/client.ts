@@ -23,7 +23,7 @@ export class ControlCaller {
     this.#timers = dependencies.timers;
   }
 
-  /** False once the stream has failed or the peer has closed it. Older peers close the stream after each response. */
+  /** False once the stream has failed or the peer has closed it. */
   get isOpen(): boolean {
     return this.#stream.status === 'open' && this.#stream.remoteWriteStatus === 'writable';
   }

@@ -1,6 +1,6 @@
 /**
  * RPCs between members: one `ControlRequest` frame, then one `ControlResponse` frame. The caller may reuse the stream
- * for further calls. Older peers close the stream after each response, which is also supported.
+ * for further calls.
  */
 export const CONTROL_PROTOCOL = '/fsched/control/1.0.0';
 /** Large enough for a node's report, which carries a run's standard output and error of up to 3 MiB each. */

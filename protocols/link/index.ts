@@ -5,7 +5,7 @@
  *     RAFT        bytes that are opaque to this module
  *     PING        8 bytes, which the peer echoes on its own stream
  *     PONG        the echoed 8 bytes
- *     HEARTBEAT   an encoded `Heartbeat`. A node below feature level 8 ends the stream at such a frame.
+ *     HEARTBEAT   an encoded `Heartbeat`.
  *
  * The frames of one stream arrive in order. If the stream fails, the remaining frames are lost and are not resent.
  */

@@ -1,4 +1,4 @@
-/** An alias is a movable name for a version of a function, used as NAME@ALIAS. Needs the feature `aliases`. */
+/** An alias is a movable name for a version of a function, used as NAME@ALIAS. */
 import Type from 'typebox';
 import { FunctionName, moment, name, nullable, oneOf, TaskId, type Value } from './fields.ts';
 import { TenantName } from './tenant.ts';

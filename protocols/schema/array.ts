@@ -60,12 +60,10 @@ export const ArraySpec = Type.Object({
   id: ArrayId,
   tenant: TenantName,
   functionName: FunctionName,
-  /**
-   * The alias that the submission named. All items run the version that was the alias's main version at submission.
-   */
+  /** The alias that the submission named. All items run the version that was the alias's main version at submission. */
   alias: Type.Optional(AliasName),
   taskId: TaskId,
-  /** The submission named the version by its number. Needs the feature `currentEvents`. */
+  /** The submission named the version by its number. */
   isExact: Type.Optional(Type.Literal(true)),
   size: Position,
   /** The number range from which the items are generated. Null if the items are uploaded in chunks. */
@@ -105,7 +103,7 @@ export const ItemBytes = bytes(MAX_ARRAY_ITEMS);
 const command = <const T extends string, const P extends Type.TProperties>(type: T, properties: P) =>
   Type.Object({ type: Type.Literal(type), arrayId: ArrayId, atMs: moment(), ...properties });
 
-/** The log commands for arrays. All of them need the feature `arrays`. */
+/** The log commands for arrays. */
 export const ARRAY_COMMANDS = [
   /** Fails with `EXISTS` if the tenant has an array with this idempotency key. */
   Type.Object({ type: Type.Literal('array-create'), array: ArraySpec }),

@@ -1,6 +1,6 @@
 /**
  * Asynchronous events: runs for which no caller waits. A failed one is retained for replay, and the outcome of each can
- * go to a destination. Everything here needs the feature `asyncEvents`.
+ * go to a destination.
  */
 import Type from 'typebox';
 import { Qualifier } from './alias.ts';
@@ -43,9 +43,9 @@ export const AsyncEvent = Type.Object({
   isReplay: Type.Optional(Type.Literal(true)),
   /** The number of destinations that led to this event. Absent: 0. */
   hops: Type.Optional(whole({ maximum: MAX_HOPS })),
-  /** The run's `startByMs` is the function's maximum event age. Needs the feature `eventOutcomes`. */
+  /** The run's `startByMs` is the function's maximum event age. */
   hasMaxAge: Type.Optional(Type.Literal(true)),
-  /** For a destination's record, which may be sent after the version is deleted. Needs the feature `eventOutcomes`. */
+  /** For a destination's record, which may be sent after the version is deleted. */
   executedVersion: Type.Optional(name(16)),
 });
 export type AsyncEvent = Value<typeof AsyncEvent>;

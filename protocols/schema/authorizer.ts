@@ -1,4 +1,4 @@
-/** An authorizer admits an application's users to HTTP routes, as in API Gateway. Needs the feature `authorizers`. */
+/** An authorizer admits an application's users to HTTP routes, as in API Gateway. */
 import Type from 'typebox';
 import { FunctionName, handle, listOf, name, oneOf, type Value, whole } from './fields.ts';
 import { PayloadFormat } from './function-url.ts';

@@ -1,4 +1,4 @@
-/** Where and when the master backs up the cluster and its volumes. It needs the feature `scheduledBackups`. */
+/** Where and when the master backs up the cluster and its volumes. */
 import Type from 'typebox';
 import { ClusterId, listOf, moment, NodeId, name, nullable, type Value, whole } from './fields.ts';
 import { Schedule } from './schedule.ts';
@@ -49,7 +49,7 @@ export const BackupPlan = Type.Object({
   secrets: SealedSecrets,
   /** Null while backups are turned off. */
   cron: nullable(Schedule.properties.cron),
-  /** The schedule from before backups were turned off. Needs the feature `restoredClusters`. */
+  /** The schedule from before backups were turned off. */
   lastCron: Type.Optional(Schedule.properties.cron),
   timezone: Schedule.properties.timezone,
   keepSeconds: KeepSeconds,

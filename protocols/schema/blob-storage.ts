@@ -1,4 +1,4 @@
-/** Where the cluster stores its blobs. Any location other than the voters' disks needs the feature `blobStores`. */
+/** Where the cluster stores its blobs. */
 import Type from 'typebox';
 import { listOf, name, nullable, type Value, whole } from './fields.ts';
 

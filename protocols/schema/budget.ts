@@ -40,9 +40,7 @@ export const BlockState = oneOf(['active', 'releasing', 'idle', 'draining'], {
 export type BlockState = Value<typeof BlockState>;
 
 export const BudgetBlock = Type.Object({
-  /**
-   * The spec of a typical call, so that the block can be sized and placed like a run. `spec.id` is the block id.
-   */
+  /** The spec of a typical call, so that the block can be sized and placed like a run. `spec.id` is the block id. */
   spec: RunSpec,
   assignment: Assignment,
   /** Starts at 1 and rises with every change. A command or message about another generation is refused. */
@@ -52,12 +50,12 @@ export const BudgetBlock = Type.Object({
   isAllocated: Type.Boolean(),
   /**
    * The number of processes that the record allows, which never changes. If absent, the block is one preloaded
-   * process. Needs the feature `budgets`.
+   * process.
    */
   processes: Type.Optional(whole({ maximum: MAX_INSTANCES })),
-  /** Present if the block is one worker, which takes no calls. Needs the feature `backgroundWork`. */
+  /** Present if the block is one worker, which takes no calls. */
   processType: Type.Optional(ProcessType),
-  /** Present once the worker's code has stayed up. Needs the feature `workHealth`. */
+  /** Present once the worker's code has stayed up. */
   isProven: Type.Optional(Type.Literal(true)),
 });
 export type BudgetBlock = Value<typeof BudgetBlock>;
@@ -89,12 +87,9 @@ export const CallUsage = Type.Object({
   tenant: TenantName,
   calls: whole({ maximum: 1e12 }),
   callMs: whole({ maximum: 1e12 }),
-  /**
-   * The cache usage (ways times milliseconds) of calls that used cache ways which were not reserved by any block.
-   * Needs the feature `budgets`.
-   */
+  /** The cache usage (ways times milliseconds) of calls that used cache ways which were not reserved by any block. */
   wayMs: Type.Optional(whole({ maximum: 1e14 })),
-  /** The CPU time of all kinds of work. Needs the feature `cpuUsage`. */
+  /** The CPU time of all kinds of work. */
   cpuMs: Type.Optional(whole({ maximum: 1e14 })),
 });
 export type CallUsage = Value<typeof CallUsage>;
@@ -142,7 +137,7 @@ export const FunctionUse = Type.Object({
   minRunCpus: Type.Optional(amount({ maximum: 1 })),
   /** The CPUs that the function's direct calls used recently. */
   cpus: amount({ maximum: 0xffff }),
-  /** The mean duration of a call, and the time that a process takes to load. Absent from older releases. */
+  /** The mean duration of a call, and the time that a process takes to load. */
   callMs: Type.Optional(amount()),
   startMs: Type.Optional(amount()),
   /** The memory of one process. Null until it is measured. */
@@ -169,7 +164,7 @@ export const LoadReport = Type.Object({
    * a second.
    */
   uses: Type.Optional(listOf(FunctionUse, MAX_REPORTED)),
-  /** The sender's mean work since it last sent `uses`. Sent with `uses`, except by older releases. */
+  /** The sender's mean work since it last sent `uses`. Sent with `uses`. */
   work: Type.Optional(HostLoad.properties.work),
 });
 export type LoadReport = Value<typeof LoadReport>;
@@ -202,7 +197,7 @@ export const WorkerReport = Type.Object({
   isStuck: Type.Boolean(),
   /** Why it is stuck, or else why it last exited. */
   reason: SiteCondition.properties.reason,
-  /** The CPUs that it has used since the last report with this field. Needs the feature `cacheMoves`. */
+  /** The CPUs that it has used since the last report with this field. */
   cpus: Type.Optional(FunctionUse.properties.cpus),
 });
 export type WorkerReport = Value<typeof WorkerReport>;

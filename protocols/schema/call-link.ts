@@ -1,4 +1,4 @@
-/** The permission to open one call link (../call-link/). Needs the feature `callLinks`. */
+/** The permission to open one call link (../call-link/). */
 import Type from 'typebox';
 import { bytes, oneOf, type Value } from './fields.ts';
 

@@ -1,4 +1,4 @@
-/** The CPU times of direct calls, as the log carries them. They need the feature `callGuarantees`. */
+/** The CPU times of direct calls, as the log carries them. */
 import Type from 'typebox';
 import { InputSize, listOf, TaskId, type Value } from './fields.ts';
 import { RunTime } from './run.ts';

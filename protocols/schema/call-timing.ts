@@ -20,7 +20,7 @@ export const CallTiming = Type.Object({
   ...handlerPhases,
   mostCpuWaitMs: time('The longest wait for a CPU that the counters allow.'),
   overheadMs: time('The latency that the measurement added.'),
-  /** The time in the queues for an instance, a node or a gateway, including a cold start. Older versions omit this field. */
+  /** The time in the queues for an instance, a node or a gateway, including a cold start. */
   queuedMs: Type.Optional(amount({ maximum: MAX_FACTOR })),
   /** The start of the call's process. Absent for a process that a gateway has borrowed. */
   startup: Type.Optional(Type.Object({ tookMs: amount(), endedAgoMs: amount() })),
@@ -51,14 +51,12 @@ export const LatencySplit = Type.Object(
   {
     samples: whole({ description: 'Calls that were measured.' }),
     calls: whole({ description: 'The estimated number of calls for which the samples stand.' }),
-    platformMs: Type.Optional(
-      time("The platform's own work and the hop to another node. Older versions count it as queue."),
-    ),
+    platformMs: Type.Optional(time("The platform's own work and the hop to another node.")),
     queueMs: time('Waiting for a free instance or for a gateway.'),
     coldStartMs: time('Waiting for the process to load.'),
     ...handlerPhases,
   },
-  { description: 'The mean latency by phase. Absent without samples. Nodes of an older release take none.' },
+  { description: 'The mean latency by phase. Absent without samples.' },
 );
 
 const share = (description: string) => amount({ maximum: 1, description });

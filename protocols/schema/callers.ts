@@ -1,4 +1,4 @@
-/** Who may call which function, and who has called. Everything here needs the feature `functionIdentity`. */
+/** Who may call which function, and who has called. */
 import Type from 'typebox';
 import { listOf, name, type Value } from './fields.ts';
 import { fail, type Outcome, succeed } from './outcome.ts';
@@ -41,7 +41,7 @@ export const AcceptedCallers = listOf(
 export const REFERENCE_SETTINGS = ['callers', 'calls'] as const;
 export type References = Readonly<Record<(typeof REFERENCE_SETTINGS)[number], readonly string[]>>;
 
-/** Some entries of a function's `callers` and `calls`. Needs the feature `tenantReferences`. */
+/** Some entries of a function's `callers` and `calls`. */
 export const FunctionReferences = Type.Object({
   tenant: TenantName,
   name: name(255),

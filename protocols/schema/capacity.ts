@@ -4,7 +4,7 @@
  */
 
 import Type from 'typebox';
-import { FeatureLevel, LEGACY_FLAGS } from './features.ts';
+import { FeatureLevel } from './features.ts';
 import {
   Attempt,
   amount,
@@ -142,10 +142,6 @@ export const machine = {
 };
 
 const Flag = Type.Optional(Type.Literal(true));
-const legacyFlags = Object.fromEntries(Object.keys(LEGACY_FLAGS).map((flag) => [flag, Flag])) as Record<
-  keyof typeof LEGACY_FLAGS,
-  typeof Flag
->;
 
 /** What a node's sandbox cannot give functions, each with the cause. */
 export const SandboxLacks = Type.Object({
@@ -168,6 +164,7 @@ export const LogProgress = Type.Object({
 });
 export type LogProgress = Value<typeof LogProgress>;
 
+/** Many fields are optional, so that the notice of an outdated member can be read, and that member be named. */
 export const CapacityNotice = Type.Refine(
   Type.Object(
     {
@@ -179,32 +176,31 @@ export const CapacityNotice = Type.Refine(
        */
       sequence: whole(),
       startedAtMs: moment(),
-      /** The time on the sender's clock. Older versions omit it. */
+      /** The time on the sender's clock. */
       atMs: Type.Optional(moment()),
       /** The highest feature level that the node supports. Absent at level 1. */
       featureLevel: Type.Optional(FeatureLevel),
-      ...legacyFlags,
-      /** The largest memory limit that a run can have on the node. Null: unlimited. Older versions omit this field. */
+      /** The largest memory limit that a run can have on the node. Null: unlimited. */
       mostMemoryBytes: Type.Optional(nullable(whole())),
-      /** The labels that the operator gave the node. Older versions omit them. */
+      /** The labels that the operator gave the node. */
       labels: Type.Optional(NodeLabels),
-      /** The common interpreters that the node lacks. Older versions omit this field. */
+      /** The common interpreters that the node lacks. */
       missingInterpreters: Type.Optional(listOf(name(32), 32)),
-      /** The platform of each language runtime. Older versions omit this field. */
+      /** The platform of each language runtime. */
       platforms: Type.Optional(Platforms),
-      /** All interpreters on the node, with each language's default first. Absent below feature level 4. */
+      /** All interpreters on the node, with each language's default first. */
       interpreters: Type.Optional(listOf(OfferedInterpreter, MAX_OFFERED_INTERPRETERS)),
-      /** Whether the node grants network access to functions that request it. Older versions omit this field. */
+      /** Whether the node grants network access to functions that request it. */
       allowsNetwork: Type.Optional(Type.Boolean()),
-      /** Whether functions that set no `network` are on the node's network. Older versions omit this field. */
+      /** Whether functions that set no `network` are on the node's network. */
       sharesNetwork: Flag,
       /**
        * The node's `--share-with`, which limits the two fields above to some tenants. Absent if they hold for all
-       * tenants: without a sandbox, and in older versions.
+       * tenants: without a sandbox.
        */
       sharedWith: Type.Optional(listOf(name(128), MAX_SHARED_WITH)),
       sandboxLacks: Type.Optional(SandboxLacks),
-      /** The node cannot make a sandbox, and so runs only trusted work. Older versions omit this field. */
+      /** The node cannot make a sandbox, and so runs only trusted work. */
       trustedOnly: Flag,
       /**
        * The architecture of the container images that the node can run, such as amd64. Absent if it cannot run images.
@@ -212,25 +208,21 @@ export const CapacityNotice = Type.Refine(
       imageArchitecture: Type.Optional(name(32)),
       /** The node's `--blob-store` setting. Absent if the option is not set. */
       blobStore: Type.Optional(name(512)),
-      /**
-       * Present while the node is below its disk reserve. `takesCalls` is true if it still serves direct calls. Older
-       * versions omit this field.
-       */
+      /** Present while the node is below its disk reserve. `takesCalls` is true if it still serves direct calls. */
       lowDisk: Type.Optional(Type.Object({ takesCalls: Type.Boolean() })),
-      /** The free space above the reserve in the data directory. Absent below the reserve, and in older versions. */
+      /** The free space above the reserve in the data directory. Absent below the reserve. */
       spareDiskBytes: Type.Optional(whole()),
-      /** Whether a guaranteed run can reclaim all ways of best-effort runs. Older versions omit this field. */
+      /** Always set. Masters up to 0.7.1 need it to reclaim all ways of best-effort runs. */
       reclaimsAllWays: Flag,
-      /** Whether the node samples live work. Older versions omit this field. */
+      /** Whether the node samples live work. */
       observes: Flag,
-      /** Older versions omit this field. */
       logProgress: Type.Optional(LogProgress),
-      /** For backups. Older versions omit this field. */
+      /** For backups. */
       nodeOptions: Type.Optional(NodeOptions),
       ...machine,
       domains: listOf(DomainCapacity, MAX_DOMAINS),
       runs: listOf(RunShare, 65_536),
-      /** The code of each of `troubles`. Earlier releases omit it. */
+      /** The code of each of `troubles`. */
       troubleCodes: Type.Optional(listOf(AnyCode, MAX_TROUBLES)),
     },
     { 'x-expected': 'a capacity notice with unique domains and no more free ways than total ways' },
@@ -270,7 +262,7 @@ export const ClusterDigest = Type.Object({
   versions: TableVersions,
   queued: whole(),
   running: whole(),
-  /** A checksum of the replicated state. Older versions omit this field. */
+  /** A checksum of the replicated state. */
   checksum: Type.Optional(TableChecksum),
 });
 /** The master's summary of the cluster, which the master gossips to all members. */

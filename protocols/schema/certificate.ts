@@ -1,6 +1,6 @@
 /**
- * HTTPS certificates, and the accounts at the ACME authorities (RFC 8555) that issue them. An authority is known by the
- * URL of its directory. Needs the feature `certificates`.
+ * HTTPS certificates, and the accounts at the ACME authorities (RFC 8555) that issue them. An authority is known by
+ * the URL of its directory.
  */
 import Type from 'typebox';
 import { MAX_NAME_LENGTH } from './domain.ts';

@@ -1,6 +1,4 @@
-/**
- * The commands of the replicated log. The proposer supplies all timestamps, because the state machine has no clock.
- */
+/** The commands of the replicated log. The proposer supplies all timestamps, because the state machine has no clock. */
 
 import Type from 'typebox';
 import { ALIAS_COMMANDS } from './alias.ts';
@@ -120,7 +118,7 @@ export const Command = Type.Union([
   variant('cluster-key-put', { id: KeyId, removals: whole() }),
   /**
    * Creates a task. Like `run-create`, it fails with `STALE` if the secrets are not encrypted with the current cluster
-   * key. `replacesStaged` needs the feature `verifiedDeploys`.
+   * key.
    */
   variant('task-create', {
     task: Task,
@@ -192,7 +190,7 @@ export const Command = Type.Union([
   variant('run-cancel', {
     runId: RunId,
     atMs: moment(),
-    /** The run's version is being deleted, so its asynchronous event fails. Needs the feature `eventOutcomes`. */
+    /** The run's version is being deleted, so its asynchronous event fails. */
     forDeletion: Type.Optional(Type.Literal(true)),
   }),
   /** Records the partial result of a cancelled run. Fails with `STALE` if the run already has a result. */
@@ -204,11 +202,10 @@ export const Command = Type.Union([
   variant('run-expire', {
     runId: RunId,
     reason: sentence(),
-    /** `failed` needs the feature `currentEvents`. */
     state: oneOf(['timed_out', 'cancelled', 'failed']),
     atMs: moment(),
   }),
-  /** Gives a queued run to another version. Fails with `STALE` if it has been placed. Needs the feature `currentEvents`. */
+  /** Gives a queued run to another version. Fails with `STALE` if it has been placed. */
   variant('run-move', { runId: RunId, fields: VersionFields }),
   /**
    * Deletes the finished runs that ended before `endedBeforeMs`, and then the oldest until at most `keep` remain.
@@ -218,7 +215,7 @@ export const Command = Type.Union([
   variant('runs-forget', { endedBeforeMs: moment(), keep: whole() }),
   /**
    * Applies one change to the run archive. Fails with `STALE` if a run or archive segment changed after the master
-   * read it. This command and the next two need the feature `runHistory`.
+   * read it.
    */
   variant('runs-archive', ArchiveChange.properties),
   /** Brings a copy of an archived run into memory, for runs that depend on it. */
@@ -244,12 +241,12 @@ export const Command = Type.Union([
   variant('webhook-secrets', {
     id: WebhookId,
     secrets: SealedSecrets,
-    /** Replaces an address that is now among the secrets. Needs the feature `sealedAddresses`. */
+    /** Replaces an address that is now among the secrets. */
     url: Type.Optional(Webhook.properties.url),
   }),
   /** Records that the run's event was delivered or, with `failure`, that delivery was abandoned. */
   variant('webhook-settle', { id: WebhookId, runId: RunId, atMs: moment(), failure: nullable(sentence()) }),
-  /** A notification was delivered. A problem without causes has ended. Needs the feature `notifications`. */
+  /** A notification was delivered. A problem without causes has ended. */
   variant('webhook-notified', { id: WebhookId, atMs: moment(), problem: nullable(ReportedProblem) }),
   variant('webhook-delete', { id: WebhookId }),
   /**
@@ -272,10 +269,7 @@ export const Command = Type.Union([
   ...CERTIFICATE_COMMANDS,
   ...EVENT_SOURCE_COMMANDS,
   ...ASYNC_EVENT_COMMANDS,
-  /**
-   * Creates or updates a budget block. Fails with `STALE` unless `instance` has the next generation number. This
-   * command and the next two need the feature `instances`.
-   */
+  /** Creates or updates a budget block. Fails with `STALE` unless `instance` has the next generation number. */
   variant('instance-put', { instance: BudgetBlock, atMs: moment() }),
   variant('instance-remove', { ...BlockFence.properties, atMs: moment() }),
   /**
@@ -286,7 +280,7 @@ export const Command = Type.Union([
   variant('observations-put', { observations: listOf(Observation, MAX_OBSERVED_BATCH) }),
   /**
    * Applies only if the row is in the state `from`, which is null for a new row. A volume that becomes ready deletes
-   * its namesake, whose id must be `replaces`. This and the next command need the feature `volumes`.
+   * its namesake, whose id must be `replaces`.
    */
   variant('volume-put', {
     ...VolumeChange.properties,
@@ -295,11 +289,10 @@ export const Command = Type.Union([
     others: Type.Optional(listOf(VolumeChange, MAX_MOUNTS)),
   }),
   variant('volume-forget', { id: VolumeId }),
-  /** Applies only if its revision is the next one. Needs the feature `scheduledBackups`. */
+  /** Applies only if its revision is the next one. */
   variant('backup-plan-put', { plan: BackupPlan }),
-  /** Needs the feature `restoredClusters`. */
   variant('restoration-put', { restoration: Restoration }),
-  /** Raises the marks of volumes. Needs the feature `volumeHistory`. */
+  /** Raises the marks of volumes. */
   variant('volume-marks', {
     marks: listOf(Type.Object({ id: VolumeId, mark: moment() }), MAX_CHECKED_VOLUMES),
   }),
@@ -308,10 +301,7 @@ export const Command = Type.Union([
     results: listOf(Type.Object({ id: VolumeId, unsaved: nullable(Unsaved) }), MAX_CHECKED_VOLUMES),
   }),
   variant('call-times', { series: listOf(CallTimes, MAX_CALL_SERIES) }),
-  /**
-   * Moves the schedules, usage accounts and blocks that have advanced beyond `afterMs` back to `atMs`. Needs the
-   * feature `clockSteps`.
-   */
+  /** Moves the schedules, usage accounts and blocks that have advanced beyond `afterMs` back to `atMs`. */
   variant('clock-rewind', { atMs: moment(), afterMs: moment() }),
 ]);
 export type Command = Value<typeof Command>;

@@ -1,6 +1,6 @@
 /**
  * A custom domain is a second host name for a function's URL, an alias's URL or a route set. A grant says which names
- * a tenant may use. Needs the feature `domains`.
+ * a tenant may use.
  *
  * The grants of two tenants never match the same name, and a grant of its tenant matches every domain.
  */

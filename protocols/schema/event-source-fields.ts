@@ -176,10 +176,6 @@ function topicProblem({
     : 'a retry limit and a dead-letter topic need each other, so that no record is lost';
 }
 
-/** Whether the settings need the feature `kafkaOptions`. */
-export const hasKafkaOptions = ({ kafka }: SourceSettings): boolean =>
-  kafka?.startAtMs !== undefined || kafka?.bisect !== undefined;
-
 export function parseBroker(text: string): { readonly host: string; readonly port: number } | null {
   const [, ipv6, name, digits] = /^(?:\[([\da-f:.]+)\]|([\w.-]+)):(\d{1,5})$/i.exec(text) ?? [];
   const host = ipv6 ?? name;

@@ -1,7 +1,4 @@
-/**
- * An event source calls a function with batches of messages from a broker, like Lambda's event source mappings. Needs
- * the feature `eventSources`.
- */
+/** An event source calls a function with batches of messages from a broker, like Lambda's event source mappings. */
 import Type from 'typebox';
 import {
   amount,
@@ -135,7 +132,7 @@ export const EventSource = Type.Object({
   project: nullable(Type.Object({ name: HostLabel, paused: Type.Boolean() })),
   /** Set through Lambda's API. */
   tags: Type.Optional(TagList),
-  /** These two are set when a Kafka source is created, and need the feature `kafkaOptions`. */
+  /** These two are set when a Kafka source is created. */
   origin: Type.Optional(TopicOrigin),
   hasSignedHeaders: Type.Optional(Type.Boolean()),
   createdAtMs: moment(),

@@ -121,7 +121,7 @@ export const Needs = Type.Object({
       description: 'Memory reservation and limit per run, in bytes.',
     }),
   ),
-  /** The default is 1 CPU. A fractional value needs the feature `fractionalCpus`. */
+  /** The default is 1 CPU. */
   cpus: Type.Optional(
     Type.Number({ minimum: 0.01, maximum: 1024, description: 'Reserved CPUs, such as 2 or 0.1.' }),
   ),

@@ -38,10 +38,7 @@ export const StoredFile = Type.Object({
   tenant: TenantName,
   ...BlobRef.properties,
   uploadedAtMs: moment(),
-  /**
-   * Marks the result of a build step whose deployment has not succeeded yet. `key` is a hash of the step's inputs.
-   * Needs the feature `buildCommands`.
-   */
+  /** Marks the result of a build step whose deployment has not succeeded yet. `key` is a hash of the step's inputs. */
   product: Type.Optional(Type.Object({ functionName: FunctionName, stage: name(32), key: Sha256 })),
 });
 export type StoredFile = Value<typeof StoredFile>;

@@ -1,7 +1,6 @@
 /** Logs and statistics of direct invocations. Each node stores its own part. */
 
 import Type from 'typebox';
-import { BlockState } from './budget.ts';
 import { LatencySplit, TargetOutcome, TimingSums } from './call-timing.ts';
 import {
   amount,
@@ -59,7 +58,7 @@ export type LogEntry = Value<typeof LogEntry>;
 
 export const MAX_SEARCH = 256;
 
-/** Selects log entries. Nodes of feature level 3 ignore every field except `after`. */
+/** Selects log entries. */
 export const LogSelection = Type.Object({
   after: whole(),
   sinceMs: Type.Optional(moment()),
@@ -77,9 +76,9 @@ export type LogSelection = Value<typeof LogSelection>;
 export const MAX_GAPS = 256;
 
 export const LogGap = Type.Object({
-  reason: oneOf(['dropped', 'deleted', 'damaged', 'unread', 'not_stored'], {
+  reason: oneOf(['dropped', 'deleted', 'damaged', 'unread'], {
     description:
-      'dropped: the node could not write fast enough, or its disk was full. deleted: by the limits on age and size. damaged: by a crash or a disk fault. unread: the node ran out of time; ask for a shorter range. not_stored: the node runs an older release, which has only recent data.',
+      'dropped: the node could not write fast enough, or its disk was full. deleted: by the limits on age and size. damaged: by a crash or a disk fault. unread: the node ran out of time; ask for a shorter range.',
   }),
   /** The position of the missing entries in the node's log sequence. 0 if the gap covers all entries before `atMs`. */
   sequence: whole(),
@@ -88,7 +87,7 @@ export const LogGap = Type.Object({
 });
 export type LogGap = Value<typeof LogGap>;
 
-/** One node's part of a function's logs. Nodes of feature level 3 send only the entries. */
+/** One node's part of a function's logs. */
 export const NodeLog = Type.Object({
   entries: listOf(LogEntry, MAX_LOG_ENTRIES),
   /** The value to pass as `after` in the next request. */
@@ -185,13 +184,11 @@ export type GuaranteeCounts = Value<typeof GuaranteeCounts>;
 export const MAX_LISTED_PROCESSES = 4096;
 export const ProcessId = name(128, { description: 'Instance id.' });
 
-const UNLESS_UNREAD =
-  'Absent before its process starts, or if its node is of an older version or ran out of time.';
+const UNLESS_UNREAD = 'Absent before its process starts, or if its node ran out of time.';
 const usageFields = {
   finishedCalls: Type.Optional(
     whole({
-      description:
-        'Direct calls and durable runs that it has finished. Absent on a node of an older version.',
+      description: 'Direct calls and durable runs that it has finished.',
     }),
   ),
   memoryBytes: Type.Optional(
@@ -229,7 +226,7 @@ export type ProcessReport = Value<typeof ProcessReport>;
 
 export const MAX_LISTED_VERSIONS = 64;
 
-/** One node's part of a function's statistics. Nodes of feature level 3 send only the intervals. */
+/** One node's part of a function's statistics. */
 export const NodeStats = Type.Object({
   refusals: Type.Optional(Refusals),
   failedResponses: Type.Optional(FailedResponses),
@@ -251,15 +248,13 @@ export const NodeStats = Type.Object({
 });
 export type NodeStats = Value<typeof NodeStats>;
 
-const UNLESS_OLD = 'Null on a node of an older version.';
-
 export const FunctionInstance = Type.Object({
   id: Type.String(),
   version: LogEntry.properties.version,
   state: {
-    ...BlockState,
+    ...ProcessReport.properties.state,
     description:
-      'active: is loading, has a call or is a worker. idle: waits for one. draining: finishes its calls, then stops. releasing: only on nodes of an older version.',
+      'active: is loading, has a call or is a worker. idle: waits for one. draining: finishes its calls, then stops.',
   },
   node: NodeName,
   domain: whole({ description: 'LLC domain.' }),
@@ -267,13 +262,12 @@ export const FunctionInstance = Type.Object({
     description:
       'Ways allocated to its function there; 0 in a best-effort class. `cache` has the ways that it can fill.',
   }),
-  cache: nullable({
+  cache: {
     ...CallCache,
-    description: `What a direct call would get now, or the shared ways if a durable run has used the instance last. ${UNLESS_OLD}`,
-  }),
-  calls: nullable(
-    whole({ description: `Direct calls and durable runs in progress, up to a second ago. ${UNLESS_OLD}` }),
-  ),
+    description:
+      'What a direct call would get now, or the shared ways if a durable run has used the instance last.',
+  },
+  calls: whole({ description: 'Direct calls and durable runs in progress, up to a second ago.' }),
   mode: Mode,
   processType: Type.Optional({ ...ProcessType, description: 'Present for a worker.' }),
   createdAtMs: moment(),
@@ -285,8 +279,7 @@ export const FunctionStats = Type.Object({
   versions: Type.Array(
     Type.Object({ version: LogEntry.properties.version, taskId: TaskId, ...CallSummary.properties }),
     {
-      description:
-        'Versions that had calls or were asked for, newest first. It omits deleted versions, and calls that entered at a node of an older release.',
+      description: 'Versions that had calls or were asked for, newest first. It omits deleted versions.',
     },
   ),
   intervals: Type.Array(Type.Object({ atMs: moment(), ...CallSummary.properties }), {
@@ -297,7 +290,7 @@ export const FunctionStats = Type.Object({
   }),
   cache: Type.Array(CacheCount, {
     description:
-      'Calls by the cache that they had, the most frequent first. It omits calls that reached no process or passed through a node of an older version.',
+      'Calls by the cache that they had, the most frequent first. It omits calls that reached no process.',
   }),
   maxSlowdown: nullable(amount({ description: 'The slowdown target of the requested version.' })),
   latencySplit: Type.Optional(LatencySplit),

@@ -4,7 +4,6 @@
  * belong in VERSION_SETTINGS.
  */
 import Type from 'typebox';
-import type { Feature } from './features.ts';
 import { Command, FunctionName, Needs, name, nullable, type Value } from './fields.ts';
 import { DEFAULT_IDLE_TIMEOUT_MS, DEFAULT_SCALING, Scaling, SERVER_SCALING } from './function.ts';
 import { type FunctionSettings, VERSION_SETTINGS } from './function-settings.ts';
@@ -36,7 +35,6 @@ const START_SETTINGS = {
         kind: 'text',
         help: 'MODULE.FUNCTION, such as app.handler (default: detected)',
       },
-      feature: 'functions',
     },
   ),
   entry: setting(
@@ -44,7 +42,6 @@ const START_SETTINGS = {
     { ...ArchivePath, description: 'The file to start as a plain program.' },
     {
       flag: { usage: '--entry <path>', kind: 'path', help: 'start this file as a plain program' },
-      feature: 'functions',
     },
   ),
   command: setting(
@@ -52,12 +49,11 @@ const START_SETTINGS = {
     { ...Command, description: 'The command that starts a plain program.' },
     {
       flag: { usage: '--command <command>', kind: 'text', help: 'command that starts a plain program' },
-      feature: 'functions',
     },
   ),
 };
 
-const RESIDENT = { feature: 'instances', needsHandler: true } as const;
+const RESIDENT = { needsHandler: true } as const;
 const IDLE_TIMEOUT = secondsSetting(
   'idleTimeoutMs',
   { allowsZero: true, maxMs: 86_400_000, description: 'Time without calls until an instance stops.' },
@@ -119,7 +115,6 @@ const NEEDS_SETTINGS = {
       kind: 'size',
       help: 'memory reservation and limit per run, such as 2GiB (default: the --memory-limit of the node)',
     },
-    feature: 'functions',
   }),
   cpus: setting('cpus', Needs.properties.cpus, {
     flag: {
@@ -127,7 +122,6 @@ const NEEDS_SETTINGS = {
       kind: 'number',
       help: "CPU reservation and limit of a run or instance, such as 2 or 0.1 (default: no limit; a handler's use is measured)",
     },
-    feature: 'functions',
   }),
 };
 
@@ -146,7 +140,6 @@ const TASK_SETTINGS = {
         kind: 'variables',
         help: 'an environment variable, visible to all readers; repeatable',
       },
-      feature: 'functions',
       uploads: true,
     },
   ),
@@ -156,7 +149,6 @@ const TASK_SETTINGS = {
       kind: 'integer',
       help: 'concurrency limit in the cluster (default: unchanged)',
     },
-    feature: 'functions',
   }),
 };
 
@@ -290,10 +282,3 @@ export function configOf({
 /** Returns the entries of `SETTINGS` for which `config` has a value. */
 export const settingsIn = (config: FunctionConfig): typeof SETTINGS =>
   SETTINGS.filter(([key]) => config[key] !== undefined);
-
-/** The features that the cluster needs in order to store these settings. */
-export const featuresOf = (settings: FunctionSettings): readonly Feature[] => [
-  'functions',
-  ...(settings.scaling === undefined ? [] : [RESIDENT.feature]),
-  ...settingsIn(presentAll(VERSION_SETTINGS, settings)).map(([, { feature }]) => feature),
-];

@@ -68,7 +68,6 @@ export const VERSION_SETTINGS = {
         help: 'run a container image: REGISTRY/NAME:TAG, or ./image.tar',
       },
       label: 'image',
-      feature: 'images',
     },
   ),
   image_mode: setting('imageMode', ImageMode, {
@@ -78,7 +77,6 @@ export const VERSION_SETTINGS = {
       help: 'how the image runs (default: server if it exposes a port or deploy builds it without a Lambda runtime, else lambda)',
     },
     label: 'image mode',
-    feature: 'images',
   }),
   serve: setting(
     'serve',
@@ -90,13 +88,11 @@ export const VERSION_SETTINGS = {
         help: "start a web server, such as 'uvicorn app:app --port $PORT'",
       },
       label: 'server',
-      feature: 'servers',
     },
   ),
   port: setting('port', ServerPortNumber, {
     flag: { usage: '--port <n>', kind: 'integer', help: 'the port of a web server that does not read $PORT' },
     label: 'port',
-    feature: 'servers',
   }),
   event_path: setting('eventPath', EventPath, {
     flag: {
@@ -105,7 +101,6 @@ export const VERSION_SETTINGS = {
       help: 'where a web server gets events by POST (default: /)',
     },
     label: 'event path',
-    feature: 'servers',
   }),
   health_path: setting('healthPath', HealthPath, {
     flag: {
@@ -114,7 +109,6 @@ export const VERSION_SETTINGS = {
       help: 'give a web server traffic only while a GET of this path succeeds',
     },
     label: 'health path',
-    feature: 'backgroundWork',
   }),
   static: setting('static', SiteDirectory, {
     flag: {
@@ -123,7 +117,6 @@ export const VERSION_SETTINGS = {
       help: 'serve the files of this directory, such as dist or .',
     },
     label: 'static site',
-    feature: 'staticSites',
   }),
   static_fallback: setting('staticFallback', SiteFallback, {
     flag: {
@@ -132,7 +125,6 @@ export const VERSION_SETTINGS = {
       help: 'serve this page for unknown paths, such as index.html',
     },
     label: 'fallback page',
-    feature: 'staticSites',
   }),
   fetch: setting(
     'fetch',
@@ -150,7 +142,6 @@ export const VERSION_SETTINGS = {
         help: 'serve Fetch handlers: a module, api, netlify/functions, or a file such as wrangler.toml',
       },
       label: 'Fetch handlers',
-      feature: 'fetchHandlers',
     },
   ),
   always_on: setting(
@@ -166,7 +157,6 @@ export const VERSION_SETTINGS = {
         helpOff: 'freeze idle instances',
       },
       label: 'always on',
-      feature: 'backgroundWork',
       needsHandler: true,
     },
   ),
@@ -179,7 +169,6 @@ export const VERSION_SETTINGS = {
       },
       label: 'process types',
       show: showByType,
-      feature: 'backgroundWork',
     }),
     stored: { key: 'processes' as const, schema: StoredCommands },
     store: storeByType<string>,
@@ -194,7 +183,6 @@ export const VERSION_SETTINGS = {
       },
       label: 'scale',
       show: showByType,
-      feature: 'backgroundWork',
     }),
     stored: { key: 'scale' as const, schema: StoredCounts },
     store: storeByType<number>,
@@ -209,7 +197,6 @@ export const VERSION_SETTINGS = {
       },
       label: 'volumes',
       show: (texts) => texts.join(', '),
-      feature: 'volumes',
     }),
     stored: { key: 'volumes' as const, schema: StoredMounts },
     store: (texts: readonly string[]) => texts.map(parseMount),
@@ -218,16 +205,7 @@ export const VERSION_SETTINGS = {
   runtime: setting('runtime', RuntimeName, {
     flag: { usage: '--runtime <name>', kind: 'text', help: 'such as python3.13, nodejs22.x or java21' },
     label: 'runtime',
-    feature: 'runtimeVersions',
     changesProgram: true,
-  }),
-  runtime_revision: setting('runtimeRevision', RuntimeRevision, {
-    flag: {
-      usage: '--runtime-revision <n>',
-      kind: 'integer',
-      help: 'select the runtime behaviour of a release (default: unchanged, or the latest for a new function)',
-    },
-    feature: 'runtimeRevisions',
   }),
   build: setting(
     'build',
@@ -244,7 +222,6 @@ export const VERSION_SETTINGS = {
         help: "build the code on the cluster, such as 'go build -o server'",
       },
       label: 'build',
-      feature: 'buildCommands',
     },
   ),
   build_secrets: setting(
@@ -259,7 +236,6 @@ export const VERSION_SETTINGS = {
         help: 'give this secret or secret variable to the build; repeatable',
       },
       label: 'build secrets',
-      feature: 'buildCommands',
     },
   ),
   release: setting(
@@ -276,7 +252,6 @@ export const VERSION_SETTINGS = {
         help: 'run this before each new version goes live, such as a migration',
       },
       label: 'release',
-      feature: 'oneOffCommands',
     },
   ),
   args: setting(
@@ -294,7 +269,6 @@ export const VERSION_SETTINGS = {
         help: "arguments of a plain program, such as '{size} {input.data}'",
       },
       label: 'arguments',
-      feature: 'functions',
       uploads: true,
       changesProgram: true,
     },
@@ -309,7 +283,6 @@ export const VERSION_SETTINGS = {
         help: 'event field, or input.NAME, that gives the input size',
       },
       label: 'size from',
-      feature: 'functions',
       uploads: true,
       changesProgram: true,
     },
@@ -326,7 +299,6 @@ export const VERSION_SETTINGS = {
         help: 'accept only input files with these names; repeatable',
       },
       label: 'inputs',
-      feature: 'functions',
       uploads: true,
     },
   ),
@@ -337,7 +309,6 @@ export const VERSION_SETTINGS = {
       help: 'collect this file or directory after each run; repeatable',
     },
     label: 'outputs',
-    feature: 'functions',
     uploads: true,
   }),
   time_limit_seconds: secondsSetting(
@@ -354,7 +325,6 @@ export const VERSION_SETTINGS = {
         help: 'time limit of its calls and runs, such as 10m (default: the --time-limit-ms of the node)',
       },
       label: 'time limit',
-      feature: 'functions',
       uploads: true,
     },
   ),
@@ -373,7 +343,6 @@ export const VERSION_SETTINGS = {
         help: 'time between SIGTERM and SIGKILL, such as 10s',
       },
       label: 'grace period',
-      feature: 'functions',
       uploads: true,
     },
   ),
@@ -385,7 +354,6 @@ export const VERSION_SETTINGS = {
       helpOff: 'disable network access on all nodes',
     },
     label: 'network',
-    feature: 'functions',
     uploads: true,
   }),
   calls: setting('calls', Callees, {
@@ -396,7 +364,6 @@ export const VERSION_SETTINGS = {
     },
     label: 'may call',
     show: (names) => names.join(', '),
-    feature: 'functionIdentity',
   }),
   callers: setting('callers', AcceptedCallers, {
     flag: {
@@ -406,7 +373,6 @@ export const VERSION_SETTINGS = {
     },
     label: 'accepts',
     show: (names) => names.join(', '),
-    feature: 'functionIdentity',
     needsHandler: true,
   }),
   max_slowdown: setting(
@@ -423,7 +389,6 @@ export const VERSION_SETTINGS = {
         help: 'slowdown target: gives calls CPU priority, and a cache partition or cache time sharing',
       },
       label: 'max slowdown',
-      feature: 'callGuarantees',
     },
   ),
   event_retries: setting('eventRetries', EventRetries, {
@@ -433,7 +398,6 @@ export const VERSION_SETTINGS = {
       help: 'retry a failed asynchronous event 0 to 2 times',
     },
     label: 'event retries',
-    feature: 'asyncEvents',
   }),
   event_max_age_seconds: setting('eventMaxAgeSeconds', EventMaxAgeSeconds, {
     flag: {
@@ -442,7 +406,6 @@ export const VERSION_SETTINGS = {
       help: 'fail an asynchronous event that waits longer, up to 6h',
     },
     label: 'event max age',
-    feature: 'asyncEvents',
   }),
   on_success: setting(
     'onSuccess',
@@ -454,7 +417,6 @@ export const VERSION_SETTINGS = {
         help: 'send the results of asynchronous events to a function or SQS queue',
       },
       label: 'on success',
-      feature: 'asyncEvents',
     },
   ),
   on_failure: setting(
@@ -467,7 +429,6 @@ export const VERSION_SETTINGS = {
         help: 'send failed events and their errors to a function or SQS queue',
       },
       label: 'on failure',
-      feature: 'asyncEvents',
     },
   ),
   dead_letter_queue: setting(
@@ -480,7 +441,6 @@ export const VERSION_SETTINGS = {
         help: 'send failed events, unchanged, to an SQS queue',
       },
       label: 'dead letters',
-      feature: 'asyncEvents',
     },
   ),
   url: setting(
@@ -492,7 +452,6 @@ export const VERSION_SETTINGS = {
     {
       flag: { usage: '--url <access>', kind: 'choice', help: 'serve the handler at a function URL' },
       label: 'url',
-      feature: 'lambda',
       needsHandler: true,
     },
   ),
@@ -506,7 +465,6 @@ export const VERSION_SETTINGS = {
         help: 'make the URL call this alias, not the newest version',
       },
       label: 'url alias',
-      feature: 'projectUrls',
       needsHandler: true,
     },
   ),
@@ -517,7 +475,6 @@ export const VERSION_SETTINGS = {
       help: "event format of the URL; 1.0 is that of API Gateway's REST APIs (default: 2.0)",
     },
     label: 'url payload',
-    feature: 'routes',
     needsHandler: true,
   }),
   url_cors: {
@@ -528,7 +485,6 @@ export const VERSION_SETTINGS = {
         help: `CORS settings of the URL, such as '{"allow_origins": ["*"]}'`,
       },
       label: 'url CORS',
-      feature: 'routes',
       needsHandler: true,
     }),
     stored: { key: 'urlCors' as const, schema: Cors },
@@ -541,5 +497,7 @@ export const FunctionSettings = Type.Object({
   ...storedFields(VERSION_SETTINGS),
   /** If absent, DEFAULT_SCALING applies. */
   scaling: Type.Optional(Scaling),
+  /** Stored by releases up to 0.7.1, and without effect. Dropping it would change the state's checksum. */
+  runtimeRevision: Type.Optional(RuntimeRevision),
 });
 export type FunctionSettings = Value<typeof FunctionSettings>;

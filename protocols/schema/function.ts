@@ -68,15 +68,15 @@ export const Handler = Type.Object({
   }),
   file: Type.String({ maxLength: 1024, pattern: PLAIN_PATH, description: 'Module path in the bundle.' }),
   name: name(255, { description: "Name of the function in the handler's module." }),
-  /** The shell command of a web server. This field and the following fields need the feature `servers`. */
+  /** The shell command of a web server. */
   command: Type.Optional(Command),
   /** The language of the interpreter that the command starts, if the command clearly names an interpreter. */
   language: Type.Optional(Runtime),
   port: Type.Optional(ServerPortNumber),
   eventPath: Type.Optional(EventPath),
-  /** A static site has this in place of a command. It needs the feature `staticSites`. */
+  /** A static site has this in place of a command. */
   site: Type.Optional(Type.Object({ directory: SiteDirectory, fallback: Type.Optional(SiteFallback) })),
-  /** Fetch handlers have this in place of a command. It needs the feature `fetchHandlers`. */
+  /** Fetch handlers have this in place of a command. */
   fetch: Type.Optional(FetchPlan),
 });
 export type Handler = Value<typeof Handler>;
@@ -91,10 +91,7 @@ export const HandlerException = Type.Object(
 );
 export type HandlerException = Value<typeof HandlerException>;
 
-/**
- * The platforms of a node's default Python and Node interpreters. Masters below feature level 4 use them for
- * placement.
- */
+/** The platforms of a node's default Python and Node interpreters. */
 export const Platforms = Type.Object({ python: Type.Optional(Platform), node: Type.Optional(Platform) });
 
 /** Installed dependencies for one platform, as a gzipped tar archive. */
@@ -133,15 +130,12 @@ export const Deployment = Type.Object({
   /** Null for a plain program, which is started by the task's command. */
   handler: nullable(Handler),
   dependencies: nullable(Dependencies),
-  /** The required interpreter version. If absent, each node uses its default. Needs the feature `runtimeVersions`. */
+  /** The required interpreter version. If absent, each node uses its default. */
   interpreter: Type.Optional(InterpreterRequirement),
   /** The container image that is the sandbox's root file system. If it is present, the handler's `file` is ignored. */
   image: Type.Optional(Image),
-  /** Needs the feature `runtimeRevisions`. */
   revision: Type.Optional(RuntimeRevision),
-  /** Needs the feature `buildCommands`. */
   built: Type.Optional(CodeBuild),
-  /** Needs the feature `runtimeFallbacks`. */
   layerCopies: Type.Optional(LayerCopies),
 });
 export type Deployment = Value<typeof Deployment>;
@@ -163,7 +157,7 @@ export const wantsLayer = (of: { readonly deployment?: Deployment | undefined })
   hasBehaviour(of, 'writableLayer') &&
   (isServer(of) || (of.deployment?.image !== undefined && of.deployment.handler === null));
 
-/** The directory of a bundle that holds the function's merged Lambda layers. It needs the feature `layers`. */
+/** The directory of a bundle that holds the function's merged Lambda layers. */
 export const LAYERS_DIRECTORY = '.fsched-layers';
 
 /** File names in the working directory of a build run. */
@@ -173,14 +167,14 @@ export const CODE_FILE = 'fsched-code.tar.gz';
 
 /**
  * `resolve` produces LOCK_FILE. `install` takes LOCK_FILE as its input and produces ENVIRONMENT_FILE. `build` executes
- * the run's command and produces CODE_FILE; it needs the feature `buildCommands`.
+ * the run's command and produces CODE_FILE.
  */
 export const BuildStep = Type.Object({
   stage: oneOf(['resolve', 'install', 'build']),
   runtime: Runtime,
   /** The platform to build for. A node with another platform refuses the step. */
   platform: Platform,
-  /** The only directory that the stage `build` stores. It needs the feature `staticSites`. */
+  /** The only directory that the stage `build` stores. */
   site: Type.Optional(SiteDirectory),
 });
 export type BuildStep = Value<typeof BuildStep>;

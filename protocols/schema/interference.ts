@@ -1,6 +1,6 @@
 /**
  * The measurement of a handler beside neighbours: programs on other cores of its LLC domain. A trial is one timed warm
- * call, and a round has one trial in each condition. All of this needs the feature `interference`.
+ * call, and a round has one trial in each condition.
  */
 import Type from 'typebox';
 import { amount, listOf, nullable, oneOf, type Value, whole } from './fields.ts';

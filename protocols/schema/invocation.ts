@@ -1,6 +1,4 @@
-/**
- * Direct invocations: calls that go from any node to a running function instance, without a commit to the Raft log.
- */
+/** Direct invocations: calls that go from any node to a running function instance, without a commit to the Raft log. */
 import Type from 'typebox';
 import { Qualifier } from './alias.ts';
 import type { CallStream } from './call-stream.ts';
@@ -36,7 +34,7 @@ export const Call = Type.Object({
   /** Present if a function has made the call. */
   callers: Type.Optional(CallChain),
   wantsLogTail: Type.Optional(Type.Boolean()),
-  /** Asks the receiver to pass the call on to this node. An older release treats the call as its own instead. */
+  /** Asks the receiver to pass the call on to this node. */
   relay: Type.Optional(Type.Object({ node: NodeId, timeLimitMs: TimeLimitMs })),
 });
 /** A direct call. `stream` is never encoded: between nodes, a call with a stream uses the protocol in ../stream/. */
@@ -106,14 +104,13 @@ const executed = {
   /** Present for the first call of a process: how long the process took to start and load the handler. */
   coldStartMs: Type.Optional(amount()),
   logTail: Type.Optional(bytes(LOG_TAIL_BYTES)),
-  /** The call's cache allocation. Absent if the call never reached a process, or if the node has feature level 3. */
+  /** The call's cache allocation. Absent if the call never reached a process. */
   cache: Type.Optional(FinishedCache),
   /**
    * How many simultaneous calls of the function the node can usefully serve. If absent, the node can serve as many
    * calls as its allowed number of processes permits.
    */
   capacity: Type.Optional(whole({ minimum: 1 })),
-  /** Absent if the node runs an older release. */
   load: Type.Optional(HostLoad),
   /** Present if the call was sampled. */
   timing: Type.Optional(CallTiming),

@@ -1,4 +1,4 @@
-/** What Lambda's management API stores beside versions and aliases. Needs the feature `lambdaManagement`. */
+/** What Lambda's management API stores beside versions and aliases. */
 
 import Type from 'typebox';
 import { AliasName, AliasRevision } from './alias.ts';
@@ -99,7 +99,7 @@ export const LambdaResource = Type.Object({
   tags: TagList,
   url: nullable(UrlConfig),
   statements: listOf(Statement, MAX_STATEMENTS),
-  /** Absent if there are none. Needs the feature `asyncEvents`. */
+  /** Absent if there are none. */
   eventConfigs: Type.Optional(listOf(QualifiedEventConfig, MAX_EVENT_CONFIGS)),
 });
 export type LambdaResource = Value<typeof LambdaResource>;
@@ -116,7 +116,7 @@ export function urlAccessOf({ url, statements }: LambdaResource): 'public' | 'to
 
 /**
  * Makes a command fail with `STALE` unless this is the function's newest version. Null requires that the function does
- * not exist. Needs the feature `conditionalChanges`.
+ * not exist.
  */
 export const IfNewest = Type.Optional(nullable(TaskId));
 

@@ -29,7 +29,7 @@ export type NewMember = Value<typeof NewMember>;
 
 export const MAX_MACHINE_RANGES = 256;
 
-/** The addresses of a member's machine, whether or not the mesh uses them. Needs the feature `memberAddresses`. */
+/** The addresses of a member's machine, whether or not the mesh uses them. */
 export const MachineAddresses = Type.Object({
   /** Addresses and CIDR ranges. They contain all public addresses, and some private ones. */
   ranges: listOf(name(64), MAX_MACHINE_RANGES),

@@ -92,11 +92,8 @@ const MAX_CHUNK_BYTES = 7 * 1024 ** 2;
 /** A checkpoint lists all voters and learners. */
 const MAX_CHECKPOINT_BYTES = 1024 ** 2;
 
-/**
- * The term of the master that sends a request to a node. Older masters omit it, and are identified only by their
- * connection.
- */
-const order = { masterTerm: Type.Optional(Term) };
+/** The term of the master that sends a request to a node. */
+const order = { masterTerm: Term };
 
 /** A node that asks for admission, and the highest feature level that it supports (absent at level 1). */
 const applicant = { member: NewMember, featureLevel: Type.Optional(FeatureLevel) };
@@ -113,10 +110,7 @@ export const ControlRequest = Type.Union([
   variant('started', StartedNotice.properties),
   /** To the master: an attempt has finished. */
   variant('report', { report: AttemptReport }),
-  /**
-   * To the master: the sender ended an attempt because it is shutting down. An older master cannot decode this, and
-   * instead treats the attempt like an attempt on a lost node.
-   */
+  /** To the master: the sender ended an attempt because it is shutting down. */
   variant('given-back', Fence.properties),
   /** To a node. `dispatch.term` is the term in which the run was assigned, possibly by an earlier master. */
   variant('dispatch', { dispatch: Dispatch, ...order }),
@@ -135,16 +129,14 @@ export const ControlRequest = Type.Union([
   variant('held', order),
   /** To a node: return the output of a running attempt, from `offset` on. */
   variant('output', { runId: RunId, attempt: Attempt, stream: OutputStream, offset: whole(), ...order }),
-  /** From the master to any member: change the log level. Older versions cannot decode this. */
+  /** From the master to any member: change the log level. */
   variant('log-level', { level: LogLevel, ...order }),
   /**
    * To a daemon that is refused because an older daemon already uses the same peer key: the addresses of the older
-   * daemon. The message is sent only to peers that report their start time, because older versions cannot decode it.
+   * daemon.
    */
   variant('twin', { addresses: Addresses }),
-  /**
-   * To the master, from a node that routes direct calls. This and the following requests need the feature `instances`.
-   */
+  /** To the master, from a node that routes direct calls. */
   variant('instance-load', LoadReport.properties),
   /** To the master, from a block's node: requests the block's secrets, limits and ways. */
   variant('instance-order', BlockFence.properties),
@@ -152,27 +144,25 @@ export const ControlRequest = Type.Union([
   variant('instance-released', BlockFence.properties),
   /** To the master: the sending node cannot start the block's process. */
   variant('instance-unfit', { ...BlockFence.properties, reason: sentence() }),
-  /** To the master, which responds with `ok` if it has ejected the sender for this version. Needs the feature `ejections`. */
+  /** To the master, which responds with `ok` if it has ejected the sender for this version. */
   variant('instance-condition', { taskId: TaskId, ...SiteCondition.properties }),
-  /** To the master, every second: the state of the sender's workers. Needs the feature `workHealth`. */
+  /** To the master, every second: the state of the sender's workers. */
   variant('instance-workers', { workers: listOf(WorkerReport, MAX_REPORTED) }),
-  /** To the master, which responds with `ok` once the version has loaded or failed to. Needs the feature `reloads`. */
+  /** To the master, which responds with `ok` once the version has loaded or failed to. */
   variant('version-reload', { taskId: TaskId }),
-  /** From the master. Needs the feature `volumes`. */
+  /** From the master. */
   variant('volume', VolumeRequest.properties),
-  /** From the master. Needs the feature `volumeHistory`. */
+  /** From the master. */
   variant('volume-check', VolumeCheck.properties),
-  /** To any member. Needs the feature `volumes`. */
+  /** To any member. */
   variant('ephemeral-files', { taskIds: listOf(TaskId, EPHEMERAL_LIMITS.versions) }),
-  /** To any member. Needs the feature `serverPorts`. */
+  /** To any member. */
   variant('server-ports', { taskId: TaskId }),
-  /** To any member. Needs the feature `gunicornTimeouts`. */
+  /** To any member. */
   variant('gunicorn-timeout', { taskId: TaskId }),
-  /** Needs the feature `observations`. */
   variant('footprint-sample', ReportedSample.properties),
   /**
    * From the master: preload a version. The receiver responds once the load has a result, or after one second at most.
-   * Needs the feature `verifiedDeploys`.
    */
   variant('version-load', PreloadRequest.properties),
   /** To any member: return the log entries that the member has retained for the task's function. */
@@ -186,15 +176,12 @@ export const ControlRequest = Type.Union([
     only: Type.Optional(listOf(TaskId, 2)),
     range: Type.Optional(StatsRange),
   }),
-  /**
-   * To any member: return a summary of its direct calls. Nodes of feature level 3 reset the stream for this and the
-   * next two requests. Releases before 0.7.0 ignore `onlyTallies`.
-   */
+  /** To any member: return a summary of its direct calls. */
   variant('call-overview', { ...ofTenant, onlyTallies: Type.Optional(Type.Literal(true)) }),
-  /** To any member. One of an earlier release refuses it. */
+  /** To any member. */
   variant('call-outcomes', OutcomeRequest.properties),
   variant('process-list', ofTenant),
-  /** To any member. Needs the feature `cpuUsage`. */
+  /** To any member. */
   variant('tenant-memory', {}),
   /** From the master: stop a process. The response is a `process-list` with the killed process, if there was one. */
   variant('process-stop', { id: ProcessId, ...ofTenant }),
@@ -202,7 +189,7 @@ export const ControlRequest = Type.Union([
   variant('await-applied', { index: whole() }),
   /** To any member: admit one call link from a gateway of the sender. */
   variant('call-link', { kind: LinkKind }),
-  /** To the master: the sender's consumers of event sources. Needs the feature `eventSources`. */
+  /** To the master: the sender's consumers of event sources. */
   variant('source-sync', {
     reports: listOf(ConsumerReport, MAX_CONSUMERS),
     isLeaving: Type.Boolean(),
@@ -234,7 +221,7 @@ export const ControlResponse = Type.Union([
     bytes: whole(),
     chunk: bytes(MAX_CHUNK_BYTES),
   }),
-  /** `upMs` is the daemon's uptime. Older versions omit it. */
+  /** `upMs` is the daemon's uptime. */
   variant('held', { attempts: listOf(HeldAttempt, MAX_HELD), upMs: Type.Optional(whole()) }),
   variant('output', { bytes: bytes(MAX_OUTPUT_BYTES), ended: Type.Boolean() }),
   variant('instance-load', { shortages: listOf(Shortage, MAX_REPORTED) }),

@@ -1,5 +1,5 @@
 /**
- * What live work reveals about its use of the cache. It needs the feature `observations`.
+ * What live work reveals about its use of the cache.
  *
  *     footprint    the bytes of the memory pages that a program touches in some amount of CPU time
  *     sample       the growth of one process's footprint, from a random moment on
@@ -56,7 +56,7 @@ export const Footprint = Type.Object({
   isPartial: Type.Optional(Type.Literal(true)),
   /** Set if the program often touches far more between samples than in them. Its pressure is unknown then. */
   hasUnseen: Type.Optional(Type.Literal(true)),
-  /** Set if many samples are mostly huge pages. Needs the feature `hugePages`. */
+  /** Set if many samples are mostly huge pages. */
   hasHugePages: Type.Optional(Type.Literal(true)),
   counted: Type.Optional(Counted),
 });

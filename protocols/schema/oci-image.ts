@@ -49,7 +49,7 @@ export const ImageVariant = Type.Object({
   /** Environment variables, each as NAME=VALUE. */
   environment: Words,
   workingDirectory: Type.String({ maxLength: 1024, pattern: '^/[^\\u0000]*$' }),
-  /** USER, which selects the home directory. Needs the feature `runtimeRevisions`. */
+  /** USER, which selects the home directory. */
   user: Type.Optional(Type.String({ maxLength: 256 })),
   /** Exposed TCP ports, ascending. */
   ports: listOf(whole({ minimum: 1, maximum: 65_535 }), 64),
@@ -59,8 +59,8 @@ export type ImageVariant = Value<typeof ImageVariant>;
 export const Architectures = listOf(ImageVariant.properties.architecture, 8);
 
 /**
- * A function's container image. Needs the feature `images`. The task's file is the image archive or, for an image from
- * a registry, the manifest that the digest names.
+ * A function's container image. The task's file is the image archive or, for an image from a registry, the manifest
+ * that the digest names.
  */
 export const Image = Type.Object({
   /** The registry that the image comes from. Absent for an uploaded archive. */
@@ -81,7 +81,7 @@ export const Image = Type.Object({
   handler: Type.Optional(name(1280)),
   /**
    * The variants whose layers were pulled from the registry by the image's owner, and are in the blob store. Only
-   * these layers may be read from there. Needs the feature `storedImages`.
+   * these layers may be read from there.
    */
   stored: Type.Optional(Architectures),
 });

@@ -6,8 +6,6 @@ import { fail, type Outcome, succeed } from './outcome.ts';
 export interface Option<S extends TSchema, Request extends TProperties, Response extends TProperties> {
   /** The schema of the value in the log. An option at its default value is omitted from the log. */
   readonly stored: S;
-  /** The feature level that introduced the option. */
-  readonly level: number;
   /** The option's fields in a REST request. Errors refer to the option by the name of the first field. */
   readonly request: Request;
   parse(body: Static<TObject<Request>>, nowMs: number): Outcome<Value<S> | undefined, string>;
@@ -30,20 +28,18 @@ export const NOT_SHOWN = { response: {}, present: () => ({}) };
 interface Field<Name extends string> {
   /** The REST name. */
   readonly name: Name;
-  readonly level: number;
   readonly description: string;
 }
 
 /** Declares a run option that has one REST field. */
 function single<Name extends string, S extends TSchema, In extends TSchema, Out extends TSchema>(
-  { name, level, description }: Field<Name>,
+  { name, description }: Field<Name>,
   schemas: { readonly stored: S; readonly request: In; readonly response: Out },
   parse: (given: Static<In>, nowMs: number) => Outcome<Value<S> | undefined, string>,
   present: (value: Value<S> | undefined) => Static<Out>,
 ): Option<S, Record<Name, Type.TOptional<In>>, Record<Name, Out>> {
   return {
     stored: schemas.stored,
-    level,
     request: { [name]: Type.Optional<TSchema>({ ...schemas.request, description }) } as Record<
       Name,
       Type.TOptional<In>

@@ -5,9 +5,6 @@ import { isProblemCode, PROBLEMS, type ProblemCode } from './problem-codes.ts';
 import { DEFAULT_TENANT, isWithin, type QualifiedName, TenantName } from './tenant.ts';
 import { shortened } from './text.ts';
 
-/** In the log, `id` and these kinds need the feature `problemCodes`. */
-export const NEWER_KINDS = ['domain', 'routes', 'cluster'] as const;
-
 const MAX_SUBJECT_LENGTH = 255;
 
 /** What has a problem. */
@@ -22,7 +19,9 @@ export const Subject = Type.Object({
     'node',
     'backup',
     'certificate',
-    ...NEWER_KINDS,
+    'domain',
+    'routes',
+    'cluster',
   ]),
   tenant: nullable({ ...TenantName, description: 'Null for what belongs to the whole cluster.' }),
   name: nullable(

@@ -1,4 +1,4 @@
-/** A project is a set of functions, routes and schedules that are deployed together. Needs the feature `projects`. */
+/** A project is a set of functions, routes and schedules that are deployed together. */
 
 import Type from 'typebox';
 import { Alias, AliasRevision } from './alias.ts';
@@ -51,8 +51,8 @@ export const PROJECT_COMMANDS = [
     /** All of the project's event sources. Absent if it has none. */
     eventSources: Type.Optional(listOf(EventSource, MAX_EVENT_SOURCES)),
     /**
-     * The revisions that `aliases` and `eventSources` replace, in their order, or null for a new one. The command fails
-     * with `STALE` if one differs. Needs the feature `conditionalChanges`.
+     * The revisions that `aliases` and `eventSources` replace, in their order, or null for a new one. The command
+     * fails with `STALE` if one differs.
      */
     ifRevisions: Type.Optional(
       Type.Object({

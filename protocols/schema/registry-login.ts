@@ -1,4 +1,4 @@
-/** A tenant's credentials for an image registry. They need the feature `images`. */
+/** A tenant's credentials for an image registry. */
 import Type from 'typebox';
 import { moment, type Value } from './fields.ts';
 import { RegistryName } from './oci-image.ts';

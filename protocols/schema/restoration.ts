@@ -53,7 +53,6 @@ export const NodeOptions = Type.Object(
 );
 export type NodeOptions = Value<typeof NodeOptions>;
 
-/** Needs the feature `restoredClusters`. */
 export const Restoration = Type.Object({
   /**
    * A `copy` tells no monitor, because the original may still run, until its owner makes it the `real` one. A

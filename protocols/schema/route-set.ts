@@ -1,10 +1,7 @@
-/**
- * A route set maps the requests for one host name to functions, as an API Gateway does. Needs the feature `routes`.
- */
+/** A route set maps the requests for one host name to functions, as an API Gateway does. */
 import Type from 'typebox';
 import { Authorizer, AuthorizerName, authorizerProblem, Scopes, verifiesJwts } from './authorizer.ts';
 import { Cors, corsProblem } from './cors.ts';
-import type { Feature } from './features.ts';
 import { FunctionName, listOf, moment, name, oneOf, type Value } from './fields.ts';
 import { HostLabel, PayloadFormat } from './function-url.ts';
 import { TenantName } from './tenant.ts';
@@ -24,9 +21,7 @@ export const Route = Type.Object({
   functionName: { ...FunctionName, description: 'The function to call: NAME, NAME@VERSION or NAME@ALIAS.' },
   payload: PayloadFormat,
   access: oneOf(['token', 'public'], { description: 'Who may call: callers with a token, or anyone.' }),
-  /**
-   * CORS settings for this path's preflight requests. Other responses are unchanged, as in an API Gateway REST API.
-   */
+  /** CORS settings for this path's preflight requests. Other responses are unchanged, as in an API Gateway REST API. */
   preflight: Type.Optional(Cors),
   /** The route's `access` is then `token`, so code that knows no authorizers admits only fsched's own credentials. */
   authorizer: Type.Optional({
@@ -49,7 +44,6 @@ export const RouteSet = Type.Object({
   stage: Type.Optional(
     name(128, { description: 'The `requestContext.stage` of 1.0 events. It is never part of the path.' }),
   ),
-  /** Needs the feature `projectUrls`. */
   stageVariables: Type.Optional(
     Type.Record(Type.String(), Type.String({ maxLength: 512 }), {
       maxProperties: 100,
@@ -61,7 +55,6 @@ export const RouteSet = Type.Object({
       description: 'Content types, such as image/*, whose request bodies are always base64 in 1.0 events.',
     }),
   ),
-  /** Needs the feature `authorizers`. */
   authorizers: Type.Optional(listOf(Authorizer, MAX_ROUTES)),
   updatedAtMs: moment(),
 });
@@ -90,12 +83,6 @@ export const segmentsOf = (path: string): readonly Segment[] =>
     if (parameter === undefined) return { type: 'literal', text };
     return { type: plus ? 'greedy' : 'parameter', name: parameter };
   });
-
-/** The feature that storing a route set needs, if its settings are newer than route sets. */
-export function newestFeatureOf(set: Pick<RouteSet, 'authorizers' | 'stageVariables'>): Feature | undefined {
-  if (set.authorizers?.some(({ jwksUri, headerClaims }) => jwksUri ?? headerClaims)) return 'keySetUrls';
-  return set.authorizers ? 'authorizers' : set.stageVariables && 'projectUrls';
-}
 
 /** The functions that a route set calls, each with the name of the route or authorizer that calls it. */
 export const calleesOf = ({ routes, authorizers = [] }: Pick<RouteSet, 'routes' | 'authorizers'>) => [

@@ -21,7 +21,6 @@ const MAX_AFTER = 1000;
 const DAY_SECONDS = 86_400;
 
 const after = option({
-  level: 1,
   stored: Type.Object({
     runId: RunId,
     /** Whether all the runs that this run waits for have to succeed. */
@@ -52,7 +51,6 @@ const after = option({
 });
 
 const retry = option({
-  level: 1,
   stored: Type.Object({
     times: whole({ minimum: 1, maximum: MAX_RETRIES }),
     backoffMs: whole({ maximum: DAY_SECONDS * 1000 }),
@@ -106,7 +104,6 @@ export const toNeeds = (body: { readonly memory_bytes?: number; readonly cpus?: 
 });
 
 const needs = option({
-  level: 1,
   stored: Needs,
   request: { memory_bytes: Needs.properties.memoryBytes, cpus: Needs.properties.cpus },
   parse: (body) => succeed((body.memory_bytes ?? body.cpus) === undefined ? undefined : toNeeds(body)),
@@ -127,18 +124,16 @@ const needs = option({
 /** All run options, keyed by their field name in the replicated log. */
 export const RUN_OPTIONS = {
   priority: integerOption(
-    { name: 'priority', level: 1, description: "Among a tenant's runs, higher priorities start first." },
+    { name: 'priority', description: "Among a tenant's runs, higher priorities start first." },
     -MAX_PRIORITY,
     MAX_PRIORITY,
   ),
   startByMs: deadlineOption({
     name: 'start_by',
-    level: 1,
     description: 'The run times out if it has not started by this time.',
   }),
   finishByMs: deadlineOption({
     name: 'finish_by',
-    level: 1,
     description: 'The run is stopped and times out if it has not finished by this time.',
   }),
   after,
@@ -146,24 +141,20 @@ export const RUN_OPTIONS = {
   needs,
   requires: labelsOption({
     name: 'requires',
-    level: 1,
     description: 'Labels that the node must have (`fsched start --label`).',
   }),
   prefers: labelsOption({
     name: 'prefers',
-    level: 1,
     description: 'Prefer the node with most of these labels, among those with free capacity.',
   }),
   spread: flagOption({
     name: 'spread',
-    level: 1,
     description:
       'Prefer the node with the fewest spread runs of this function version, among those with free capacity.',
   }),
   race: {
     ...flagOption({
       name: 'race',
-      level: 1,
       description:
         'Allow a speculative attempt on another node when the run takes much longer than expected. The first success is the result. Only for programs that are safe to run twice.',
     }),

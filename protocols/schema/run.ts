@@ -282,27 +282,24 @@ export const RunChoice = Type.Object(
 export type RunChoice = Value<typeof RunChoice>;
 
 export const Assignment = Type.Object({
-  /**
-   * The id of the run's lane: a node's queue of runs that share one reservation and execute one at a time. Needs the
-   * feature `pipelining`.
-   */
+  /** The id of the run's lane: a node's queue of runs that share one reservation and execute one at a time. */
   lane: Type.Optional(RunId),
   node: NodeId,
   domain: DomainId,
   ways: Ways,
   /**
    * The choice of how many cache ways the run gets in this placement. It replaces `spec.choice`, which may have been
-   * made for another cache. Needs the feature `cachePlacement`.
+   * made for another cache.
    */
   choice: Type.Optional(RunChoice),
-  /** The CPUs that the run reserves, overriding the amount that its spec implies. Needs the feature `budgets`. */
+  /** The CPUs that the run reserves, overriding the amount that its spec implies. */
   cpus: Type.Optional(amount({ maximum: 1 })),
   term: Term,
   attempt: Attempt,
   atMs: moment(),
-  /** Why this node was chosen. Needs the feature `reasonCodes`. */
+  /** Why this node was chosen. */
   explanation: Type.Optional(Explanation),
-  /** Why this node was chosen, as text. Written only if the cluster lacks the feature `reasonCodes`. */
+  /** Why this node was chosen, as text. Only in runs from before feature level 3. */
   reason: Type.Optional(sentence()),
 });
 /** Where a run is placed. `term` and `attempt` identify the assignment, so that stale messages can be refused. */
@@ -330,12 +327,9 @@ export const RunSpec = Type.Object({
    * Replaces `parameters` when the run finishes, so that thousands of retained runs do not keep their full parameters.
    */
   droppedParameters: nullable(Type.Object({ bytes: whole(), sha256: Sha256 })),
-  /**
-   * An event that is too large for `parameters`, and which `droppedParameters` describes from the start. Needs the
-   * feature `asyncEvents`.
-   */
+  /** An event that is too large for `parameters`, and which `droppedParameters` describes from the start. */
   eventBlob: Type.Optional(BlobRef),
-  /** Present if no caller waits for the run. Needs the feature `asyncEvents`. */
+  /** Present if no caller waits for the run. */
   asyncEvent: Type.Optional(AsyncEvent),
   /** The run's own secrets. They override the task's secrets of the same name. */
   secrets: SealedSecrets,
@@ -364,7 +358,7 @@ export const RunSpec = Type.Object({
   /** Absent for the default tenant, and in runs from older versions. */
   tenant: Type.Optional(TenantName),
   ...RunOptions.properties,
-  /** A hash that identifies `after.others` once that list has been emptied. Needs the feature `runOptions`. */
+  /** A hash that identifies `after.others` once that list has been emptied. */
   afterDigest: Type.Optional(Sha256),
   /**
    * Present if this is a speculative attempt. Such an attempt is never queued, and ends no later than the original
@@ -377,32 +371,29 @@ export const RunSpec = Type.Object({
    * Present when `inputSize` is only a guess. `field` is the field of the call's event that probably holds the size.
    */
   sizeGuess: Type.Optional(Type.Object({ field: nullable(name(255)) })),
-  /** The alias or version that the submission named, for the invoked ARN. Needs the feature `aliases`. */
+  /** The alias or version that the submission named, for the invoked ARN. */
   qualifier: Type.Optional(Qualifier),
-  /** The request named the version by its id, or its array by number. Needs the feature `currentEvents`. */
+  /** The request named the version by its id, or its array by number. */
   isExact: Type.Optional(Type.Literal(true)),
-  /** A one-off command for a version that had lost its volume already. Needs the feature `currentEvents`. */
+  /** A one-off command for a version that had lost its volume already. */
   mayUseReplaced: Type.Optional(Type.Literal(true)),
   /** Present if the run builds its task's dependencies or code instead of executing the task. */
   build: Type.Optional(BuildStep),
   /**
    * The command that a run with the purpose `release` or `exec` executes in its task's environment. The run starts at
-   * most once. Needs the feature `oneOffCommands`.
+   * most once.
    */
   argv: Type.Optional(ArgumentVector),
-  /**
-   * The function of a build, a command or an asynchronous event, whose task may be deleted before the run's record.
-   * Needs the feature `oneOffCommands`.
-   */
+  /** The function of a build, a command or an asynchronous event, whose task may be deleted before the run's record. */
   functionName: Type.Optional(FunctionName),
-  /** The number of runs that may share one handler process and that process's CPUs. Needs the feature `instances`. */
+  /** The number of runs that may share one handler process and that process's CPUs. */
   concurrency: Type.Optional(whole({ minimum: 2 })),
-  /** The array item that the run executes. Needs the feature `arrays`. */
+  /** The array item that the run executes. */
   array: Type.Optional(Type.Object({ id: name(128), index: whole() })),
   idempotencyKey: nullable(Type.String({ minLength: 1, maxLength: 255 })),
   /** The trace context of the request that submitted the run. Absent if the request had no trace context. */
   traceparent: Type.Optional(TraceParent),
-  /** Present if a function has submitted the run. Needs the feature `functionIdentity`. */
+  /** Present if a function has submitted the run. */
   callers: Type.Optional(CallChain),
   /** Only for what the request has chosen. The task has a mark of its own. */
   untrusted: Untrusted,

@@ -51,9 +51,9 @@ export const Schedule = Type.Object({
   }),
   /** JSON text, as in the spec of a run. */
   parameters: nullable(Type.String({ maxLength: MAX_SCHEDULED_PARAMETERS_BYTES })),
-  /** Each run gets EventBridge's scheduled event instead of `parameters`. Needs the feature `projects`. */
+  /** Each run gets EventBridge's scheduled event instead of `parameters`. */
   eventBridge: Type.Optional(Type.Literal(true)),
-  /** Each run executes this instead of the function. Needs the feature `scheduledCommands`. */
+  /** Each run executes this instead of the function. */
   argv: Type.Optional(ArgumentVector),
   /** The mark of `argv`. */
   untrusted: Untrusted,
@@ -61,7 +61,6 @@ export const Schedule = Type.Object({
   maxSlowdown: nullable(MaxSlowdown),
   /** The time limit of the schedule's runs. If absent, the function's time limit applies. */
   timeLimitMs: Type.Optional(TimeLimitMs),
-  /** Needs the feature `runOptions`. */
   options: Type.Optional(RecurringOptions),
   missed: Missed,
   overlap: Overlap,
@@ -70,7 +69,7 @@ export const Schedule = Type.Object({
   /** The tenant that owns the function. Absent for the default tenant. */
   tenant: Type.Optional(TenantName),
   /**
-   * If set, the name must be unique only within the tenant (feature `tenantNames`). Otherwise it must be unique in the
+   * If set, the name must be unique only within the tenant. Otherwise it must be unique in the
    * whole cluster.
    */
   tenantScoped: Type.Optional(Type.Literal(true)),

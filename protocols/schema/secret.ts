@@ -25,10 +25,7 @@ export const SecretName = Type.String({
 
 export const MAX_SECRET_VARIABLES = 256;
 const VARIABLE_PREFIX = 'env:';
-/**
- * A task's secret named `env:NAME` becomes the environment variable NAME instead of a file. Such names need the
- * feature `secretVariables`.
- */
+/** A task's secret named `env:NAME` becomes the environment variable NAME instead of a file. */
 const StoredName = Type.String({ pattern: `${FILE_NAME}|^env:[A-Za-z_][A-Za-z0-9_]{0,127}$` });
 
 export const secretNameOf = (variable: string): string => `${VARIABLE_PREFIX}${variable}`;

@@ -1,6 +1,5 @@
 /** The interface for declaring a function setting, and helpers that declare the common kinds of setting. */
 import Type, { type TSchema } from 'typebox';
-import type { Feature } from './features.ts';
 import { nullable, type Value } from './fields.ts';
 import type { Outcome } from './outcome.ts';
 
@@ -48,8 +47,6 @@ export interface FunctionSetting<
   readonly label?: string;
   /** Formats the value for display. By default, the format depends on the flag's kind. */
   show?(value: Value<Written>): string;
-  /** The feature that a version with this setting needs. */
-  readonly feature: Feature;
   /** The setting applies only to handlers, and is refused for a plain program. */
   readonly needsHandler?: true;
   /** `task upload` also accepts this setting. */

@@ -96,7 +96,7 @@ export const Task = Type.Object(
     environment: Type.Optional(Variables),
     /** The task's encrypted secrets. They are encrypted again when the cluster key changes. */
     secrets: SealedSecrets,
-    /** The version that was given these secrets, if this one has inherited all of them. Needs the feature `workHealth`. */
+    /** The version that was given these secrets, if this one has inherited all of them. */
     secretsFrom: Type.Optional(TaskId),
     createdAtMs: moment(),
     warm: Type.Optional(Warm),
@@ -120,7 +120,6 @@ export const Task = Type.Object(
      * feature `keptSettings`.
      */
     given: Type.Optional(SettingParts),
-    /** Needs the feature `answeredStarts`. */
     startStatus: Type.Optional(
       oneOf(['answered', 'temporary'], {
         description:
@@ -181,7 +180,6 @@ export const Profile = Type.Object(
   {
     taskId: TaskId,
     inputSize: InputSize,
-    /** Needs the feature `unsizedProfiles`. */
     unsized: Type.Optional(
       Type.Literal(true, {
         description:

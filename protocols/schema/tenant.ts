@@ -59,7 +59,6 @@ export const Tenant = Type.Object({
   }),
   limits: TenantLimits,
   retention: Type.Optional(TenantRetention),
-  /** Needs the feature `networkRules`. */
   network: Type.Optional(NetworkRules),
   createdAtMs: moment(),
 });
@@ -91,7 +90,6 @@ export const TenantAccount = Type.Object({
   /** The number of direct invocations, and their total handler time. Absent before the tenant's first invocation. */
   calls: Type.Optional(whole()),
   callMs: Type.Optional(whole()),
-  /** Needs the feature `cpuUsage`. */
   cpuMs: Type.Optional(whole()),
 });
 export type TenantAccount = Value<typeof TenantAccount>;

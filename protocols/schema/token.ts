@@ -35,10 +35,7 @@ export const MemberRole = oneOf(['voter', 'worker'], {
 });
 export type MemberRole = Value<typeof MemberRole>;
 
-/**
- * Each scope includes those before it, except that `read` lacks `invoke`. `invoke` needs the feature `invokeTokens`, and
- * `deploy` the feature `deployTokens`.
- */
+/** Each scope includes those before it, except that `read` lacks `invoke`. */
 export const SCOPES = ['invoke', 'read', 'submit', 'deploy', 'operate', 'admin'] as const;
 export const Scope = oneOf(SCOPES, {
   description:
@@ -79,8 +76,8 @@ const AccessKeyVerifier = Type.Object({
   sha256: Sha256,
   salt: Sha256,
   /**
-   * Whether the access key may use Lambda's management API. Needs the feature `lambdaManagement`. If absent, the key
-   * can only invoke functions, whatever the token's scope, because earlier releases issued keys as invoke-only.
+   * Whether the access key may use Lambda's management API. If absent, the key can only invoke functions, whatever the
+   * token's scope, because earlier releases issued keys as invoke-only.
    */
   manages: Type.Optional(Type.Literal(true)),
 });

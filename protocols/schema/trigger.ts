@@ -1,4 +1,4 @@
-/** A trigger runs a function for each message in a RabbitMQ queue. Needs the feature `triggers`. */
+/** A trigger runs a function for each message in a RabbitMQ queue. */
 import Type from 'typebox';
 import {
   FunctionName,

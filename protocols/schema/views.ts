@@ -79,7 +79,6 @@ export const MemberView = Type.Object({
     amount({ description: "Time since the member's last heartbeat. Null if there was none." }),
   ),
   capacity: nullable(CapacityView),
-  /** Older versions omit this field and the following ones. */
   drained: Type.Optional(
     Type.Boolean({ description: 'A drained node accepts no new runs and transfers leadership.' }),
   ),
@@ -127,7 +126,6 @@ export type ConsensusView = Value<typeof ConsensusView>;
 
 export const ClusterView = Type.Object({
   clusterId: nullable(ClusterId),
-  /** Absent if the node runs a build of feature level 1. */
   featureLevel: Type.Optional(FeatureLevel),
   consensus: ConsensusView,
   members: listOf(MemberView, MAX_MEMBERS),
@@ -275,7 +273,7 @@ export const CacheNeed = Type.Object(
     sensitivity: nullable(amount({ description: 'Slowdown beside heavy neighbours. Null if unknown.' })),
     pressure: nullable(amount({ description: 'Effect on neighbours, from 0 to 1. Null if unknown.' })),
   },
-  { description: 'The predicted cache need and its origin. Older masters omit it.' },
+  { description: 'The predicted cache need and its origin.' },
 );
 export type CacheNeed = Value<typeof CacheNeed>;
 

@@ -70,7 +70,7 @@ export const Volume = Type.Object({
   createdAtMs: moment(),
   /** Users see only `ready`. The other rows exist so that a node never has to guess what it may delete. */
   state: oneOf(['creating', 'ready', 'deleted']),
-  /** The newest `VolumeReport.mark`. Needs the feature `volumeHistory`. */
+  /** The newest `VolumeReport.mark`. */
   mark: Type.Optional(moment()),
   unsaved: Type.Optional(Unsaved),
 });
@@ -80,7 +80,7 @@ export type Volume = Value<typeof Volume>;
 export const VolumeChange = Type.Object({
   volume: Volume,
   replaces: Type.Optional(VolumeId),
-  /** Forgets the row that this deletes, so that its files stay on the node. Needs the feature `volumeHistory`. */
+  /** Forgets the row that this deletes, so that its files stay on the node. */
   keepsFiles: Type.Optional(Type.Literal(true)),
 });
 export type VolumeChange = Value<typeof VolumeChange>;
@@ -131,8 +131,8 @@ export const VolumeRequest = Type.Object({
     variant('usage', {}),
     variant('pack', {}),
     /**
-     * Like `pack`, but the function keeps running. Needs the feature `scheduledBackups`. The `others` get archives of
-     * the same moment. A node of 0.6.0 ignores them, and its result lacks `otherArchiveBytes`.
+     * Like `pack`, but the function keeps running. The `others` get archives of the same moment. A node of 0.6.0
+     * ignores them, and its result lacks `otherArchiveBytes`.
      */
     variant('snapshot', { others: Type.Optional(listOf(Volume, MAX_VOLUMES_PER_TENANT)) }),
     variant('read', { offset: whole() }),

@@ -44,7 +44,7 @@ export const Webhook = Type.Object({
     ...FunctionName,
     description: 'The function whose runs the webhook receives. Null for all functions.',
   }),
-  /** Absent for finished runs. Needs the feature `notifications`. */
+  /** Absent for finished runs. */
   events: Type.Optional(WebhookEvents),
   /** Present for problems. */
   format: Type.Optional(WebhookFormat),
@@ -53,7 +53,7 @@ export const Webhook = Type.Object({
   createdAtMs: moment(),
   createdBy: name(255, { description: 'Creator of the webhook.' }),
   /**
-   * The tenant whose runs the webhook receives (feature `tenantNames`). If absent, the webhook is cluster-wide, and
+   * The tenant whose runs the webhook receives. If absent, the webhook is cluster-wide, and
    * `functionName` matches in every tenant.
    */
   tenant: Type.Optional(TenantName),

@@ -30,7 +30,6 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/calls/http/lambda/*.ts',
       'node/master/lambda/conditions.ts',
     ],
-    partly: { sources: ['node/master/cluster/feature-level.ts'], mentioning: /conditionalChanges/ },
     moreTests: [
       'node/api/rest/{lambda-aliases.slow,lambda-errors.slow,lambda-functions.slow}',
       'node/api/rest/{lambda-event-configs,lambda-mappings.slow,lambda.slow}',
@@ -203,10 +202,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     moreTests: ['node/calls/entries/lambda-invoke', 'node/calls/gateway/{peers,same-path.slow}'],
   },
   requests: {
-    sources: [
-      'node/api/rest/{body-limits,key-hooks,tolerant-routes}.ts',
-      'node/calls/http/{request-trace,unknown-keys}.ts',
-    ],
+    sources: ['node/api/rest/{body-limits,key-hooks}.ts', 'node/calls/http/{request-trace,unknown-keys}.ts'],
     moreTests: ['node/api/rest/{body-limits,submit.slow,upload.slow}', 'node/calls/http/unknown-keys.slow'],
   },
   listeners: {
@@ -549,7 +545,6 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'node/code/manifests/in-layers.ts',
       'node/code/runtimes/javascript/layer-packages.ts',
-      'node/code/runtimes/javascript/included-node.ts',
       'node/code/runtimes/{layer-copies,layers}.ts',
       'node/worker/isolation/opt-view.ts',
       'node/worker/workspace/{lambda-layers,layer-copies}.ts',

@@ -3,15 +3,12 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { glob, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { orNull } from '../../node/base/lib/or-null.ts';
 import { formatHostPort, hostOf, portOf } from '../../node/base/net/addresses.ts';
 import { removeTree } from '../../node/base/os/remove-tree.ts';
-import { defaultNode } from '../../node/code/runtimes/javascript/included-node.ts';
 import { FIXED_DEFAULTS } from '../../node/daemon/config/config.ts';
 import { tagOf } from '../../node/worker/isolation/work-directory.ts';
 import { DiskImage } from '../../node/worker/volumes/disk-image.ts';
@@ -60,12 +57,6 @@ export interface Inspection {
   };
   readonly held: readonly { readonly runId: string }[];
   readonly tables: { readonly fingerprint: string; readonly versions: Readonly<Record<string, number>> };
-}
-
-/** A release runs on the major version of Node that it included. */
-function nodeFor(bundle: string): string {
-  const manifest = orNull(() => JSON.parse(readFileSync(join(bundle, '../../package.json'), 'utf8')));
-  return manifest?.dependencies?.node?.startsWith('24.') ? defaultNode() : process.execPath;
 }
 
 export class DaemonProcess {
@@ -134,7 +125,7 @@ export class DaemonProcess {
     const ports = [...mesh, '--rest', '127.0.0.1:0'];
     const [program = '', ...args] = [
       ...this.#command,
-      nodeFor(this.bundle),
+      process.execPath,
       this.bundle,
       'start',
       '--name',

@@ -6,12 +6,11 @@ import { inspectBundle } from '../../node/master/functions/inspect-bundle.ts';
 import { readConfigFile } from '../../node/master/functions/read-config.ts';
 import type { FunctionConfig } from '../../protocols/schema/function-config.ts';
 import { fail, succeed } from '../../protocols/schema/outcome.ts';
-import { LATEST_REVISION } from '../../protocols/schema/runtime-revision.ts';
 
 export async function detectIn(files: BundleFiles, overrides: FunctionConfig = {}) {
   const config = await readConfigFile(files, overrides);
   if (!config.ok) return config;
-  const found = await detect(files, config.value, { revision: LATEST_REVISION, overrides, stage: 'source' });
+  const found = await detect(files, config.value, { overrides, stage: 'source' });
   if (found.ok) return succeed({ ...found.value, warnings: textsOf(found.value.notes) });
   return fail(typeof found.error === 'string' ? found.error : found.error.message);
 }

@@ -46,5 +46,15 @@ export class FakeNode implements AsyncDisposable {
     await new Promise((resolve) => this.#server.close(resolve));
   }
 }
+
+/** The body of `GET /runs/{run_id}/output` for a run that printed `output`. */
+export const framed = (output: string): string =>
+  [
+    { type: 'data', attempt: 1, offset: 0, base64: btoa(output) },
+    { type: 'end', truncated: false },
+  ]
+    .map((frame) => `${JSON.stringify(frame)}\n`)
+    .join('');
+
 type Answered = readonly [status: number, content: unknown];
 export type FakeAnswer = Answered | (() => Answered) | 'silence';

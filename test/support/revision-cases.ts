@@ -1,6 +1,6 @@
 /**
- * Handlers whose result changed in release 0.2.0. The first file has the handler. `test:upgrade` checks the results of
- * revision 1 against a real node of b2ef38a6.
+ * Handlers whose result changed in release 0.2.0. The first file has the handler. Real nodes of b2ef38a6 and 0.2.0 gave
+ * these results.
  */
 export interface RevisionCase {
   readonly files: Readonly<Record<string, string>>;

@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import manifest from '../../package.json' with { type: 'json' };
+import manifest from '../../packaging/native-tensorflow/package.json' with { type: 'json' };
 import { condaPrefix } from './conda.ts';
 
 const PACKAGE = '@tensorflow/tfjs-node';
@@ -29,10 +29,6 @@ export async function installTfjsNode(): Promise<string> {
     '--no-audit',
     `${PACKAGE}@${version}`,
   ]);
-  // The headers are beside an installed Node, or in the npm package from which the checkout's Node was copied.
-  const headers = ['include', `node_modules/node-linux-${process.arch}/include`].map(
-    (path) => `-I${join(process.execPath, '../..', path, 'node')}`,
-  );
   const flags = [
     '-std=c++17',
     '-O2',
@@ -40,7 +36,7 @@ export async function installTfjsNode(): Promise<string> {
     '-fPIC',
     '-DNAPI_VERSION=8',
     `-I${tensorflow}/include`,
-    ...headers,
+    `-I${join(process.execPath, '../../include/node')}`,
   ];
   const libraries = [
     `-L${tensorflow}/lib`,

@@ -1,6 +1,5 @@
 /** `fsched deploy` for a project file: plan, uploads and one request. */
 
-import { existsSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import type {
   DeployRequest,
@@ -10,7 +9,6 @@ import type {
   ProjectRequest,
 } from '../../../client/index.ts';
 import { ArchiveError } from '../../../node/code/bundle/member.ts';
-import { BASE_LEVEL, supports } from '../../../protocols/schema/features.ts';
 import { type ApiClient, ApiFailure, ifFound } from '../../api-client.ts';
 import { type ApiFlags, makeClient } from '../../api-command.ts';
 import { awaitDeployment, type Report, reportFor, summarize } from '../../deploy/await-deployment.ts';
@@ -28,7 +26,7 @@ import { CliError, EXIT } from '../../exit-codes.ts';
 import { plural } from '../../format.ts';
 import { withoutReported } from '../../losses.ts';
 import { note, show } from '../../output.ts';
-import { refusedFunction, refusesCalls } from '../../released-texts.ts';
+import { refusesCalls } from '../../released-texts.ts';
 import { wrap } from '../../table.ts';
 import { uploadFile } from '../../upload.ts';
 import {
@@ -51,7 +49,7 @@ import {
   warningsIn,
 } from './plan-view.ts';
 import { type AnswerFlags, answersOf, flagFor } from './questions.ts';
-import { deployedOf, dispensableParts, withoutInferredCalls, withSupportedSettings } from './reconcile.ts';
+import { deployedOf, withoutInferredCalls } from './reconcile.ts';
 import { removedTriggers } from './removed-triggers.ts';
 
 export interface ProjectFlags extends WorkerFlags, AnswerFlags {
@@ -149,8 +147,7 @@ async function run(
   const removed = removedTriggers(plan, project.parameters, triggers);
   if (attempt.noCalls) warn(`the permissions to invoke functions are left out: ${attempt.noCalls}`);
   const wanted = attempt.noCalls ? withoutInferredCalls(plan) : plan;
-  const supported = await withSupportedSettings(client, wanted, warn);
-  const bodies = await upload(client, supported, project, { report, warn });
+  const bodies = await upload(client, wanted, project, { report, warn });
   const functions = await withDeclared(
     client,
     bodies.map((body) => ({ ...body, secrets, keep_settings, unset })),
@@ -158,20 +155,8 @@ async function run(
     project.defaultSecrets,
   );
   try {
-    const options = { report, warn, asks: !flags.yes, onStart };
-    const deployed = await send(client, plan, { functions, upgrade, verify }, options).catch(
-      async (error) => {
-        if (stored === null || error.code !== 'FORBIDDEN') throw error;
-        const { scope } = await client.get('/whoami');
-        if (scope !== 'submit' && scope !== 'deploy') throw error;
-        const parts = dispensableParts(plan, (await client.get('/aliases')).aliases, triggers);
-        if (parts.length === 0) throw error;
-        warn(`these aliases and triggers need the scope operate, and are left out: ${parts.join(', ')}`);
-        const { sources: _, ...rest } = plan;
-        const request = { functions: functions.map(({ alias: _, ...body }) => body), upgrade, verify };
-        return send(client, rest, request, { ...options, asks: false });
-      },
-    );
+    const options = { report, asks: !flags.yes, onStart };
+    const deployed = await send(client, plan, { functions, upgrade, verify }, options);
     // For a project that exists, the master names the changes instead.
     const open = stored === null ? openEndpointsOf(plan) : [];
     if (open.length > 0) report(`open without an fsched token: ${open.join(', ')}`);
@@ -199,7 +184,8 @@ function optionalRejection(
 ): [string, string] | null {
   if (!(error instanceof ApiFailure) || (error.code !== 'BAD_REQUEST' && error.code !== 'UNPROCESSABLE'))
     return null;
-  const { name, reason } = refusedFunction(error);
+  const name = error.functionName;
+  const reason = error.message.replace(`nothing was deployed because of ${name}: `, '');
   const optional = plan.functions.find((each) => each.name === name && each.isOptional);
   if (optional === undefined || stored?.functions.some((each) => each.name === name)) return null;
   return [optional.name, reason];
@@ -210,20 +196,15 @@ async function send(
   client: ApiClient,
   plan: ProjectPlan,
   request: ProjectRequest,
-  { report, warn, asks, onStart }: Required<Omit<DeployOptions, 'onAgreed'>> & Output,
+  { report, asks, onStart }: Required<Omit<DeployOptions, 'onAgreed'>>,
 ): Promise<ProjectDeployment> {
   const planned = [];
   for (const { alias: _, ...body } of request.functions)
     planned.push({ body, plan: await planFunction(client, body) });
   const plans = planned.map((each) => each.plan);
   await confirmPlans(planned, { report, asks });
-  const supported = await withSupportedSources(
-    client,
-    await withSupportedAuthorizers(client, plan, warn),
-    warn,
-  );
   onStart();
-  const body: ProjectRequest = { ...request, ...eventFieldsOf(supported) };
+  const body: ProjectRequest = { ...request, ...eventFieldsOf(plan) };
   const deployed = await awaitDeployment<ProjectDeployment>(
     (headers) => client.put('/projects/{name}', { path: { name: plan.name }, body, headers }),
     report,
@@ -237,7 +218,7 @@ async function send(
     for (const line of summarize(withoutReported(each, reported))) report(`${each.name}: ${line}`);
   for (const warning of withoutReported(deployed, reported).warnings) report(`warning: ${warning}`);
   if (plan.schedules.length > 0) report(`schedules: ${plan.schedules.map((each) => each.name).join(', ')}`);
-  if (supported.sources) report(`triggers: ${supported.sources.map((each) => each.name).join(', ')}`);
+  if (plan.sources) report(`triggers: ${plan.sources.map((each) => each.name).join(', ')}`);
   if (plan.http !== null)
     report(
       `${plural(plan.http.routes.length, 'route')}: ${deployed.url ?? 'served only by nodes started with --function-urls'}`,
@@ -304,12 +285,11 @@ function unanswered(questions: readonly Question[], file: string): CliError {
 async function upload(client: ApiClient, plan: ProjectPlan, project: ProjectFiles, { report, warn }: Output) {
   using scratch = scratchDirectory();
   const uploaded = new Map<string, Pick<DeployRequest, 'image' | 'sha256' | 'file_name'>>();
-  const isOldCluster = await lacksLayers(client, plan, project, warn);
   const bodies = [];
   for (const planned of plan.functions) {
     const { name, alias, code, config, secretEnvironment } = planned;
     const archive = imageArchiveOf(planned);
-    const options = { isOldCluster, build: config.build };
+    const options = { build: config.build };
     const key = JSON.stringify([code, options, archive]);
     if (!uploaded.has(key) && archive !== undefined)
       uploaded.set(key, await uploadImage(client, resolve(project.root, archive)));
@@ -331,60 +311,6 @@ async function upload(client: ApiClient, plan: ProjectPlan, project: ProjectFile
   }
   report(`uploaded ${plural(uploaded.size, 'bundle')} for ${plural(bodies.length, 'function')}`);
   return bodies;
-}
-
-/** Whether the plan has layers or recipes, and the cluster's feature level is too low for them. */
-async function lacksLayers(
-  client: ApiClient,
-  { functions }: ProjectPlan,
-  { root }: ProjectFiles,
-  warn: Report,
-) {
-  const affected = functions.filter(({ code }) => code.layers.length > 0 || 'recipe' in code);
-  if (affected.length === 0) return false;
-  const { feature_level: level = BASE_LEVEL } = await client.get('/cluster');
-  if (supports(level, 'layers')) return false;
-  for (const { name, code } of affected)
-    if (code.type === 'path' && !existsSync(resolve(root, code.path)))
-      throw new ProjectError(`${name}: there is no ${code.path}; build it first, or upgrade every node`);
-  warn(
-    `until every node is upgraded, no BuildMethod is run, /opt does not exist, and the packages of layers are copied into the code, where they hide its dependencies: ${affected.map(({ name }) => name).join(', ')}`,
-  );
-  return true;
-}
-
-/** On a cluster whose feature level is too low for authorizers, their routes take only fsched's own credentials. */
-async function withSupportedAuthorizers(
-  client: ApiClient,
-  plan: ProjectPlan,
-  warn: Report,
-): Promise<ProjectPlan> {
-  if (plan.http?.authorizers === undefined) return plan;
-  const { feature_level: level = BASE_LEVEL } = await client.get('/cluster');
-  if (supports(level, 'authorizers')) return plan;
-  const { authorizers, routes, ...rest } = plan.http;
-  warn(
-    `until every node is upgraded and the project is deployed again, the routes of these authorizers need an fsched token: ${authorizers.map(({ name }) => name).join(', ')}`,
-  );
-  return {
-    ...plan,
-    http: { ...rest, routes: routes.map(({ authorizer: _, scopes: __, ...route }) => route) },
-  };
-}
-
-async function withSupportedSources(
-  client: ApiClient,
-  plan: ProjectPlan,
-  warn: Report,
-): Promise<ProjectPlan> {
-  const { sources, ...rest } = plan;
-  if (sources === undefined) return plan;
-  const { feature_level: level = BASE_LEVEL } = await client.get('/cluster');
-  if (supports(level, 'eventSources')) return plan;
-  warn(
-    `until every node is upgraded and the project is deployed again, these triggers are left out: ${sources.map(({ name }) => name).join(', ')}`,
-  );
-  return rest;
 }
 
 async function planFunction(client: ApiClient, body: DeployRequest) {

@@ -51,7 +51,3 @@ export function buildCommand(steps: Steps): string {
   const command = [...[...tools].map((tool) => `command -v ${tool}`), `sh ${SCRIPT_FILE}`].join(' && ');
   return steps.own === undefined ? command : `${command} || exit; ${steps.own}`;
 }
-
-/** Whether a `build` setting comes from `buildCommand`, for a recipe with a Makefile. */
-export const runsMake = (command: string): boolean =>
-  command.includes(SCRIPT_FILE) && command.includes('command -v make ');

@@ -1,12 +1,10 @@
 /** Decides which functions of a project the cluster builds, and with which recipe. */
 import { posix } from 'node:path';
-import { LATEST_REVISION, revisionHas } from '../../../protocols/schema/runtime-revision.ts';
 import { type BuildRequest, defined, type PlannedFunction, type Recipe } from '../reading/plan.ts';
 import type { ProjectTree } from '../reading/project-tree.ts';
 import type { Reading } from '../reading/reading.ts';
 import type { Section } from '../reading/section.ts';
 import { all, judge, keys, NO_EFFECT, TRANSLATED, warned } from '../reading/verdicts.ts';
-import { layerBuildOf } from './layer-builds.ts';
 import {
   bootstrapRecipe,
   cargoRecipe,
@@ -79,42 +77,12 @@ export function withRecipe(
     );
     return planned;
   }
-  if (built !== null && skipsMake(planned, built, reading)) return planned;
   const program = config.runtime === GO ? config.handler : undefined;
   const recipe = built ?? (program === undefined ? null : programRecipe(path, program, code.patterns, tree));
   if (recipe === null) return planned;
   // A Go program for go1.x also serves the Runtime API.
   const runtime = config.runtime === GO ? { runtime: 'provided.al2023' } : {};
   return { ...planned, code: { ...code, recipe }, config: { ...config, ...runtime } };
-}
-
-/** Takes the layers whose Makefiles are not run for this function as they are. */
-export function withLayerBuilds(
-  planned: PlannedFunction,
-  tree: ProjectTree,
-  reading: Reading,
-): PlannedFunction {
-  const { code } = planned;
-  if (code.type === 'registry') return planned;
-  const layers = code.layers.map((layer) => {
-    const { recipe } = layerBuildOf(layer, tree);
-    return recipe && skipsMake(planned, recipe, reading) ? { ...layer, build: undefined } : layer;
-  });
-  return { ...planned, code: { ...code, layers } };
-}
-
-/**
- * Release 0.2.0 ran no Makefile, and one can need any file or tool of its author's machine. The functions of that
- * release therefore stay unbuilt until their revision moves. Trying the build first would let a broken one go live.
- */
-function skipsMake({ name, config }: PlannedFunction, { tools, title }: Recipe, reading: Reading): boolean {
-  const moves = config.runtime_revision !== undefined && revisionHas(config.runtime_revision, 'makefiles');
-  if (!tools.includes('make') || moves || !reading.deployed()?.withoutMake.includes(name)) return false;
-  reading.warn(
-    `${name} (${title})`,
-    `not run, as for the deployed version, so the files are deployed as they are; to run it, add --runtime-revision ${LATEST_REVISION}`,
-  );
-  return true;
 }
 
 /** Returns the recipe for the handler of a go1.x function, which names a compiled program. */

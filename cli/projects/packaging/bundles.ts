@@ -26,7 +26,6 @@ import {
   SCRIPT_FILE,
   type Steps,
 } from './build-script.ts';
-import { copyLayers } from './copied-layers.ts';
 import { buildOf, inspectLayer, keepModuleFormat, stageLayer } from './layers.ts';
 import { copyOutsideFiles, reachesOutside } from './outside-files.ts';
 import { copyInto, type Excludes, unpack, writeGenerated } from './staging.ts';
@@ -40,8 +39,6 @@ export interface ProjectFiles {
 const TOOL_FILES = ['.aws-sam', '.serverless', ...SAM_CONFIG_FILES];
 
 export interface BundleOptions {
-  /** Whether the cluster is below feature level 5, and so has neither /opt nor build commands. */
-  readonly isOldCluster?: boolean;
   /** The function's `build` setting. */
   readonly build?: string | undefined;
   readonly warn?: (warning: string) => void;
@@ -86,8 +83,7 @@ export function buildSettingOf(
   return needsScript(steps) ? buildCommand(steps) : options.build;
 }
 
-function stepsOf(code: Code, root: string, { isOldCluster, build }: BundleOptions): Steps {
-  if (isOldCluster) return { layers: [], recipe: undefined, own: build };
+function stepsOf(code: Code, root: string, { build }: BundleOptions): Steps {
   const layers = code.layers.map((layer) => buildOf(layer, root).recipe);
   if (code.type !== 'path') return { layers, recipe: undefined, own: build };
   if (code.recipe !== undefined) return { layers, recipe: code.recipe, own: undefined };
@@ -140,16 +136,14 @@ export async function bundleCode(
     const settings = projectTree(root).text(join(code.path, CONFIG_FILE));
     if (settings !== null) writeGenerated(join(staged, CONFIG_FILE), settings);
   }
-  if (options.isOldCluster) await copyLayers(code.layers, { root, staged, scratch });
-  else
-    for (const [index, layer] of code.layers.entries()) {
-      const target = join(staged, isBuilt ? layerSources(index) : LAYERS_DIRECTORY);
-      await stageLayer(layer, buildOf(layer, root), {
-        root,
-        target,
-        scratch: join(scratch, `layer-${index}`),
-      });
-    }
+  for (const [index, layer] of code.layers.entries()) {
+    const target = join(staged, isBuilt ? layerSources(index) : LAYERS_DIRECTORY);
+    await stageLayer(layer, buildOf(layer, root), {
+      root,
+      target,
+      scratch: join(scratch, `layer-${index}`),
+    });
+  }
   if (steps.layers.length > 0) keepModuleFormat(sources, join(staged, LAYERS_DIRECTORY));
   if (isBuilt) writeGenerated(join(staged, SCRIPT_FILE), buildScript(steps));
   try {

@@ -33,8 +33,6 @@ export function writeGenerated(path: string, text: string): void {
 
 interface CopyOptions {
   readonly excludes?: Excludes;
-  /** Whether an entry that the target already has stays. By default it is replaced. */
-  readonly keepsExisting?: boolean;
   /** The absolute path at which the function sees `source`. A link to a path below it may lead to nothing here. */
   readonly mountedAt?: string;
 }
@@ -58,10 +56,8 @@ export function copyInto(source: string, target: string, options: CopyOptions = 
       if (options.excludes?.(path, stats?.isDirectory() ?? false)) continue;
       if (stats === null) throw new ProjectError(`the link ${from} leads to nothing; remove it`);
       const existing = lstatSync(to, { throwIfNoEntry: false });
-      if (existing !== undefined && !(existing.isDirectory() && stats.isDirectory())) {
-        if (options.keepsExisting) continue;
+      if (existing !== undefined && !(existing.isDirectory() && stats.isDirectory()))
         rmSync(to, { recursive: true });
-      }
       if (link !== null) symlinkSync(link, to);
       else if (!stats.isDirectory()) copyFile(from, to);
       else visit(path, entry.isSymbolicLink() ? [...copies, [realpathSync(from), path]] : copies);

@@ -27,8 +27,6 @@ export interface Answer {
 export interface Deployed {
   readonly functions: readonly string[];
   readonly withUrl: readonly string[];
-  /** The functions that were deployed before Makefiles were run, and still have that runtime revision. */
-  readonly withoutMake: readonly string[];
   readonly schedules: readonly string[];
   readonly routes: readonly { readonly method?: string | undefined; readonly path: string }[];
 }
@@ -146,9 +144,7 @@ export class Reading {
     }
   }
 
-  /**
-   * Like `attempt`, but discards the questions that `read` adds, so that the user is not prompted for those values.
-   */
+  /** Like `attempt`, but discards the questions that `read` adds, so that the user is not prompted for those values. */
   unasked<T>(read: () => T): T | undefined {
     const before = new Set(this.questions.keys());
     const value = this.attempt(read);

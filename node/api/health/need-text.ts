@@ -10,7 +10,7 @@ const OBSTACLES: Record<NonNullable<Need['obstacle']>, string> = {
   'too-few-samples': 'too few samples of live work so far',
   'other-sizes': 'live work was not observed near this input size',
   unreadable: 'its footprint is unreadable ("fsched doctor" shows what a node can read)',
-  'not-observing': 'the cluster does not observe live work (--observe off, or an older node)',
+  'not-observing': 'the cluster does not observe live work (--observe off)',
 };
 
 function describeWays(need: Need, cache: Explanation['cache']): string {

@@ -313,7 +313,6 @@ export interface FunctionsBackend {
    * canary.
    */
   functionNamed(name: QualifiedName): Answer<TaskView>;
-  /** Fails with CONFLICT if there are workers, and the feature level is too low to check them. */
   processTypes(): Answer<readonly WorkerStatus[]>;
   /** See `BudgetService.placement`. */
   placementOf(taskId: string): string | null;
@@ -336,9 +335,7 @@ export interface FunctionsBackend {
   deleteTask(id: string, force: boolean): Promise<Answer<DeletedTask>>;
   /** Returns the function or alias whose URL has this host name label. Reads this node's own copy of the state. */
   configuredUrl(label: QualifiedName): LambdaResource | undefined;
-  /**
-   * Runs a Lambda management operation. Resolves once all reachable nodes have applied any change that `work` made.
-   */
+  /** Runs a Lambda management operation. Resolves once all reachable nodes have applied any change that `work` made. */
   manageLambda<T>(work: (service: LambdaService) => Promise<Answer<T>>): Promise<Answer<T>>;
   routeSets(): readonly RouteSet[];
   /** Looks up a route set in this node's own copy of the state. */
@@ -476,7 +473,7 @@ export interface ClusterBackend {
   /** Searches now, and returns all problems but those of nodes. */
   searchProblems(): Promise<Answer<readonly Problem[]>>;
   /** Streams a backup of the current cluster state for `fsched restore`. A truncated stream is not a valid backup. */
-  backUp(options: { readonly forReleasedCli: boolean }): Promise<Answer<Readable>>;
+  backUp(): Promise<Answer<Readable>>;
   blobStorage(): BlobStorageView;
   blobStatistics(): BlobStatistics;
 }

@@ -2,7 +2,6 @@
 
 import { setImmediate } from 'node:timers/promises';
 import type { Task as TaskJson } from '../../../client/index.ts';
-import { FEATURES } from '../../../protocols/schema/features.ts';
 import {
   describeProblem,
   MAX_LISTED_PROBLEMS,
@@ -26,7 +25,6 @@ import { presentTaskDetail } from './schemas/tasks.ts';
 
 /** Thousands of functions must not hold up the event loop. */
 const FUNCTIONS_PER_TURN = 50;
-const UNCHECKED = `its workers cannot be checked below feature level ${FEATURES.workHealth.level}`;
 
 /**
  * @param newest the newest version of each function
@@ -51,10 +49,8 @@ export async function examine(
     ),
   );
   const failedEvents = Map.groupBy(backend.asyncEvents().failed, functionKey);
-  const types = backend.processTypes();
-  const isUnchecked = !types.ok && types.error.code === 'CONFLICT';
   const working = new Set(
-    (isUnchecked ? [] : unwrap(types)).flatMap(({ task, running }) => (running > 0 ? task.id : [])),
+    unwrap(backend.processTypes()).flatMap(({ task, running }) => (running > 0 ? task.id : [])),
   );
   const lastRuns = lastRunsOf(newest, backend);
   const volumeKeys = new Set(backend.volumeConditions().map(({ volume }) => functionKey(volume)));
@@ -89,7 +85,6 @@ export async function examine(
       ...remarksOf(recent, listed).map(({ code, details }) => ofFunction(code, stored, details)),
     ];
     const hasWorked = Boolean(recent.tally?.calls) || lastRun !== undefined || working.has(stored.id);
-    const hasWorkers = Object.values(task.settings?.scale ?? {}).some(Boolean);
     const routeSet = routeSets.get(key);
     return {
       tenant,
@@ -98,10 +93,7 @@ export async function examine(
       task_id: task.task_id,
       kind: kindOf(task),
       health: healthOf(problems, hasWorked),
-      problems: [
-        ...problems.map((each) => describeProblem(each, 'function')),
-        ...(isUnchecked && hasWorkers ? [UNCHECKED] : []),
-      ],
+      problems: problems.map((each) => describeProblem(each, 'function')),
       problem_codes: problems.map(({ code }) => code),
       ...(volumes && {
         volume_warnings: volumes.map(({ details, isOutage = false }) => ({

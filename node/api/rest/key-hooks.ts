@@ -8,9 +8,20 @@ import {
   unknownKeys,
   warningOf,
 } from '../../calls/http/unknown-keys.ts';
-import { toleranceOf } from './tolerant-routes.ts';
 
 export const NO_KEYS: Described = { properties: {} };
+
+/** The routes of the original Fsched, which ignores unknown keys. */
+const ORIGINAL = new Set([
+  'POST /controller/task/new',
+  'POST /controller/task/run',
+  'POST /controller/task/benchmark',
+  'POST /cluster/worker/add',
+  'GET /cluster/workers',
+]);
+
+const isOriginal = ({ method, routeOptions }: FastifyRequest): boolean =>
+  ORIGINAL.has(`${method} ${routeOptions.url}`);
 
 /**
  * Yields a warning for each unknown key that the route accepts.
@@ -23,17 +34,18 @@ function* checkKeys(request: FastifyRequest, part: 'query' | 'body'): Generator<
   if (request.is404 || (isLambda && part === 'body')) return;
   const described = part === 'query' ? schema?.querystring : schema?.body;
   const isNeedlessBody = part === 'body' && described === undefined;
+  // Monitors add a key to get past caches, and links to the dashboard collect keys for tracking.
+  const isVisited = config.scope === 'probe' || url === '/' || url.startsWith('/ui');
+  const isTolerant = isLambda || isNeedlessBody || isVisited || isOriginal(request);
   for (const { key, known } of unknownKeys(described ?? NO_KEYS, request[part])) {
-    const tolerance = toleranceOf(request.method, url);
-    if (tolerance !== 'everywhere' && tolerance !== part && !isLambda && !isNeedlessBody)
-      throw refusalOf(key, known, part);
+    if (!isTolerant) throw refusalOf(key, known, part);
     yield warningOf(key, part);
   }
 }
 
 /**
  * Checks the keys of every request, whether or not its route has a schema. Ignored keys are reported in the
- * `Fsched-Warning` header and, on the routes of the first release, as `warnings` in a JSON object.
+ * `Fsched-Warning` header and, on the original routes, as `warnings` in a JSON object.
  */
 export function addKeyHooks(app: FastifyInstance): void {
   const found = new WeakMap<FastifyRequest, readonly string[]>();
@@ -52,9 +64,7 @@ export function addKeyHooks(app: FastifyInstance): void {
   app.addHook('preHandler', check('body'));
   app.addHook('preSerialization', (request, _reply, payload, done) => {
     const ignored = found.get(request);
-    if (ignored === undefined || Array.isArray(payload)) return done(null, payload);
-    if (toleranceOf(request.method, request.routeOptions.url ?? '') !== 'everywhere')
-      return done(null, payload);
+    if (ignored === undefined || Array.isArray(payload) || !isOriginal(request)) return done(null, payload);
     const { warnings = [], ...fields } = Object(payload);
     done(null, { ...fields, warnings: [...warnings, ...ignored] });
   });

@@ -132,7 +132,6 @@ function backupMetrics(registers: Registry[], backend: RestBackend): () => void 
 function nodeMetrics(registers: Registry[], ofAllTenants: Registry, backend: RestBackend): () => void {
   const { gauge, counter } = metricFactory(registers);
   const info = gauge('build_info', 'Build information in the labels. The value is always 1.', ['version']);
-  const infoAlias = gauge('info', 'Alias of fsched_build_info.', ['version']);
   const uptime = gauge('uptime_seconds', 'Seconds since the daemon started.');
   const model = gauge('model_version', 'Version of the prediction model in use; 0 is the bundled model.');
   const diskFree = gauge('disk_free_bytes', "Free bytes on the node's most constrained file system.");
@@ -161,7 +160,6 @@ function nodeMetrics(registers: Registry[], ofAllTenants: Registry, backend: Res
   return () => {
     const { consensus, version, room, ...health } = backend.localHealth();
     info.set({ version }, 1);
-    infoAlias.set({ version }, 1);
     uptime.set(health.uptimeSeconds);
     setOrRemove(model, health.modelVersion);
     if (room !== null) {

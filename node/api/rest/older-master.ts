@@ -6,7 +6,6 @@
 import type { FastifyRequest } from 'fastify';
 import { advertisedLevel, SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { ApiError } from '../../calls/http/errors.ts';
-import { CLI_ACCEPT } from '../../calls/http/http-headers.ts';
 import { type Described, NONE } from '../../calls/http/unknown-keys.ts';
 import type { RestBackend } from './backend.ts';
 
@@ -15,8 +14,6 @@ import type { RestBackend } from './backend.ts';
  * must keep this wording.
  */
 const NO_ROUTE = /"message":"(?:no route for|there is nothing at) [A-Z]+ \//;
-/** The CLI uses these routes to detect an older master. It falls back to older routes if they return 404. */
-const PROBES: ReadonlySet<unknown> = new Set(['/functions/:name', '/arrays/:array_id']);
 const UNKNOWN_KEY = /"unknown key \\"(\w+)\\" in the (body|query); allowed keys: ([\w, ]*)"/;
 const MAX_NAMED_MEMBERS = 10;
 
@@ -35,13 +32,7 @@ export function upgradeNeeded(
   return problem === null ? null : askToUpgrade(problem, cluster());
 }
 
-function lackedRoute(
-  { method, url, headers, routeOptions }: FastifyRequest,
-  status: number,
-  body: string,
-): string | null {
-  if (method === 'GET' && headers.accept === CLI_ACCEPT && PROBES.has(routeOptions.url)) return null;
-  // Older CLIs recognise the first words of this message, and fall back to older routes where they can.
+function lackedRoute({ method, url }: FastifyRequest, status: number, body: string): string | null {
   return status === 405 || NO_ROUTE.test(body)
     ? `there is nothing at ${method} ${url.split('?', 1)[0]}`
     : null;

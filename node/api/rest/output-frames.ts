@@ -24,11 +24,10 @@ export class OutputReader {
   #delivered = 0;
 
   /**
-   * Yields the new bytes of one response, and an empty chunk for each heartbeat. Older nodes respond with raw bytes.
+   * Yields the new bytes of one response, and an empty chunk for each heartbeat.
    * @throws Error if the response ends early
    */
-  async *read(contentType: unknown, body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-    if (contentType !== FRAMES_TYPE) return yield* this.#readRaw(body);
+  async *read(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     const decoder = new TextDecoder();
     let partial = '';
     for await (const chunk of body) {
@@ -48,14 +47,6 @@ export class OutputReader {
       }
     }
     throw new Error('the output ended early');
-  }
-
-  async *#readRaw(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-    let offset = 0;
-    for await (const bytes of body) {
-      yield* this.#fresh(this.#attempt, offset, bytes);
-      offset += bytes.length;
-    }
   }
 
   *#fresh(attempt: number, offset: number, bytes: Uint8Array): Generator<Uint8Array> {

@@ -14,7 +14,6 @@ import type { NodeStatusCache } from '../../cluster/membership/node-status-cache
 import { type BackupFile, writeBackup } from '../../cluster/recovery/backup-file.ts';
 import { missingImages } from '../../cluster/recovery/missing-images.ts';
 import { inferOptions, mergeOptions } from '../../cluster/recovery/node-options.ts';
-import { outlineOf } from '../../cluster/recovery/released-backup.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { BlobSync } from '../../cluster/store/blobs/blob-sync.ts';
 
@@ -30,13 +29,12 @@ export interface BackupDependencies {
 }
 
 interface BackupOptions {
-  readonly forReleasedCli: boolean;
   /** Called for each file that no member has. */
   readonly onMissing?: (sha256: string) => void;
 }
 
 export async function openBackup(
-  { forReleasedCli, onMissing }: BackupOptions,
+  { onMissing }: BackupOptions,
   dependencies: BackupDependencies,
 ): Promise<Answer<Readable>> {
   const { consensus, stateStore, blobSync, clusterId, clock, logger } = dependencies;
@@ -65,12 +63,10 @@ export async function openBackup(
   const { withoutImage } = missingImages(stateStore.tasks(), blobSync.named());
   if (withoutImage.length > 0)
     logger.warn({ versions: withoutImage }, 'backup lacks images that are not stored');
-  const outline = forReleasedCli ? outlineOf(stateStore) : undefined;
   const content = writeBackup(
     head,
     yieldBetween(stateStore.snapshot()),
     filesOf(names, onMissing, dependencies),
-    outline && ((files) => yieldBetween(outline(files))),
   );
   const backup = Readable.from(content);
   // Log the cause, because the client sees only a truncated stream.
@@ -78,7 +74,7 @@ export async function openBackup(
   return succeed(backup);
 }
 
-/** If a member has not reported its options, because it is down or older, the state stands in for it. */
+/** If a member has not reported its options, because it is down, the state stands in for it. */
 function nodeOptionsOf({ consensus, stateStore, statusCache }: BackupDependencies): NodeOptions {
   const ids = new Set([consensus.status().id, ...stateStore.members().map(({ id }) => id)]);
   const reported = [...ids].flatMap((id) => statusCache.get(id)?.notice.nodeOptions ?? []);

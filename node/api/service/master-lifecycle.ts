@@ -1,12 +1,15 @@
 /**
  * Runs the master role while this node is the leader. The role starts only after an entry of the leader's own term has
  * been committed and applied. Before that, the state may lack changes that an earlier master acknowledged (Raft,
- * section 8).
+ * section 8). It also waits until the leader has raised the feature level to `OLDEST_LEVEL`.
  */
 
+import { OLDEST_LEVEL } from '../../../protocols/schema/features.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import type { Consensus, ConsensusStatus } from '../../cluster/consensus/types.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { ApplyResult } from '../../cluster/state/types.ts';
+import type { LevelRaiser } from '../../master/cluster/feature-level.ts';
 import type { Master } from '../../master/master.ts';
 import type { RunWatch } from './run-watch.ts';
 
@@ -15,6 +18,8 @@ const LEADERLESS_MS = 15_000;
 
 export interface MasterLifecycleDependencies {
   readonly consensus: Pick<Consensus<ApplyResult>, 'status' | 'onChange'>;
+  readonly stateStore: Pick<StateStore, 'featureLevel' | 'onApplied'>;
+  readonly createRaiser: () => Pick<LevelRaiser, 'start' | 'stop'>;
   readonly create: () => Master;
   readonly watch: RunWatch;
   /** Called after this node becomes the master, and after it steps down. */
@@ -23,15 +28,23 @@ export interface MasterLifecycleDependencies {
   readonly logger: Logger;
 }
 
+interface Leadership {
+  readonly term: number;
+  readonly raiser: Pick<LevelRaiser, 'stop'>;
+  master: Master | null;
+}
+
 export class MasterLifecycle {
   readonly #deps: MasterLifecycleDependencies;
-  #active: { readonly master: Master; readonly term: number } | null = null;
+  #active: Leadership | null = null;
   #known: { readonly leader: string | null; readonly term: number } = { leader: null, term: 0 };
   #unsubscribe: Cancel | null = null;
   #cancelLeaderlessTimer: Cancel | null = null;
 
   constructor(dependencies: MasterLifecycleDependencies) {
     this.#deps = dependencies;
+    // This listener must precede that of `Membership`, which then asks the master to admit the founding node.
+    dependencies.stateStore.onApplied(({ type }) => type === 'feature-level' && this.#take());
   }
 
   get master(): Master | null {
@@ -60,21 +73,28 @@ export class MasterLifecycle {
     }
     const leads = status.role === 'leader' && status.ready;
     if (this.#active && (!leads || this.#active.term !== status.term)) this.#stopMaster();
-    if (leads && !this.#active) this.#take(status.term);
+    if (!leads || this.#active) return;
+    const raiser = this.#deps.createRaiser();
+    this.#active = { term: status.term, raiser, master: null };
+    raiser.start();
+    this.#take();
   }
 
-  #take(term: number): void {
+  #take(): void {
+    if (this.#active?.master !== null || this.#deps.stateStore.featureLevel < OLDEST_LEVEL) return;
     const master = this.#deps.create();
-    this.#active = { master, term };
-    this.#deps.logger.info({ term, event: 'elected' }, 'this node is master');
+    this.#active.master = master;
+    this.#deps.logger.info({ term: this.#active.term, event: 'elected' }, 'this node is master');
     master.start();
     this.#deps.onChange();
   }
 
   #stopMaster(): void {
     if (!this.#active) return;
-    const { master, term } = this.#active;
+    const { term, raiser, master } = this.#active;
     this.#active = null;
+    raiser.stop();
+    if (master === null) return;
     master.stop();
     this.#deps.logger.info({ term }, 'this node is no longer master');
     this.#deps.onChange();

@@ -1,9 +1,3 @@
-/**
- * Waits for a change to reach other nodes. Every node resolves names and tokens from its own copy of the state. A
- * deploy, a deletion or a change of a token therefore responds only when the reachable members and their gateways have
- * applied it, so that the client's next call sees it at any node.
- */
-import { supports } from '../../../protocols/schema/features.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { Consensus } from '../../cluster/consensus/types.ts';
@@ -16,13 +10,12 @@ const POLL_MS = 5;
 
 interface PropagationDependencies {
   readonly consensus: Pick<Consensus<ApplyResult>, 'status'>;
-  readonly stateStore: Pick<StateStore, 'members' | 'featureLevel'>;
+  readonly stateStore: Pick<StateStore, 'members'>;
   readonly mesh: Pick<Mesh, 'call'>;
   readonly clock: Clock;
 }
 
 export async function propagate({ consensus, stateStore, mesh }: PropagationDependencies): Promise<void> {
-  if (!supports(stateStore.featureLevel, 'instances')) return;
   const request = { type: 'await-applied', index: consensus.status().commitIndex } as const;
   await Promise.all(stateStore.members().map(({ id }) => mesh.call(id, request, { timeoutMs: TIMEOUT_MS })));
 }

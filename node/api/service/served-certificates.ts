@@ -10,7 +10,6 @@ import {
   renewalAtMs,
   type ServedName,
 } from '../../../protocols/schema/certificate.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { functionOfHost } from '../../../protocols/schema/function-url.ts';
 import { type Answer, conflict, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT, topTenantOf } from '../../../protocols/schema/tenant.ts';
@@ -44,7 +43,7 @@ export interface ServedCertificatesOptions {
 }
 
 export interface ServedCertificatesDependencies {
-  readonly stateStore: Pick<StateStore, 'certificates' | 'acmeAccounts' | 'member' | 'featureLevel'> & {
+  readonly stateStore: Pick<StateStore, 'certificates' | 'acmeAccounts' | 'member'> & {
     readonly domains: Pick<StateStore['domains'], 'all' | 'named'>;
   };
   readonly keys: Pick<KeyRing, 'key'>;
@@ -87,11 +86,9 @@ export class ServedCertificates {
 
   get healthWarning(): string | null {
     const { stateStore, mesh } = this.#deps;
-    if (stateStore.member(mesh.id)?.mayVote === false)
-      return 'it cannot serve HTTPS, because a worker-only member gets no private keys: use --https on other nodes';
-    return supports(stateStore.featureLevel, 'certificates')
-      ? null
-      : 'it cannot serve HTTPS until all nodes are upgraded';
+    return stateStore.member(mesh.id)?.mayVote === false
+      ? 'it cannot serve HTTPS, because a worker-only member gets no private keys: use --https on other nodes'
+      : null;
   }
 
   /**

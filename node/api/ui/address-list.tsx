@@ -23,7 +23,7 @@ export function AddressList({ task }: { readonly task: TaskDetail }) {
     [],
     5 * POLL_MS,
   );
-  // A list that fails to load, as under an older master, does not hide the other addresses.
+  // A list that fails to load does not hide the other addresses.
   const isLoading = [aliases, routes, domains].some(({ value, error }) => value === null && error === null);
   const all =
     newest.value === null || isLoading

@@ -7,15 +7,13 @@ import { hasWay } from './shared/way-owners.ts';
 import { cluster } from './state.ts';
 
 interface CacheUseProps {
-  /** The function's cache ways. Null if the node runs an older version that does not report them. */
-  readonly cache: CallCache | null;
+  readonly cache: CallCache;
   /** A node name. */
   readonly node: string;
   readonly domain: number;
 }
 
 export function CacheUse({ cache, node, domain }: CacheUseProps) {
-  if (cache === null) return <span class="soft">not reported</span>;
   const { mask } = cache;
   const llc = cluster.value?.members.find(({ name }) => name === node)?.llc.find(({ id }) => id === domain);
   return (

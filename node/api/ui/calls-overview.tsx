@@ -41,9 +41,7 @@ export function CallsOverview() {
     <Section title="Direct calls" tools={<span class="soft">Last 15 minutes</span>}>
       <ErrorText error={error} />
       {unreachable.length > 0 && (
-        <p class="mend notice">
-          Calls are missing from {unreachable.join(', ')}: no response, or an older version.
-        </p>
+        <p class="mend notice">Calls are missing from {unreachable.join(', ')}, which did not respond.</p>
       )}
       {rejections !== null && (
         <p class="mend notice">
@@ -125,10 +123,10 @@ function Instances({ of: { cache, guarantee } }: { readonly of: FunctionCalls })
               {plural(instances, 'instance')} on{' '}
               {nodes.length > 2 ? `${nodes.length} nodes` : nodes.join(', ')}
             </span>
-            {key !== '' && (
+            {key !== '' && same[0] && (
               <>
                 {' · '}
-                <CacheUse cache={same[0] ?? null} node={nodes[0] ?? ''} domain={same[0]?.domain ?? 0} />
+                <CacheUse cache={same[0]} node={nodes[0] ?? ''} domain={same[0].domain} />
               </>
             )}
           </p>

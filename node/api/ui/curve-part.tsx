@@ -44,15 +44,11 @@ function CurvePart({ task, sizes, size, onSize }: CurvePartProps) {
     ...(size !== null && { input_size: size }),
   };
   // No event announces a new observation, so the prediction is polled.
-  const { value, error, code } = useApi(
+  const { value, error } = useApi(
     (signal) => fsched.GET('/predictor/explain', { params: { query }, signal }),
     [task.task_id, size, task.profiles.length],
     POLL_MS,
   );
-  // An older master refuses a request without an input size.
-  useEffect(() => {
-    if (code === 'BAD_REQUEST' && size === null) onSize(sizes.at(-1) ?? 0);
-  }, [code]);
   return (
     <section class="section" aria-labelledby="curve-title">
       <div class="title-row">

@@ -20,8 +20,8 @@ export function configOf({
   max_running,
   environment,
 }: Configured): Config {
-  // The API reports 1 CPU for a function that does not set `cpus`. An older master does not send `cpus_configured`.
-  const cpus = cpus_configured || reported !== 1 ? reported : null;
+  // The API reports 1 CPU for a function that does not set `cpus`.
+  const cpus = cpus_configured ? reported : null;
   const all = { environment, ...settings, ...scaling, memory_bytes, cpus, max_running };
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value != null));
 }

@@ -93,7 +93,7 @@ async function follow(
         signal,
         parseAs: 'stream',
       });
-      for await (const bytes of reader.read(response.headers.get('content-type'), chunksOf(response))) {
+      for await (const bytes of reader.read(chunksOf(response))) {
         failures = 0;
         onText(decoder.decode(bytes, { stream: true }));
       }

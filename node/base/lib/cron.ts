@@ -19,7 +19,7 @@ const EXPRESSION = /^(@[a-z]+|\S+( +\S+){4})$/i;
 const RATE = /^rate\(([1-9]\d{0,5}) (minute|hour|day)s?\)$/;
 const UNIT_MS: Readonly<Record<string, number>> = { minute: 60_000, hour: 3_600_000, day: 86_400_000 };
 
-/** Whether the expression is a fixed period, such as rate(7 minutes). Rates need the cluster feature `projects`. */
+/** Whether the expression is a fixed period, such as rate(7 minutes). */
 export const isRate = (cron: string): boolean => cron.startsWith('rate(');
 
 /** Parses a rate. Periods count from the Unix epoch, so that replacing a schedule does not shift its firing times. */

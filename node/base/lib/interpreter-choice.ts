@@ -30,9 +30,7 @@ export const chooseInterpreter = <T extends OfferedInterpreter>(
   offered.find((each) => each.runtime === runtime && !excludesVersion(versions, each.version));
 
 /** Returns the platform of the interpreter that a node would choose, or undefined if no interpreter fits. */
-export function platformOn(node: InterpreterOffers, requirement: InterpreterRequirement): string | undefined {
-  if (node.interpreters !== undefined) return chooseInterpreter(node.interpreters, requirement)?.platform;
-  // A node of an older release reports only its default interpreters, without their versions.
-  const defaults: Readonly<Record<string, string | undefined>> = node.platforms ?? {};
-  return requirement.versions === '' ? defaults[requirement.runtime] : undefined;
-}
+export const platformOn = (
+  { interpreters = [] }: InterpreterOffers,
+  requirement: InterpreterRequirement,
+): string | undefined => chooseInterpreter(interpreters, requirement)?.platform;

@@ -49,7 +49,6 @@ export type Purpose =
 export interface CacheLease {
   /** For how long after that moment the gateway may use its cached answers. 0 if the node serves no calls. */
   readonly validMs: number;
-  readonly featureLevel: number;
   /** The weights that differ from 1, by tenant. */
   readonly weights: ReadonlyMap<string, number>;
   readonly logsRequests: boolean;
@@ -62,9 +61,7 @@ export type CredentialKind = 'bearer' | 'accessKey';
 /** The queries that a gateway sends to the daemon, each with its reply. */
 export interface Queries {
   lease: { query: null; reply: CacheLease };
-  /**
-   * Without `mayWait`, a credential that may not have replicated yet is `UNDECIDED`. `validMs` ends with the token.
-   */
+  /** Without `mayWait`, a credential that may not have replicated yet is `UNDECIDED`. `validMs` ends with the token. */
   credential: {
     query: { readonly kind: CredentialKind; readonly credential: string; readonly mayWait: boolean };
     reply: { readonly known: Awaited<ReturnType<Authenticator[CredentialKind]>>; readonly validMs: number };

@@ -35,8 +35,6 @@ export interface HostDependencies extends PlacedSiteDependencies {
   /** Resolves with whether the master has ejected this node for the version. */
   readonly reportCondition: (taskId: string, condition: SiteCondition) => Promise<boolean>;
   readonly logWriterFor: (task: Task) => LogWriter;
-  /** Whether a worker's dispatch has its own predictions. @default false */
-  readonly predictsWorkers?: () => boolean;
   readonly sizeOf: (task: Task, event: Uint8Array) => number | null;
   /** Sends a call to a gateway of this node. */
   readonly callGateway: (address: string, taskId: string, call: Call) => Promise<CallResult>;
@@ -274,7 +272,7 @@ export class FunctionHost {
       onLog: (chunk) => log({ ...chunk, requestId: processType }),
       // A worker's failures are reported separately, because they must not move the function's calls off this node.
       onCondition: async () => false,
-      workloadOf: (server) => workerWorkload(server, task, processType, this.#deps.predictsWorkers?.()),
+      workloadOf: (server) => workerWorkload(server, task, processType),
     };
   }
 }

@@ -11,9 +11,6 @@ export const CLIENT_ADDRESS_HEADER = 'fsched-client-address';
 /** Tells the daemon and the master which function has sent a request. Only a gateway or a member can set it. */
 export const CLAIM_HEADER = 'fsched-claim';
 
-/** The `Accept` header that every release of the CLI sends. It identifies the CLI, which sends no `User-Agent`. */
-export const CLI_ACCEPT = 'application/json, */*;q=0.5';
-
 /** Returns all headers except hop-by-hop ones and those in `drop`. Repeated headers are not merged. */
 export function endToEndHeaders(message: IncomingMessage, drop: readonly string[]): OutgoingHttpHeaders {
   // A Map, because `constructor` and `__proto__` are valid header names.

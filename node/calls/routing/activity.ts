@@ -8,15 +8,12 @@ import type {
   InstanceList,
   ListedInstance,
 } from '../../../protocols/schema/call-overview.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import {
   type CallCounts,
   type FunctionLog,
   type FunctionStats,
   INTERVAL_MS,
-  type NodeStats,
   type ProcessReport,
-  type StatsRange,
 } from '../../../protocols/schema/function-activity.ts';
 import type { Member } from '../../../protocols/schema/member.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
@@ -32,9 +29,9 @@ import { sumCaches, sumGuarantees } from './call-counts.ts';
 import { statsRangeOf } from './call-interval.ts';
 import { combineOverviews } from './call-overview.ts';
 import { summarize } from './call-stats.ts';
-import { sumTallies, tallyOf } from './call-tally.ts';
+import { sumTallies } from './call-tally.ts';
 import { summarizeTimings, sumTimings } from './latency-split.ts';
-import { combineLogs, cursorKey, NOT_STORED, parseCursor, sumGaps } from './log-pages.ts';
+import { combineLogs, cursorKey, parseCursor, sumGaps } from './log-pages.ts';
 import { sumRefusals } from './refusal-log.ts';
 import type {
   DroppedLogs,
@@ -52,7 +49,6 @@ const RANGE_TIMEOUT_MS = 8_000;
 /** A node answers from its last readings, and a dead one must not hold up the list of tenants. */
 const MEMORY_TIMEOUT_MS = 500;
 const PARALLEL_REQUESTS = 32;
-const STATS_AT_ONCE = 8;
 
 export interface ActivityDependencies {
   readonly stateStore: StateStore;
@@ -63,18 +59,6 @@ export interface ActivityDependencies {
 interface Collected {
   readonly member: Member;
   readonly response: ControlResponse | null;
-}
-
-/**
- * Restricts a node's statistics to `range`. A node of an older release ignores the range and sends the statistics of
- * its last 15 minutes.
- */
-function inRange(range: StatsRange | undefined, part: NodeStats): NodeStats {
-  if (range === undefined || part.gaps !== undefined) return part;
-  const intervals = part.intervals
-    .filter(({ atMs }) => atMs >= range.sinceMs && atMs < range.untilMs)
-    .map((each) => ({ ...each, atMs: each.atMs - ((each.atMs - range.sinceMs) % range.stepMs) }));
-  return { intervals, gaps: [NOT_STORED] };
 }
 
 const unreachable = (collected: readonly Collected[]): string[] =>
@@ -90,29 +74,6 @@ const fromReport = ({ name, ...report }: ProcessReport, member: Member): Unnumbe
 });
 
 /**
- * Derives the process list of a node that runs an older release from the node's blocks. Such a node reports
- * no processes, but runs one process per record. Once all members are upgraded, a record only limits the number of
- * processes, and the result is empty.
- */
-function fromRecords(member: Member, stateStore: StateStore): readonly Unnumbered[] {
-  if (supports(stateStore.featureLevel, 'budgets')) return [];
-  return stateStore.blocks.onNode(member.id).map(({ spec, assignment, state, isAllocated }) => ({
-    id: spec.id,
-    tenant: tenantOf(spec),
-    functionName: stateStore.task(spec.taskId)?.name ?? spec.taskId,
-    taskId: spec.taskId,
-    state,
-    node: member.name,
-    domain: assignment.domain,
-    ways: isAllocated ? assignment.ways : 0,
-    cache: null,
-    calls: null,
-    mode: spec.mode,
-    createdAtMs: spec.createdAtMs,
-  }));
-}
-
-/**
  * A `task` argument covers the versions in its `selection`, or all versions of its function if it has no selection.
  * `within` is a tenant with its sub-tenants, or null for all tenants.
  */
@@ -126,10 +87,7 @@ export class ClusterActivity {
   async stats(task: ResolvedTask, asked: TimeRange = {}): Promise<FunctionStats> {
     const { stateStore, clock } = this.#deps;
     const range = statsRangeOf(asked, clock.nowMs());
-    // A node of an older release cannot filter by version, so all versions are included until every member is
-    // upgraded.
-    const selected = supports(stateStore.featureLevel, 'aliases') ? task.selection?.versions : undefined;
-    const only = selected?.map(({ id }) => id);
+    const only = task.selection?.versions.map(({ id }) => id);
     const collected = await this.#collect(
       () => ({
         type: 'function-stats',
@@ -140,7 +98,7 @@ export class ClusterActivity {
       range && RANGE_TIMEOUT_MS,
     );
     const parts = collected.flatMap(({ member, response }) =>
-      response?.type === 'function-stats' ? { ...inRange(range, response), node: member.name } : [],
+      response?.type === 'function-stats' ? { ...response, node: member.name } : [],
     );
     const intervals = parts.flatMap((part) => part.intervals);
     const key = keyOfFunction(task);
@@ -209,16 +167,6 @@ export class ClusterActivity {
         ...sumTallies(same),
         serving: sumTallies(same.map((each) => each.serving ?? each)),
       });
-    // A member of an earlier release has only named its functions. Their statistics cover all members.
-    const named = parts.flatMap(({ functions, refused = [] }) => [...functions, ...refused]);
-    const tasks = new Set(
-      named.flatMap(({ name, tenant }) => this.#deps.stateStore.taskNamed(name, tenant) ?? []),
-    );
-    const readOne = async (task: ResolvedTask): Promise<void> => {
-      const stats = await this.stats(task);
-      byFunction.set(functionKey(task), tallyOf({ ...stats, judged: 1, missed: stats.target?.missed ?? 0 }));
-    };
-    await pMap(tasks, readOne, { concurrency: STATS_AT_ONCE });
     return { byFunction, unreachable: unreachable(collected) };
   }
 
@@ -227,9 +175,8 @@ export class ClusterActivity {
     return collected.flatMap(({ response }) => (response?.type === 'call-outcomes' ? response : []));
   }
 
-  /** The memory of each tenant with its sub-tenants, on the nodes that answer. Null until all members measure it. */
-  async memory(): Promise<ReadonlyMap<string, number> | null> {
-    if (!supports(this.#deps.stateStore.featureLevel, 'cpuUsage')) return null;
+  /** The memory of each tenant with its sub-tenants, on the nodes that answer. */
+  async memory(): Promise<ReadonlyMap<string, number>> {
     const sums = new Map<string, number>();
     for (const { response } of await this.#collect(() => ({ type: 'tenant-memory' }), MEMORY_TIMEOUT_MS))
       for (const { tenant, bytes } of response?.type === 'tenant-memory' ? response.tenants : [])
@@ -244,16 +191,11 @@ export class ClusterActivity {
 
   /**
    * Stops a process. The cluster state does not record which node has the process, so every member is asked. Works only
-   * on the master. Fails with NOT_FOUND, with UNAVAILABLE, or with CONFLICT if the node runs too old a release.
+   * on the master. Fails with NOT_FOUND or UNAVAILABLE.
    */
   async stopInstance(id: string, within: string | null): Promise<Answer<ListedInstance>> {
     const collected = await this.#collect(() => ({ type: 'process-stop', id, within }));
     const found = this.#instancesOf(collected, within).find((each) => each.id === id);
-    if (found?.cache === null)
-      return fail({
-        code: 'CONFLICT',
-        message: `node ${found.node} did not respond, or runs an older version that cannot stop instances; upgrade or restart it`,
-      });
     if (found !== undefined) return succeed(found);
     const silent = unreachable(collected);
     if (silent.length > 0)
@@ -296,7 +238,7 @@ export class ClusterActivity {
       .flatMap(({ member, response }) =>
         response !== null && 'processes' in response && response.processes !== undefined
           ? response.processes.map((each) => fromReport(each, member))
-          : fromRecords(member, stateStore),
+          : [],
       )
       .filter(({ tenant }) => within === null || isWithin(tenant, within))
       .map((each) => ({ ...each, version: versionOf(each) }));

@@ -245,7 +245,7 @@ export class Balancer {
     // A call that never reached a handler, or whose node was lost, says nothing about the next call.
     if (type !== 'value' && durationMs === 0) return;
     this.#recent.addDuration(durationMs);
-    // An older release does not report its idle slots, so its whole capacity counts as warm.
+    // Without a report of its idle slots, its whole capacity counts as warm.
     const slots = load === undefined ? capacity : Math.max(1, calls + load.idleSlots);
     this.#recent.setWarm(node, slots, nowMs + this.#idleTimeoutMs);
   }

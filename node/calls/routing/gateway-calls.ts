@@ -2,7 +2,6 @@
 
 import { LRUCache } from 'lru-cache';
 import type { BudgetBlock } from '../../../protocols/schema/budget.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { HostLoad } from '../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -155,7 +154,7 @@ export class GatewayCalls {
     if (this.#isDraining || task === undefined || stateStore.blocks.ofTask(taskId).length === 0)
       return 'last';
     if (!task.staged && isShutOut(task, stateStore.taskNamed(task.name, tenantOf(task)))) return 'last';
-    if (!this.#wasInTouch || !supports(stateStore.featureLevel, 'callLinks')) return null;
+    if (!this.#wasInTouch) return null;
     const records = blocks.ofTask(task.id);
     const nodes = new Set(records.map(({ assignment }) => assignment.node));
     return nodes.size > 0 && nodes.size <= MAX_LINKED_NODES && !nodes.has(self)

@@ -4,7 +4,6 @@
 
 import { type BudgetBlock, type CallUsage, fenceOf } from '../../../protocols/schema/budget.ts';
 import { CLIENT_CLOSED, isStrangersStatus } from '../../../protocols/schema/call-outcomes.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import { lacksWebProcess } from '../../../protocols/schema/function.ts';
 import type { Call, CallResult, ExecutedCall } from '../../../protocols/schema/invocation.ts';
@@ -155,10 +154,8 @@ export class Invocations implements DirectInvocations {
           this.#followSoon();
           return true;
         }
-        if (!supports(stateStore.featureLevel, 'ejections')) return false;
         return (await callMaster({ type: 'instance-condition', taskId, ...condition }))?.type === 'ok';
       },
-      predictsWorkers: () => supports(stateStore.featureLevel, 'observations'),
       logWriterFor: (task) => dependencies.history?.writerFor(task) ?? (() => {}),
     });
     this.#workers = new WorkerReporter({
@@ -246,8 +243,7 @@ export class Invocations implements DirectInvocations {
         for (const { taskId } of uses) this.#deps.onUse?.(taskId);
         this.#work.tick(uses);
         const cpuTime = this.#deps.usage?.takeCharges() ?? [];
-        const isCounted = supports(stateStore.featureLevel, 'cpuUsage');
-        this.#router.tick(uses, [...sites.takeCharges(), ...(isCounted ? cpuTime : [])]);
+        this.#router.tick(uses, [...sites.takeCharges(), ...cpuTime]);
       }),
     ];
   }

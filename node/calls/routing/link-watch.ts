@@ -29,7 +29,7 @@ const PROBE: Call = { requestId: 'probe', event: Buffer.from('null') };
 /** This fills a jumbo frame. A handshake and a small probe also pass a path that drops large packets. */
 const LARGE_PROBE: Call = { ...PROBE, event: Buffer.from(JSON.stringify('.'.repeat(10_000))) };
 
-/** A large probe is returned, which proves the way back too. Releases up to 0.5.0 give the short answer to both. */
+/** A large probe is returned, which proves the way back too. */
 export const answerProbe = ({ event }: Call): CallResult =>
   event.length > PROBE.event.length ? { type: 'value', value: event, durationMs: 0 } : NO_INSTANCE;
 

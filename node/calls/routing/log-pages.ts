@@ -35,9 +35,6 @@ export function matcherOf(filter: Filter): (entry: LogEntry) => boolean {
     (search === undefined || entry.text.toLowerCase().includes(search));
 }
 
-/** The log gap that is reported for a node of an older release, which keeps logs only in memory. */
-export const NOT_STORED: LogGap = { reason: 'not_stored', sequence: 0, atMs: null, count: null };
-
 /** Merges a node's log gaps into one gap per reason. */
 export const sumGaps = (node: string, gaps: readonly LogGap[]): FunctionLog['gaps'] =>
   [...Map.groupBy(gaps, ({ reason }) => reason)].map(([reason, same]) => ({
@@ -54,16 +51,11 @@ export const sumGaps = (node: string, gaps: readonly LogGap[]): FunctionLog['gap
  */
 export function combineLogs(
   parts: readonly { readonly member: Pick<Member, 'id' | 'name'>; readonly log: NodeLog }[],
-  filter: Filter,
+  { isForward = false }: Filter,
   earlier: ReadonlyMap<string, number>,
 ): Omit<FunctionLog, 'unreachable'> {
-  const { isForward = false } = filter;
-  // Filter again here, because a node of an older release applies no filter.
-  const matches = matcherOf(filter);
   const all = parts
-    .flatMap(({ member, log }) =>
-      log.entries.filter(matches).map((entry) => ({ ...entry, node: member.name })),
-    )
+    .flatMap(({ member, log }) => log.entries.map((entry) => ({ ...entry, node: member.name })))
     .sort((a, b) => a.sequence - b.sequence);
   const stops = parts.flatMap(({ log }) => log.stoppedAt ?? []);
   if (all.length > MAX_LOG_ENTRIES)
@@ -76,7 +68,6 @@ export function combineLogs(
     const position = Math.min(to, log.position ?? log.entries.at(-1)?.sequence ?? 0);
     if (position > (positions.get(cursorKey(member)) ?? 0)) positions.set(cursorKey(member), position);
   }
-  const reachesBack = (filter.sinceMs ?? filter.untilMs ?? filter.search) !== undefined;
   return {
     entries: all
       .filter(({ sequence }) => sequence >= from && sequence <= to)
@@ -84,7 +75,7 @@ export function combineLogs(
       .sort((a, b) => a.atMs - b.atMs),
     cursor: [...positions].map(([key, at]) => `${key}-${at}`).join('.'),
     more: stops.length > 0,
-    gaps: parts.flatMap(({ member, log: { gaps = reachesBack ? [NOT_STORED] : [] } }) =>
+    gaps: parts.flatMap(({ member, log: { gaps = [] } }) =>
       sumGaps(
         member.name,
         gaps.filter(({ sequence }) => sequence <= to),

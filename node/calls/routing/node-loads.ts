@@ -83,7 +83,7 @@ export class NodeLoads {
   #demandsOf(node: NodeId): { readonly cpus: Demand; readonly ways: Demand } {
     let demands = this.#nodes.get(node);
     if (demands === undefined) {
-      // Until a node reports its CPUs, which older releases never do, it is assumed to be like this one.
+      // Until a node reports its CPUs, it is assumed to be like this one.
       demands = { cpus: new Demand(this.#local.cpus), ways: new Demand(Number.POSITIVE_INFINITY) };
       this.#nodes.set(node, demands);
     }

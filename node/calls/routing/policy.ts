@@ -1,8 +1,3 @@
-/**
- * The scaling and queueing rules of a function. The master and each node derive these rules from their own copy of the
- * cluster state. Pure.
- */
-import { supports } from '../../../protocols/schema/features.ts';
 import { DEFAULT_SCALING, type Scaling } from '../../../protocols/schema/function.ts';
 import type { Call } from '../../../protocols/schema/invocation.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -27,7 +22,7 @@ export interface Policy extends Scaling, BudgetRules {
 }
 
 export function policyOf(
-  stateStore: Pick<StateStore, 'maxRunning' | 'featureLevel'> & {
+  stateStore: Pick<StateStore, 'maxRunning'> & {
     tenants: Pick<StateStore['tenants'], 'get'>;
   },
   task: Task,
@@ -45,21 +40,15 @@ export function policyOf(
     concurrency: hasOwnLimit ? 1 : scaling.concurrency,
     isLimited,
     hasWayLimit: quotas.some(({ ways }) => ways !== null),
-    // During an upgrade a master of an older release may take over, and that master counts only reserved instances
-    // against a limit.
-    isReserved:
-      task.needs?.cpus !== undefined || (isLimited && !supports(stateStore.featureLevel, 'budgets')),
+    isReserved: task.needs?.cpus !== undefined,
     // Allow at least one queued call, because a call waits in the queue during a cold start.
     maxQueued: Math.max(1, Math.min(MAX_QUEUED_CALLS, ...quotas.flatMap(({ queued }) => queued ?? []))),
   };
 }
 
-/** Whether a call may stream its response. Older nodes do not support streaming, and neither do Python handlers. */
-export const mayStream = (stateStore: Pick<StateStore, 'featureLevel'>, { deployment }: Task): boolean =>
-  supports(stateStore.featureLevel, 'streaming') && deployment?.handler?.runtime !== 'python';
-
-/** Returns the call as the version's process gets it: with the qualifier that the caller named, and a usable stream. */
-export function callFor(task: ResolvedTask, call: Call, cluster: Pick<StateStore, 'featureLevel'>): Call {
+/** Returns the call as the version's process gets it: with the qualifier that the caller named, and no stream for Python. */
+export function callFor(task: ResolvedTask, call: Call): Call {
   const qualified = task.selection ? { ...call, qualifier: task.selection.qualifier } : call;
-  return call.stream && !mayStream(cluster, task) ? { ...qualified, stream: undefined } : qualified;
+  const isPython = task.deployment?.handler?.runtime === 'python';
+  return call.stream && isPython ? { ...qualified, stream: undefined } : qualified;
 }

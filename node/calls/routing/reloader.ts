@@ -6,7 +6,6 @@
 
 import Type from 'typebox';
 import { isValid } from '../../../protocols/schema/check.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { listOf, moment, TaskId } from '../../../protocols/schema/fields.ts';
 import { DEFAULT_SCALING, lastIdleTimeoutMs } from '../../../protocols/schema/function.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -31,7 +30,7 @@ const Saved = listOf(Type.Object({ id: TaskId, atMs: moment() }), MAX_RELOADED);
 
 export interface ReloaderDependencies {
   readonly file: { read(): Promise<string>; write(text: string): Promise<void> };
-  readonly stateStore: Pick<StateStore, 'task' | 'taskNamed' | 'aliasesUsing' | 'featureLevel'>;
+  readonly stateStore: Pick<StateStore, 'task' | 'taskNamed' | 'aliasesUsing'>;
   /** Whether the node has caught up with a master. */
   readonly isCurrent: () => boolean;
   readonly hasRoom: () => boolean;
@@ -104,7 +103,6 @@ export class Reloader {
     if (!(await this.#until(isCurrent))) return;
     for (const { id, atMs } of saved.toReversed()) this.noteUse(id, atMs);
     this.#saving = this.#keepSaving();
-    if (!supports(stateStore.featureLevel, 'reloads')) return;
     const turns = new LoadTurns({
       mayStart: () => isCurrent() && hasRoom(),
       stopped: this.#stop.signal,

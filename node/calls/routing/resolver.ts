@@ -2,7 +2,6 @@
  * Resolves the function references of direct calls. Results are cached, because numbering a version scans all tasks.
  */
 import { selectsCanary, urlAccessOf } from '../../../protocols/schema/alias.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -23,7 +22,7 @@ export const onlyWorkers = ({ name }: Task): ApiFailure => ({
 });
 
 export interface ResolverDependencies {
-  readonly stateStore: Pick<StateStore, 'task' | 'taskNamed' | 'aliasNamed' | 'versionsOf' | 'featureLevel'>;
+  readonly stateStore: Pick<StateStore, 'task' | 'taskNamed' | 'aliasNamed' | 'versionsOf'>;
 }
 
 export class Resolver {
@@ -67,12 +66,6 @@ export class Resolver {
       return fail({
         code: 'CONFLICT',
         message: `${task.name} is a plain program and has no handler: run it with "fsched submit" or POST /submit`,
-      });
-    if (!supports(stateStore.featureLevel, 'instances'))
-      return fail({
-        code: 'CONFLICT',
-        message:
-          'direct invocation needs all members to be upgraded; "fsched node list" shows their versions',
       });
     const versions = stateStore.versionsOf(task.name, tenant);
     const numbered = (wanted: string | undefined): Task | undefined =>

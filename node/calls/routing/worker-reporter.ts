@@ -1,6 +1,5 @@
 /** Reports this node's workers to the master, and stops those that the master has dismissed. It needs no disk. */
 import { type BudgetBlock, MAX_REPORTED, type WorkerReport } from '../../../protocols/schema/budget.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -14,7 +13,7 @@ const REPORTS_PER_READING = 5;
 
 export interface WorkerReporterDependencies {
   readonly self: NodeId;
-  readonly stateStore: Pick<StateStore, 'blocks' | 'featureLevel'>;
+  readonly stateStore: Pick<StateStore, 'blocks'>;
   readonly stateOf: (block: BudgetBlock) => WorkerState | undefined;
   /** The CPU time of the block's current process. */
   readonly cpuMsOf: (block: BudgetBlock) => number | undefined;
@@ -48,10 +47,12 @@ export class WorkerReporter {
   }
 
   async #send(): Promise<void> {
-    const { stateStore, callMaster, onDismissal } = this.#deps;
+    const { callMaster, onDismissal } = this.#deps;
     const workers = this.#reports();
-    if (workers.length === 0) this.#dismissed = new Set();
-    if (workers.length === 0 || !supports(stateStore.featureLevel, 'workHealth')) return;
+    if (workers.length === 0) {
+      this.#dismissed = new Set();
+      return;
+    }
     const response = await callMaster({ type: 'instance-workers', workers });
     if (response?.type !== 'instance-workers') return;
     const before = this.#dismissed;
@@ -79,8 +80,7 @@ export class WorkerReporter {
   }
 
   #readUse(block: BudgetBlock, atMs: number): Pick<WorkerReport, 'cpus'> {
-    const { stateStore, cpuMsOf } = this.#deps;
-    const cpuMs = supports(stateStore.featureLevel, 'cacheMoves') ? cpuMsOf(block) : undefined;
+    const cpuMs = this.#deps.cpuMsOf(block);
     if (cpuMs === undefined) return {};
     const before = this.#readings.get(block.spec);
     this.#readings.set(block.spec, { atMs, cpuMs });

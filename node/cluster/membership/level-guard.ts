@@ -10,6 +10,7 @@ import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import {
   advertisedLevel,
   BASE_LEVEL,
+  OLDEST_LEVEL,
   SUPPORTED_LEVEL,
   upgradeAdvice,
 } from '../../../protocols/schema/features.ts';
@@ -39,12 +40,12 @@ export class LevelGuard {
   }
 
   /**
-   * Whether a peer's build is below the cluster's feature level. No Raft messages are exchanged with such a peer, so
-   * it can neither lead nor receive entries.
+   * Whether a peer's build is below the cluster's feature level, or too old for this build. No Raft messages are
+   * exchanged with such a peer, so it can neither lead nor receive entries.
    */
   isOutdated(peer: NodeId): boolean {
     const notice = this.#deps.statusCache.get(peer)?.notice;
-    return notice !== undefined && advertisedLevel(notice) < this.#deps.stateStore.featureLevel;
+    return notice !== undefined && advertisedLevel(notice) < this.#neededLevel;
   }
 
   /**
@@ -52,16 +53,19 @@ export class LevelGuard {
    * gives the reason.
    */
   screen(notice: CapacityNotice): CapacityNotice {
-    const { featureLevel } = this.#deps.stateStore;
     const level = advertisedLevel(notice);
-    if (level >= featureLevel) return notice;
+    if (level >= this.#neededLevel) return notice;
     const { lowDisk: _, ...rest } = notice;
     return {
       ...rest,
       takesRuns: false,
-      troubles: [upgradeAdvice(level, featureLevel)],
+      troubles: [upgradeAdvice(level, this.#deps.stateStore.featureLevel)],
       troubleCodes: ['outdated'],
     };
+  }
+
+  get #neededLevel(): number {
+    return Math.max(OLDEST_LEVEL, this.#deps.stateStore.featureLevel);
   }
 
   #record(): void {

@@ -4,7 +4,6 @@
  */
 import { isIP } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
-import { supports } from '../../../protocols/schema/features.ts';
 import {
   MAX_MACHINE_RANGES,
   type MachineAddresses,
@@ -31,7 +30,7 @@ const isPrivate = overlapsWith(PRIVATE_RANGES);
 const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '::';
 
 export interface MachinesDependencies {
-  readonly stateStore: Pick<StateStore, 'member' | 'members' | 'featureLevel'>;
+  readonly stateStore: Pick<StateStore, 'member' | 'members'>;
   readonly consensus: Pick<Consensus<unknown>, 'status'>;
   readonly mesh: Pick<Mesh, 'id' | 'call'>;
   readonly self: () => NewMember;
@@ -132,8 +131,7 @@ export class Machines {
     const row = stateStore.member(mesh.id);
     const machine = this.#own?.machine;
     if (this.#isAnnouncing || leader === null || row === undefined || machine === undefined) return;
-    if (!supports(stateStore.featureLevel, 'memberAddresses') || isDeepStrictEqual(row.machine, machine))
-      return;
+    if (isDeepStrictEqual(row.machine, machine)) return;
     this.#isAnnouncing = true;
     try {
       await mesh.call(leader, { type: 'admit', member: self(), machine });

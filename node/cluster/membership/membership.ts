@@ -115,6 +115,8 @@ export class Membership {
     // Subscribe before the log is replayed, so that a removal entry in the log is not missed.
     this.#stops.push(
       dependencies.stateStore.onApplied((command, result) => {
+        // The master role begins with the first feature level.
+        if (command.type === 'feature-level') void this.#announce();
         if (!result.ok || !command.type.startsWith('member-')) return;
         if (command.type === 'member-remove' && command.id === dependencies.mesh.id) this.#onRemoved();
         const put = command.type === 'member-put' || command.type === 'member-admit';

@@ -155,7 +155,7 @@ export interface Mesh extends AsyncDisposable {
   fetchBlob(from: NodeId, sha256: string, maxBytes: number): Promise<Outcome<void, MeshFailure>>;
   publishCapacity(notice: CapacityNotice): void;
   publishDigest(digest: ClusterDigest): void;
-  /** See `Heartbeats.send`. It needs the feature `heartbeats`. */
+  /** See `Heartbeats.send`. */
   sendHeartbeat(readStatus: (() => NodeStatus) | null): boolean;
   /** Multiaddrs of the nodes discovered on the LAN. They may belong to any cluster. */
   neighbours(): readonly string[];

@@ -9,9 +9,8 @@
  *
  * The head and the parts are CBOR with a two-byte length prefix. A truncated backup has no end marker and is rejected.
  *
- * A backup for an older CLI stores the real snapshot chunks in file parts, and ends with a placeholder snapshot, the
- * outline (`released-backup.ts`). No node may run on the outline, so the head of such a backup states the largest
- * possible term. If an older release restores the backup, the term overflows and the node rejects the resulting log.
+ * Releases 0.2.0 to 0.7.1 wrote the snapshot chunks in file parts that are marked `isSnapshot`, and the term as
+ * `outlinedTerm`. Their `tables` parts and their `term` are placeholders.
  */
 
 import { createHash } from 'node:crypto';
@@ -61,10 +60,6 @@ const Head = Type.Object({
   blobStore: Type.Optional(name(512)),
   /** Absent in backups of 0.6.0 and earlier. */
   nodeOptions: Type.Optional(NodeOptions),
-  /**
-   * The real Raft term. Present only in a backup for an older CLI, whose `term` is a placeholder (see the file
-   * header).
-   */
   outlinedTerm: Type.Optional(Term),
 });
 export type BackupHead = Omit<Value<typeof Head>, 'outlinedTerm'>;
@@ -119,20 +114,14 @@ export class BackupError extends Error {
 const damaged = (why: string, cause?: unknown): BackupError =>
   new BackupError(`the backup is damaged or truncated (${why}): use another one`, { cause });
 
-type Outline = (files: ReadonlySet<string>) => AsyncIterable<Uint8Array>;
-
-/**
- * Generates the bytes of a backup lazily. Pass `outline` to write a backup for an older CLI (see
- * `released-backup.ts`).
- */
+/** Generates the bytes of a backup lazily. */
 export async function* writeBackup(
   head: BackupHead,
   snapshot: AsyncIterable<Uint8Array>,
   files: AsyncIterable<BackupFile>,
-  outline?: Outline,
 ): AsyncGenerator<Uint8Array> {
   let check = 0;
-  for await (const bytes of contentOf(head, snapshot, files, outline)) {
+  for await (const bytes of contentOf(head, snapshot, files)) {
     check = crc32(bytes, check);
     yield bytes;
   }
@@ -143,31 +132,18 @@ async function* contentOf(
   head: BackupHead,
   snapshot: AsyncIterable<Uint8Array>,
   files: AsyncIterable<BackupFile>,
-  outline?: Outline,
 ): AsyncGenerator<Uint8Array> {
   yield Buffer.from(`fsched backup ${FORMAT}\n`);
-  yield frame(Head, outline ? { ...head, term: Number.MAX_SAFE_INTEGER, outlinedTerm: head.term } : head);
+  yield frame(Head, head);
   for await (const chunk of snapshot) {
-    const size = chunk.length;
-    yield frame(
-      Part,
-      outline ? { type: 'file', sha256: sha256Of(chunk), size, isSnapshot: true } : { type: 'tables', size },
-    );
-    yield chunk;
-  }
-  const written = new Set<string>();
-  for await (const { sha256, size, content } of files) {
-    yield frame(Part, { type: 'file', sha256, size });
-    yield* content;
-    written.add(sha256);
-  }
-  for await (const chunk of outline?.(written) ?? []) {
     yield frame(Part, { type: 'tables', size: chunk.length });
     yield chunk;
   }
+  for await (const { sha256, size, content } of files) {
+    yield frame(Part, { type: 'file', sha256, size });
+    yield* content;
+  }
 }
-
-const sha256Of = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
 /**
  * Verifies a backup and decodes its replicated state.

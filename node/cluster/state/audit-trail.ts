@@ -1,19 +1,10 @@
 /** The audit trail: a bounded list of the latest entries. */
 
-import { supports } from '../../../protocols/schema/features.ts';
 import type { AuditEntry } from '../../../protocols/schema/token.ts';
 import { NO_TENANT, TenantLru } from '../../base/lib/tenant-shares.ts';
 import { RecordTable } from './table.ts';
 
 export const KEPT_AUDIT_ENTRIES = 10_000;
-
-/** Leaves out what a member at the feature level would drop, so that all members store the same entry. */
-export function entryAtLevel(entry: AuditEntry, level: number): AuditEntry {
-  if (supports(level, 'tenantShares')) return entry;
-  const { tenant: _tenant, ...unowned } = entry;
-  const { clientAddress: _clientAddress, ...older } = unowned;
-  return supports(level, 'clientAddresses') ? unowned : older;
-}
 
 export class AuditTrail extends RecordTable<'audit'> {
   #entries = new TenantLru<number, AuditEntry>(KEPT_AUDIT_ENTRIES);

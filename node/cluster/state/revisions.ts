@@ -4,9 +4,9 @@
  * level 4. A version therefore gets revision 1 only on evidence, and revision 2 otherwise. Pure.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { defaultRevision } from '../../../protocols/schema/runtime-revision.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { hasFeature } from './levels.ts';
 
 /** When release 0.2.0 was made: 2026-12-26T08:43:41Z. No earlier release has feature level 4. */
 export const LEVEL_4_RELEASED_AT_MS = 1_798_274_621_000;
@@ -21,7 +21,7 @@ export interface Evidence {
 
 /** The number of tasks that were stored below level 4. They come first, because tasks are in the order of the log. */
 function countEarly(tasks: readonly Task[], { featureLevel, foundedLevel, earlyUntilMs }: Evidence): number {
-  if (defaultRevision(featureLevel) === 1) return tasks.length;
+  if (!hasFeature(featureLevel, 'runtimeVersions')) return tasks.length;
   if (foundedLevel !== undefined) return 0;
   // Stop at the first later date, so that one master with a slow clock cannot backdate the tasks before its own.
   const later = tasks.findIndex(

@@ -10,7 +10,6 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
 import type { Member } from '../../../protocols/schema/member.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
-import { defaultRevision } from '../../../protocols/schema/runtime-revision.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { AuditEntry } from '../../../protocols/schema/token.ts';
@@ -213,10 +212,6 @@ export class StateStore implements StateMachine<ApplyResult> {
   }
   task(id: string): Task | undefined {
     return this.#state.tasks.get(id);
-  }
-  /** The runtime revision of a deployed version. Below feature level 5, it follows from the level. */
-  revisionOf(id: string): number {
-    return this.task(id)?.deployment?.revision ?? Math.min(2, defaultRevision(this.featureLevel));
   }
   /** Resolves NAME to the newest version, NAME@VERSION to that version, and NAME@ALIAS to the alias's main version. */
   taskNamed(name: string, tenant = DEFAULT_TENANT): Task | undefined {

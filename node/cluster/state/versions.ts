@@ -1,6 +1,7 @@
 /** The change counters that nodes gossip, and the committed feature level. */
 import type { TableVersions } from '../../../protocols/schema/capacity.ts';
-import { BASE_LEVEL, type Feature, supports } from '../../../protocols/schema/features.ts';
+import { BASE_LEVEL } from '../../../protocols/schema/features.ts';
+import { hasFeature, type ReplayedFeature } from './levels.ts';
 import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
@@ -13,8 +14,8 @@ export class VersionTable implements Table {
   /** The feature level at which the cluster was created, which selects defaults. Levels below 4 did not record it. */
   foundedLevel: number | undefined;
 
-  supports(feature: Feature): boolean {
-    return supports(this.featureLevel, feature);
+  supports(feature: ReplayedFeature): boolean {
+    return hasFeature(this.featureLevel, feature);
   }
 
   /**

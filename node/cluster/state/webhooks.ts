@@ -1,11 +1,11 @@
 /** The table of webhooks, and the events that are pending for each. */
 
 import type { Command } from '../../../protocols/schema/command.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { keyOfSubject, MAX_REPORTED_PROBLEMS } from '../../../protocols/schema/problem.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { MAX_PENDING_EVENTS, type Webhook, type WebhookState } from '../../../protocols/schema/webhook.ts';
+import { hasFeature } from './levels.ts';
 import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
@@ -115,7 +115,7 @@ export class WebhookTable implements Table {
 
   /** Pending events get their own snapshot rows, except at feature level 1, whose nodes cannot read such rows. */
   *rows(featureLevel: number): Generator<RowOf<'webhook' | 'webhook-events'>> {
-    const splits = supports(featureLevel, 'runHistory');
+    const splits = hasFeature(featureLevel, 'runHistory');
     for (const state of this.all()) {
       yield { type: 'webhook', state: splits ? { ...state, pending: [] } : state };
       for (let at = 0; splits && at < state.pending.length; at += MAX_PENDING_EVENTS)

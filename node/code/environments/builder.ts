@@ -5,7 +5,6 @@ import { dirname, isAbsolute, join } from 'node:path';
 import type { Runtime } from '../../../protocols/schema/function.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { DependencyError } from '../manifests/inputs.ts';
-import { defaultNode } from '../runtimes/javascript/included-node.ts';
 import { programPath } from '../runtimes/programs.ts';
 import type { InstalledRuntime, InstalledRuntimes, SandboxCommand } from '../runtimes/types.ts';
 import { addToolchainSettings, findCompiler, missingToolchain } from './command/toolchains.ts';
@@ -52,7 +51,7 @@ const CONFIGURE: Readonly<Record<Runtime, Configure>> = {
 };
 
 export async function openBuilder({ searchPath, env, runtimes }: BuilderOptions): Promise<Builder> {
-  const tools = await findTools(searchPath, runtimes.node?.executable ?? defaultNode());
+  const tools = await findTools(searchPath, runtimes.node?.executable ?? process.execPath);
   const compiler = await findCompiler(searchPath, env.HOME);
   return {
     command({ step, entry, codeDirectory, workDirectory, isProxied = false, command, withheldFrom }) {
@@ -92,7 +91,7 @@ export async function openBuilder({ searchPath, env, runtimes }: BuilderOptions)
         };
         const program = programPath('build-program.mjs');
         const needed = [
-          defaultNode(),
+          process.execPath,
           program,
           compiler,
           job.relay ?? [],
@@ -102,7 +101,7 @@ export async function openBuilder({ searchPath, env, runtimes }: BuilderOptions)
           command?.shell.readOnly ?? [],
         ].flat();
         return succeed({
-          words: [defaultNode(), program, JSON.stringify(job)],
+          words: [process.execPath, program, JSON.stringify(job)],
           variables: {
             [SETTINGS_VARIABLE]: JSON.stringify({ variables, files, command }),
           },
@@ -119,7 +118,7 @@ export async function openBuilder({ searchPath, env, runtimes }: BuilderOptions)
 
 /** Passes on the settings of every installed tool, because a build command may start any of them. */
 function configureAll(
-  { python, node = { executable: defaultNode(), platform: '' } }: InstalledRuntimes,
+  { python, node = { executable: process.execPath, platform: '' } }: InstalledRuntimes,
   tools: Tools,
   settings: OperatorSettings,
 ): Pick<BuildJob, 'installer' | 'pythonInstaller'> {

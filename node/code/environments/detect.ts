@@ -22,8 +22,6 @@ export interface DetectedDependencies {
   readonly versions?: string | undefined;
   /** Warnings about each file that is not used and each package that is added. */
   readonly warnings: readonly string[];
-  /** Whether the build needs feature level 4, because older nodes would install different packages. */
-  readonly needsNewNodes: boolean;
   /**
    * Whether the only dependency is an undeclared AWS SDK. The function may work without the SDK, so a failed build
    * need not stop the deployment.
@@ -49,7 +47,6 @@ export async function detectDependencies(
       versions: declaration.runtime === 'python' ? declaration.requiresPython : undefined,
       isOnlySdk,
       warnings: [...inputs.warnings],
-      needsNewNodes: inputs.needsNewNodes,
     });
   } catch (error) {
     if (error instanceof DependencyError) return fail(inputs.refusals[0] ?? error.message);

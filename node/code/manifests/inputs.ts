@@ -67,8 +67,6 @@ export class BuildInputs {
   readonly warnings = new Set<string>();
   /** Problems that stop a new deployment. They do not stop a stored version from being built for another platform. */
   readonly refusals: string[] = [];
-  /** Set if the declaration uses something that nodes below feature level 4 would ignore. */
-  needsNewNodes = false;
   readonly #texts = new Map<string, string>();
   #remainingBytes = MAX_TEXT_BYTES;
   #reads = 0;

@@ -119,7 +119,6 @@ export interface Language extends HandlerRuntime {
     files: BundleFiles,
     entry: string,
     hasSetting: boolean,
-    revision: number,
   ): Promise<Outcome<readonly VersionRule[], string>>;
   /** If a plain program's command starts with one of these names, the selected interpreter replaces that word. */
   readonly programNames: readonly string[];

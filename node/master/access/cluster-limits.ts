@@ -1,6 +1,5 @@
 /** How many objects of each kind a cluster may have, and each tenant's share of them. Pure. */
 import { MAX_EVENT_SOURCES } from '../../../protocols/schema/event-source.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { TenantPool } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -16,10 +15,7 @@ export const CLUSTER_LIMITS = {
 };
 
 type Kind = keyof typeof CLUSTER_LIMITS;
-export type LimitedTables = Pick<
-  StateStore,
-  'featureLevel' | 'schedules' | 'webhooks' | 'triggers' | 'eventSources'
->;
+export type LimitedTables = Pick<StateStore, 'schedules' | 'webhooks' | 'triggers' | 'eventSources'>;
 
 const OWNERS: Readonly<Record<Kind, (tables: LimitedTables) => readonly string[]>> = {
   schedules: ({ schedules }) => schedules.all().map(({ schedule }) => tenantOf(schedule)),
@@ -37,8 +33,6 @@ export function limitRefusal(tables: LimitedTables, kind: Kind, tenant: string, 
   const limit = CLUSTER_LIMITS[kind];
   const owners = OWNERS[kind](tables);
   if (owners.length + added <= limit) return null;
-  if (!supports(tables.featureLevel, 'tenantShares'))
-    return `the cluster would exceed the limit of ${limit} ${kind}; delete some first`;
   const pool = new TenantPool(limit);
   for (const owner of owners) pool.add(owner, 1);
   return added > pool.remaining(tenant)

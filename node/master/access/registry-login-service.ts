@@ -10,7 +10,6 @@ import {
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import { ownerOfLogin } from '../../base/secrets/sealing.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { type SecretService, STALE_KEY } from './secret-service.ts';
 import { isTenant, unknownTenant } from './tenants.ts';
@@ -20,8 +19,8 @@ export interface LoginReader {
   readonly secretService: Pick<SecretService, 'open'>;
 }
 
-export interface RegistryLoginServiceDependencies extends ClusterState {
-  readonly stateStore: ClusterState['stateStore'] & Pick<StateStore, 'registryLogins' | 'tenants'>;
+export interface RegistryLoginServiceDependencies {
+  readonly stateStore: Pick<StateStore, 'registryLogins' | 'tenants'>;
   readonly secretService: Pick<SecretService, 'seal'>;
   readonly propose: Propose;
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -52,8 +51,6 @@ export class RegistryLoginService {
 
   async put(key: LoginKey, { username, password }: RegistryCredentials): Promise<Answer<RegistryLogin>> {
     const { stateStore, secretService, propose, clock, random } = this.#deps;
-    const supported = requireFeature('images', this.#deps);
-    if (!supported.ok) return supported;
     if (!isTenant(stateStore, key.tenant)) return unknownTenant(key.tenant);
     const others = stateStore.registryLogins
       .all()

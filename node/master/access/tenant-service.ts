@@ -1,6 +1,5 @@
 /** Creates, changes and deletes tenants, and reports their usage. */
 
-import { REFERENCE_SETTINGS, withTenant } from '../../../protocols/schema/callers.ts';
 import { type Answer, badRequest, conflict, succeed } from '../../../protocols/schema/outcome.ts';
 import { isRehearsal } from '../../../protocols/schema/restoration.ts';
 import {
@@ -12,11 +11,10 @@ import {
   tenantOf,
 } from '../../../protocols/schema/tenant.ts';
 import { KeyedMutex } from '../../base/lib/mutex.ts';
-import { isWildcard, parseNetworkRule } from '../../base/net/network-rules.ts';
-import { mayHaveBeenDeleted } from '../../cluster/state/apply/tenant-references.ts';
+import { parseNetworkRule } from '../../base/net/network-rules.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { dayOf } from '../../cluster/state/tenants.ts';
-import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
+import type { ServiceDependencies } from '../cluster/feature-level.ts';
 import { unavailable } from '../propose.ts';
 import { storedBytes, storedBytesIn } from './storage-quota.ts';
 import { isTenant, unknownTenant } from './tenants.ts';
@@ -83,17 +81,11 @@ export class TenantService {
     const known = tenants.get(name);
     if (known === undefined && tenants.all().length >= MAX_TENANTS)
       return conflict(`the cluster has reached the limit of ${MAX_TENANTS} tenants; delete one first`);
-    const supported = wanted.retention && requireFeature('runHistory', this.#deps);
-    if (supported?.ok === false) return supported;
-    const checked = rules ? this.#checkRules(rules) : null;
-    if (checked?.ok === false) return checked;
-    const emptied = requireFeature('reusedTenantNames', this.#deps);
-    if (!emptied.ok && !isTenant(stateStore, name) && hasLeftovers(stateStore, name)) return emptied;
-    const ended = requireFeature('tenantReferences', this.#deps);
-    if (!ended.ok && !isTenant(stateStore, name) && wouldInherit(stateStore, name)) return ended;
+    const invalid = rules?.map(parseNetworkRule).find((parsed) => !parsed.ok);
+    if (invalid !== undefined) return badRequest(invalid.error);
     const cleared = known === undefined ? await this.#removeDependents(name) : null;
     if (cleared?.ok === false) return cleared;
-    // An older client sends no retention settings. Keep the stored ones, because a reset could delete results.
+    // A request may leave out the retention settings. Keep the stored ones, because a reset could delete results.
     // The same goes for network rules, whose removal would open the network.
     const { network: stored, ...kept } = tenants.get(name) ?? { createdAtMs: clock.nowMs() };
     const initial = known === undefined && isRehearsal(stateStore) && !name.includes('.') ? [] : undefined;
@@ -105,12 +97,6 @@ export class TenantService {
     return conflict(
       `a deleted tenant ${name} left tasks, or runs that unfinished runs depend on: delete the tasks and let the runs finish first`,
     );
-  }
-
-  #checkRules(rules: readonly string[]): Answer<void> {
-    const invalid = rules.map(parseNetworkRule).find((parsed) => !parsed.ok);
-    if (invalid !== undefined) return badRequest(invalid.error);
-    return requireFeature(rules.some(isWildcard) ? 'wildcardRules' : 'networkRules', this.#deps);
   }
 
   async delete(name: string): Promise<Answer<void>> {
@@ -172,28 +158,6 @@ const IMPLICIT_DEFAULT_TENANT: Tenant = {
   limits: NO_LIMITS,
   createdAtMs: 0,
 };
-
-/** Whether a function or a token may still name a deleted tenant of this name. */
-function wouldInherit(stateStore: StateStore, name: string): boolean {
-  const tokens = stateStore.tokens.apiTokens().filter(({ revokedAtMs }) => revokedAtMs === null);
-  const entries = [
-    ...stateStore
-      .tasks()
-      .flatMap(({ settings }) => REFERENCE_SETTINGS.flatMap((key) => settings?.[key] ?? [])),
-    ...tokens.flatMap(({ calls = [] }) => calls),
-  ];
-  return (
-    entries.some((entry) => withTenant(entry, '').tenant === name) &&
-    mayHaveBeenDeleted(stateStore.audit(), name)
-  );
-}
-
-/** Whether a deleted tenant has left data under this name. */
-function hasLeftovers(stateStore: StateStore, name: string): boolean {
-  const specs = [...stateStore.runs(), ...stateStore.pinnedRuns()].map(({ spec }) => spec);
-  const rows = [...specs, ...stateStore.archive.segments, ...stateStore.tasks(), ...stateStore.files.all()];
-  return rows.some((row) => isWithin(tenantOf(row), name));
-}
 
 function describeUse(stateStore: StateStore, tenant: string): string {
   const isOwn = (record: { readonly tenant?: string }): boolean => tenantOf(record) === tenant;

@@ -3,16 +3,15 @@
 import { type AccessKey, issueAccessKey } from '../../../protocols/proof/access-keys.ts';
 import { apiTokenHash, joinKey, tokenId } from '../../../protocols/proof/token-keys.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
-import { type Feature, supports } from '../../../protocols/schema/features.ts';
 import { type Answer, conflict, notFound, succeed } from '../../../protocols/schema/outcome.ts';
-import type { ApiToken, JoinToken, Scope, TokenId, TokenState } from '../../../protocols/schema/token.ts';
+import type { ApiToken, JoinToken, TokenId, TokenState } from '../../../protocols/schema/token.ts';
 import type { Random } from '../../base/lib/ports.ts';
 import { shellQuoted } from '../../base/lib/shell-quote.ts';
 import { tokenRecipe } from '../../base/lib/token-advice.ts';
 import { newToken } from '../../base/os/new-token.ts';
 import { faultOf } from '../../cluster/state/tokens.ts';
 import type { TokenFault } from '../../cluster/state/types.ts';
-import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
+import type { ServiceDependencies } from '../cluster/feature-level.ts';
 import { unavailable } from '../propose.ts';
 import type { TokenRequest } from '../requests.ts';
 import { isTenant, unknownTenant } from './tenants.ts';
@@ -40,9 +39,6 @@ const STATES: Readonly<Record<TokenFault, TokenState>> = {
 };
 
 const LIVE: readonly TokenState[] = ['active', 'unconfirmed'];
-
-/** Older nodes cannot read a token with one of these scopes. */
-const FEATURE_OF_SCOPE: Partial<Record<Scope, Feature>> = { invoke: 'invokeTokens', deploy: 'deployTokens' };
 
 export interface TokenServiceDependencies extends ServiceDependencies {
   readonly random: Random;
@@ -76,17 +72,7 @@ export class TokenService {
       !isTenant(this.#deps.stateStore, request.tenant)
     )
       return unknownTenant(request.tenant);
-    if (request.kind === 'api' && request.aws) {
-      const supported = requireFeature('lambda', this.#deps);
-      if (!supported.ok) return supported;
-    }
-    const feature = request.kind === 'api' && FEATURE_OF_SCOPE[request.scope];
-    const known = feature && requireFeature(feature, this.#deps);
-    if (known && !known.ok) return known;
-    const manages =
-      request.kind === 'api' &&
-      (request.scope === 'operate' || request.scope === 'admin') &&
-      supports(this.#deps.stateStore.featureLevel, 'lambdaManagement');
+    const manages = request.kind === 'api' && (request.scope === 'operate' || request.scope === 'admin');
     return this.#put(request, createdBy, { replaces: null, manages });
   }
 

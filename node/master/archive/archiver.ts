@@ -1,6 +1,5 @@
 /** Moves finished runs from memory to the archive, and applies each tenant's retention. */
 import type { Segment } from '../../../protocols/schema/archive.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -76,8 +75,7 @@ export class Archiver {
   }
 
   async #runRound(): Promise<void> {
-    const { stateStore, writer, clock, logger } = this.#deps;
-    if (!supports(stateStore.featureLevel, 'runHistory')) return;
+    const { writer, clock, logger } = this.#deps;
     let outcome: Answer<boolean>;
     do {
       if (clock.monotonicMs() >= this.#expireAtMs) await this.#expire();

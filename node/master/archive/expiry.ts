@@ -11,10 +11,12 @@ import { lineageOf, type TenantRetention } from '../../../protocols/schema/tenan
 import { hashOf, unpackHashes } from '../../cluster/state/hash-list.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { hashIds, retainedBytes } from '../../cluster/store/history/segment.ts';
-import type { RetentionOptions } from './retention.ts';
 import type { Edit } from './writer.ts';
 
-export interface ExpiryOptions extends RetentionOptions {
+export interface ExpiryOptions {
+  /** Null means the default: the built-in limit for `keepRuns`, and no limit for `keepRunsFor` (milliseconds). */
+  readonly keepRuns: number | null;
+  readonly keepRunsFor: number | null;
   /** The size limit for retained runs; null means no limit. */
   readonly keepRunsBytes: number | null;
 }

@@ -10,7 +10,6 @@ import {
   MAX_ARRAY_BYTES,
   MAX_CHUNK_BYTES,
 } from '../../../protocols/schema/array.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import { pause } from '../../base/lib/pause.ts';
@@ -19,7 +18,6 @@ import { type ArrayView, bytesOf, rangeItem, specBytes } from '../../cluster/sta
 import { STALE_KEY } from '../access/secret-service.ts';
 import { isTenant, unknownTenant } from '../access/tenants.ts';
 import { shapesCode, trustOfRun } from '../access/trusted-code.ts';
-import { requireFeature } from '../cluster/feature-level.ts';
 import { resolveFunction } from '../names.ts';
 import { unavailable } from '../propose.ts';
 import type { SubmitRequest } from '../requests.ts';
@@ -45,8 +43,6 @@ export class ArrayIntake {
   }
 
   async create(request: ArrayRequest): Promise<Answer<ArrayView>> {
-    const supported = requireFeature('arrays', this.#deps);
-    if (!supported.ok) return supported;
     // Omit relative deadlines and the trace from the digest, because they differ between repeats of a request. Omit
     // the values of secrets too, because a hash would allow guessing them.
     const {
@@ -106,7 +102,7 @@ export class ArrayIntake {
       functionName: task.value.name,
       ...(alias && { alias: alias.name }),
       taskId: task.value.id,
-      ...(isNumbered && supports(stateStore.featureLevel, 'currentEvents') && { isExact: true }),
+      ...(isNumbered && { isExact: true }),
       secrets: sealed.value,
       createdAtMs: clock.nowMs(),
     };

@@ -5,7 +5,6 @@ import {
   isInBucket,
   type RepositoryCredentials,
 } from '../../../protocols/schema/backup-plan.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import {
   type Answer,
   badRequest,
@@ -22,18 +21,14 @@ import { type BackupRepository, secretsOf } from '../../cluster/recovery/reposit
 import { withRemedy } from '../../cluster/recovery/repository/restic-error.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';
-import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { checkSchedule } from '../triggers/schedule-service.ts';
 import { isPaused, replacedBy, type Settings, settingsOf } from './plan.ts';
 import type { PlanStore, PlanStoreDependencies } from './plan-store.ts';
 import { REHEARSAL } from './restoration.ts';
 import { retentionOf } from './upkeep.ts';
 
-export interface BackupSetupDependencies
-  extends Omit<ClusterState, 'stateStore'>,
-    Pick<PlanStoreDependencies, 'connectRepository'> {
-  readonly stateStore: ClusterState['stateStore'] &
-    Pick<StateStore, 'volumes' | 'tenants' | 'tasks' | 'taskNamed' | 'restoration'>;
+export interface BackupSetupDependencies extends Pick<PlanStoreDependencies, 'connectRepository'> {
+  readonly stateStore: Pick<StateStore, 'volumes' | 'tenants' | 'tasks' | 'taskNamed' | 'restoration'>;
   readonly plans: PlanStore;
   readonly secretService: Pick<SecretService, 'seal'>;
   readonly clusterId: () => string | null;
@@ -105,11 +100,9 @@ export class BackupSetup {
 
   /** The plan stays, so that volumes can still be restored. */
   turnOff(): Promise<Answer<BackupPlan>> {
-    const { plans, stateStore } = this.#deps;
-    const keepsCron = supports(stateStore.featureLevel, 'restoredClusters');
-    return plans.change((plan) => ({
+    return this.#deps.plans.change((plan) => ({
       ...plan,
-      ...(keepsCron && plan.cron !== null && { lastCron: plan.cron }),
+      ...(plan.cron !== null && { lastCron: plan.cron }),
       cron: null,
       dueAtMs: null,
     }));
@@ -134,8 +127,6 @@ export class BackupSetup {
   async #refusalOf(request: SetUpRequest): Promise<Answer<never> | null> {
     const { stateStore, plans, directoryProblem, clock } = this.#deps;
     const { address, credentials } = request;
-    const supported = requireFeature('scheduledBackups', this.#deps);
-    if (!supported.ok) return supported;
     if (isRehearsal(stateStore)) return conflict(REHEARSAL);
     const refusal = checkSchedule({ ...settingsOf(request, plans.plan), parameters: null }, clock.nowMs());
     if (refusal !== null) return refusal;

@@ -13,7 +13,6 @@ import { labelOf } from '../../../protocols/schema/volume-advice.ts';
 import { functionKey } from '../../base/lib/function-reference.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { isPaused } from './plan.ts';
 
@@ -27,8 +26,8 @@ const MAX_NAMED = 3;
 
 type Origin = Pick<StateStore, 'restoration' | 'backupPlan'>;
 
-export interface RestorationDependencies extends Omit<ClusterState, 'stateStore'> {
-  readonly stateStore: ClusterState['stateStore'] & Origin;
+export interface RestorationDependencies {
+  readonly stateStore: Origin;
   readonly clusterId: () => string | null;
   readonly propose: Propose;
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -47,8 +46,6 @@ export async function endSilence(deps: RestorationDependencies): Promise<Answer<
   const { stateStore, propose, clock } = deps;
   const clusterId = deps.clusterId();
   if (clusterId === null || !isSilent(stateStore, clusterId)) return succeed(undefined);
-  const supported = requireFeature('restoredClusters', deps);
-  if (!supported.ok) return supported;
   const old = stateStore.restoration ?? { takenAtMs: clock.nowMs(), nodeOptions: {} };
   const outcome = await propose({
     type: 'restoration-put',

@@ -4,7 +4,6 @@
  */
 
 import { type BudgetBlock, type FunctionUse, isMetered } from '../../../protocols/schema/budget.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import type { Cancel, Logger } from '../../base/lib/ports.ts';
 import { UsageBatch } from '../../calls/routing/usage-batch.ts';
@@ -120,7 +119,6 @@ export class BudgetService {
     request: Extract<ControlRequest, { type: `instance-${string}` }>,
   ): Promise<ControlResponse> {
     const { stateStore } = this.#deps;
-    if (!supports(stateStore.featureLevel, 'instances')) return STALE;
     if (request.type === 'instance-load') {
       for (const each of request.usage) if (isTenant(stateStore, each.tenant)) this.#usage.add(each);
       if (request.uses !== undefined) {
@@ -165,8 +163,7 @@ export class BudgetService {
     const { stateStore, dispatcher } = this.#deps;
     const { spec, assignment } = block;
     const budget = this.#autoscaler.scalerOf(spec.taskId)?.budget;
-    // A node of an older release allocates exactly the cache ways in the block.
-    const typical = supports(stateStore.featureLevel, 'budgets') && budget?.typicalCall();
+    const typical = budget?.typicalCall();
     const order = dispatcher.buildDispatch(typical ? { ...typical, id: spec.id } : spec, assignment);
     const guaranteedWays = budget?.guaranteedWays(assignment) ?? null;
     const maxSlowdown = stateStore.task(spec.taskId)?.settings?.maxSlowdown;
@@ -216,11 +213,7 @@ export class BudgetService {
 
   #commitUsage(): void {
     const { stateStore, propose, clock } = this.#deps;
-    const hasBudgets = supports(stateStore.featureLevel, 'budgets');
-    const usage = this.#usage
-      .take()
-      .map(({ wayMs = 0, ...used }) => (hasBudgets ? { ...used, wayMs } : used));
-    if (stateStore.tenants.isEmpty && !supports(stateStore.featureLevel, 'defaultUsage')) return;
+    const usage = this.#usage.take().map(({ wayMs = 0, ...used }) => ({ ...used, wayMs }));
     if (
       usage.length > 0 ||
       stateStore.blocks.all().some((each) => isMetered(each, stateStore.task(each.spec.taskId)))

@@ -2,7 +2,6 @@
 
 import type { FunctionUse } from '../../../protocols/schema/budget.ts';
 import { type CallTimes, MAX_CALL_SERIES, MAX_CALL_TIMES } from '../../../protocols/schema/call-times.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { RunTime } from '../../../protocols/schema/run.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
@@ -21,7 +20,7 @@ const SIZES_PER_TASK = 4;
 const COLLECTED_SIZES = 32;
 
 export interface CallEvidenceDependencies {
-  readonly stateStore: Pick<StateStore, 'featureLevel' | 'profiles'> & {
+  readonly stateStore: Pick<StateStore, 'profiles'> & {
     readonly observations: Pick<StateStore['observations'], 'of'>;
   };
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
@@ -43,7 +42,7 @@ export class CallEvidence {
   /** Collects the call times of a function, but only if it has a prediction to check. */
   add(from: NodeId, { taskId, domain, samples }: FunctionUse): void {
     const { stateStore, statusCache, clock } = this.#deps;
-    if (samples.length === 0 || !supports(stateStore.featureLevel, 'callGuarantees')) return;
+    if (samples.length === 0) return;
     const profiles = stateStore.profiles(taskId);
     const notice = statusCache.get(from)?.notice;
     const cache = notice?.domains.find(({ id }) => id === domain);

@@ -112,7 +112,7 @@ export class Candidates {
 
   /**
    * Chooses the LLC domain of the function's next block on a node. Blocks are spread over domains, because a block
-   * with reserved CPUs, and any block on a node of an older release, can use only its own domain.
+   * with reserved CPUs can use only its own domain.
    */
   homeOn({ node, offers }: NodeCandidate): DomainOffer {
     const { ledger } = this.#deps;

@@ -4,7 +4,6 @@
  */
 
 import { type BudgetBlock, isGuarantee } from '../../../protocols/schema/budget.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { Assignment, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -191,7 +190,7 @@ export class FunctionBudget {
   }
 
   need(): Need {
-    const { stateStore, loads } = this.#deps;
+    const { loads } = this.#deps;
     const { concurrency, maxInstances, isLimited, isReserved } = this.policy;
     return {
       processes: Math.min(maxInstances, Math.ceil(loads.of(this.task.id).concurrency / concurrency)),
@@ -200,7 +199,7 @@ export class FunctionBudget {
       room:
         maxInstances -
         sumProcesses(this.#deps.ledger.ofTask(this.task.id).filter((each) => !this.#isLeaving(each))),
-      isExact: isLimited || isReserved || !supports(stateStore.featureLevel, 'budgets'),
+      isExact: isLimited || isReserved,
     };
   }
 

@@ -7,7 +7,6 @@
  * - On any other node, they wait only briefly, and only within that maximum. The load follows even if they went first.
  */
 import { type BudgetBlock, isPreloaded } from '../../../protocols/schema/budget.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { sumProcesses } from '../../calls/host/budget.ts';
@@ -118,11 +117,11 @@ export class FunctionEvacuation {
 
   /** Whether the blocks on a leaving node should stay for now. A stopping node serves calls only briefly. */
   retains(node: NodeId, nowMs: number): boolean {
-    const { stateStore, nodes } = this.#deps;
+    const { nodes } = this.#deps;
     const departure = this.#departures.get(node);
     if (departure === undefined || departure.state === 'over' || nodes.of(node).silentMs > 0) return false;
     if (this.#mayWait(node)) return true;
-    return supports(stateStore.featureLevel, 'stopHandovers') && nowMs - departure.sinceMs < STOP_HANDOVER_MS;
+    return nowMs - departure.sinceMs < STOP_HANDOVER_MS;
   }
 
   /** Why the version's instances stay on a drained node. Null if there are none, or if they may yet move in time. */
@@ -271,9 +270,9 @@ export class FunctionEvacuation {
 
   /** A volume stays on its node, and must be at rest for its export. */
   #mayLoad(from: NodeId): boolean {
-    const { stateStore, demands, loads, stopped } = this.#deps;
+    const { demands, loads, stopped } = this.#deps;
     const { task, isCurrent } = this.#budget;
-    if (stopped.aborted || !supports(stateStore.featureLevel, 'verifiedDeploys')) return false;
+    if (stopped.aborted) return false;
     if (task.staged || task.settings?.volumes || demands.isOverQuota(task)) return false;
     return servesWhileDrained(this.#deps, from)
       ? isCurrent || loads.hasCalls(task.id)

@@ -10,7 +10,6 @@ import {
   processesOf,
   type Shortage,
 } from '../../../protocols/schema/budget.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { lastIdleTimeoutMs } from '../../../protocols/schema/function.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -291,7 +290,7 @@ export class FunctionScaler {
   }
 
   #growUnreserved({ isLimited }: Policy, exceedsQuota: boolean): boolean {
-    const { stateStore, ledger, demands } = this.#deps;
+    const { ledger, demands } = this.#deps;
     const need = this.budget.need();
     if (isLimited && !exceedsQuota && demands.limitReached(this.budget.typicalCall()) !== null) return false;
     if (this.budget.active < budgetFor(need) && this.spreader.completeMove()) return true;
@@ -303,8 +302,7 @@ export class FunctionScaler {
     const block = nextBlock(need, this.budget.places(this.budget.activeBlocks()), this.budget.byCache);
     if (block === null || (isLimited && this.budget.active >= need.processes)) return false;
     if (block.size > 0) {
-      const size = supports(stateStore.featureLevel, 'budgets') && { processes: block.size };
-      void ledger.create({ ...this.budget.blockOn(block.candidate), state: 'active', ...size });
+      void ledger.create({ ...this.budget.blockOn(block.candidate), state: 'active', processes: block.size });
       return true;
     }
     // The function has its maximum number of instances. Drain a block of processes that its node cannot use, to make

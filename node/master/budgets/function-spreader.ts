@@ -5,7 +5,6 @@
  */
 
 import { type BudgetBlock, isPreloaded, processesOf } from '../../../protocols/schema/budget.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { sumProcesses } from '../../calls/host/budget.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { blockSize, budgetFor, lowest } from './block-placement.ts';
@@ -58,8 +57,7 @@ export class FunctionSpreader {
     const budget = this.#budget;
     const { isReserved, isLimited } = budget.policy;
     const need = budget.need();
-    if (isReserved || need.processes === 0 || !supports(this.#deps.stateStore.featureLevel, 'budgets'))
-      return null;
+    if (isReserved || need.processes === 0) return null;
     const calmer = budget.places(budget.activeBlocks()).filter((each) => isClearlyBusier(from, each));
     const current = calmer.filter(({ held }) => held > 0);
     for (const { node } of current) this.#extraNodes.add(node);

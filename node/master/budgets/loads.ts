@@ -22,11 +22,9 @@ export class Loads {
   readonly #measured = new Map<NodeId, Measured>();
   readonly #expected = new Map<NodeId, { readonly work: number; readonly atMs: number }>();
 
-  report(node: NodeId, { loads, uses, work }: Omit<LoadReport, 'usage'>, atMs: number): void {
+  report(node: NodeId, { loads, uses, work = 0 }: Omit<LoadReport, 'usage'>, atMs: number): void {
     if (uses !== undefined) {
-      // An older release reports only the CPUs that its calls got.
-      const latest = work ?? uses.reduce((sum, { cpus }) => sum + cpus, 0);
-      const works = [latest, ...(this.#measured.get(node)?.works ?? [])].slice(0, SAMPLES);
+      const works = [work, ...(this.#measured.get(node)?.works ?? [])].slice(0, SAMPLES);
       this.#measured.set(node, { uses, works, atMs });
     }
     for (const { taskId } of this.#reports.get(node)?.loads ?? []) {

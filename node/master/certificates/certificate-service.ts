@@ -8,7 +8,6 @@ import {
   type ServedName,
   type WantedCertificates,
 } from '../../../protocols/schema/certificate.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { Problem } from '../../../protocols/schema/problem.ts';
 import { topTenantOf } from '../../../protocols/schema/tenant.ts';
@@ -43,8 +42,7 @@ export const TENANT_ORDERS = { burst: 50, perHour: 20 };
 export const MAX_CERTIFICATES_PER_TENANT = 2_000;
 
 export interface CertificateServiceDependencies extends IssuerDependencies {
-  readonly stateStore: IssuerDependencies['stateStore'] &
-    Pick<StateStore, 'domains' | 'member' | 'featureLevel' | 'tenants'>;
+  readonly stateStore: IssuerDependencies['stateStore'] & Pick<StateStore, 'domains' | 'member' | 'tenants'>;
   readonly keys: Pick<KeyRing, 'key'>;
 }
 
@@ -84,7 +82,7 @@ export class CertificateService {
   /** Ignores a node that may not hold keys, because it cannot use a certificate. */
   want(from: NodeId, list: WantedCertificates): void {
     const { stateStore, clock } = this.#deps;
-    if (!stateStore.member(from)?.mayVote || !supports(stateStore.featureLevel, 'certificates')) return;
+    if (!stateStore.member(from)?.mayVote) return;
     this.#lists.set(from, { ...list, atMs: clock.monotonicMs(), startedAtMs: clock.nowMs() - list.upMs });
     this.#review();
   }

@@ -1,9 +1,3 @@
-/**
- * Rewinds the times in the state that only ever advance, once they lie in the future: how far a schedule is settled,
- * the day of a usage account, and how far a block is charged. A master whose clock was ahead leaves such times behind,
- * and they would stop the schedule, the daily quota and the charging until the clock had caught up.
- */
-import { supports } from '../../../protocols/schema/features.ts';
 import { STEP_MS } from '../../base/lib/guarded-clock.ts';
 import { PeriodicService } from '../../base/lib/periodic.ts';
 import { type Clock, type Logger, systemMs } from '../../base/lib/ports.ts';
@@ -15,7 +9,7 @@ const PERIOD_MS = 5_000;
 const MAX_AHEAD_MS = 600_000;
 
 export interface ClockRepairDependencies {
-  readonly stateStore: Pick<StateStore, 'featureLevel' | 'schedules' | 'tenants' | 'blocks'>;
+  readonly stateStore: Pick<StateStore, 'schedules' | 'tenants' | 'blocks'>;
   readonly propose: Propose;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -31,7 +25,6 @@ export class ClockRepair extends PeriodicService {
 
   protected async tick(): Promise<void> {
     const { stateStore, propose, clock, logger } = this.#deps;
-    if (!supports(stateStore.featureLevel, 'clockSteps')) return;
     const atMs = clock.nowMs();
     // While a step is being ignored, it is open which of the two times is right.
     if (Math.abs(systemMs(clock) - atMs) > STEP_MS) return;

@@ -1,13 +1,11 @@
-/**
- * Raises the cluster's feature level once every member supports it, and rejects features above the committed level.
- */
+/** Raises the cluster's feature level once every member supports it, and rejects features above the committed level. */
 import {
   advertisedLevel,
   BASE_LEVEL,
   FEATURES,
   type Feature,
+  OLDEST_LEVEL,
   SUPPORTED_LEVEL,
-  supports,
 } from '../../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { PeriodicService } from '../../base/lib/periodic.ts';
@@ -29,20 +27,9 @@ export interface ClusterState {
 /** What a service needs whose changes depend on the feature level. */
 export interface ServiceDependencies extends ProposerDependencies, Pick<ClusterState, 'statusCache'> {}
 
-/** Returns the conditions of a command, or none while some members would ignore them. */
-export const conditions = <T extends object>(
-  { featureLevel }: Pick<StateStore, 'featureLevel'>,
-  fields: T,
-): Partial<T> => (supports(featureLevel, 'conditionalChanges') ? fields : {});
-
-export const requireFeature = (feature: Feature, cluster: ClusterState): Answer<void> =>
-  requireLevel(FEATURES[feature], cluster);
-
 /** Fails if the committed feature level is too low. Gossip is used only to name the members that need an upgrade. */
-export function requireLevel(
-  { level, title }: { readonly level: number; readonly title: string },
-  { stateStore, statusCache }: ClusterState,
-): Answer<void> {
+export function requireFeature(feature: Feature, { stateStore, statusCache }: ClusterState): Answer<void> {
+  const { level, title } = FEATURES[feature];
   if (stateStore.featureLevel >= level) return succeed(undefined);
   const blockers = stateStore.members().flatMap(({ id, name }) => {
     const notice = statusCache.get(id)?.notice;
@@ -61,6 +48,7 @@ export function requireLevel(
 export interface LevelRaiserDependencies extends ClusterState {
   readonly stateStore: Pick<StateStore, 'featureLevel' | 'members' | 'earlyUntilMs'>;
   readonly self: NodeId;
+  readonly voters: () => readonly NodeId[];
   readonly propose: Propose;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -75,10 +63,6 @@ export class LevelRaiser extends PeriodicService {
     this.#deps = dependencies;
   }
 
-  /**
-   * On the node that founds the cluster, the feature level is proposed before this method returns. The level therefore
-   * precedes the admission of every member in the log.
-   */
   override start(): void {
     super.start();
     void this.tick();
@@ -89,11 +73,14 @@ export class LevelRaiser extends PeriodicService {
     if (stateStore.featureLevel >= SUPPORTED_LEVEL) return this.stop();
     if (this.#isProposing) return;
     const members = stateStore.members().map(({ id }) => id);
-    const level = Math.min(SUPPORTED_LEVEL, ...members.map((id) => this.#levelOf(id)));
-    if (level <= stateStore.featureLevel) return;
+    const level = Math.max(
+      this.#floor(),
+      Math.min(SUPPORTED_LEVEL, ...members.map((id) => this.#levelOf(id))),
+    );
+    if (level < OLDEST_LEVEL || level <= stateStore.featureLevel) return;
     this.#isProposing = true;
     try {
-      const earlyUntilMs = supports(level, 'runtimeRevisions') ? stateStore.earlyUntilMs : undefined;
+      const { earlyUntilMs } = stateStore;
       const outcome = await propose({
         type: 'feature-level',
         level,
@@ -105,6 +92,16 @@ export class LevelRaiser extends PeriodicService {
     } finally {
       this.#isProposing = false;
     }
+  }
+
+  /**
+   * A cluster does no work below `OLDEST_LEVEL`, so a lost member must not keep it there. A quorum is enough, because
+   * members below that level are isolated anyway. A lone upgraded node that old ones have elected raises nothing.
+   */
+  #floor(): number {
+    const voters = this.#deps.voters();
+    const upgraded = voters.filter((id) => this.#levelOf(id) >= OLDEST_LEVEL);
+    return 2 * upgraded.length > voters.length ? OLDEST_LEVEL : BASE_LEVEL;
   }
 
   #levelOf(id: NodeId): number {

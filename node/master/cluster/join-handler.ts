@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { purposeOf } from '../../../protocols/join/index.ts';
 import { isProof } from '../../../protocols/proof/signature.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
-import { advertisedLevel, BASE_LEVEL, supports, upgradeAdvice } from '../../../protocols/schema/features.ts';
+import { advertisedLevel, BASE_LEVEL, upgradeAdvice } from '../../../protocols/schema/features.ts';
 import { MAX_MEMBERS } from '../../../protocols/schema/fields.ts';
 import type { MachineAddresses, Member, NewMember } from '../../../protocols/schema/member.ts';
 import type { ControlRequest, ControlResponse, ShownProof } from '../../../protocols/schema/messages.ts';
@@ -115,7 +115,7 @@ export class JoinHandler {
       joinedAtMs: clock.nowMs(),
     };
     if (reported?.ranges.every(isMachineRange) === false) return fail(BAD_RANGE);
-    const machine = (supports(stateStore.featureLevel, 'memberAddresses') && reported) || known?.machine;
+    const machine = reported ?? known?.machine;
     const row = { ...member, mayVote, joinedBy, joinedAtMs, ...(machine && { machine }) };
     if (isDeepStrictEqual(known, row)) return succeed(row);
     // A machine whose other addresses keep changing must still be able to move its mesh address.

@@ -10,7 +10,7 @@ import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import { overQuota } from '../access/storage-quota.ts';
 import { isTenant, unknownTenant, watchDeletion } from '../access/tenants.ts';
 import type { ArchiveWriter } from '../archive/writer.ts';
-import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
+import type { ServiceDependencies } from '../cluster/feature-level.ts';
 import { unavailable } from '../propose.ts';
 import type { DiskShares } from './disk-shares.ts';
 import type { Replicate } from './push-shares.ts';
@@ -53,8 +53,6 @@ export class FileService extends PeriodicService {
    */
   async upload(tenant: string, content: AsyncIterable<Uint8Array>): Promise<Answer<StoredFile>> {
     const { stateStore, blobStore, replicate, propose, clock } = this.#deps;
-    const supported = requireFeature('functions', this.#deps);
-    if (!supported.ok) return supported;
     if (!isTenant(stateStore, tenant)) return unknownTenant(tenant);
     const isDeleted = watchDeletion(stateStore, tenant);
     if (stateStore.files.all().filter((file) => file.tenant === tenant).length >= MAX_UPLOADS) {

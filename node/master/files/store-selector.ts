@@ -16,14 +16,15 @@ import {
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { Configuration, NodeId } from '../../cluster/consensus/types.ts';
+import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { BucketOptions, Buckets } from '../../cluster/store/blobs/buckets.ts';
-import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { type Propose, unavailable } from '../propose.ts';
 
 const RETRY_MS = 5000;
 
-export interface StoreSelectorDependencies extends ClusterState {
+export interface StoreSelectorDependencies {
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly self: NodeId;
   readonly stateStore: Pick<StateStore, 'featureLevel' | 'members' | 'blobStorage'>;
   readonly buckets: Pick<Buckets, 'create' | 'get' | 'counters'>;
@@ -40,8 +41,6 @@ export class StoreSelector {
   #isReviewing = false;
   #isStopped = false;
   #retryAtMs = 0;
-  /** The feature level at the last review. A new cluster raises it at once, which removes the first obstacle. */
-  #level = 0;
 
   constructor(options: BucketOptions, dependencies: StoreSelectorDependencies) {
     this.#options = options;
@@ -52,7 +51,7 @@ export class StoreSelector {
    * Why the cluster cannot migrate to the blob store that all voters are configured with; null if nothing prevents it.
    */
   get obstacle(): string | null {
-    return this.#level === this.#deps.stateStore.featureLevel ? this.#obstacle : null;
+    return this.#obstacle;
   }
 
   stop(): void {
@@ -65,11 +64,10 @@ export class StoreSelector {
     this.#isReviewing = true;
     try {
       const { stateStore, clock } = this.#deps;
-      const { blobStorage: storage, featureLevel } = stateStore;
+      const storage = stateStore.blobStorage;
       const wanted = this.#wanted(storage);
       const obstacle = await (wanted === null ? this.#maintain(storage) : this.#moveTo(wanted, storage));
       const setting = wanted ?? settingOf(storage.current);
-      this.#level = featureLevel;
       this.#obstacle = obstacle && `the cluster cannot store its files in ${setting}: ${obstacle}`;
       if (obstacle !== null) this.#retryAtMs = clock.monotonicMs() + RETRY_MS;
     } finally {
@@ -88,8 +86,6 @@ export class StoreSelector {
   /** Begins a migration to the store that `setting` names. Returns why that is not possible, or null on success. */
   async #moveTo(setting: string, storage: BlobStorage): Promise<string | null> {
     const { buckets, logger } = this.#deps;
-    const supported = requireFeature('blobStores', this.#deps);
-    if (!supported.ok) return supported.error.message;
     if (storage.sources.length >= MAX_SOURCES) return 'too many migrations are unfinished; wait for them';
     const target: Outcome<BlobLocation, string> =
       setting === QUORUM ? succeed(QUORUM) : await buckets.create(setting);

@@ -17,7 +17,6 @@ import type { Clock, Random } from '../../base/lib/ports.ts';
 import { isShutOut, reaches } from '../../calls/routing/successor.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { LoadOptions } from '../budgets/version-loader.ts';
-import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { type HostState, requireFreeHost } from './host-names.ts';
@@ -51,10 +50,8 @@ export interface AliasView {
   readonly canary: { readonly version: number; readonly weight: number } | null;
 }
 
-export interface AliasServiceDependencies extends ClusterState {
-  readonly stateStore: ClusterState['stateStore'] &
-    HostState &
-    Pick<StateStore, 'versionsOf' | 'task' | 'taskNamed' | 'aliases'>;
+export interface AliasServiceDependencies {
+  readonly stateStore: HostState & Pick<StateStore, 'versionsOf' | 'task' | 'taskNamed' | 'aliases'>;
   readonly propose: Propose;
   readonly load: (taskId: string, options: LoadOptions) => Promise<unknown>;
   readonly clock: Pick<Clock, 'nowMs' | 'after'>;
@@ -85,8 +82,6 @@ export class AliasService {
 
   async put(key: AliasKey, change: AliasChange): Promise<Answer<AliasView>> {
     const { stateStore, propose } = this.#deps;
-    const supported = requireFeature('aliases', this.#deps);
-    if (!supported.ok) return supported;
     const stored = stateStore.aliases.get(key);
     const expected = checkRevision(key, stored, change.ifRevision);
     if (!expected.ok) return expected;

@@ -3,7 +3,6 @@
  * not repeat them. They are rows of the upload table: they count against the tenant's quota and expire after a day.
  */
 import { createHash } from 'node:crypto';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { BlobRef, StoredFile } from '../../../protocols/schema/files.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -14,7 +13,7 @@ import type { Propose } from '../propose.ts';
 type Owner = Pick<Task, 'name' | 'tenant'>;
 
 export interface ProductStore {
-  readonly stateStore: Pick<StateStore, 'files' | 'featureLevel'>;
+  readonly stateStore: Pick<StateStore, 'files'>;
   readonly propose: Propose;
 }
 
@@ -37,7 +36,6 @@ export async function retainProduct(
   { stage, key }: { readonly stage: string; readonly key: string },
   blob: BlobRef,
 ): Promise<void> {
-  if (!supports(store.stateStore.featureLevel, 'buildCommands')) return;
   const product = { functionName: owner.name, stage, key };
   const file = { tenant: tenantOf(owner), ...blob, uploadedAtMs: store.clock.nowMs(), product };
   await store.propose({ type: 'file-put', file });

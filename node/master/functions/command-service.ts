@@ -1,8 +1,3 @@
-/**
- * Runs release, one-off and scheduled commands. Each is a run that executes an argument vector in the environment of a
- * version. Unlike other runs, it is never started twice: if its node fails, it ends as `lost`.
- */
-import { supports } from '../../../protocols/schema/features.ts';
 import { MAX_COMMAND_BYTES } from '../../../protocols/schema/fields.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
@@ -17,7 +12,7 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 import { asUnavailable } from '../../cluster/store/history/lookup.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import { trustOfRun } from '../access/trusted-code.ts';
-import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
+import type { ClusterState } from '../cluster/feature-level.ts';
 import { checkCommand } from '../inputs/command.ts';
 import { hashOf } from './build-products.ts';
 import { stageSpec } from './stage-spec.ts';
@@ -69,8 +64,6 @@ export class CommandService {
     idempotencyKey: sent,
     untrusted,
   }: ExecRequest): Promise<Answer<Run>> {
-    const supported = requireFeature('oneOffCommands', this.#deps);
-    if (!supported.ok) return supported;
     const refusal = checkCommand(task, argv);
     if (refusal !== null) return refusal;
     // Headers are ASCII, so no client can send a key with this prefix.
@@ -80,9 +73,7 @@ export class CommandService {
     const limitMs = timeLimitMs ?? DEFAULT_EXEC_TIME_LIMIT_MS;
     const { stateStore } = this.#deps;
     // Someone who names an earlier version wants its code, as to undo its migration after a rollback.
-    const isReplaced =
-      supports(stateStore.featureLevel, 'currentEvents') &&
-      isShutOut(task, stateStore.taskNamed(task.name, tenantOf(task)));
+    const isReplaced = isShutOut(task, stateStore.taskNamed(task.name, tenantOf(task)));
     const order = {
       argv,
       command: describeCommand(argv),

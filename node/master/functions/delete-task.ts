@@ -1,7 +1,6 @@
 /** Deletes a task with its profiles and run times. Its finished runs stay listed. */
 
 import { referenceOf } from '../../../protocols/schema/alias.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -24,7 +23,7 @@ const CANCEL_BATCH_SIZE = 64;
 export interface DeleteTaskDependencies {
   readonly stateStore: Pick<
     StateStore,
-    'task' | 'activeRuns' | 'aliasesUsing' | 'featureLevel' | 'versionsOf' | 'tasks' | 'taskNamed'
+    'task' | 'activeRuns' | 'aliasesUsing' | 'versionsOf' | 'tasks' | 'taskNamed'
   >;
   readonly propose: Propose;
   readonly cancel: (runId: string) => Promise<Answer<Run>>;
@@ -83,10 +82,10 @@ function revivalRefusal(stateStore: DeleteTaskDependencies['stateStore'], task: 
 /** An asynchronous event was accepted for the function, so it becomes a failed event, which can be replayed. */
 async function cancelForDeletion(
   run: Run,
-  { stateStore, propose, cancel, clock }: DeleteTaskDependencies,
+  { propose, cancel, clock }: DeleteTaskDependencies,
 ): Promise<Answer<Run>> {
   const { id: runId, asyncEvent } = run.spec;
-  if (asyncEvent === undefined || !supports(stateStore.featureLevel, 'eventOutcomes')) return cancel(runId);
+  if (asyncEvent === undefined) return cancel(runId);
   const outcome = await propose({ type: 'run-cancel', runId, atMs: clock.nowMs(), forDeletion: true });
   if (!outcome.ok) return unavailable(outcome.error);
   return outcome.value.ok ? succeed(run) : conflict(`run ${runId} has already finished`);

@@ -1,12 +1,10 @@
 /**
  * Prepares a version, and decides what follows a failure. A second attempt follows only a failed build that the server
- * cannot need, or a server on another port than $PORT. It keeps the runtime revision, and no release command runs twice.
+ * cannot need, or a server on another port than $PORT. No release command runs twice.
  */
 
 import { realpath } from 'node:fs/promises';
-import { PROCFILE } from '../../../protocols/schema/function-config.ts';
 import { type Answer, succeed, withHeadline } from '../../../protocols/schema/outcome.ts';
-import { hasBehaviour, REVISION_3_LACKS } from '../../../protocols/schema/runtime-revision.ts';
 import { readerOf } from '../../code/bundle/files.ts';
 import { decodeText } from '../../code/bundle/text.ts';
 import { DOCKERFILES, whyNotDockerfile } from '../../code/plans/dockerfile.ts';
@@ -22,16 +20,6 @@ import { portToTry } from './found-port.ts';
 type Attempt = (draft: Draft) => Promise<Answer<Prepared>>;
 
 const MAX_DOCKERFILE_BYTES = 256 * 1024;
-const TRY_REVISION_3 = `if this worked on fsched 0.3.0, --runtime-revision 3 runs it as there, without ${REVISION_3_LACKS}`;
-
-/** Whether this could be a deploy from release 0.3.0 that meets a difference of the later revision. */
-function mayNeedRevision3({ task, previous, derived = [] }: Draft): boolean {
-  const { serve, build, runtimeRevision } = task.settings ?? {};
-  const isDetected = derived.some(({ setting, source }) => setting !== 'build' && source !== PROCFILE);
-  const differs = (serve ?? build ?? task.deployment?.interpreter) !== undefined && !task.deployment?.image;
-  const isImplied = previous === undefined && runtimeRevision === undefined;
-  return isImplied && differs && !isDetected && hasBehaviour(task, 'platformConventions');
-}
 
 export async function prepareVersion(
   request: VersionRequest,
@@ -46,15 +34,7 @@ export async function prepareVersion(
     draft,
     deps,
   );
-  const advice = mayNeedRevision3(draft) ? [TRY_REVISION_3] : [];
-  if (result.ok) {
-    const { verification, warnings, task } = result.value;
-    const isUntried = request.verify === false && task.deployment?.handler?.language === 'node';
-    const isDoubtful = verification === 'failed' || isUntried;
-    return isDoubtful ? succeed({ ...result.value, warnings: [...warnings, ...advice] }) : result;
-  }
-  if (!['UNPROCESSABLE', 'BAD_REQUEST'].includes(result.error.code)) return result;
-  // The CLI of release 0.5.0 builds the Dockerfile after any failure that has a reason.
+  if (result.ok || !['UNPROCESSABLE', 'BAD_REQUEST'].includes(result.error.code)) return result;
   const { reason, ...unexplained } = result.error;
   const library = lackingLibrary(unexplained.message);
   if (library !== undefined)
@@ -63,8 +43,8 @@ export async function prepareVersion(
     ]);
   const given = (draft.task.environment ?? []).map(({ name }) => name);
   const variable = unexplained.symptoms?.hasExited ? lackingVariable(unexplained.message, given) : undefined;
-  if (variable !== undefined)
-    advice.unshift(`it seems to need ${variable}: set that with --env or --secret-env`);
+  const advice = variable ? [`it seems to need ${variable}: set that with --env or --secret-env`] : [];
+  // The CLI builds the Dockerfile after a failure that has a reason.
   const unused = reason === 'START_FAILED' ? await dockerfileAdvice(draft, deps) : null;
   return unused === null ? withHeadline(result.error, advice) : withHeadline(unexplained, [unused]);
 }
@@ -94,8 +74,7 @@ async function attemptWithOptionalBuild(
   const { task, previous, pendingBuild, secrets } = draft;
   const first = await attempt(draft);
   if (first.ok || first.error.reason !== 'BUILD_FAILED' || !pendingBuild?.isOptional) return first;
-  const isStrict = (previous?.settings?.build ?? task.settings?.runtimeRevision) !== undefined;
-  if (isStrict || 'changes' in request) return first;
+  if (previous?.settings?.build !== undefined || 'changes' in request) return first;
   // The draft already has the settings of the project's files and of the previous version.
   const { build: _build, ...config } = pendingBuild.config;
   const unbuilt = await draftComplete(

@@ -4,14 +4,13 @@ import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Dependencies } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import type { BuildOrder, BuildService } from './build-service.ts';
 import type { Draft } from './draft-types.ts';
 import { platformsFor } from './platform-builds.ts';
 
-export interface DeployBuildDependencies extends ClusterState {
-  readonly stateStore: ClusterState['stateStore'] & Pick<StateStore, 'tenants'>;
+export interface DeployBuildDependencies {
+  readonly stateStore: Pick<StateStore, 'tenants'>;
   /** The nodes that accept runs. */
   readonly nodes: () => readonly CapacityNotice[];
   readonly builds: Pick<BuildService, 'find' | 'resolve' | 'install'>;
@@ -30,9 +29,8 @@ export async function buildDependencies(
   options: BuildOptions,
   deps: DeployBuildDependencies,
 ): Promise<Answer<Dependencies | null>> {
-  const { needsNewNodes, isOnlySdk, warnings = [] } = draft.declared ?? {};
-  const supported = needsNewNodes ? requireFeature('projectBuilds', deps) : succeed(undefined);
-  const built = supported.ok ? await findOrBuild(draft, options, deps) : supported;
+  const { isOnlySdk, warnings = [] } = draft.declared ?? {};
+  const built = await findOrBuild(draft, options, deps);
   if (built.ok) for (const warning of warnings) options.onWarning?.(warning);
   // If the AWS SDK is the only dependency, a failed build is just a warning. The function's author asked for no build,
   // and the function may find the SDK on the nodes, or not need the SDK.

@@ -44,7 +44,6 @@ export const changesStart = (
     port,
     event_path: eventPath,
     image_mode: mode,
-    runtime_revision: revision,
     static: site,
     static_fallback: fallback,
     fetch,
@@ -53,8 +52,6 @@ export const changesStart = (
   [handler, entry, command, runtime, serve, port, eventPath, mode, site, fallback, fetch].some(
     (value) => value !== undefined,
   ) ||
-  // From revision 3, a shell script gets the dependencies beside it.
-  (revision !== undefined && base.deployment?.handler === null && base.deployment.dependencies === null) ||
   (typeof args === 'string' && Boolean(base.deployment?.handler));
 
 /** Whether an update requires running the build command again, or returning to the unbuilt source. */

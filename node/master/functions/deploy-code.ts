@@ -10,7 +10,6 @@ import {
   type Outcome,
   succeed,
 } from '../../../protocols/schema/outcome.ts';
-import { revisionHas, revisionOf } from '../../../protocols/schema/runtime-revision.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { haveSameFiles } from '../../code/bundle/compare.ts';
 import { digestDirectory } from '../../code/bundle/digest.ts';
@@ -23,7 +22,6 @@ import { checkPages } from '../../code/platforms/guards.ts';
 import { shadowWarnings } from '../../code/runtimes/python/shadowed.ts';
 import { functionNameOf } from '../inputs/submission.ts';
 import { DEPLOY_INTERRUPTED } from './deploy-interrupted.ts';
-import type { Target } from './deploy-revision.ts';
 import type { Code, Derived, Guess, ListedCandidate } from './deploy-types.ts';
 import { candidatesOf, type Detection, detect } from './detection/detect.ts';
 import { guessOf, listCandidates } from './detection/explain.ts';
@@ -80,12 +78,8 @@ export interface InspectedCode extends Inspection {
   readonly pendingBuild?: PendingBuild;
 }
 
-/** Returns the runtime revision of a version whose settings select none. */
-export type RevisionFor = (target: Target) => number;
-
 interface CodeOptions {
   readonly ignoresConfigFile: boolean;
-  readonly revisionFor: RevisionFor;
   /** Whether the code is the result of the build command. */
   readonly isBuilt?: boolean;
   /** Returns the function's newest version, and the newest one whose start is not temporary. */
@@ -133,7 +127,7 @@ export const inspectCode = (
 async function inspectFiles(
   bundle: Unpacked,
   overrides: FunctionConfig,
-  { ignoresConfigFile, revisionFor, isBuilt, previousOf }: CodeOptions,
+  { ignoresConfigFile, isBuilt, previousOf }: CodeOptions,
   deps: CodeDependencies,
 ): Promise<Outcome<InspectedCode, string | ApiFailure>> {
   const { files, fileName } = bundle;
@@ -147,15 +141,12 @@ async function inspectFiles(
       `${CONFIG_FILE} names an image, which replaces the code: run "fsched deploy --image ${image}"`,
     );
   if (mode !== undefined) return fail('"image_mode" needs an image: add --image, or remove it');
-  const revision = revisionFor({ ...read.value, name });
   const stage = isBuilt ? 'built' : ignoresConfigFile ? 'stored' : 'source';
   const { newest, lasting } = (stage === 'stored' ? undefined : previousOf?.(name)) ?? {};
   const readable = (task: Task): Previous => ({ task, read: once(() => detectEarlier(task, deps)) });
   const previous = newest && { ...readable(newest), lasting: lasting && readable(lasting) };
-  const detected = await detect(files, read.value, { revision, overrides, stage, previous });
-  return detected.ok
-    ? inspectDetected(bundle, detected.value, { ignoresConfigFile, revision, isBuilt })
-    : detected;
+  const detected = await detect(files, read.value, { overrides, stage, previous });
+  return detected.ok ? inspectDetected(bundle, detected.value, { ignoresConfigFile, isBuilt }) : detected;
 }
 
 function once<T>(make: () => Promise<T>): () => Promise<T> {
@@ -169,7 +160,7 @@ export async function detectEarlier(task: Task, deps: CodeDependencies): Promise
     const files = await openBundleFiles(directory);
     const overrides = { environment: configOf(task).environment ?? {} };
     const config = await readConfigFile(files, overrides);
-    const candidates = config.ok ? await candidatesOf(files, config.value, revisionOf(task)) : [];
+    const candidates = config.ok ? await candidatesOf(files, config.value) : [];
     return succeed({ paths: files.paths, candidates });
   });
   return earlier.ok ? earlier.value : { paths: [], candidates: [] };
@@ -178,7 +169,7 @@ export async function detectEarlier(task: Task, deps: CodeDependencies): Promise
 async function inspectDetected(
   { files, directory, fileName }: Unpacked,
   { config, notes: found, derived, chosen, start, expected = [], ...detected }: Detection,
-  { isBuilt, ...given }: { ignoresConfigFile: boolean; revision: number; isBuilt: boolean | undefined },
+  { isBuilt, ...given }: { ignoresConfigFile: boolean; isBuilt: boolean | undefined },
 ): Promise<Outcome<InspectedCode, string | ApiFailure>> {
   const options = { ...given, start };
   const choice = {
@@ -215,9 +206,7 @@ async function inspectDetected(
   const hints = await payloadWarnings(fields.settings, async () =>
     Buffer.from((file && (await files.read(file, SOURCE_BYTES))) ?? []).toString(),
   );
-  const isLikeLambda = revisionHas(fields.settings?.runtimeRevision ?? options.revision, 'lambdaConventions');
-  const shadowed =
-    handler?.runtime === 'python' && isLikeLambda ? await shadowWarnings(files, handler.file) : [];
+  const shadowed = handler?.runtime === 'python' ? await shadowWarnings(files, handler.file) : [];
   const hasLayers = files.paths.some((path) => path.startsWith(`${LAYERS_DIRECTORY}/`));
   return succeed({
     ...inspected.value,

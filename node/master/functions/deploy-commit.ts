@@ -3,7 +3,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { referenceOf } from '../../../protocols/schema/alias.ts';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -21,7 +20,6 @@ import { carryProfiles } from '../profiling/carry-over.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { missingForGuarantee, wayQuotas } from '../sizing/guarantee-needs.ts';
 import { dropProducts } from './build-products.ts';
-import { lacksRevision } from './deploy-revision.ts';
 import type { Deployed, Pending, Prepared, WriteVersions } from './deploy-types.ts';
 import { endedWarnings, renewReferences } from './ended-references.ts';
 import { requireOwnHost } from './host-names.ts';
@@ -111,9 +109,7 @@ export class VersionCommitter {
 
   /** Values are not compared, because a worker that keeps running would then confirm a guessed secret. */
   #originOfSecrets(request: Pending['request'], previous: Task | undefined): string | undefined {
-    if (request.secrets?.length || !supports(this.#deps.stateStore.featureLevel, 'workHealth'))
-      return undefined;
-    return previous?.secretsFrom ?? previous?.id;
+    return request.secrets?.length ? undefined : (previous?.secretsFrom ?? previous?.id);
   }
 
   checkQuota(tasks: readonly Task[]): Answer<void> {
@@ -167,7 +163,6 @@ export class VersionCommitter {
     // A route set or an alias may have taken the host name during the build.
     const host = requireOwnHost(this.#deps.stateStore, task);
     if (!host.ok) return host.error;
-    if (lacksRevision(task, this.#deps.stateStore.featureLevel)) return OUTDATED;
     if (hasChanged && ('changes' in request || isUnchanged(newest, task, pending, this.#deps)))
       return OUTDATED;
     if (hasChanged && sequence < (this.#published.get(keyOfFunction(task)) ?? 0)) {
@@ -182,8 +177,7 @@ export class VersionCommitter {
   async #create(tasks: readonly Task[]): Promise<Answer<void>> {
     const { stateStore, propose } = this.#deps;
     for (const task of tasks) {
-      const isStaged =
-        stateStore.task(task.id)?.staged && supports(stateStore.featureLevel, 'verifiedDeploys');
+      const isStaged = stateStore.task(task.id)?.staged;
       const outcome = await propose({ type: 'task-create', task, ...(isStaged && { replacesStaged: true }) });
       if (!outcome.ok) return unavailable(outcome.error);
       if (!outcome.value.ok) return fail(STALE_KEY);
@@ -238,7 +232,6 @@ export class VersionCommitter {
     const missing = missingForGuarantee(task, {
       profiles: stateStore.profiles(id),
       nodes: nodes(),
-      featureLevel: stateStore.featureLevel,
       neededWays: this.#deps.neededWays(task),
       wayLimit: Math.min(...wayQuotas(stateStore, task).map(({ ways }) => ways)),
     });

@@ -5,14 +5,12 @@
 import { supports } from '../../../protocols/schema/features.ts';
 import { isHostLabel } from '../../../protocols/schema/function-url.ts';
 import { type Answer, badRequest, fail, notFound, succeed } from '../../../protocols/schema/outcome.ts';
-import { defaultRevision, hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
-import { type Secret, variableOf } from '../../../protocols/schema/secret.ts';
+import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { volumeAdvice } from '../../code/images/volume-advice.ts';
 import { withTrust } from '../access/trusted-code.ts';
 import { destinationProblem } from '../async-events/check-destinations.ts';
-import { requireFeature } from '../cluster/feature-level.ts';
 import { findUpload } from '../inputs/run-inputs.ts';
 import {
   changesBuild,
@@ -28,10 +26,9 @@ import {
   stoppedWorkers,
   withoutShadowed,
 } from './deploy-changes.ts';
-import type { RevisionFor } from './deploy-code.ts';
 import { type FoundImage, findImage, imageFields } from './deploy-image.ts';
 import { completeRequest } from './deploy-kept.ts';
-import { baseOf, impliedRevision, revisionWarnings, withRevision } from './deploy-revision.ts';
+import { baseOf, revisionWarnings, withRevision } from './deploy-revision.ts';
 import type { Code, DeployRequest, UpdateRequest, VersionRequest } from './deploy-types.ts';
 import { withVolumes } from './deploy-volumes.ts';
 import type { Draft, DraftDependencies, Sketch } from './draft-types.ts';
@@ -43,8 +40,6 @@ import { sketchCode } from './sketch-code.ts';
 import { checkRollback, openSecrets } from './version-secrets.ts';
 
 export async function draftVersion(request: VersionRequest, deps: DraftDependencies): Promise<Answer<Draft>> {
-  const supported = requireFeature('functions', deps);
-  if (!supported.ok) return supported;
   if ('changes' in request) {
     const previous = deps.stateStore.taskNamed(request.name, request.tenant);
     const base = baseOf(request, request.name, deps.stateStore);
@@ -72,10 +67,9 @@ export async function draftComplete(
   { previous, kept, given }: Inheritance,
   deps: DraftDependencies,
 ): Promise<Answer<Draft>> {
-  const revisionFor: RevisionFor = (target) => impliedRevision(request, target, deps.stateStore);
   const sketch = await ('changes' in request
-    ? fromStored(request, previous, revisionFor, deps)
-    : fromUpload(request, revisionFor, deps));
+    ? fromStored(request, previous, deps)
+    : fromUpload(request, deps));
   if (!sketch.ok) return sketch;
   const { secrets, warnings } = sketch.value;
   const own = withoutShadowed(withRevision(sketch.value.task, request, deps.stateStore), secrets);
@@ -102,8 +96,6 @@ export async function draftComplete(
   const uncovered = volumeAdvice(sketch.value.newImage?.volumes ?? [], task);
   // An update drops only the settings that the request names.
   const replaced = 'changes' in request && request.from === undefined ? undefined : previous;
-  const isChosen = 'changes' in request || sketch.value.task.settings?.runtimeRevision !== undefined;
-  const offered = isChosen ? null : defaultRevision(deps.stateStore.featureLevel);
   const keepsVolumes = amended.settings?.volumes === undefined && task.settings?.volumes !== undefined;
   return succeed({
     ...sketch.value,
@@ -116,17 +108,13 @@ export async function draftComplete(
       ...warnings,
       ...lost,
       ...uncovered,
-      ...revisionWarnings(previous, task, offered),
+      ...revisionWarnings(previous, task),
       ...stoppedWorkers(replaced, task),
     ],
   });
 }
 
-async function fromUpload(
-  request: DeployRequest,
-  revisionFor: RevisionFor,
-  deps: DraftDependencies,
-): Promise<Answer<Sketch>> {
+async function fromUpload(request: DeployRequest, deps: DraftDependencies): Promise<Answer<Sketch>> {
   const { tenant, sha256, fileName, config, secrets, untrusted, ignoresConfigFile = false } = request;
   const code = sha256 !== undefined && fileName !== undefined ? { sha256, fileName } : undefined;
   if (config.image !== undefined) return fromImage(request, config.image, code, deps);
@@ -135,7 +123,7 @@ async function fromUpload(
   const file = findUpload(deps.stateStore, tenant, code.sha256);
   if (!file.ok) return file;
   const stored = { ...file.value, fileName: code.fileName };
-  return sketchCode({ tenant, config, secrets, untrusted }, stored, { ignoresConfigFile, revisionFor }, deps);
+  return sketchCode({ tenant, config, secrets, untrusted }, stored, { ignoresConfigFile }, deps);
 }
 
 async function fromImage(
@@ -144,8 +132,7 @@ async function fromImage(
   code: Code | undefined,
   deps: DraftDependencies,
 ): Promise<Answer<Sketch>> {
-  const supported = requireFeature('images', deps);
-  const found = supported.ok ? await findImage(request.tenant, setting, code, deps) : supported;
+  const found = await findImage(request.tenant, setting, code, deps);
   if (!found.ok) return found;
   const sketch = sketchImage(request, found.value, deps);
   return sketch.ok ? succeed({ ...sketch.value, newImage: found.value }) : sketch;
@@ -194,7 +181,6 @@ async function updateImage(
 async function fromStored(
   request: UpdateRequest,
   newest: Task | undefined,
-  revisionFor: RevisionFor,
   deps: DraftDependencies,
 ): Promise<Answer<Sketch>> {
   const { tenant, name, from, code, changes } = request;
@@ -241,12 +227,11 @@ async function fromStored(
       ? await sketchCode(
           { tenant, config, secrets },
           { sha256, fileName, size: base.size },
-          { ignoresConfigFile: true, revisionFor, built },
+          { ignoresConfigFile: true, built },
           deps,
         )
       : await fromUpload(
           { tenant, sha256, fileName, config, secrets, upgrade: false, ignoresConfigFile: true },
-          revisionFor,
           deps,
         );
     return fresh.ok
@@ -279,8 +264,6 @@ function validate(task: Task, secrets: readonly Secret[], deps: DraftDependencie
   if (!bounded.ok) return badRequest(bounded.error);
   if (deployment === undefined && secrets.length > 0 && (warm !== undefined || task.command === null))
     return badRequest(`${name} is pre-warmed or has no command, so it cannot have secrets: upload it again`);
-  if (deployment === undefined && settings?.runtimeRevision !== undefined)
-    return badRequest(`${name} was uploaded and not deployed, so it has no runtime revision`);
   if (deployment === undefined && settings?.release !== undefined)
     return badRequest(`${name} was uploaded and not deployed, so it cannot have a release command`);
   const unknown = settings?.buildSecrets?.find((wanted) => !secrets.some((each) => isNamed(each, wanted)));
@@ -295,12 +278,5 @@ function validate(task: Task, secrets: readonly Secret[], deps: DraftDependencie
       `${name} cannot be part of a URL's host name; choose a --name of at most 63 lower-case letters, digits, "-" and "_"`,
     );
   const problem = destinationProblem(name, settings) ?? serverSettingsProblem(task);
-  if (problem !== null) return badRequest(problem);
-  const checks = [
-    deps.tasks.validate(task),
-    hasBehaviour(task, 'pythonFallbacks') && requireFeature('runtimeFallbacks', deps),
-    deployment?.handler?.runtime === 'provided' && requireFeature('lambda', deps),
-    secrets.some((each) => variableOf(each.name) !== null) && requireFeature('secretVariables', deps),
-  ];
-  return checks.find((check) => check && !check.ok) || succeed(undefined);
+  return problem === null ? deps.tasks.validate(task) : badRequest(problem);
 }

@@ -1,12 +1,9 @@
-/**
- * The image-specific part of a deployment: resolves the image, decides how to start it, and pulls and stores it.
- */
+/** The image-specific part of a deployment: resolves the image, decides how to start it, and pulls and stores it. */
 
 import { posix } from 'node:path';
 import { Readable } from 'node:stream';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import { isValid } from '../../../protocols/schema/check.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { Handler } from '../../../protocols/schema/function.ts';
 import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import {
@@ -103,9 +100,7 @@ export async function findImage(
     ...found,
     image: {
       sha256,
-      variants: supports(deps.stateStore.featureLevel, 'runtimeRevisions')
-        ? variants
-        : variants.map(({ user: _user, ...older }) => older),
+      variants,
       ...(source && { source }),
       ...(record && { tenantCreatedAtMs: record.createdAtMs }),
     },

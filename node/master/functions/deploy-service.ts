@@ -15,7 +15,6 @@ import { type FunctionKey, keyOfFunction } from '../../cluster/state/task-versio
 import { aliasEffect } from '../access/effects.ts';
 import { STALE_KEY } from '../access/secret-service.ts';
 import { unknownTenant, watchDeletion } from '../access/tenants.ts';
-import { requireFeature } from '../cluster/feature-level.ts';
 import { findProfileSource } from '../profiling/carry-over.ts';
 import { unavailable } from '../propose.ts';
 import type { AttachVolumes } from '../volumes/attach.ts';
@@ -27,7 +26,7 @@ import { buildCode, type CodeBuildDependencies } from './deploy-code-build.ts';
 import { type CommitDependencies, isUnchanged, OUTDATED, VersionCommitter } from './deploy-commit.ts';
 import { draftVersion } from './deploy-draft.ts';
 import { admitImage } from './deploy-image.ts';
-import { ALL_COPIED, withLayerCopies } from './deploy-layers.ts';
+import { withLayerCopies } from './deploy-layers.ts';
 import {
   beginProbe,
   type FinishProbe,
@@ -344,7 +343,6 @@ export class DeployService {
     const layered = await withLayerCopies(task, base, this.#deps);
     if (!layered.ok) return layered;
     const { deployment } = layered.value;
-    if (deployment?.layerCopies === 'all') warnings.push(ALL_COPIED);
     return succeed({
       task: { ...task, ...(deployment && { deployment: { ...deployment, dependencies: found.value } }) },
       guess: code.value.guess,
@@ -384,12 +382,6 @@ export class DeployService {
     const { request, previous } = pending;
     if (request.verify === false || !task.deployment?.handler || lacksWebProcess(task))
       return succeed({ verification: 'skipped', warnings: [] });
-    const supported = requireFeature('verifiedDeploys', this.#deps);
-    if (!supported.ok)
-      return succeed({
-        verification: 'skipped',
-        warnings: [`the handler was not loaded first: ${supported.error.message}`],
-      });
     onProgress({ stage: 'verify', runId: null });
     const staged = task.id === previous?.id ? null : await this.#stage(task, pending);
     const verdict = staged?.ok === false ? staged : await verifyVersion(task, previous, this.#deps);

@@ -44,7 +44,7 @@ export interface DeployRequest extends CommonRequest {
   /** Resolve the dependencies again although their declaration is unchanged. */
   readonly upgrade: boolean;
   readonly ignoresConfigFile?: true;
-  /** True also keeps a start that a flag chose. False keeps only the volumes, concurrency limit and revision. */
+  /** True also keeps a start that a flag chose. False keeps only the volumes and the concurrency limit. */
   readonly keepsSettings?: boolean | undefined;
   /** The parts of the request that the client has read from a file. The next deploy does not keep them. */
   readonly declared?: readonly string[] | undefined;

@@ -12,7 +12,6 @@ import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { isTenant, unknownTenant } from '../access/tenants.ts';
-import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { resolveFunction, unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { type DomainState, type DomainView, labelOf, viewDomain } from './domain-targets.ts';
@@ -21,8 +20,8 @@ const MAX_NAMED_DOMAINS = 5;
 
 type DomainRequest = Pick<Domain, 'name' | 'tenant' | 'target'>;
 
-export interface DomainServiceDependencies extends ClusterState {
-  readonly stateStore: ClusterState['stateStore'] & DomainState & Pick<StateStore, 'tenants'>;
+export interface DomainServiceDependencies {
+  readonly stateStore: DomainState & Pick<StateStore, 'tenants'>;
   readonly propose: Propose;
   readonly clock: Pick<Clock, 'nowMs'>;
 }
@@ -40,12 +39,11 @@ export class DomainService {
    */
   async put(wanted: DomainRequest, mayGrant = false): Promise<Answer<DomainView>> {
     const { stateStore, propose, clock } = this.#deps;
-    const supported = requireFeature('domains', this.#deps);
     const grantsName =
       mayGrant &&
       stateStore.tenants.all().every(({ name }) => name === DEFAULT_TENANT) &&
       !stateStore.domains.mayUse(wanted.tenant, wanted.name);
-    const valid = supported.ok ? this.#check(wanted, grantsName) : supported;
+    const valid = this.#check(wanted, grantsName);
     if (!valid.ok) return valid;
     const granted = grantsName && (await this.grant(wanted.name, wanted.tenant));
     if (granted && !granted.ok) return granted;
@@ -71,8 +69,6 @@ export class DomainService {
   /** Allows a tenant to use the names that match a pattern. Idempotent. */
   async grant(pattern: string, tenant: string): Promise<Answer<DomainGrant>> {
     const { stateStore, propose, clock } = this.#deps;
-    const supported = requireFeature('domains', this.#deps);
-    if (!supported.ok) return supported;
     const createdAtMs = stateStore.domains.grant(pattern)?.createdAtMs ?? clock.nowMs();
     const grant = { pattern, tenant, createdAtMs };
     const outcome = await propose({ type: 'domain-grant-put', grant });

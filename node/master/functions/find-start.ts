@@ -35,11 +35,10 @@ const MANIFESTS = [CONFIG_FILE, PROCFILE, 'requirements.txt', 'pyproject.toml', 
 export async function findStart(
   files: BundleFiles,
   config: FunctionConfig,
-  revision: number,
   found?: Start,
 ): Promise<Outcome<Start, string>> {
   if (config.fetch !== undefined) return findFetch(files, config, config.fetch, false);
-  const server = await detectServer(files, config, revision);
+  const server = await detectServer(files, config);
   if (!server.ok) return server;
   if (server.value !== null)
     return succeed({ ...server.value, entry: server.value.handler.file, command: RUNTIMES.http.command });

@@ -1,13 +1,3 @@
-/**
- * Copies the layers of registry images into the blob store, which replicates them, backs them up and collects them. A
- * deployment stores its layers before its version goes live. A periodic check stores the rest: versions from before
- * the feature `storedImages`, versions that were deployed without verification, and the variant for an architecture
- * that joined later.
- *
- * The blob store is shared by all tenants, and a manifest can name any digest. A variant is therefore marked as stored
- * only if its owner has obtained every layer from a registry. That a blob exists proves nothing.
- */
-import { supports } from '../../../protocols/schema/features.ts';
 import {
   type Image,
   type ImageVariant,
@@ -54,7 +44,7 @@ export const mainVariant = ({ variants }: Image): ImageVariant =>
   variants.find(({ architecture }) => architecture === OWN_ARCHITECTURE) ?? (variants[0] as ImageVariant);
 
 export interface ImageKeeperDependencies extends LoginReader {
-  readonly stateStore: Pick<StateStore, 'registryLogins' | 'tasks' | 'members' | 'featureLevel'>;
+  readonly stateStore: Pick<StateStore, 'registryLogins' | 'tasks' | 'members'>;
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly images: Pick<Images, 'keep'>;
   readonly files: Pick<FileService, 'reserve'>;
@@ -141,7 +131,7 @@ export class ImageKeeper extends PeriodicService {
   /** The variants that a member can run and that are not stored. If no member is known to fit, that is the main one. */
   #lacking(image: Image): readonly ImageVariant[] {
     const { stateStore, statusCache } = this.#deps;
-    if (image.source === undefined || !supports(stateStore.featureLevel, 'storedImages')) return [];
+    if (image.source === undefined) return [];
     const open = image.variants.filter((variant) => !isStored(image, variant));
     if (open.length === 0) return [];
     const notices = stateStore.members().flatMap(({ id }) => statusCache.get(id)?.notice ?? []);

@@ -4,7 +4,6 @@ import { realpath } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { configOf, type FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import { type Answer, succeed, withHeadline } from '../../../protocols/schema/outcome.ts';
-import { revisionOf } from '../../../protocols/schema/runtime-revision.ts';
 import { covers, partsIn, pickParts, valuesOfParts } from '../../../protocols/schema/setting-parts.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { readerOf } from '../../code/bundle/files.ts';
@@ -18,16 +17,7 @@ import { readConfigFile } from './read-config.ts';
 const PROGRAM = ['handler', 'entry', 'command'];
 const STAGES = ['build', 'release'];
 /** The settings that affect detection, and are never its result. */
-const READ_BY_DETECTION = [
-  'environment',
-  'runtime',
-  'runtime_revision',
-  'args',
-  'port',
-  'event_path',
-  'health_path',
-  'scale',
-];
+const READ_BY_DETECTION = ['environment', 'runtime', 'args', 'port', 'event_path', 'health_path', 'scale'];
 
 export async function originOf(task: Task, deps: CodeDependencies): Promise<Answer<Origin>> {
   if (task.given !== undefined) return succeed({ task, given: task.given });
@@ -52,7 +42,7 @@ async function impliedParts(task: Task, deps: CodeDependencies): Promise<Answer<
     readConfigFile(readerOf(await realpath(directory)), {}),
   );
   if (!file.ok && file.error.code !== 'BAD_REQUEST') return file;
-  const options = { ignoresConfigFile: false, revisionFor: () => revisionOf(task) };
+  const options = { ignoresConfigFile: false };
   const settings = pickParts(stored, (part) => covers(READ_BY_DETECTION, part));
   const detected = await inspectCode(source, settings, options, deps);
   const { processes = {} } = detected.ok ? configOf(detected.value.fields) : {};

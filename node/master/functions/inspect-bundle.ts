@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import type { Dependencies, Handler, Runtime } from '../../../protocols/schema/function.ts';
 import { CONFIG_FILE, type FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { LATEST_REVISION, revisionHas } from '../../../protocols/schema/runtime-revision.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { BundleFiles } from '../../code/bundle/types.ts';
 import { type DetectedDependencies, detectDependencies } from '../../code/environments/detect.ts';
@@ -40,7 +39,6 @@ export interface Inspection {
 
 export interface InspectOptions {
   readonly ignoresConfigFile?: boolean;
-  readonly revision?: number;
   /** What detection found, if the settings name nothing to start. */
   readonly start?: Start | undefined;
 }
@@ -55,8 +53,7 @@ export async function inspectBundle(
   const { ignoresConfigFile = false } = options;
   if (config.static !== undefined && config.fetch === undefined)
     return inspectSite(files, fileName, config, config.static);
-  const revision = config.runtime_revision ?? options.revision ?? LATEST_REVISION;
-  const start = await findStart(files, config, revision, options.start);
+  const start = await findStart(files, config, options.start);
   if (!start.ok) return start;
   const { handler, entry, command } = start.value;
   const parts = checkSettings(config, handler === null ? entry : null);
@@ -70,10 +67,7 @@ export async function inspectBundle(
   // names.
   const managed = config.command ?? withUsualName(command);
   const runtime = handler?.language ?? runtimeOf(managed);
-  const mayUsePython =
-    revisionHas(revision, 'virtualEnvironment') &&
-    (runtime === null || runtime === 'python') &&
-    startsPython(managed, entry, handler);
+  const mayUsePython = (runtime === null || runtime === 'python') && startsPython(managed, entry, handler);
   const declared = await findDeclaration(
     files,
     entry,
@@ -102,7 +96,7 @@ export async function inspectBundle(
   const choice = await chooseRuntime(
     files,
     { entry, language, handler, declared: declared.value },
-    { setting: config.runtime, revision },
+    config.runtime,
   );
   if (!choice.ok) return choice;
   const runtimeChoice = choice.value ?? (isBareProject ? ANY_PYTHON : null);

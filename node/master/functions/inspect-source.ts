@@ -20,11 +20,11 @@ export async function inspectSource(
   files: BundleFiles,
   fileName: string,
   config: FunctionConfig,
-  options: InspectOptions & { readonly revision: number },
+  options: InspectOptions,
 ): Promise<Outcome<Inspection & { readonly runtime: Runtime }, string>> {
   // Refuse contradictory settings now, and not after minutes of building.
   const server = await (config.fetch === undefined
-    ? detectServer(files, config, config.runtime_revision ?? options.revision)
+    ? detectServer(files, config)
     : findFetch(files, config, config.fetch, true));
   if (!server.ok) return server;
   const parts = checkSettings(config, null);
@@ -46,10 +46,7 @@ export async function inspectSource(
   const runtime = named ?? (isPython ? 'python' : 'node');
   // The rules for a Node handler depend on the file to start.
   const program = { entry: runtime === 'node' ? '' : entry, language: runtime, handler: null, declared };
-  const choice = await chooseRuntime(files, program, {
-    setting: named && config.runtime,
-    revision: config.runtime_revision ?? options.revision,
-  });
+  const choice = await chooseRuntime(files, program, named && config.runtime);
   if (!choice.ok) return choice;
   const fields = {
     name: config.name ?? functionNameOf(fileName),

@@ -5,7 +5,6 @@ import { Command, MAX_COMMAND_BYTES } from '../../../protocols/schema/fields.ts'
 import { type FunctionConfig, PROCFILE } from '../../../protocols/schema/function-config.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { MAX_PROCESS_TYPES } from '../../../protocols/schema/process-types.ts';
-import { revisionHas } from '../../../protocols/schema/runtime-revision.ts';
 import { decodeText } from '../../code/bundle/text.ts';
 import type { Note } from '../../code/plans/project.ts';
 import type { Derived } from './deploy-types.ts';
@@ -68,19 +67,14 @@ export function besideProcfile(config: FunctionConfig, bytes: Uint8Array): Confi
 }
 
 /** Adds the Procfile's commands to settings that do not say what to run. */
-export function withProcfile(
-  config: FunctionConfig,
-  bytes: Uint8Array,
-  revision: number,
-): Outcome<Configured, string> {
+export function withProcfile(config: FunctionConfig, bytes: Uint8Array): Outcome<Configured, string> {
   const { processes, ignored } = parse(bytes);
   const release = config.release === undefined ? processes.get('release') : undefined;
   if (bytes.length > MAX_PROCFILE_BYTES) return fail(`${PROCFILE} exceeds ${MAX_PROCFILE_BYTES / 1024} KiB`);
   const serve = processes.get('web');
   if ([serve, release].some((command) => command !== undefined && !isValid(Command, command)))
     return fail(`a command in ${PROCFILE} has a control character or more than ${MAX_COMMAND_BYTES} bytes`);
-  const hasWorkers =
-    config.scale !== undefined || (serve !== undefined && revisionHas(revision, 'platformConventions'));
+  const hasWorkers = (config.scale ?? serve) !== undefined;
   const unstarted = [...processes.keys()]
     .filter((type) => isWorker(type) && !Object.hasOwn(config.scale ?? {}, type))
     .slice(0, MAX_NAMED);

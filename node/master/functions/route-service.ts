@@ -4,21 +4,19 @@ import { type Answer, badRequest, conflict, fail, succeed } from '../../../proto
 import {
   calleesOf,
   MAX_ROUTE_SETS_PER_TENANT,
-  newestFeatureOf,
   type RouteSet,
   routeSetProblem,
 } from '../../../protocols/schema/route-set.ts';
 import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { resolveFunction, unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { type HostState, requireFreeHost } from './host-names.ts';
 
 export type RouteSetRequest = Omit<RouteSet, 'updatedAtMs'>;
 
-export interface RouteServiceDependencies extends ClusterState {
-  readonly stateStore: ClusterState['stateStore'] & HostState;
+export interface RouteServiceDependencies {
+  readonly stateStore: HostState;
   readonly propose: Propose;
   readonly clock: Pick<Clock, 'nowMs'>;
 }
@@ -32,8 +30,7 @@ export class RouteService {
 
   /** Creates the route set, or replaces all of it. */
   async put(wanted: RouteSetRequest): Promise<Answer<RouteSet>> {
-    const supported = requireFeature(newestFeatureOf(wanted) ?? 'routes', this.#deps);
-    const valid = supported.ok ? this.#check(wanted) : supported;
+    const valid = this.#check(wanted);
     if (!valid.ok) return valid;
     const routeSet = { ...wanted, updatedAtMs: this.#deps.clock.nowMs() };
     const outcome = await this.#deps.propose({ type: 'routes-put', routeSet });

@@ -2,7 +2,6 @@
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Handler } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { REVISION_3_LACKS } from '../../../protocols/schema/runtime-revision.ts';
 import {
   type InterpreterRequirement,
   isTooOld,
@@ -37,7 +36,7 @@ interface Program {
 export async function chooseRuntime(
   files: BundleFiles,
   { entry, language, handler, declared }: Program,
-  { setting, revision }: { readonly setting: string | undefined; readonly revision: number },
+  setting: string | undefined,
 ): Promise<Outcome<RuntimeChoice | null, string>> {
   const named = setting === undefined ? null : parseRuntimeName(setting);
   if (named !== null && named.runtime !== (handler?.runtime === 'provided' ? 'provided' : language)) {
@@ -47,16 +46,14 @@ export async function chooseRuntime(
     return fail(`the runtime is ${setting}, but ${problem}; correct --runtime or --handler`);
   }
   if (language === null) return succeed(null);
-  const read =
-    (await LANGUAGES[language].versionRules?.(files, entry, named !== null, revision)) ?? succeed([]);
+  const read = (await LANGUAGES[language].versionRules?.(files, entry, named !== null)) ?? succeed([]);
   if (!read.ok) return read;
   const own = named?.version ? [{ versions: `==${named.version}.*`, source: `runtime ${setting}` }] : [];
   const rules = [...own, ...read.value];
   const implied = declared?.versions?.replace(/\s/g, '') ?? '';
   if (declared !== null && isSpecifier(implied) && !rules.some((rule) => rule.versions === implied))
     rules.push({ versions: implied, source: declared.source });
-  // Older nodes do not support the compiled languages, so a handler in such a language always gets a runtime
-  // requirement.
+  // A node may lack a compiled language, so a handler in such a language always gets a runtime requirement.
   const isCompiled = handler !== null && LANGUAGES[language].source === undefined;
   if (rules.length === 0 && !isCompiled) return succeed(null);
   const versions = rules.map((rule) => rule.versions).join(',');
@@ -137,27 +134,3 @@ export function withoutStalePin(
 }
 
 const isOfRuntimeFile = ({ source }: VersionRule): boolean => source.endsWith('runtime.txt');
-
-/**
- * Returns the interpreter requirement to store. Until all nodes are upgraded, a version rule in the bundle's files
- * only causes a warning.
- */
-export function admitChoice(
-  choice: RuntimeChoice | null,
-  isRequired: boolean,
-  supported: Answer<void>,
-  nodes: readonly CapacityNotice[],
-): Answer<{ interpreter?: InterpreterRequirement; warnings: readonly string[] }> {
-  if (choice === null) return succeed({ warnings: [] });
-  if (!supported.ok) {
-    const sources = choice.rules.map(({ source }) => source).join(' and ');
-    const warning = `the version in ${sources} selects no interpreter until every node is upgraded`;
-    return isRequired || choice.rules.length === 0 ? supported : succeed({ warnings: [warning] });
-  }
-  const offered = checkOffered(choice, nodes);
-  if (offered.ok) return succeed({ interpreter: choice.requirement, warnings: [] });
-  const advice = choice.rules.some(isOfRuntimeFile)
-    ? `; --runtime-revision 3 runs it without ${REVISION_3_LACKS}`
-    : '';
-  return fail({ ...offered.error, message: offered.error.message + advice });
-}

@@ -1,12 +1,9 @@
-/**
- * Asks the nodes what stays inside a function's sandbox: ephemeral files, further ports and gunicorn's timeout.
- */
+/** Asks the nodes what stays inside a function's sandbox: ephemeral files, further ports and gunicorn's timeout. */
 import {
   EPHEMERAL_LIMITS,
   EPHEMERAL_REFRESH_MS,
   type EphemeralFile,
 } from '../../../protocols/schema/ephemeral-files.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { isServer } from '../../../protocols/schema/function.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -23,7 +20,7 @@ const TIMEOUT_MS = EPHEMERAL_REFRESH_MS + 1_000;
 const SKIP_MS = 10_000;
 
 interface Dependencies {
-  readonly stateStore: Pick<StateStore, 'featureLevel' | 'versionsOf' | 'volumes'> & {
+  readonly stateStore: Pick<StateStore, 'versionsOf' | 'volumes'> & {
     readonly blocks: Pick<StateStore['blocks'], 'ofTask'>;
   };
   /** The nodes that send heartbeats. */
@@ -43,7 +40,6 @@ export class SandboxSurvey {
   /** Warns of the files of the function's newest version, and of further ones that `next` has written while staged. */
   async warnings(next: Task): Promise<EphemeralWarning[]> {
     const { stateStore } = this.#deps;
-    if (!supports(stateStore.featureLevel, 'volumes')) return [];
     const versions = stateStore.versionsOf(next.name, tenantOf(next));
     const newest = versions.at(-1);
     const taskIds = [...new Set([...versions, next].map(({ id }) => id))].slice(-EPHEMERAL_LIMITS.versions);
@@ -79,7 +75,7 @@ export class SandboxSurvey {
   /** Names the ports of a loaded server that no client can reach, such as those for SSH or STUN. */
   async portWarnings(task: Task): Promise<string[]> {
     const isPrivate = isServer(task) && task.settings?.network !== true;
-    if (!isPrivate || !supports(this.#deps.stateStore.featureLevel, 'serverPorts')) return [];
+    if (!isPrivate) return [];
     const served = [task.deployment?.handler?.port ?? PRIVATE_PORT, PRIVATE_PORT_ON_NODE];
     const others = (await this.#ask({ type: 'server-ports', taskId: task.id }))
       .flatMap((answer) => (answer.type === 'server-ports' ? answer.ports : []))
@@ -94,8 +90,7 @@ export class SandboxSurvey {
 
   async timeoutWarnings(task: Task): Promise<string[]> {
     if (!isFrozenServer(task)) return [];
-    const canAsk = supports(this.#deps.stateStore.featureLevel, 'gunicornTimeouts');
-    const answers = canAsk ? await this.#ask({ type: 'gunicorn-timeout', taskId: task.id }) : [];
+    const answers = await this.#ask({ type: 'gunicorn-timeout', taskId: task.id });
     const [observed] = answers.flatMap((each) =>
       each.type === 'gunicorn-timeout' ? (each.timeout ?? []) : [],
     );

@@ -5,15 +5,13 @@ import type { BlobRef } from '../../../protocols/schema/files.ts';
 import { CODE_FILE, type CodeBuild } from '../../../protocols/schema/function.ts';
 import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { revisionOf } from '../../../protocols/schema/runtime-revision.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { requireFeature } from '../cluster/feature-level.ts';
-import { inspectCode, type PendingBuild, type RevisionFor } from './deploy-code.ts';
+import { inspectCode, type PendingBuild } from './deploy-code.ts';
 import type { Code } from './deploy-types.ts';
 import type { Draft, DraftDependencies, Sketch } from './draft-types.ts';
-import { admitChoice, withoutStalePin } from './runtime-choice.ts';
+import { checkOffered, withoutStalePin } from './runtime-choice.ts';
 import { layerWarnings } from './sandbox-warnings.ts';
 import { lastingVersion } from './start-status.ts';
 
@@ -34,7 +32,7 @@ export async function withBuiltCode(
       untrusted: source.untrusted,
     },
     { ...file, fileName: CODE_FILE },
-    { ignoresConfigFile: true, revisionFor: () => revisionOf(source), built },
+    { ignoresConfigFile: true, built },
     deps,
   );
   if (!sketch.ok) return fail({ ...sketch.error, message: `after the build, ${sketch.error.message}` });
@@ -82,7 +80,7 @@ interface CodeRequest {
 export async function sketchCode(
   { tenant, config, secrets, untrusted }: CodeRequest,
   code: Code & BlobRef,
-  { built, ...options }: { ignoresConfigFile: boolean; revisionFor: RevisionFor; built?: CodeBuild },
+  { built, ...options }: { ignoresConfigFile: boolean; built?: CodeBuild },
   deps: DraftDependencies,
 ): Promise<Answer<Sketch>> {
   const inspected = await inspectCode(
@@ -104,28 +102,23 @@ export async function sketchCode(
   if (!inspected.ok) return inspected;
   const { fields, handler, declared, runtimeChoice, hints, advice, derived, pendingBuild, hasLayers } =
     inspected.value;
-  const mounted = hasLayers ? requireFeature('layers', deps) : succeed(undefined);
-  if (!mounted.ok) return mounted;
-  const supported = requireFeature('runtimeVersions', deps);
-  const stale =
-    runtimeChoice && fields.settings?.runtimeRevision === undefined
-      ? withoutStalePin(runtimeChoice, deps.stateStore.taskNamed(fields.name, tenant), deps.nodes())
-      : null;
-  const admitted = admitChoice(
-    stale?.choice ?? runtimeChoice,
-    fields.settings?.runtime !== undefined,
-    supported,
-    deps.nodes(),
-  );
-  if (!admitted.ok) return admitted;
-  const { warnings, ...interpreter } = admitted.value;
+  const previous = deps.stateStore.taskNamed(fields.name, tenant);
+  const stale = runtimeChoice && withoutStalePin(runtimeChoice, previous, deps.nodes());
+  const choice = stale?.choice ?? runtimeChoice;
+  const offered = choice && checkOffered(choice, deps.nodes());
+  if (offered?.ok === false) return offered;
   const task: Task = {
     id: deps.random.id(),
     ...fields,
     ...code,
     secrets: [],
     createdAtMs: deps.clock.nowMs(),
-    deployment: { handler, dependencies: null, ...interpreter, ...(built && { built }) },
+    deployment: {
+      handler,
+      dependencies: null,
+      ...(choice && { interpreter: choice.requirement }),
+      ...(built && { built }),
+    },
     ...(tenant !== DEFAULT_TENANT && { tenant }),
   };
   return succeed({
@@ -134,7 +127,6 @@ export async function sketchCode(
     declared,
     inherited: null,
     warnings: [
-      ...warnings,
       ...(stale ? [stale.warning] : []),
       ...hints,
       ...(hasLayers ? layerWarnings(deps.nodes()) : []),

@@ -3,7 +3,6 @@
  * which has answered, as a maintenance page does, is temporary. A flag that corrects a broken guess lasts.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import { isServer, lacksWebProcess } from '../../../protocols/schema/function.ts';
 import { CONFIG_FILE } from '../../../protocols/schema/function-config.ts';
@@ -75,7 +74,6 @@ export async function standingOf(
   deps: Dependencies,
 ): Promise<Standing> {
   const { stateStore } = deps;
-  if (!supports(stateStore.featureLevel, 'answeredStarts')) return undefined;
   const isUpdate = 'changes' in request;
   const isGiven = isUpdate || (!isBuiltImage(task) && (kindOf(request.config) ?? request.config.image));
   const lasting = previous && lastingVersion(previous, stateStore);

@@ -2,7 +2,6 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { LocalBlobStore } from '../../../protocols/blob/index.ts';
-import { featuresOf } from '../../../protocols/schema/function-config.ts';
 import {
   type Answer,
   badRequest,
@@ -28,7 +27,6 @@ import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
 import { overQuota } from '../access/storage-quota.ts';
 import { isTenant, unknownTenant, watchDeletion } from '../access/tenants.ts';
 import { withTrust } from '../access/trusted-code.ts';
-import { requireFeature } from '../cluster/feature-level.ts';
 import type { DiskShares } from '../files/disk-shares.ts';
 import { refuseUpload } from '../files/file-service.ts';
 import type { Replicate } from '../files/push-shares.ts';
@@ -37,7 +35,6 @@ import { commandFor, encodingProblem, functionNameOf } from '../inputs/submissio
 import { carryProfiles, changedParts, findProfileSource } from '../profiling/carry-over.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import type { Upload } from '../requests.ts';
-import { requireOptions } from '../runs/option-checks.ts';
 import { SOURCE_BYTES } from './find-start.ts';
 import { requireOwnHost } from './host-names.ts';
 import { requireNetwork } from './sandbox-warnings.ts';
@@ -175,7 +172,7 @@ export class TaskService {
   }
 
   /** Checks the name and the settings of a future version. */
-  validate({ name, tenant, settings, needs = {} }: TaskDraft): Answer<void> {
+  validate({ name, tenant, settings }: TaskDraft): Answer<void> {
     const { stateStore, statusCache } = this.#deps;
     const isAlias = (stateStore.taskNamed(name, tenant)?.name ?? name) !== name;
     if (isAlias || parseVersion(name) !== null) {
@@ -183,8 +180,6 @@ export class TaskService {
         `${name} looks like NAME@${isAlias ? 'ALIAS' : 'VERSION'}: give another name in the field "name"`,
       );
     }
-    const allowed = requireOptions({ needs }, this.#deps);
-    if (!allowed.ok) return allowed;
     const notices = stateStore.members().flatMap(({ id }) => statusCache.get(id)?.notice ?? []);
     const owned = { ...(settings && { settings }), ...(tenant !== undefined && { tenant }) };
     const network = requireNetwork({ name, ...owned }, notices, stateStore.tenants);
@@ -192,12 +187,7 @@ export class TaskService {
     const host = requireOwnHost(stateStore, { name, ...owned });
     if (!host.ok) return host;
     const template = settings.args === undefined ? null : parseTemplate(settings.args);
-    if (template?.ok === false) return badRequest(template.error);
-    for (const feature of featuresOf(settings)) {
-      const supported = requireFeature(feature, this.#deps);
-      if (!supported.ok) return supported;
-    }
-    return network;
+    return template?.ok === false ? badRequest(template.error) : network;
   }
 
   /** Makes an upload the newest version of its function. A quorum must already have its file. */

@@ -1,7 +1,6 @@
 /** Applies the settings of a function to one call: at submission, and again at dispatch. Pure. */
 
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { MAX_PARAMETERS_BYTES } from '../../../protocols/schema/fields.ts';
 import { lacksWebProcess } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
@@ -180,7 +179,7 @@ type FunctionFields = Pick<
 
 /** The part of a dispatch that describes the function and its files, or why the run cannot start. */
 export function dispatchFields(
-  stateStore: Pick<StateStore, 'run' | 'versionsOf' | 'featureLevel'>,
+  stateStore: Pick<StateStore, 'run' | 'versionsOf'>,
   task: Task,
   spec: RunSpec,
 ): Outcome<FunctionFields, string> {
@@ -221,7 +220,6 @@ export function dispatchFields(
     ...(settings.scaling !== undefined && { scaling: settings.scaling }),
     ...(deployment?.handler != null &&
       spec.purpose === 'run' &&
-      spec.secrets.length === 0 &&
-      supports(stateStore.featureLevel, 'instances') && { reuseProcess: true }),
+      spec.secrets.length === 0 && { reuseProcess: true }),
   });
 }

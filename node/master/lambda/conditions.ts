@@ -8,7 +8,6 @@ import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/
 import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { STALE_KEY } from '../access/secret-service.ts';
-import { conditions } from '../cluster/feature-level.ts';
 import type { WriteVersions } from '../functions/deploy-types.ts';
 import { type Propose, unavailable } from '../propose.ts';
 
@@ -43,7 +42,7 @@ export const writeIfNewest =
       type: 'task-create',
       task,
       ...(stateStore.task(task.id)?.staged && { replacesStaged: true }),
-      ...conditions(stateStore, { ifNewest }),
+      ifNewest,
     });
     if (!outcome.ok) return unavailable(outcome.error);
     return outcome.value.ok ? succeed(undefined) : fail(hasChanged() ? CHANGED : STALE_KEY);

@@ -8,7 +8,7 @@ import { type Answer, fail, notFound, succeed } from '../../../protocols/schema/
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { KeyedMutex } from '../../base/lib/mutex.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
-import { type ClusterState, conditions, requireFeature } from '../cluster/feature-level.ts';
+import type { ClusterState } from '../cluster/feature-level.ts';
 import {
   type AliasChange,
   type AliasService,
@@ -165,18 +165,15 @@ export class LambdaService {
         type: 'lambda-resource-put',
         resource: resource.value,
         revision: random.id(),
-        ...conditions(stateStore, alias ? { ifRevision: alias.revision } : { ifNewest: task.id }),
+        ...(alias ? { ifRevision: alias.revision } : { ifNewest: task.id }),
       });
       if (!outcome.ok) return unavailable(outcome.error);
       return outcome.value.ok ? this.find(target) : fail(CHANGED);
     });
   }
 
-  async changeEventConfig(target: Target, change: EventConfigChange): Promise<Answer<Found>> {
-    const supported = requireFeature('asyncEvents', this.#deps);
-    return supported.ok
-      ? this.changeResource(target, changeEventConfig(change, this.#deps.stateStore))
-      : supported;
+  changeEventConfig(target: Target, change: EventConfigChange): Promise<Answer<Found>> {
+    return this.changeResource(target, changeEventConfig(change, this.#deps.stateStore));
   }
 
   #isTaken(label: string, resource: ResourceKey): boolean {
@@ -191,9 +188,7 @@ export class LambdaService {
     return this.#locked(target, () => repeatIfChanged(step));
   }
 
-  async #locked<T>({ tenant, name }: Target, work: () => Promise<Answer<T>>): Promise<Answer<T>> {
-    const supported = requireFeature('lambdaManagement', this.#deps);
-    if (!supported.ok) return supported;
+  #locked<T>({ tenant, name }: Target, work: () => Promise<Answer<T>>): Promise<Answer<T>> {
     return this.#locks.take(`${tenant} ${name}`, work);
   }
 }

@@ -5,7 +5,6 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Trust } from '../../../protocols/schema/trust.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
-import { conditions } from '../cluster/feature-level.ts';
 import type { FileService } from '../files/file-service.ts';
 import type { DeployService } from '../functions/deploy-service.ts';
 import type { DeployRequest } from '../functions/deploy-types.ts';
@@ -142,12 +141,11 @@ export class VersionWriter {
       return badRequest(`CodeSha256 differs from that of ${target.name}'s $LATEST; read the function again`);
     if (isUnpublished(task)) {
       const described = description !== undefined && { description };
-      const checked = conditions(this.#deps.stateStore, { ifNewest: task.id });
       const outcome = await this.#deps.propose({
         type: 'task-publish',
         taskId: task.id,
         ...described,
-        ...checked,
+        ifNewest: task.id,
       });
       if (!outcome.ok) return unavailable(outcome.error);
       if (!outcome.value.ok) return fail(CHANGED);

@@ -12,16 +12,13 @@ import { guidedWays } from '../../../predictor/guided-ways.ts';
 import { hierarchyOf } from '../../../predictor/hierarchy/miss-odds.ts';
 import { type Predictor, seesCache } from '../../../predictor/types.ts';
 import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Hierarchy } from '../../../protocols/schema/simulation.ts';
 import { type Measure, PROFILERS, type Profile, type ProfilePoint } from '../../../protocols/schema/task.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
-import type { LlcGeometry } from '../../llc/geometry.ts';
-import { measuredGeometry, TRAITS } from '../../llc/profiler-traits.ts';
+import { TRAITS } from '../../llc/profiler-traits.ts';
 import { shapesCode } from '../access/trusted-code.ts';
-import { requireFeature } from '../cluster/feature-level.ts';
 import { type ProposerDependencies, unavailable } from '../propose.ts';
 import type { BenchmarkRequest } from '../requests.ts';
 import { logTail } from '../runs/run-log-tail.ts';
@@ -74,8 +71,7 @@ interface BenchmarkJob extends ProfilerChoice {
   readonly baselineSeconds: number;
   /** The memory pages that the baseline run used; null if unknown. */
   readonly pages: number | null;
-  /** The cache hierarchy; null while the cluster's feature level does not include `cacheHierarchy`. */
-  readonly hierarchy: Hierarchy | null;
+  readonly hierarchy: Hierarchy;
   readonly warmCalls: boolean;
   readonly hasTrials: boolean;
   /** The jobs that derive from this one share the counter. */
@@ -122,18 +118,15 @@ export class BenchmarkService {
     const { stateStore, statusCache } = this.#deps;
     const task = findVisibleTask(stateStore, original);
     if (!task) return unknownTask(original.taskId);
-    const sized = sizeBenchmark(this.#deps, task, original);
+    const sized = sizeBenchmark(stateStore, task, original);
     if (!sized.ok) return sized;
     const request = sized.value;
-    const allowed = hasWarmCalls(task, request)
-      ? requireFeature('interference', this.#deps)
-      : fail(NO_WARM_CALLS);
-    if (request.rounds && !allowed.ok) return allowed;
+    const hasTrials = hasWarmCalls(task, request);
+    if (request.rounds && !hasTrials) return fail(NO_WARM_CALLS);
     const failed = new Map<string, string>();
     const profilersOf = (node: string): readonly string[] =>
       (statusCache.get(node)?.notice.profilers ?? []).filter((name) => !failed.has(name));
-    const hasHierarchy = supports(stateStore.featureLevel, 'cacheHierarchy');
-    const warmCalls = hasHierarchy && task.deployment?.handler != null;
+    const warmCalls = task.deployment?.handler != null;
     for (;;) {
       const domains = this.#domains(request);
       const reason = whyNotSimulated(task);
@@ -150,9 +143,9 @@ export class BenchmarkService {
         signal,
         baselineSeconds: 0,
         pages: null,
-        hierarchy: hasHierarchy ? this.#hierarchyOf(choice.value.domain) : null,
+        hierarchy: this.#hierarchyOf(choice.value.domain),
         warmCalls,
-        hasTrials: allowed.ok,
+        hasTrials,
         spent: { calls: 0 },
       });
       if (outcome.ok) return outcome.value;
@@ -281,7 +274,7 @@ export class BenchmarkService {
     const job = { ...simulated, profiler: 'resctrl', note: CALIBRATION_NOTE } as const;
     const isEnforced = this.#deps.statusCache.get(domain.node)?.notice.profilers.includes('resctrl') === true;
     if (!isEnforced || !this.#isFree(domain) || request.executions === 1 || this.#isMeasured(job)) return;
-    const { ways: all } = geometryOf(job);
+    const { ways: all } = job.domain;
     let last: Curve['last'] = { processes: null };
     const points: ProfilePoint[] = [];
     for (const ways of [1, all]) {
@@ -328,7 +321,7 @@ export class BenchmarkService {
       if (!reading.ok) return reading;
       last = reading.value;
       const { curve: whole } = reading.value;
-      if (whole !== null) return succeed({ ...splitAt(geometryOf(job).ways, whole), last });
+      if (whole !== null) return succeed({ ...splitAt(job.domain.ways, whole), last });
       samples.set(next, [...(samples.get(next) ?? []), reading.value]);
     }
   }
@@ -339,7 +332,7 @@ export class BenchmarkService {
    */
   #next(job: BenchmarkJob, points: readonly ProfilePoint[]): number | null {
     const { request, profiler } = job;
-    const geometry = geometryOf(job);
+    const geometry = { ways: job.domain.ways, wayBytes: job.domain.wayBytes };
     const { deterministic, maxExecutions } = TRAITS[profiler];
     if (request.executions === null) return nextWays(points, geometry.ways, { deterministic, maxExecutions });
     const executionsLeft = request.executions - points.reduce((sum, { seconds }) => sum + seconds.length, 0);
@@ -423,7 +416,8 @@ export class BenchmarkService {
       command: request.command,
       profiler,
       note: notes.join('; ') || null,
-      ...geometryOf(job),
+      ways: domain.ways,
+      wayBytes: domain.wayBytes,
       cpuModel: this.#deps.statusCache.get(domain.node)?.notice.cpuModel ?? 'unknown',
       node: domain.node,
       points,
@@ -444,14 +438,14 @@ export class BenchmarkService {
 
 function measureOf(job: BenchmarkJob, ways: number): Measure {
   const { profiler, hierarchy, warmCalls } = job;
-  const { ways: all, wayBytes } = geometryOf(job);
+  const { ways: all, wayBytes } = job.domain;
   const { simulates } = TRAITS[profiler];
   return {
     profiler,
     ways,
     wayBytes,
     ...(simulates && ways === all && { wantsCurve: true }),
-    ...(simulates && hierarchy && { hierarchy }),
+    ...(simulates && { hierarchy }),
     ...(warmCalls && seesCache(job) && { warmCalls }),
   };
 }
@@ -469,9 +463,6 @@ function avoidLongSimulation(job: BenchmarkJob): BenchmarkJob {
   const note = `the program takes ${baselineSeconds.toFixed(1)} s by itself, and up to ${TRAITS[profiler].timeFactor} times as long per point with ${profiler}; use a smaller input size, or request ${profiler} explicitly`;
   return { ...job, profiler: 'wallclock', note };
 }
-
-const geometryOf = ({ profiler, domain, hierarchy }: BenchmarkJob): LlcGeometry =>
-  hierarchy === null ? measuredGeometry(profiler, domain) : { ways: domain.ways, wayBytes: domain.wayBytes };
 
 function refuse({ kind: _, log = '', ...failure }: Failure): Answer<never> {
   return fail({ ...failure, message: failure.message + log });

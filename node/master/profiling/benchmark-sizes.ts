@@ -2,11 +2,10 @@
  * Determines the calls that a benchmark measures. A profile is stored under its input size, so that size must not be a
  * guess. A handler without any size gets an unsized profile, which describes a typical call. Pure.
  */
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, badRequest, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { prepareCall } from '../inputs/function-call.ts';
 import { adviseSize, isUnsized, resizeCall } from '../inputs/input-size.ts';
 import type { BenchmarkRequest } from '../requests.ts';
@@ -16,28 +15,22 @@ export type SizedBenchmark = BenchmarkRequest &
   Pick<Profile, 'unsized'>;
 
 export function sizeBenchmark(
-  cluster: ClusterState & { readonly stateStore: StateStore },
+  stateStore: StateStore,
   task: Task,
   request: BenchmarkRequest,
 ): Answer<SizedBenchmark> {
-  const call = prepareCall(cluster.stateStore, task, request);
+  const call = prepareCall(stateStore, task, request);
   if (!call.ok) return call;
   const { command, inputSize, parameters, sizeGuess } = call.value;
   const timeLimitMs = request.timeLimitMs ?? task.settings?.timeLimitMs ?? null;
   const sized = { ...request, command, inputSize, parameters, timeLimitMs };
-  const unsized = isUnsized(task, { inputSize: request.inputSize ?? null, parameters })
-    ? requireFeature('unsizedProfiles', cluster)
-    : null;
   // The benchmark's runs have input size 0. Pass an empty event, because without an event the handler would get a
   // generated event that contains this size.
-  if (unsized?.ok) return succeed({ ...sized, inputSize: 0, parameters: parameters ?? '{}', unsized: true });
+  if (isUnsized(task, { inputSize: request.inputSize ?? null, parameters }))
+    return succeed({ ...sized, inputSize: 0, parameters: parameters ?? '{}', unsized: true });
   if (sizeGuess === undefined) return succeed(sized);
   const advice = adviseSize(sizeGuess.field, task.settings?.sizeFrom);
-  return fail(
-    unsized === null
-      ? { code: 'BAD_REQUEST', message: `the input size of this benchmark could only be guessed; ${advice}` }
-      : { ...unsized.error, message: `${unsized.error.message}; until then, ${advice}` },
-  );
+  return badRequest(`the input size of this benchmark could only be guessed; ${advice}`);
 }
 
 /**

@@ -11,17 +11,13 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import { storedRevisions } from '../../cluster/state/apply/projects.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { conditions } from '../cluster/feature-level.ts';
 import { projectSources } from './project-sources.ts';
 import type { ProjectRequest, ProjectSchedule } from './types.ts';
 
 type Entry = Extract<Command, { type: 'project-put' }>;
 
 export interface EntryContext {
-  readonly stateStore: Pick<
-    StateStore,
-    'projects' | 'schedules' | 'aliases' | 'eventSources' | 'featureLevel'
-  >;
+  readonly stateStore: Pick<StateStore, 'projects' | 'schedules' | 'aliases' | 'eventSources'>;
   readonly nowMs: number;
   readonly newId: () => string;
 }
@@ -77,7 +73,7 @@ export function projectEntry(
     routeSet: http && { ...http, tenant, name, updatedAtMs: nowMs },
     ...(request.eventSources?.length && { eventSources: projectSources(request, stateStore, context) }),
   };
-  return { ...entry, ...conditions(stateStore, { ifRevisions: storedRevisions(stateStore, entry) }) };
+  return { ...entry, ifRevisions: storedRevisions(stateStore, entry) };
 }
 
 const isSame = (stored: Schedule, wanted: Omit<ProjectSchedule, 'paused'>): boolean =>

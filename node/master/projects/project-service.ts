@@ -6,7 +6,6 @@
 
 import pMap from 'p-map';
 import type { EventSource } from '../../../protocols/schema/event-source.ts';
-import { hasKafkaOptions } from '../../../protocols/schema/event-source-fields.ts';
 import { configOf } from '../../../protocols/schema/function-config.ts';
 import {
   type Answer,
@@ -16,14 +15,13 @@ import {
   withHeadline,
 } from '../../../protocols/schema/outcome.ts';
 import type { Project } from '../../../protocols/schema/project.ts';
-import { calleesOf, newestFeatureOf } from '../../../protocols/schema/route-set.ts';
+import { calleesOf } from '../../../protocols/schema/route-set.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import { encodeCommand } from '../../cluster/state/commands.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Authorize } from '../access/effects.ts';
-import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { routeChanges, urlChanges } from '../functions/access-changes.ts';
 import type { DeployService } from '../functions/deploy-service.ts';
 import type { OnProgress, Prepared, WriteVersions } from '../functions/deploy-types.ts';
@@ -41,7 +39,7 @@ const PREPARED_AT_ONCE = 4;
 /** The size limit of a project's log entry, which stays below the limit for any log entry. */
 const MAX_ENTRY_BYTES = 1_000_000;
 
-export interface ProjectServiceDependencies extends ClusterState {
+export interface ProjectServiceDependencies {
   readonly stateStore: StateStore;
   readonly deploys: Pick<DeployService, 'prepare' | 'commit'>;
   readonly sources: Pick<SourceService, 'problemOf'>;
@@ -62,12 +60,7 @@ export class ProjectService {
     // This comes first, because the CLI answers a refusal by leaving out the aliases and triggers that may conflict.
     const allowed = await request.authorize(projectEffects(request, stateStore));
     if (!allowed.ok) return allowed;
-    const { eventSources = [] } = request;
-    const feature = eventSources.some(({ settings }) => hasKafkaOptions(settings))
-      ? 'kafkaOptions'
-      : (newestFeatureOf(request.http ?? {}) ?? (eventSources.length > 0 ? 'eventSources' : undefined));
-    const supported = requireFeature(feature ?? 'projects', this.#deps);
-    const valid = supported.ok ? checkProject(request, stateStore, clock.nowMs()) : supported;
+    const valid = checkProject(request, stateStore, clock.nowMs());
     if (!valid.ok) return valid;
     const previous = stateStore.projects.named(request);
     const previousSources = stateStore.eventSources.ofProject(request);

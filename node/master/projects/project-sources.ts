@@ -28,7 +28,7 @@ export const isUnchangedSource = (stored: EventSource, { settings, paused }: Pro
 /** An operator's pause lasts until the file changes whether the source is paused. */
 export function projectSources(
   { name, by, eventSources: wanted = [] }: ProjectRequest,
-  stateStore: Pick<StateStore, 'eventSources' | 'featureLevel'>,
+  stateStore: Pick<StateStore, 'eventSources'>,
   { nowMs, newId }: { readonly nowMs: number; readonly newId: () => string },
 ): EventSource[] {
   return wanted.map(({ settings, paused }) => {
@@ -41,7 +41,7 @@ export function projectSources(
         secrets: [],
         createdAtMs: nowMs,
         createdBy: by,
-        ...eventFormat(settings, stateStore),
+        ...eventFormat(settings),
       }),
       settings,
       paused: isKept ? stored.paused : paused,

@@ -2,7 +2,6 @@
 
 import type { AsyncEvent } from '../../../protocols/schema/async-event.ts';
 import { isDeletedName, originalName } from '../../../protocols/schema/deleted-name.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { executedVersionOf } from '../../../protocols/schema/lambda.ts';
 import { type Answer, conflict, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
@@ -36,17 +35,14 @@ export function eventFieldsOf(
   request: SubmitRequest,
   task: Task,
   { qualifier, createdAtMs }: Pick<RunSpec, 'qualifier' | 'createdAtMs'>,
-  stateStore: Pick<StateStore, 'lambdaResources' | 'featureLevel' | 'versionsOf'>,
+  stateStore: Pick<StateStore, 'lambdaResources' | 'versionsOf'>,
 ): EventFields {
-  const { lambdaResources, featureLevel } = stateStore;
   const { asyncEvent: asked, timeLimitMs, maxSlowdown } = request;
   if (asked === undefined) return {};
-  const settings = eventSettingsOf(lambdaResources, task, qualifier ?? null);
+  const settings = eventSettingsOf(stateStore.lambdaResources, task, qualifier ?? null);
   const { eventRetries = asked.defaultRetries ?? 0, eventMaxAgeSeconds } = settings;
   const { startByMs, finishByMs: _finish, after: _after, ...options } = pickRunOptions(request);
   const retry = options.retry === undefined && !asked.isOnce ? retryOf(eventRetries) : {};
-  if (!supports(featureLevel, 'asyncEvents')) return retry;
-  const hasOutcomes = supports(featureLevel, 'eventOutcomes');
   const hasRecord = (settings.onSuccess ?? settings.onFailure) !== undefined;
   const hasMaxAge = startByMs === undefined && eventMaxAgeSeconds !== undefined;
   return {
@@ -58,8 +54,8 @@ export function eventFieldsOf(
       ...(Object.keys(options).length > 0 && { options }),
       ...(timeLimitMs != null && { timeLimitMs }),
       ...(maxSlowdown !== null && { maxSlowdown }),
-      ...(hasOutcomes && hasMaxAge && { hasMaxAge }),
-      ...(hasOutcomes && hasRecord && { executedVersion: reportedVersionOf(task, qualifier, stateStore) }),
+      ...(hasMaxAge && { hasMaxAge }),
+      ...(hasRecord && { executedVersion: reportedVersionOf(task, qualifier, stateStore) }),
     },
   };
 }

@@ -2,7 +2,6 @@
 import { Readable } from 'node:stream';
 import type { WritableBlobStore } from '../../../protocols/blob/index.ts';
 import { MAX_RUN_EVENT_BYTES } from '../../../protocols/schema/async-event.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { MAX_PARAMETERS_BYTES } from '../../../protocols/schema/fields.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -21,9 +20,8 @@ export const MAX_RECORD_BYTES = 2 * MAX_RUN_EVENT_BYTES;
 export function eventLimitOf(
   { deployment }: Task,
   { asyncEvent }: Pick<SubmitRequest, 'asyncEvent'>,
-  featureLevel: number,
 ): number {
-  if (!deployment?.handler || !supports(featureLevel, 'asyncEvents')) return MAX_PARAMETERS_BYTES;
+  if (!deployment?.handler) return MAX_PARAMETERS_BYTES;
   return asyncEvent?.hops ? MAX_RECORD_BYTES : MAX_RUN_EVENT_BYTES;
 }
 

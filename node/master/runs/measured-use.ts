@@ -6,7 +6,6 @@
  */
 
 import type { FunctionUse } from '../../../protocols/schema/budget.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { type Allocated, NOTHING_ALLOCATED, type WayPlacement } from '../../cluster/state/allocated-ways.ts';
@@ -43,7 +42,7 @@ interface Group {
 }
 
 export interface MeasuredUseDependencies {
-  readonly stateStore: Pick<StateStore, 'task' | 'featureLevel'>;
+  readonly stateStore: Pick<StateStore, 'task'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** Called when a measurement has changed, which affects queued runs and the offers of these nodes. */
   readonly changed: (nodes: readonly NodeId[]) => void;
@@ -65,7 +64,6 @@ export class MeasuredUse implements Measurements {
 
   report(from: NodeId, uses: readonly FunctionUse[]): void {
     const { stateStore, clock } = this.#deps;
-    if (!supports(stateStore.featureLevel, 'budgets')) return;
     const atMs = clock.monotonicMs();
     const cpus = new Map<number, number>();
     for (const { taskId, domain, cpuShare, minRunCpus = 0, memoryBytes, ...use } of uses) {
@@ -129,9 +127,7 @@ export class MeasuredUse implements Measurements {
     return { runs, memoryBytes };
   }
 
-  /**
-   * By domain: the measured CPUs of the runs in progress minus their assigned CPUs. The difference may be negative.
-   */
+  /** By domain: the measured CPUs of the runs in progress minus their assigned CPUs. The difference may be negative. */
   on(node: NodeId): ReadonlyMap<number, Allocated> {
     const corrections = new Map<number, Allocated>();
     for (const { demand, placement, count } of this.#groups.get(node)?.values() ?? []) {

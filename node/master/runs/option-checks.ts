@@ -1,39 +1,17 @@
-/**
- * Checks run options against the feature level, and compares them for idempotency. Both use the options' declarations.
- */
+/** Compares run options for idempotency, by their declarations. */
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { Comparable } from '../../../protocols/schema/option-kinds.ts';
-import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import { RUN_OPTION_KEYS, RUN_OPTIONS, type RunOptions } from '../../../protocols/schema/run-options.ts';
-import { type ClusterState, requireFeature, requireLevel } from '../cluster/feature-level.ts';
 
 const restName = (key: keyof RunOptions): string => Object.keys(RUN_OPTIONS[key].request)[0] ?? key;
-
-/** Rejects an option that some member would ignore. */
-export function requireOptions(options: RunOptions, cluster: ClusterState): Answer<void> {
-  if (!Number.isInteger(options.needs?.cpus ?? 1)) {
-    const supported = requireFeature('fractionalCpus', cluster);
-    if (!supported.ok) return supported;
-  }
-  for (const key of RUN_OPTION_KEYS) {
-    if (options[key] === undefined) continue;
-    const gate = requireLevel(
-      { level: RUN_OPTIONS[key].level, title: `runs with "${restName(key)}"` },
-      cluster,
-    );
-    if (!gate.ok) return gate;
-  }
-  return succeed(undefined);
-}
 
 const digestOf = (ids: readonly string[]): string =>
   createHash('sha256').update(JSON.stringify(ids)).digest('hex');
 
-export const afterDigestOf = ({ after }: RunOptions, featureLevel: number): Pick<RunSpec, 'afterDigest'> =>
-  after?.others && supports(featureLevel, 'runOptions') ? { afterDigest: digestOf(after.others) } : {};
+export const afterDigestOf = ({ after }: RunOptions): Pick<RunSpec, 'afterDigest'> =>
+  after?.others ? { afterDigest: digestOf(after.others) } : {};
 
 /**
  * Restores the list of parent run ids, which a finished run no longer stores, if the repeated request has the same

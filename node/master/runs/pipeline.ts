@@ -1,13 +1,3 @@
-/**
- * Pipelined dispatch. When a short run finds no free CPU, it is assigned to a lane: the reservation of another run
- * with the same task and needs. The node passes that reservation from one run to the next without waiting for a
- * commit. A lane holds its CPU, memory and ways once, from the proposal of its first run until the log shows that its
- * last run has left the lane.
- *
- * Lanes are filled in queue order. A run that cannot join a lane closes every lane whose capacity it could use, so
- * those lanes drain and the normal planner decides again. That preserves fair share and priorities.
- */
-import { supports } from '../../../protocols/schema/features.ts';
 import { type Run, urgentByMs } from '../../../protocols/schema/run.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
@@ -56,7 +46,7 @@ interface Lane {
 }
 
 interface PipelineDependencies {
-  readonly stateStore: Pick<StateStore, 'featureLevel' | 'task'>;
+  readonly stateStore: Pick<StateStore, 'task'>;
   readonly scheduler: Pick<Scheduler, 'accepts'>;
   readonly demands: Pick<Demands, 'reserve' | 'unreserve' | 'charged' | 'lacksCapacity'>;
   readonly measured: Pick<Measurements, 'needOf'>;
@@ -214,7 +204,6 @@ export class Pipeline {
   #depth({ spec, attempts }: Run): number {
     const expectedMs = this.#expectedMs.get(spec.taskId);
     if (expectedMs === undefined || attempts > 0 || spec.purpose !== 'run') return 0;
-    if (!supports(this.#deps.stateStore.featureLevel, 'pipelining')) return 0;
     const { finishByMs, prefers, spread, race, rivalOf, inputs, outputs } = spec;
     if ((urgentByMs(spec) ?? finishByMs ?? prefers ?? spread ?? race ?? rivalOf) !== undefined) return 0;
     // The CPU of a scheduled run can be waived only if the run has its own reservation.

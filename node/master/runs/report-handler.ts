@@ -9,7 +9,6 @@ import {
   VERSION_REPLACED,
 } from '../../../protocols/schema/attempt.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import { isPlaced, type Run, type RunResult } from '../../../protocols/schema/run.ts';
@@ -146,8 +145,7 @@ export class ReportHandler {
     }
     const files = this.#filesOf(from, report);
     if (files.size > MAX_BLOBS_PER_REPORT) return STALE;
-    const isRetried =
-      supports(this.#deps.stateStore.featureLevel, 'runHistory') && retryAfterMs(current, report) !== null;
+    const isRetried = retryAfterMs(current, report) !== null;
     const inlineBytes = isRetried ? RETRIED_INLINE_BYTES : undefined;
     const result =
       report.result && (await this.#store(tenantOf(current.spec), report.result, files, inlineBytes));

@@ -1,7 +1,6 @@
 /** Handles run requests: validates them, resolves idempotency keys, predicts the cache ways and admits the run. */
 
 import { parseAlias } from '../../../protocols/schema/alias.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { MAX_WAYS, type Needs } from '../../../protocols/schema/fields.ts';
 import { type Answer, fail, notFound, succeed, unprocessable } from '../../../protocols/schema/outcome.ts';
 import {
@@ -23,7 +22,6 @@ import type { SecretService } from '../access/secret-service.ts';
 import { isTenant, unknownTenant } from '../access/tenants.ts';
 import { shapesCode, trustOfRun } from '../access/trusted-code.ts';
 import type { ArchiveWriter } from '../archive/writer.ts';
-import { requireFeature } from '../cluster/feature-level.ts';
 import { type CallRequest, type FunctionCall, prepareCall } from '../inputs/function-call.ts';
 import { predictedSize } from '../inputs/input-size.ts';
 import { drawFunction } from '../names.ts';
@@ -35,7 +33,7 @@ import { backlogRefusal } from './event-backlog.ts';
 import { asRequested, eventFieldsOf } from './event-spec.ts';
 import { type EventStore, eventLimitOf } from './event-store.ts';
 import { resolveKey, resolveTenantKey } from './idempotency-keys.ts';
-import { afterDigestOf, comparedOptions, requireOptions } from './option-checks.ts';
+import { afterDigestOf, comparedOptions } from './option-checks.ts';
 import { type Compare, comparedInput, firstDifference, sameOrConflict } from './run-comparison.ts';
 import type { SchedulingLoop } from './scheduling-loop.ts';
 import { redirectionOf } from './serving-version.ts';
@@ -127,10 +125,9 @@ export class RunService {
     const plan = this.#plan(task, call.value, slowdownLimit(task, request));
     if (plan.mode === 'INOP' && request.unmeasured !== true) return succeed(null);
     const spec = this.#spec(task, call.value, { ...request, idempotencyKey: key }, plan);
-    const isMarked = supports(this.#deps.stateStore.featureLevel, 'currentEvents');
     const exact: RunSpec = {
       ...spec,
-      ...(isMarked && { isExact: true }),
+      isExact: true,
       ...(request.race && { race: true }),
     };
     return await this.#admit(exact, task, request, changed);
@@ -183,8 +180,6 @@ export class RunService {
     const serving = servingTask(resolved.value, request, stateStore);
     if (!serving.ok) return serving;
     const task = serving.value;
-    const supported = requireOptions(request, this.#deps);
-    if (!supported.ok) return supported;
     const missing = runsBefore(request.after).find((id) => {
       const run = stateStore.run(id);
       return run === undefined || (within !== undefined && !isWithin(tenantOf(run.spec), within));
@@ -194,7 +189,7 @@ export class RunService {
       const message = `${task.name} is a plain program and has no return value: run it with POST /submit`;
       return unprocessable(message);
     }
-    const call = this.#prepare(task, request, eventLimitOf(task, request, stateStore.featureLevel));
+    const call = this.#prepare(task, request, eventLimitOf(task, request));
     if (!call.ok) return call;
     return await onValid(async () => {
       const plan = this.#plan(task, call.value, slowdownLimit(task, request));
@@ -202,9 +197,9 @@ export class RunService {
       const own = {
         ...planned,
         ...pickRunOptions(request),
-        ...afterDigestOf(request, stateStore.featureLevel),
+        ...afterDigestOf(request),
         ...needsOf(task, request.needs),
-        ...qualifierOf(task, request.functionName, stateStore.featureLevel),
+        ...qualifierOf(task, request.functionName),
         ...request.item,
         ...(request.callers && { callers: request.callers }),
       };
@@ -249,9 +244,6 @@ export class RunService {
   }
 
   #prepare(task: Task, request: CallRequest & Trust, maxEventBytes?: number): Answer<FunctionCall & Trust> {
-    const supported =
-      (request.inputs ?? request.outputs) === undefined ? null : requireFeature('functions', this.#deps);
-    if (supported?.ok === false) return supported;
     const call = prepareCall(this.#deps.stateStore, task, request, maxEventBytes);
     if (!call.ok) return call;
     const trust = trustOfRun(task, shapesCode(task, request), this.#deps);
@@ -279,7 +271,7 @@ export class RunService {
       id: this.#deps.random.id(),
       taskId: task.id,
       ...call,
-      ...(sizeGuess && supports(this.#deps.stateStore.featureLevel, 'functions') && { sizeGuess }),
+      ...(sizeGuess && { sizeGuess }),
       droppedParameters: null,
       secrets: [],
       purpose: 'run',
@@ -327,7 +319,7 @@ function pinnedTask(stateStore: Pick<StateStore, 'task'>, id: string): Answer<Ta
  */
 function servingTask(task: Task, request: SubmitRequest, stateStore: StateStore): Answer<Task> {
   const { item, asyncEvent, functionName } = request;
-  const qualifier = qualifierOf(task, functionName, stateStore.featureLevel);
+  const qualifier = qualifierOf(task, functionName);
   const redirection = redirectionOf({ taskId: task.id, purpose: 'run', ...qualifier, ...item }, stateStore);
   if (redirection?.type === 'move') return succeed(redirection.to);
   if (redirection === null || (redirection.type === 'wait' && asyncEvent !== undefined)) return succeed(task);
@@ -335,8 +327,8 @@ function servingTask(task: Task, request: SubmitRequest, stateStore: StateStore)
   return fail({ code, message: redirection.reason });
 }
 
-export function qualifierOf(task: Task, reference: string, featureLevel: number): Pick<RunSpec, 'qualifier'> {
-  const isQualified = reference.startsWith(`${task.name}@`) && supports(featureLevel, 'aliases');
+export function qualifierOf(task: Task, reference: string): Pick<RunSpec, 'qualifier'> {
+  const isQualified = reference.startsWith(`${task.name}@`);
   return isQualified ? { qualifier: reference.slice(task.name.length + 1) } : {};
 }
 

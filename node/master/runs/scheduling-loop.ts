@@ -8,7 +8,6 @@
 
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import {
   type Assignment,
@@ -33,7 +32,6 @@ import { freeWaysOf } from '../scheduler/capacity/cluster-capacity.ts';
 import type { DomainOffer } from '../scheduler/capacity/offers.ts';
 import type { Pending } from '../scheduler/capacity/pending-placements.ts';
 import { demandOf } from '../scheduler/demand.ts';
-import { describeExplanation } from '../scheduler/explanation-text.ts';
 import type { Step } from '../scheduler/plan.ts';
 import { DequeueRate } from '../scheduler/queue/dequeue-rate.ts';
 import type { SchedulerOptions } from '../scheduler/scheduler.ts';
@@ -288,9 +286,7 @@ export class SchedulingLoop {
   }
 
   #fenced(run: Run, placement: WayPlacement, offers = this.#state.offers.current()): Assignment {
-    const choice =
-      supports(this.#deps.stateStore.featureLevel, 'cachePlacement') &&
-      this.#state.scheduler.choiceOf({ demand: run.spec, offers, placement });
+    const choice = this.#state.scheduler.choiceOf({ demand: run.spec, offers, placement });
     return {
       ...placement,
       ...(choice && { choice }),
@@ -306,9 +302,7 @@ export class SchedulingLoop {
     const explanation = this.#state.scheduler.explain(step);
     return {
       ...this.#fenced(run, this.#state.pipeline.open(run, placement), step.offers),
-      ...(supports(this.#deps.stateStore.featureLevel, 'reasonCodes')
-        ? { explanation }
-        : { reason: describeExplanation(explanation, run.spec) }),
+      explanation,
     };
   }
 

@@ -3,7 +3,6 @@
  * migrated the volume, so the replaced code must not write to it. Pure.
  */
 import { type Alias, isAliasName } from '../../../protocols/schema/alias.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { Needs } from '../../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunSpec, VersionFields } from '../../../protocols/schema/run.ts';
@@ -23,7 +22,7 @@ export type Redirection =
 
 type Addressed = Pick<RunSpec, 'taskId' | 'purpose' | 'qualifier' | 'isExact' | 'mayUseReplaced'> &
   Partial<Pick<RunSpec, 'idempotencyKey'>>;
-type State = Pick<StateStore, 'task' | 'taskNamed' | 'aliases' | 'featureLevel'>;
+type State = Pick<StateStore, 'task' | 'taskNamed' | 'aliases'>;
 
 /** Returns null if the run may execute on its version. */
 export function redirectionOf(run: Addressed, stateStore: State): Redirection | null {
@@ -32,8 +31,7 @@ export function redirectionOf(run: Addressed, stateStore: State): Redirection | 
   if (from === undefined || from.staged || purpose === 'build' || run.mayUseReplaced) return null;
   const tenant = tenantOf(from);
   const newest = stateStore.taskNamed(from.name, tenant);
-  if (newest === undefined || newest.id === from.id || !supports(stateStore.featureLevel, 'currentEvents'))
-    return null;
+  if (newest === undefined || newest.id === from.id) return null;
   const refusal = (remedy: string): Redirection | null =>
     isShutOut(from, newest)
       ? { type: 'fail', reason: `only the newest version of ${from.name} can use a volume: ${remedy}` }

@@ -55,7 +55,7 @@ export function overcommit(
 
 /** Whether the domain would have enough cache ways for the demand after reclaiming the ways of best-effort runs. */
 export function canTake(domain: DomainOffer, demand: Demand): boolean {
-  if (isBestEffort(demand) && domain.sharesPartitions === true) return true;
+  if (isBestEffort(demand)) return true;
   if (onlyCountsWays(domain) && isGuaranteedRun(demand)) return true;
   const { minWays = 1 } = domain;
   const own = demand.yields === true ? minWays : costOn(domain, demand, rangeOn(domain, demand).least);

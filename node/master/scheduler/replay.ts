@@ -74,9 +74,7 @@ export function replay(
   const shares = new FairShare({ tenants: { get, wayMsOn: () => 0 }, clock });
   const limits = new ConcurrencyLimits({ stateStore });
   const waiting = new RunQueue(shares, limits);
-  const offers = new Offers(
-    domains.map((domain) => ({ sharesPartitions: true, reclaimsAllWays: true, ...domain })),
-  );
+  const offers = new Offers(domains);
   const scheduler = new Scheduler({}, { ...cluster, offers: () => offers, clock });
   const endings = new Heap<Ending>((left, right) => left.atMs < right.atMs);
   const byId = new Map(past.map((each) => [each.run.spec.id, each]));

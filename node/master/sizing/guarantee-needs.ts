@@ -2,7 +2,6 @@
 
 import { seesCache } from '../../../predictor/types.ts';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -14,10 +13,8 @@ export const slowdownLimit = (
 ): number | null => maxSlowdown ?? settings?.maxSlowdown ?? null;
 
 /** Whether live work leads to predictions in this cluster. */
-export const clusterObserves = (
-  featureLevel: number,
-  nodes: readonly Pick<CapacityNotice, 'observes'>[],
-): boolean => supports(featureLevel, 'observations') && nodes.some(({ observes }) => observes);
+export const clusterObserves = (nodes: readonly Pick<CapacityNotice, 'observes'>[]): boolean =>
+  nodes.some(({ observes }) => observes);
 
 /** The limits on cache ways of a function's tenant and its ancestors, from the top. */
 export const wayQuotas = (
@@ -32,7 +29,6 @@ export const wayQuotas = (
 export interface GuaranteeFacts {
   readonly profiles: readonly Pick<Profile, 'profiler' | 'interference'>[];
   readonly nodes: readonly Pick<CapacityNotice, 'enforcement' | 'observes'>[];
-  readonly featureLevel: number;
   /** The cache ways that one call needs. Null if no partition meets the limit, and undefined if that is unknown. */
   readonly neededWays: number | null | undefined;
   /** The tightest limit on cache ways of the function's tenant; infinite without a limit. */
@@ -42,12 +38,12 @@ export interface GuaranteeFacts {
 /** Returns deployment warnings about what is missing to guarantee the function's slowdown target, if it has one. */
 export function missingForGuarantee(
   { name, settings }: Pick<Task, 'name' | 'settings'>,
-  { profiles, nodes, featureLevel, neededWays, wayLimit }: GuaranteeFacts,
+  { profiles, nodes, neededWays, wayLimit }: GuaranteeFacts,
 ): string[] {
   if (settings?.maxSlowdown === undefined) return [];
   const warnings: string[] = [];
   const isPartitioned = nodes.some(({ enforcement }) => enforcement !== 'unenforced');
-  const needsBenchmark = !clusterObserves(featureLevel, nodes);
+  const needsBenchmark = !clusterObserves(nodes);
   const benchmark = `the cluster does not observe live work, so run "fsched benchmark ${name} --event JSON"`;
   if (isPartitioned && neededWays === null)
     warnings.push(

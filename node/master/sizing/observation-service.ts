@@ -10,7 +10,6 @@ import {
   summarize,
   withSample,
 } from '../../../predictor/observed/summary.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import {
   type Footprint,
   type FootprintSample,
@@ -36,7 +35,7 @@ interface Collected extends Subject {
 }
 
 interface ObservationDependencies {
-  readonly stateStore: Pick<StateStore, 'featureLevel' | 'task' | 'observations' | 'onApplied'>;
+  readonly stateStore: Pick<StateStore, 'task' | 'observations' | 'onApplied'>;
   readonly propose: Propose;
   readonly clock: Clock;
 }
@@ -100,15 +99,13 @@ export class ObservationService {
 
   add({ taskId, program, inputSize, sample }: ReportedSample): void {
     const { stateStore, clock } = this.#deps;
-    if (this.#unsubscribe === null || !supports(stateStore.featureLevel, 'observations')) return;
+    if (this.#unsubscribe === null) return;
     if (stateStore.task(taskId) === undefined || sample.readings.length === 0) return;
     const own = this.#byTask.get(taskId) ?? new LRUCache<string, Collected>({ max: KEPT_OBSERVATIONS });
     this.#byTask.set(taskId, own);
     const key = seriesKey({ program, inputSize });
     const earlier = own.get(key);
-    const { hasHugePages: _, ...older } = sample;
-    const supported = supports(stateStore.featureLevel, 'hugePages') ? sample : older;
-    const samples = withSample(earlier?.samples ?? [], supported);
+    const samples = withSample(earlier?.samples ?? [], sample);
     const collected = { taskId, program, inputSize: Math.max(inputSize, earlier?.inputSize ?? 0), samples };
     own.set(key, collected);
     this.#changed.set(`${taskId} ${key}`, collected);

@@ -1,15 +1,11 @@
-/** The rules for Kafka sources that depend on the time, the credentials or the cluster's feature level. Pure. */
+/** The rules for Kafka sources that depend on the time or the credentials. Pure. */
 import { createSecureContext } from 'node:tls';
 import type { EventSource, SourceSettings } from '../../../protocols/schema/event-source.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { Variables } from './credentials.ts';
 
 /** The format of a new source's events. A source keeps it, because its handler may depend on it. */
-export const eventFormat = (
-  { kafka }: SourceSettings,
-  { featureLevel }: { readonly featureLevel: number },
-): Pick<EventSource, 'hasSignedHeaders'> =>
-  kafka && supports(featureLevel, 'kafkaOptions') ? { hasSignedHeaders: true } : {};
+export const eventFormat = ({ kafka }: SourceSettings): Pick<EventSource, 'hasSignedHeaders'> =>
+  kafka ? { hasSignedHeaders: true } : {};
 
 export function optionsProblem(
   { kafka }: SourceSettings,

@@ -8,11 +8,9 @@ import {
 } from '../../../protocols/schema/event-source.ts';
 import {
   describeBroker,
-  hasKafkaOptions,
   SQS_POLL_SECONDS,
   toSourceFields,
 } from '../../../protocols/schema/event-source-fields.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { TagList } from '../../../protocols/schema/lambda.ts';
 import {
   type Answer,
@@ -31,7 +29,7 @@ import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import { accessOf, type Checked, type SourceAccess } from '../../calls/sources/host.ts';
 import { limitRefusal } from '../access/cluster-limits.ts';
 import type { SecretService } from '../access/secret-service.ts';
-import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
+import type { ServiceDependencies } from '../cluster/feature-level.ts';
 import { resolveFunction, unknownName } from '../names.ts';
 import { unavailable } from '../propose.ts';
 import { SourceCoordinator } from './coordinator.ts';
@@ -112,7 +110,7 @@ export class SourceService {
         project: null,
         createdAtMs: nowMs,
         createdBy: by,
-        ...eventFormat(settings, stateStore),
+        ...eventFormat(settings),
       }),
       settings,
       updatedAtMs: nowMs,
@@ -137,7 +135,7 @@ export class SourceService {
 
   /** Connects to the broker of a source that a project has just stored, and returns why it cannot be used. */
   async problemOf(source: EventSource, isNew: boolean): Promise<string | null> {
-    if (source.paused && !(isNew && this.#needsOrigin(source))) return null;
+    if (source.paused && !(isNew && source.settings.kafka?.start === 'latest')) return null;
     const checked = await this.#check(source, isNew);
     if (checked.ok && checked.value !== source)
       await this.#write({ ...checked.value, revision: source.revision + 1 }, source);
@@ -153,12 +151,8 @@ export class SourceService {
         : await this.#deps.checkSource({ ...accessOf(source), credentials });
     if (!checked.ok) return fail(`the master cannot use ${brokerOf(source.settings)}: ${checked.error}`);
     // Only at the creation does the end of a topic tell new records from old ones.
-    const origin = isNew && this.#needsOrigin(source) ? checked.value : null;
+    const origin = isNew && source.settings.kafka?.start === 'latest' ? checked.value : null;
     return succeed(origin ? { ...source, origin } : source);
-  }
-
-  #needsOrigin({ settings }: EventSource): boolean {
-    return settings.kafka?.start === 'latest' && supports(this.#deps.stateStore.featureLevel, 'kafkaOptions');
   }
 
   async pause(name: QualifiedName, paused: boolean): Promise<Answer<SourceView>> {
@@ -202,9 +196,6 @@ export class SourceService {
   ): Answer<unknown> {
     const { stateStore } = this.#deps;
     const { name, tenant, functionName } = settings;
-    const isNewer = hasKafkaOptions(settings) || 'KAFKA_CLIENT_KEY' in credentials;
-    const supported = requireFeature(isNewer ? 'kafkaOptions' : 'eventSources', this.#deps);
-    if (!supported.ok) return supported;
     const problem = optionsProblem(settings, credentials, this.#deps.clock.nowMs());
     if (problem !== null) return badRequest(problem);
     const known: readonly string[] = CREDENTIALS[kindOf(settings)];

@@ -1,7 +1,6 @@
 /** Creates, shows, pauses and deletes schedules. `CronRunner` creates their runs. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunState } from '../../../protocols/schema/run.ts';
 import {
@@ -10,19 +9,18 @@ import {
   type ScheduleState,
 } from '../../../protocols/schema/schedule.ts';
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { isRate, parseCron } from '../../base/lib/cron.ts';
+import { parseCron } from '../../base/lib/cron.ts';
 import type { Random } from '../../base/lib/ports.ts';
 import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { limitRefusal } from '../access/cluster-limits.ts';
 import { trustOfRun } from '../access/trusted-code.ts';
-import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
+import type { ServiceDependencies } from '../cluster/feature-level.ts';
 import { checkCommand } from '../inputs/command.ts';
 import { prepareCall } from '../inputs/function-call.ts';
 import { resolveFunction, resolveSchedule, unknownName } from '../names.ts';
 import { unavailable } from '../propose.ts';
 import type { ScheduleRequest } from '../requests.ts';
-import { requireOptions } from '../runs/option-checks.ts';
 import type { CronRunner } from './cron-runner.ts';
 import { nextDue } from './due-times.ts';
 
@@ -78,17 +76,14 @@ export class ScheduleService {
       id: random.id(),
       createdAtMs: clock.nowMs(),
       createdBy,
-      ...(supports(stateStore.featureLevel, 'tenantNames') && { tenantScoped: true }),
+      tenantScoped: true,
     };
     const outcome = await propose({ type: 'schedule-put', schedule });
     if (!outcome.ok) return unavailable(outcome.error);
     const created = resolveSchedule(stateStore, name);
     if (created.ok) return this.#sameOrConflict(created.value, request);
     if (outcome.value.ok) return created;
-    // Below the feature level of `tenantNames`, the state machine rejects a name that any tenant uses.
-    const gate = requireFeature('tenantNames', this.#deps);
-    const remedy = gate.ok ? 'try again' : gate.error.message;
-    return fail({ code: 'CONFLICT', message: `the schedule name ${request.name} is taken: ${remedy}` });
+    return conflict(`the schedule name ${request.name} is taken: try again`);
   }
 
   async pause(name: QualifiedName, paused: boolean): Promise<Answer<ScheduleView>> {
@@ -127,7 +122,7 @@ export class ScheduleService {
     return fail({ code: 'CONFLICT', message });
   }
 
-  /** Checks the request against the cluster state: the function, the feature level and the schedule limit. */
+  /** Checks the request against the cluster state: the function and the schedule limit. */
   #checkState(request: ScheduleRequest): Answer<never> | null {
     const { stateStore } = this.#deps;
     const found = resolveFunction(stateStore, { tenant: tenantOf(request), name: request.functionName });
@@ -135,17 +130,8 @@ export class ScheduleService {
     const call =
       request.argv === undefined
         ? prepareCall(stateStore, found.value, request)
-        : (checkCommand(found.value, request.argv) ?? requireFeature('scheduledCommands', this.#deps));
-    if (!call.ok) return call;
-    const supported = request.timeLimitMs === undefined ? null : requireFeature('functions', this.#deps);
-    if (supported?.ok === false) return supported;
-    const periodic = isRate(request.cron) ? requireFeature('projects', this.#deps) : null;
-    if (periodic?.ok === false) return periodic;
-    if (request.options !== undefined) {
-      const gate = requireFeature('runOptions', this.#deps);
-      const allowed = gate.ok ? requireOptions(request.options, this.#deps) : gate;
-      if (!allowed.ok) return allowed;
-    }
+        : checkCommand(found.value, request.argv);
+    if (call?.ok === false) return call;
     const full = limitRefusal(stateStore, 'schedules', tenantOf(request));
     return full === null ? null : conflict(full);
   }

@@ -1,6 +1,5 @@
 /** Creates, shows and deletes webhooks. `WebhookSender` delivers their events. */
 
-import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, badRequest, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -11,7 +10,7 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 import { limitRefusal } from '../access/cluster-limits.ts';
 import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
 import { isTenant, unknownTenant } from '../access/tenants.ts';
-import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
+import type { ServiceDependencies } from '../cluster/feature-level.ts';
 import { resolveFunction, resolveWebhook } from '../names.ts';
 import { unavailable } from '../propose.ts';
 import type { WebhookRequest } from '../requests.ts';
@@ -92,8 +91,7 @@ export class WebhookService extends PeriodicService {
   /** Whoever knows the address of a chat can post to it. */
   #hideAddress({ url, format = 'json' }: Pick<Webhook, 'url' | 'format'>): { url: string; hidden: Secret[] } {
     const isChat = format !== 'json' || formatOf(url) !== 'json';
-    if (!isChat || !supports(this.#deps.stateStore.featureLevel, 'sealedAddresses'))
-      return { url, hidden: [] };
+    if (!isChat) return { url, hidden: [] };
     return {
       url: `${new URL(url).origin}/...`,
       hidden: [{ name: WEBHOOK_SECRETS.address, value: Buffer.from(url) }],
@@ -114,15 +112,8 @@ export class WebhookService extends PeriodicService {
         return badRequest(message);
       }
     }
-    const supported = request.events && requireFeature('notifications', this.#deps);
-    if (supported?.ok === false) return supported;
     const full = limitRefusal(stateStore, 'webhooks', tenant);
-    if (full !== null) return conflict(full);
-    if (request.tenant === undefined) return null;
-    // A member of an older release would ignore the webhook's tenant. As master, that member would send the runs of
-    // every tenant to the webhook.
-    const gate = requireFeature('tenantNames', this.#deps);
-    return gate.ok ? null : gate;
+    return full === null ? null : conflict(full);
   }
 }
 

@@ -149,6 +149,6 @@ export class VolumeTransfers {
       );
     this.#active.push(tenant);
     cleanup.defer(() => void this.#active.splice(this.#active.indexOf(tenant), 1));
-    return requireFeature('volumes', this.#deps);
+    return succeed(undefined);
   }
 }

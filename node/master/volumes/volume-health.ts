@@ -1,8 +1,3 @@
-/**
- * Checks all volumes regularly, so that health knows their condition while nobody calls their functions. It commits
- * the marks of volumes whose files have changed, and otherwise nothing.
- */
-import { supports } from '../../../protocols/schema/features.ts';
 import type { Problem } from '../../../protocols/schema/problem.ts';
 import { MAX_CHECKED_VOLUMES, type Volume, type VolumeReport } from '../../../protocols/schema/volume.ts';
 import { PeriodicService } from '../../base/lib/periodic.ts';
@@ -81,10 +76,9 @@ export class VolumeHealth extends PeriodicService {
     };
   }
 
-  /** Checks volumes of one node now. Resolves with no reports if the node does not respond or is too old. */
+  /** Checks volumes of one node now. Resolves with no reports if the node does not respond. */
   async check(node: string, volumes: readonly Volume[], accepts = false): Promise<readonly VolumeReport[]> {
     const { stateStore, call, propose } = this.#deps;
-    if (!supports(stateStore.featureLevel, 'volumeHistory')) return [];
     const answer = await call(node, { type: 'volume-check', volumes, accepts });
     if (!answer.ok || answer.value.type !== 'volume-check') return [];
     const reports = answer.value.reports.filter(({ id }) => stateStore.volumes.get({ id })?.node === node);

@@ -3,7 +3,6 @@
  * clean up whatever this one leaves unfinished.
  */
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, conflict, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -15,7 +14,6 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Name } from '../../cluster/state/table.ts';
 import { mountsIn, userOf } from '../../cluster/state/volumes.ts';
 import { unknownTenant } from '../access/tenants.ts';
-import { requireFeature } from '../cluster/feature-level.ts';
 import { unavailable } from '../propose.ts';
 import { type Condition, conditionOf } from './condition.ts';
 import { type Host, placeVolume, type Wanted } from './placement.ts';
@@ -160,8 +158,7 @@ export class VolumeService {
 
   /** Lets a function use its volume although that went back in time. */
   async accept(name: Name): Promise<Answer<VolumeView>> {
-    const supported = requireFeature('volumeHistory', this.#deps);
-    const found = supported.ok ? this.find(name) : supported;
+    const found = this.find(name);
     if (!found.ok) return found;
     await this.health.check(found.value.node, [found.value], true);
     const view = await this.view(found.value);
@@ -240,7 +237,6 @@ export class VolumeService {
     const { stateStore } = this.#deps;
     const keepsFiles =
       replaces !== undefined &&
-      supports(stateStore.featureLevel, 'volumeHistory') &&
       !REPLACEABLE.includes((await this.view(stateStore.volumes.get(replaces) ?? replaces)).status);
     return {
       volume: { ...row, state: 'ready' },
@@ -304,8 +300,7 @@ export class VolumeService {
       if (volume.state === 'creating') {
         // Only a ready volume gets a mark. Its row is then from a log that `fsched recover` found incomplete.
         const [report] = await this.health.check(volume.node, [volume]);
-        const couldAsk = supports(stateStore.featureLevel, 'volumeHistory') && stateStore.member(volume.node);
-        if (report === undefined && couldAsk) return false;
+        if (report === undefined && stateStore.member(volume.node)) return false;
         const keepsFiles = (report?.mark ?? 0) > (volume.mark ?? 0);
         const deleted = await this.#put(
           { ...volume, state: 'deleted' },

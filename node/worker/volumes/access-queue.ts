@@ -27,8 +27,6 @@ export interface Claim {
 
 export interface AccessQueueDependencies {
   readonly standingOf: (taskId: string) => Standing;
-  /** False while the master cannot move runs. Those of a replaced version then get the volume. */
-  readonly refusesReplaced?: () => boolean;
   readonly clock: Clock;
 }
 
@@ -95,10 +93,7 @@ export class AccessQueue {
   }
 
   #isRefused({ taskId, mayUseReplaced }: Claim): boolean {
-    const { standingOf, refusesReplaced } = this.#deps;
-    return (
-      taskId !== null && !mayUseReplaced && standingOf(taskId) === 'replaced' && refusesReplaced?.() === true
-    );
+    return taskId !== null && !mayUseReplaced && this.#deps.standingOf(taskId) === 'replaced';
   }
 
   #rivalsOf({ taskId, instances = Number.POSITIVE_INFINITY }: Claim): Claim[] {

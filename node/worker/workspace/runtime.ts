@@ -15,17 +15,8 @@ import {
   PREPARED,
   type Preparation,
   type RunContext,
-  type RunRequest,
   type WorkspaceServices,
 } from './step.ts';
-
-/** Adds the runtime revision to a workload that was dispatched below feature level 5. */
-export function withRevision(request: RunRequest, { functions }: WorkspaceServices): RunRequest {
-  const { process, taskId } = request;
-  if (process.deployment === undefined || process.deployment.revision !== undefined) return request;
-  const deployment = { ...process.deployment, revision: functions().revisionOf(taskId) };
-  return { ...request, process: { ...process, deployment } };
-}
 
 /** The interpreter that the function needs; null if it needs none. */
 export function findInterpreter(

@@ -46,8 +46,6 @@ export interface FunctionServices {
   /** Returns the path of a blob, fetching it if needed. Resolves with null if no member has the blob. */
   readonly blobPath: (sha256: string) => Promise<string | null>;
   readonly maxFileBytes: number;
-  /** The runtime revision of a version whose dispatch has none, because the cluster was below feature level 5. */
-  readonly revisionOf: (taskId: string) => number;
   /**
    * Called before a run gets network access as the daemon's own user. The returned function is called when the run is
    * gone.

@@ -29,7 +29,6 @@ import { networkStep } from './network.ts';
 import { outputsStep } from './outputs.ts';
 import { programStep } from './program.ts';
 import { restartStep } from './restart.ts';
-import { withRevision } from './runtime.ts';
 import {
   type LaunchPlan,
   PREPARED,
@@ -115,11 +114,10 @@ export class Workspace {
   }
 
   /** Creates the empty run directory, unless only the driver needs it. The caller must call `cleanup`. */
-  static async create(request: RunRequest, services: WorkspaceServices): Promise<Workspace> {
-    const run = withRevision(request, services);
+  static async create(run: RunRequest, services: WorkspaceServices): Promise<Workspace> {
     const { isolator } = services;
     const directory = workDirectoryOf(isolator.root, run.name, run.attempt);
-    const isUntouched = !request.isWarm && run.instrument == null && run.process.secrets.length === 0;
+    const isUntouched = !run.isWarm && run.instrument == null && run.process.secrets.length === 0;
     if (!isUntouched || !isFilledByDriver(run, services) || existsSync(directory))
       await makeWorkDirectory(isolator.root, run.name, run.attempt);
     const cwd = join(directory, 'work');

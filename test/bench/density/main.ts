@@ -16,11 +16,11 @@ import { prepareImage } from '../../external/vm/image.ts';
 import { requireQemu, runMachine } from '../../external/vm/machine.ts';
 import { sharePackage, shareScripts } from '../../external/vm/share.ts';
 import { buildRelease } from '../../release/compat/checkout.ts';
-import { RELEASES } from '../../release/compat/releases.ts';
 import { BUNDLE } from '../../support/daemon-process.ts';
 import { temporaryDirectory } from '../processes.ts';
 import { packApps } from './apps.ts';
 
+const RELEASE_0_6_0 = '92d7a418';
 const MEASURE = join(import.meta.dirname, 'measure.ts');
 const IN_GUEST = `set -e
 dpkg --install /mnt/fsched_*.deb >/dev/null
@@ -49,8 +49,7 @@ const canPage = existsSync('/run/systemd/system') && readSwap('/sys/fs/cgroup/sy
 if (!canPage) requireQemu();
 await using stack = new AsyncDisposableStack();
 const share = await temporaryDirectory(stack, 'density');
-const { commit } = RELEASES.find(({ name }) => name === '0.6.0') ?? assert.fail();
-const baseline = await buildRelease(commit, await temporaryDirectory(stack, 'baseline'));
+const baseline = await buildRelease(RELEASE_0_6_0, await temporaryDirectory(stack, 'baseline'));
 packApps(share);
 if (canPage) {
   console.log(`On this machine and its swap: ${cpus().length} x ${cpus()[0]?.model}`);

@@ -28,7 +28,14 @@ import { succeed } from '../../../protocols/schema/outcome.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import type { EventClock } from '../../model/simulation/at-scale/event-clock.ts';
 import { type Prng, prng } from '../../model/simulation/prng.ts';
-import { memberOf, noticeOf, profileOf, resultOf, specOf } from '../../support/builders/entities.ts';
+import {
+  memberOf,
+  noticeOf,
+  profileOf,
+  resultOf,
+  specOf,
+  withPython,
+} from '../../support/builders/entities.ts';
 import { handlerTask } from '../../support/builders/handler-task.ts';
 import { emptySecretService } from '../../support/empty-secret-service.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
@@ -115,7 +122,7 @@ export async function startCluster(
         noticeOf(id, {
           ...describeCapacity(topology, partitions),
           cpus,
-          platforms: { python: 'simulated' },
+          ...withPython('simulated'),
           featureLevel: SUPPORTED_LEVEL,
           enforcement: isEnforced ? 'enforced' : 'unenforced',
           sequence: clock.monotonicMs(),

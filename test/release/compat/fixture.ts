@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempDisposableSync, readdirSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Traces } from '../../support/tenant-traces.ts';
 import type { RecordedBackground } from './background.ts';
 import type { RecordedProduction } from './production.ts';
 import type { RecordedServices } from './services.ts';
@@ -18,6 +19,10 @@ export interface Fixture extends Disposable {
   readonly background?: RecordedBackground;
   readonly hasVolumes?: boolean;
   readonly production?: RecordedProduction;
+  /** What a deleted tenant left. */
+  readonly traces?: Traces;
+  /** The output of each run, by its id. */
+  readonly outputs?: Readonly<Record<string, string>>;
 }
 
 const STORED =

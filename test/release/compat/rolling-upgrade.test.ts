@@ -1,7 +1,4 @@
-/**
- * Old and new masters and hosts must interoperate. Release b2ef38a6 reserves a CPU for each instance, whereas later
- * ones grant blocks of processes.
- */
+/** Old and new masters and hosts must interoperate. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
@@ -13,11 +10,9 @@ import { HANDLER, stepsOf, Traffic } from './rolling.ts';
 
 const MAX_RUNNING = 1;
 
-// guarantee-upgrade.test.ts rolls 0.2.0.
 for (const { name, program, level } of builtReleases())
-  if (level > 0 && name !== '0.2.0')
-    test(`three nodes of ${name} are upgraded under direct calls, and no call fails`, () =>
-      roll(program, level));
+  test(`three nodes of ${name} are upgraded under direct calls, and no call fails`, () =>
+    roll(program, level));
 
 async function roll(program: string, oldLevel: number): Promise<void> {
   await using cluster = await TestCluster.of(3, ['--drain-timeout', '1m'], program);

@@ -3,7 +3,7 @@
  *
  *     npm run test:upgrade -- [--last]
  *
- * `--last` builds only the last release, and runs the tests that take any release.
+ * `--last` builds only the last release, and tests only its rolling upgrade and its command line.
  */
 import { spawnSync } from 'node:child_process';
 import { chmod, mkdtempDisposable } from 'node:fs/promises';
@@ -31,14 +31,7 @@ const built = await pMap(
   async (each) => ({ ...each, program: await buildRelease(each.commit, scratch.path) }),
   { concurrency: 2 },
 );
-const env = {
-  ...process.env,
-  TEST_RELEASES: JSON.stringify(built),
-  TEST_LAST_RELEASE: last ? '1' : '0',
-  FSCHED_OLDER: built.find(({ name }) => name === '6155459')?.program,
-};
-const tests = expand(
-  last ? 'release/compat/{rolling,clients}-upgrade' : '{release/compat/*-upgrade,system/cluster/update}',
-);
+const env = { ...process.env, TEST_RELEASES: JSON.stringify(built) };
+const tests = expand(last ? 'release/compat/{rolling,clients}-upgrade' : 'release/compat/*-upgrade');
 const args = ['test/run.ts', '--concurrency', '4', ...tests];
 process.exitCode = spawnSync(process.execPath, args, { cwd: ROOT, env, stdio: 'inherit' }).status ?? 1;

@@ -118,6 +118,11 @@ export const noticeOf = (node: string, changes: Partial<CapacityNotice> = {}): C
   ...changes,
 });
 
+/** The part of a notice for a node whose Python has this platform. */
+export const withPython = (platform = 'p'): Pick<CapacityNotice, 'interpreters'> => ({
+  interpreters: [{ runtime: 'python', version: '3.11.2', platform }],
+});
+
 export const shareOf = (changes: Partial<RunShare> = {}): RunShare => ({
   runId: 'r1',
   attempt: 1,

@@ -161,11 +161,9 @@ test('background work and health checks on one node', async (t) => {
     assert.match(await user.ok('invoke', 'shop', '{}'), /"mode":"production","greeting":"hello"/);
   });
 
-  await t.test('the conventions need runtime revision 4, and a variable overrides them', async () => {
+  await t.test('a variable overrides the conventions', async () => {
     await user.ok('update', 'shop', '--env', 'NODE_ENV=test');
     assert.equal(await user.ok('exec', 'shop', '--', 'sh', '-c', 'echo $NODE_ENV $GREETING'), 'test hello');
-    await user.ok('deploy', 'shop', '--name', 'old', '--runtime-revision', '3');
-    assert.doesNotMatch(await user.ok('invoke', 'old', '{}'), /mode|greeting/);
   });
 
   await t.test(

@@ -50,7 +50,7 @@ test('a node finds members by mDNS, and joins the cluster whose token it has', {
   const flags = ['--join', 'mdns', '--token-file', first.tokenFile];
   const joined = await cluster.add(flags, undefined, lan.command);
   const [program = '', ...rest] = lan.command;
-  const status = [process.execPath, BUNDLE, 'members', '--json', '--stale'];
+  const status = [process.execPath, BUNDLE, 'node', '--json', '--stale'];
   const members = await eventually('the node to be admitted', async () => {
     const { stdout } = await promisify(execFile)(program, [...rest, ...status], { env: joined.environment });
     const found = JSON.parse(stdout).members;

@@ -1,4 +1,4 @@
-/** Tests network rules against the kernel. release/compat/network-upgrade.test.ts repeats the matrix on three nodes. */
+/** Tests network rules against the kernel. external/network-cluster.test.ts repeats the matrix on three nodes. */
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

@@ -9,6 +9,7 @@ import { test } from 'node:test';
 import { deployBackground } from '../../release/compat/background.ts';
 import { ROOT } from '../../release/compat/checkout.ts';
 import { listInterface } from '../../release/compat/interface.ts';
+import { RELEASES } from '../../release/compat/releases.ts';
 import { serviceFlags, untilInBucket } from '../../release/compat/services.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { useDummyKeys } from '../../support/dummy-aws-keys.ts';
@@ -20,6 +21,9 @@ import { NO_SERVER_SANDBOX } from '../../support/server-sandbox.ts';
 const REMOVED = [
   /domain-plan|DomainPlan|lost_domains/,
   /deployments\/plan query\.alias/,
+  /^fsched (members|workers)\b/,
+  /--runtime-revision|(body|settings)\S*\.runtime_revision/,
+  /^metric fsched_info\b/,
   /^fsched (alias|routes|project) \w+ --yes$/,
 ];
 
@@ -44,21 +48,7 @@ test('every route, field, flag, config key, metric and client export of earlier 
   await node.post('/functions/echo/invoke', {});
   await deployBackground(node);
   const current = new Set(await listInterface(ROOT, node));
-  const releases = [
-    '83533c5',
-    '6155459',
-    'b2ef38a6',
-    '52570b05',
-    '617ceed5',
-    '4082e716',
-    '98d3eb2c',
-    '580e13bd',
-    '92d7a418',
-    'b9bed238',
-    '529fe7c9',
-    '9f609e71',
-  ];
-  const missing = releases.flatMap((release) =>
+  const missing = RELEASES.flatMap(({ commit: release }) =>
     readFileSync(join(ROOT, `test/release/compat/fixtures/${release}.txt`), 'utf8')
       .trimEnd()
       .split('\n')

@@ -183,7 +183,7 @@ test("a visitor cannot send what a server takes for an event, or for an adapter'
       response.end(JSON.stringify(Object.keys(request.headers).filter((name) => /fsched|amzn/.test(name)))),
     ).listen(process.env.PORT);`,
   });
-  const flags = ['--serve', 'node server.js', '--url', 'public', '--runtime-revision', '2'];
+  const flags = ['--serve', 'node server.js', '--url', 'public'];
   const { function_url: url } = await user.json('deploy', 'jobs', ...flags);
   const forged = { 'x-fsched-deadline-ms': '1', 'x-amzn-request-context': '{}' };
   assert.deepEqual((await node.post('/functions/jobs/invoke', {})).json, ['x-fsched-deadline-ms']);

@@ -99,19 +99,15 @@ for (const commit of [
     );
   });
 
-test('this build restores and serves a format 1 backup of 108c8d9', async () => {
-  using fixture = unpack('108c8d9');
-  const restored = `${fixture.dataDir}-restored`;
-  execFileSync(process.execPath, [
-    BUNDLE,
-    'restore',
-    join(fixture.dataDir, 'backup'),
-    '--data-dir',
-    restored,
-  ]);
-  await using node = await startAny(BUNDLE, restored, ['--listen', fixture.listen]);
-  await assertServes(node, fixture);
-});
+for (const name of ['108c8d9', '529fe7c9-backup'])
+  test(`this build restores and serves a format 1 backup of ${name}`, async () => {
+    using fixture = unpack(name);
+    const restored = `${fixture.dataDir}-restored`;
+    const backup = join(fixture.dataDir, 'backup');
+    execFileSync(process.execPath, [BUNDLE, 'restore', backup, '--data-dir', restored]);
+    await using node = await startAny(BUNDLE, restored, ['--listen', fixture.listen]);
+    await assertServes(node, fixture);
+  });
 
 test('the node that created a cluster does not create a second cluster after its log is removed', async () => {
   await using cluster = await TestCluster.of(1);

@@ -36,8 +36,7 @@ test('a setup without --keep needs no preview', async (t) => {
   assert.deepEqual((await setUp(t, '')).sent, [CHANGE]);
 });
 
-test('--keep works with a node that has no preview, but fails if the preview does', async (t) => {
-  assert.deepEqual((await setUp(t, '--keep 1d')).sent, [PREVIEW, CHANGE]);
+test('--keep fails if its preview does', async (t) => {
   await assert.rejects(setUp(t, '--keep 1d', [409, { code: 'CONFLICT', message: 'in use' }]), /in use/);
 });
 

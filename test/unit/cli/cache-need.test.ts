@@ -22,16 +22,26 @@ const OBSERVED = {
   workers: [{ ...anExplanation.cacheNeed, processType: 'mail' }],
 };
 const total = { calls: 0, errors: 0, rejected: 0, cold_starts: 0, p50_ms: null, p95_ms: null, p99_ms: null };
-const OLDER_MASTER = {
+const ANSWERS = {
   'GET /functions/f': [200, { task_id: 't1' }],
-  'GET /functions/f/stats': [200, { total, instances: [], unreachable: [] }],
-  'GET /predictor/explain': [400, { code: 'BAD_REQUEST', message: 'input_size is required' }],
+  'GET /functions/f/stats': [
+    200,
+    {
+      total,
+      instances: [],
+      unreachable: [],
+      gaps: [],
+      versions: [],
+      cache: [],
+      guarantee: { enforced: 0, emulated: 0, missed: 0 },
+    },
+  ],
 } as const;
 
 test('stats, explain and the chart give the need and its origin', async (t) => {
   const explained = presentExplanation(OBSERVED);
   const { stdout } = await runCommand(t, registerStats, 'stats f', {
-    ...OLDER_MASTER,
+    ...ANSWERS,
     'GET /predictor/explain': [200, explained],
   });
   for (const text of [stdout, describeExplanation(explained).join('\n'), drawExplanation(OBSERVED)])
@@ -44,12 +54,6 @@ test('a function with only workers shows only their needs', () => {
   const needs = (hasCalls: boolean) =>
     describeNeeds(explained, hasCalls).filter((line) => line.startsWith('cache need'));
   assert.deepEqual([needs(false).length, needs(true).length], [1, 2]);
-});
-
-test('under an older master, stats omits the need, and explain asks for a size', async (t) => {
-  const { stdout, stderr } = await runCommand(t, registerStats, 'stats f', OLDER_MASTER);
-  assert.deepEqual([stdout.includes('cache need'), stderr], [false, '']);
-  await assert.rejects(runCommand(t, registerModel, 'model explain f', OLDER_MASTER), /SIZE/);
 });
 
 test('the charts mark the need without the spare ways of a run, and the next step is shown', () => {

@@ -33,7 +33,6 @@ const CHANGES: Readonly<Record<string, readonly [args: string, shortestId: numbe
   'function delete': ['X', null],
   'instances stop': ['X', 8],
   'log-level': ['info X', 12],
-  'members transfer': ['X', 12],
   'node remove': ['X --yes', 12],
   'node transfer': ['X', 12],
   'project delete': ['X', null],
@@ -66,14 +65,13 @@ const CHANGES: Readonly<Record<string, readonly [args: string, shortestId: numbe
   'volume restore': ['X --force', null],
   'webhook add': ['X http://127.0.0.1/hook --secret-file FILE', null],
   'webhook delete': ['X', null],
-  'workers remove': ['X --yes', 12],
 };
 
 /** The other commands with arguments. They only read or run a task, or their arguments are files, addresses or numbers. */
 const OTHERS = `alias list, alias show, array results, array status, array wait, backup, completion, deploy,
   failed-events, failed-events list, failed-events show, files get, files list, files upload, function show, inspect,
   login, logs, model explain, model select, node add, node show, profile, project show, restore, routes list, runs, runs show,
-  schedule show, stats, support-bundle, task show, task upload, trigger show, volume export, watch, workers add,
+  schedule show, stats, support-bundle, task show, task upload, trigger show, volume export, watch,
   backups setup, benchmark, invoke, run, selftest calls`;
 
 const ID = 'b4c1d2e3f4a5968778695a4b3c2d1e0f';

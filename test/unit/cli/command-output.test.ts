@@ -3,12 +3,12 @@ import { test } from 'node:test';
 import { makeClient } from '../../../cli/api-command.ts';
 import { CommandOutput } from '../../../cli/deploy/command-output.ts';
 import { CliError, EXIT, messageOf } from '../../../cli/exit-codes.ts';
-import { FakeNode } from '../../support/fake-node.ts';
+import { FakeNode, framed } from '../../support/fake-node.ts';
 import { isolate } from './run-command.ts';
 
 const BUILD = { stage: 'build', run_id: 'r1' } as const;
 const RELEASE = { stage: 'release', run_id: 'r2' } as const;
-const ANSWERS = { 'GET /runs/r1/output': [200, 'log\n'] } as const;
+const ANSWERS = { 'GET /runs/r1/output': [200, framed('log\n')] } as const;
 
 test("each command's output is copied once and in order, and a missing one does not fail the deploy", async (t) => {
   await using node = await FakeNode.start(ANSWERS);

@@ -3,7 +3,7 @@ import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import type { Command } from 'commander';
 import { registerFunction } from '../../../cli/commands/function.ts';
-import { describeVersion, registerTask } from '../../../cli/commands/task.ts';
+import { registerTask } from '../../../cli/commands/task.ts';
 import type { FunctionResources, FunctionSummary } from '../../../client/index.ts';
 import { presentTaskDetail } from '../../../node/api/rest/schemas/tasks.ts';
 import { deletionWarnings, ownedFacts } from '../../../node/api/ui/shared/resource-text.ts';
@@ -65,22 +65,6 @@ test('at a terminal, delete needs a yes or --yes', async (t) => {
   assert.equal(await requestsAfter('function delete shop', 'n\n'), 'exit 1');
   assert.equal(await requestsAfter('function delete shop --json', ''), 'exit 1');
   assert.equal(await requestsAfter('function delete shop --yes', ''), 1);
-});
-
-test('a node without the routes is not mistaken for a missing function', async (t) => {
-  const exitOf = async (line: string, request: string, status: number, code: string, message: string) => {
-    const failed = runCommand(t, registerFunction, `function ${line}`, {
-      [request]: [status, { code, message }],
-    });
-    const error = await failed.then(assert.fail.bind(null, 'it succeeded'), (each) => each);
-    return [error.exitCode, error.message === message];
-  };
-  const get = 'GET /functions/shop/resources';
-  assert.deepEqual(await exitOf('delete shop', get, 404, 'NOT_FOUND', 'there is no function'), [6, true]);
-  assert.deepEqual(await exitOf('delete shop', get, 404, 'NOT_FOUND', 'no route for GET /f'), [5, false]);
-  assert.deepEqual(await exitOf('show shop', get, 409, 'CONFLICT', 'there is nothing at it'), [5, true]);
-  assert.deepEqual(await exitOf('list', 'GET /functions', 405, 'X', 'GET is not allowed at /f'), [5, false]);
-  assert.deepEqual(await exitOf('delete ..', get, 200, '', ''), [2, false]);
 });
 
 test('the list never truncates a URL, and names the nodes that are missing from it', async (t) => {
@@ -145,14 +129,4 @@ test('task delete names the version that now or still serves, if the master repo
   assert.deepEqual(await printed({ newest_version: 4 }), ['shop@3', 'shop@4 still serves']);
   assert.deepEqual(await printed({ newest_version: null }), ['shop@3', 'shop']);
   assert.deepEqual(await printed({}), ['shop@3']);
-});
-
-test('a version that has revision 3 without selecting it says that it is not in production mode', () => {
-  const describe = (revision: number, settings = {}) => {
-    const task = { ...aTask('a'), deployment: { handler: null, dependencies: null, revision }, settings };
-    return describeVersion(presentTaskDetail({ task, profiles: [], drift: null }, () => null)).join('\n');
-  };
-  assert.match(describe(3), /0\.5\.0.*NODE_ENV=production.*--runtime-revision 4/s);
-  assert.doesNotMatch(describe(3, { runtimeRevision: 3 }), /NODE_ENV/);
-  assert.doesNotMatch(describe(4), /NODE_ENV/);
 });

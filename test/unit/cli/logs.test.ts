@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { registerLogs } from '../../../cli/commands/logs.ts';
 import { EXIT } from '../../../cli/exit-codes.ts';
-import type { FakeAnswer } from '../../support/fake-node.ts';
+import { type FakeAnswer, framed } from '../../support/fake-node.ts';
 import { runCommand } from './run-command.ts';
 
 const ID = 'db0123456789abcdef0123456789abcd';
@@ -22,7 +22,7 @@ async function logs(t: TestContext, line: string, ...functions: string[]): Promi
   const { stdout } = await runCommand(t, registerLogs, `logs ${line}`, {
     'GET /runs': [200, { runs: [RUN] }],
     [`GET /runs/${ID}`]: [200, RUN],
-    [`GET /runs/${ID}/output`]: [200, 'of the run'],
+    [`GET /runs/${ID}/output`]: [200, framed('of the run')],
     ...Object.fromEntries(functions.map((name) => [`GET /functions/${name}/logs`, log])),
   });
   return stdout;

@@ -68,6 +68,7 @@ async function deploy(t: TestContext, answer: FakeAnswer, flags = '') {
   t.mock.property(process, 'argv', ['node', 'fsched', 'deploy', 'app', '--url', 'public']);
   return await runCommand(t, registerDeploy, `deploy ${root.at('app')}${flags}`, {
     'POST /files': [200, { sha256: 'a'.repeat(64) }],
+    'POST /deployments/plan': [200, { name: 'app', replaces: null, dropped: [], warnings: [] }],
     'POST /functions': answer,
   });
 }

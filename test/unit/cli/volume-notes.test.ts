@@ -16,5 +16,4 @@ test('removing a node has no warning only if the node is known to have no volume
   assert.match((await warningAfter(listing('id1'))) ?? '', /orders of red/);
   assert.match((await warningAfter(failing('NO_MASTER', 'no master'))) ?? '', /may have volumes/);
   assert.equal(await warningAfter(listing('id2')), null);
-  assert.equal(await warningAfter(failing('NOT_FOUND', 'no route for GET /volumes')), null);
 });

@@ -1,7 +1,6 @@
 /** Routes for the cluster's members and state. */
 
 import { unwrap } from '../../../calls/http/errors.ts';
-import { CLI_ACCEPT } from '../../../calls/http/http-headers.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import {
   ChangedLogLevel,
@@ -25,9 +24,6 @@ import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
 const ADDED = 'worker node successfully added';
-
-/** The feature level of b2ef38a6, the last release whose `fsched backup` fails on unknown records. */
-const RELEASED_CLI_LEVEL = 3;
 
 export function clusterRoutes(app: App, context: RouteContext): void {
   workerRoutes(app, context);
@@ -53,12 +49,8 @@ export function clusterRoutes(app: App, context: RouteContext): void {
       200: RawBody('application/octet-stream', 'The backup.', 'fsched backup 1\n'),
       ...masterErrors(),
     },
-    handler: async ({ headers }, reply) => {
-      // Older CLIs cannot decode the records of later feature levels. All CLI releases send identical requests, so
-      // treat every CLI as an older one.
-      const { featureLevel = RELEASED_CLI_LEVEL } = backend.cluster();
-      const forReleasedCli = headers.accept === CLI_ACCEPT && featureLevel > RELEASED_CLI_LEVEL;
-      const content = unwrap(await backend.backUp({ forReleasedCli }));
+    handler: async (_request, reply) => {
+      const content = unwrap(await backend.backUp());
       return reply.type('application/octet-stream').header('cache-control', 'no-store').send(content);
     },
   });

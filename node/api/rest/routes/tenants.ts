@@ -33,7 +33,7 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
       return {
         tenants: seen.map((view) => ({
           ...presentTenant(view),
-          ...(memory && { memory_bytes: memory.get(view.tenant.name) ?? 0 }),
+          memory_bytes: memory.get(view.tenant.name) ?? 0,
         })),
       };
     },

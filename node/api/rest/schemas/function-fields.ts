@@ -20,7 +20,7 @@ export const FunctionFields = Type.Object({
         interpreter: Type.Optional(jsonOf(InterpreterRequirement)),
         runtime_revision: Type.Optional({
           ...RuntimeRevision,
-          description: 'The revision of the runtime behaviour. Absent below feature level 5.',
+          description: 'Below 4, the version runs as in the earlier release that deployed its code.',
         }),
         image: Type.Optional(
           Type.Object(

@@ -174,7 +174,7 @@ const PredictedInterference = Type.Object(
     sensitivity: estimate('Slowdown beside heavy neighbours, relative to neighbours that only compute.'),
     pressure: estimate('Effect on neighbours, from 0 (like computing) to 1 (like streaming).'),
   },
-  { description: 'The predictions that cache time sharing uses. Null means unknown. Older masters omit it.' },
+  { description: 'The predictions that cache time sharing uses. Null means unknown.' },
 );
 
 const Recommendation = Type.Object(
@@ -198,7 +198,7 @@ const Recommendation = Type.Object(
     enforced: flag('Whether any node enforces partitions.'),
     notes: textList('The limits of the evidence.'),
   },
-  { description: 'Whether to set a slowdown target. Older masters omit it.' },
+  { description: 'Whether to set a slowdown target.' },
 );
 
 const ExplanationBody = named('Explanation', {
@@ -258,7 +258,7 @@ const ExplanationBody = named('Explanation', {
   cache_need: Type.Optional(jsonOf(CacheNeed)),
   workers: Type.Optional(
     Type.Array(jsonOf(WorkerCacheNeed), {
-      description: 'The cache need of each type of worker. Older masters omit it.',
+      description: 'The cache need of each type of worker.',
     }),
   ),
   recommendation: Type.Optional(Recommendation),

@@ -59,7 +59,7 @@ export function clusterBackend(deps: BackendDependencies, access: MasterAccess):
     drainWorker: (id, drained) => access.run((master) => master.drain(id, drained)),
     setLogLevel: (id, level) => access.run(() => setLogLevel(id, level, deps)),
     transferMaster: (to) => access.run(async (master) => master.leaderTransfer.begin(to)),
-    backUp: (options) => access.run(() => openBackup(options, deps)),
+    backUp: () => access.run(() => openBackup({}, deps)),
     blobStorage: () => viewBlobStorage(deps),
     blobStatistics: deps.blobStatistics,
   };

@@ -6,7 +6,6 @@ import type { Task } from '../../../../protocols/schema/task.ts';
 import { type QualifiedName, tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { hasEventSender } from '../../../cluster/state/event-senders.ts';
 import { numbered } from '../../../cluster/state/task-versions.ts';
-import { checkedStatuses } from '../../../master/budgets/workers/status.ts';
 import { viewAlias } from '../../../master/functions/alias-service.ts';
 import { beingDeployed, deleteFunction } from '../../../master/functions/delete-function.ts';
 import { viewDomain } from '../../../master/functions/domain-targets.ts';
@@ -74,7 +73,7 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
 
     processTypes() {
       const master = deps.master();
-      return master === null ? fail(NO_MASTER) : checkedStatuses(master.budgets.workers.statuses(), deps);
+      return master === null ? fail(NO_MASTER) : succeed(master.budgets.workers.statuses());
     },
 
     placementOf: (taskId) => deps.master()?.budgets.placement(taskId) ?? null,

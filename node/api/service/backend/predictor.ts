@@ -64,7 +64,7 @@ export function predictorBackend(deps: BackendDependencies, access: MasterAccess
         const task = found.value;
         const { stateStore, statusCache } = deps;
         const nodes = stateStore.members().flatMap(({ id }) => statusCache.get(id)?.notice ?? []);
-        const isObserving = clusterObserves(stateStore.featureLevel, nodes);
+        const isObserving = clusterObserves(nodes);
         const { request, plan, ...needs } = explainNeeds(task, asked, {
           stateStore,
           planner: master.planner,

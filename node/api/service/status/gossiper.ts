@@ -21,8 +21,6 @@ export interface GossiperDependencies {
   readonly changed: Signal;
   /** The number of members. */
   readonly members: () => number;
-  /** Whether all members understand heartbeats. */
-  readonly hasHeartbeats: () => boolean;
   readonly clock: Clock;
 }
 
@@ -51,8 +49,8 @@ export class Gossiper {
 
   /** The digest is published every second. Capacity is published less often as the cluster grows. */
   #tick(): void {
-    const { mesh, members, hasHeartbeats, clock } = this.#deps;
-    if (hasHeartbeats() && members() <= MAX_DIRECT_MEMBERS) {
+    const { mesh, members, clock } = this.#deps;
+    if (members() <= MAX_DIRECT_MEMBERS) {
       const mustGossip = clock.monotonicMs() - this.#publishedAtMs >= LONGEST_GOSSIP_MS;
       if (mesh.sendHeartbeat(mustGossip ? null : () => this.#takeStatus())) return;
     }

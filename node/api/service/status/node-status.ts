@@ -11,7 +11,7 @@ import type {
   NodeEnforcement,
 } from '../../../../protocols/schema/capacity.ts';
 import { MAX_TROUBLES } from '../../../../protocols/schema/capacity.ts';
-import { LEGACY_FLAGS, SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
+import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
 import type { LimitStatus } from '../../../../protocols/schema/limits.ts';
 import { degradesCluster, describeProblems, type Problem } from '../../../../protocols/schema/problem.ts';
 import type { NodeOptions } from '../../../../protocols/schema/restoration.ts';
@@ -109,7 +109,6 @@ export class NodeStatusReporter {
       startedAtMs: this.#startedAtMs,
       atMs: this.#deps.clock.nowMs(),
       featureLevel: SUPPORTED_LEVEL,
-      ...LEGACY_FLAGS,
       mostMemoryBytes: memoryLimit,
       ...(labels.length > 0 && { labels }),
       missingInterpreters: this.#deps.interpreters.missing,

@@ -2,7 +2,7 @@
 
 interface Gap {
   readonly node: string;
-  readonly reason: 'dropped' | 'deleted' | 'damaged' | 'unread' | 'not_stored';
+  readonly reason: 'dropped' | 'deleted' | 'damaged' | 'unread';
   readonly at: string | null;
   readonly count: number | null;
 }
@@ -17,7 +17,5 @@ export function describeGap({ node, reason, at, count }: Gap, what: 'logs' | 'st
       return `node ${node} lost some of its ${what} from before ${at} in a crash or to a disk fault`;
     case 'unread':
       return `node ${node} had no time to read its ${what} before ${at}; ask for a shorter range`;
-    case 'not_stored':
-      return `node ${node} runs an older release, and has only its most recent ${what}`;
   }
 }

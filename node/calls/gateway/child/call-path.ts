@@ -1,7 +1,6 @@
 /** Assembles the parts through which a gateway executes calls: loans, the daemon's queues, and links to other nodes. */
 
 import { availableParallelism } from 'node:os';
-import { supports } from '../../../../protocols/schema/features.ts';
 import type { Logger, Random } from '../../../base/lib/ports.ts';
 import type { MeteredPace } from '../../../base/lib/turns.ts';
 import type { Tracing } from '../../../base/tracing/tracing.ts';
@@ -13,7 +12,7 @@ import { LocalLinks, linkKindOf } from '../call-links.ts';
 import type { GatewayParts } from '../loans/borrowed.ts';
 import { Borrower } from '../loans/borrower.ts';
 import { WaitingCalls } from '../loans/waiting-calls.ts';
-import type { CacheLease, GatewaySettings } from '../messages.ts';
+import type { GatewaySettings } from '../messages.ts';
 import { PeerHost } from '../peers/peer-host.ts';
 import { keyOfPayer, PeerLinks } from '../peers/peer-links.ts';
 import { PeerRouter } from '../peers/peer-router.ts';
@@ -30,7 +29,6 @@ export interface CallPathDependencies extends Omit<GatewayParts, 'send'> {
   readonly answers: AnswerCache;
   readonly accounts: Accounts;
   readonly reports: Reports;
-  readonly node: () => CacheLease;
   readonly tracing?: Tracing | undefined;
   readonly random: Random;
   readonly logger: Logger;
@@ -41,7 +39,7 @@ const FROM_CACHE = { type: 'value', durationMs: 0 } as const;
 export type CallParts = ReturnType<typeof openCallPath>;
 
 export function openCallPath(settings: GatewaySettings, dependencies: CallPathDependencies) {
-  const { channel, accounts, reports, node, clock } = dependencies;
+  const { channel, accounts, reports, clock } = dependencies;
   const newPace = (payer: Payer): MeteredPace => accounts.newPace(accounts.of(payer));
   const borrower = new Borrower({
     ...dependencies,
@@ -61,7 +59,7 @@ export function openCallPath(settings: GatewaySettings, dependencies: CallPathDe
     async sendTo(to, task, call) {
       const payer = payerOf(task);
       peers.noteSent(task);
-      if (supports(node().featureLevel, 'callLinks')) await links.want(to.node, linkKindOf(call), payer);
+      await links.want(to.node, linkKindOf(call), payer);
       return links.call(to, payer, task.id, call);
     },
     passTo(address, task, call) {

@@ -19,7 +19,6 @@ import type { ResolvedTask } from '../../routing/types.ts';
 import type { SocketExchange } from '../clients/socket-exchange.ts';
 import type { Borrower } from '../loans/borrower.ts';
 import type { WaitingCalls } from '../loans/waiting-calls.ts';
-import type { CacheLease } from '../messages.ts';
 import type { PeerRouter } from '../peers/peer-router.ts';
 import { WAIT_MS } from '../short-queue.ts';
 import type { Reports } from './reports.ts';
@@ -31,7 +30,6 @@ export interface DispatcherDependencies {
   readonly waiting: Pick<WaitingCalls, 'queue'>;
   readonly reports: Pick<Reports, 'of' | 'addPath'>;
   readonly pauses: Pick<TrafficPauses, 'begin'>;
-  readonly node: () => Pick<CacheLease, 'featureLevel'>;
   readonly tracing?: Tracing | undefined;
   readonly clock: Clock;
 }
@@ -65,8 +63,8 @@ export class Dispatcher {
     caller: Caller,
     onFollow?: OnFollow,
   ): Promise<Answer<ExecutedCall>> {
-    const { borrower, peers, reports, node, clock } = this.#deps;
-    const call = callFor(task, given, node());
+    const { borrower, peers, reports, clock } = this.#deps;
+    const call = callFor(task, given);
     const startedAtMs = clock.monotonicMs();
     const sinceMs = startedAtMs - caller.pace.waitedMs;
     const tally = reports.of(task.id);
@@ -113,7 +111,7 @@ export class Dispatcher {
     const successor = answer.ok ? null : successorOf(task, answer.error);
     if (successor === null) return answer;
     onFollow?.(successor);
-    return this.#queue(successor, callFor(successor, call, this.#deps.node()), caller, sinceMs, onFollow);
+    return this.#queue(successor, callFor(successor, call), caller, sinceMs, onFollow);
   }
 
   /** A streamed response counts until its head. Any other also counts the turns that it waits for until it is sent. */

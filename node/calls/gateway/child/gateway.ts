@@ -8,7 +8,6 @@ import type { Socket } from 'node:net';
 import { connect } from 'node:net';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { tenantOfCaller } from '../../../../protocols/schema/callers.ts';
-import { BASE_LEVEL, supports } from '../../../../protocols/schema/features.ts';
 import { hostNameOf } from '../../../../protocols/schema/function-url.ts';
 import { traceIdOf } from '../../../../protocols/schema/trace.ts';
 import type { Logger } from '../../../base/lib/ports.ts';
@@ -89,7 +88,7 @@ export class Gateway {
   readonly #relays = new WeakMap<ClientConnection, ApiRelay>();
   readonly #origins = new Origins();
   readonly #stack = new DisposableStack();
-  #node: CacheLease = { validMs: 0, featureLevel: BASE_LEVEL, weights: new Map(), logsRequests: false };
+  #node: CacheLease = { validMs: 0, weights: new Map(), logsRequests: false };
   #secureContext: SecureContext | null = null;
   #wasCrowded = false;
 
@@ -117,7 +116,6 @@ export class Gateway {
       answers,
       accounts,
       reports,
-      node: () => this.#node,
     });
     this.#retries = remoteRetries(channel, clock);
     this.#responses = new OpenResponses({ ...dependencies, beforeCheck: () => answers.confirm() });
@@ -360,9 +358,7 @@ export class Gateway {
     const entry = isOversized(head, this.#settings.options) ? null : apiEntry(head);
     const renewal = entry === null ? undefined : this.#answers.confirm();
     if (renewal !== undefined) await renewal;
-    // Until all members support instances, the daemon executes each call of its own API as a durable run.
-    const isDirect = supports(this.#node.featureLevel, 'instances') || !head.url.startsWith('/functions/');
-    if (entry !== null && isDirect) return serve(entry, exchange, control);
+    if (entry !== null) return serve(entry, exchange, control);
     const caller = connection.endpoint?.identity.caller;
     const payer = caller
       ? { tenant: tenantOfCaller(caller), hasTarget: false }

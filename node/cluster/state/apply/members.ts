@@ -1,11 +1,7 @@
 /** Commands that change membership and the feature level. */
 
-import {
-  advertisedLevel,
-  BASE_LEVEL,
-  type Feature,
-  supports,
-} from '../../../../protocols/schema/features.ts';
+import { advertisedLevel, BASE_LEVEL } from '../../../../protocols/schema/features.ts';
+import { hasFeature, type ReplayedFeature } from '../levels.ts';
 import { outsideUsesOf } from '../outside-uses.ts';
 import { FULL, NOT_FOUND, OK, STALE } from '../results.ts';
 import { withRevisions } from '../revisions.ts';
@@ -53,8 +49,8 @@ export const MEMBER_HANDLERS = {
     const checked = new Set(command.members);
     if (command.level <= versions.featureLevel || members.all().some(({ id }) => !checked.has(id)))
       return STALE;
-    const reaches = (feature: Feature): boolean =>
-      !versions.supports(feature) && supports(command.level, feature);
+    const reaches = (feature: ReplayedFeature): boolean =>
+      !versions.supports(feature) && hasFeature(command.level, feature);
     if (reaches('runtimeVersions')) tasks.markEarly();
     const { featureLevel, foundedLevel } = versions;
     const revised = reaches('runtimeRevisions')
@@ -68,7 +64,7 @@ export const MEMBER_HANDLERS = {
     // A cluster created by the first release is at the base feature level, like a new cluster. It counts as new only
     // if it has never had a task.
     const isNew = versions.featureLevel === BASE_LEVEL && versions.counters.tasks === 0;
-    if (isNew && supports(command.level, 'buildProxy')) versions.foundedLevel = command.level;
+    if (isNew && hasFeature(command.level, 'buildProxy')) versions.foundedLevel = command.level;
     versions.featureLevel = command.level;
     return revised.length > 0 ? changed(state, 'tasks') : OK;
   },

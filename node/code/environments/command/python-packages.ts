@@ -63,7 +63,7 @@ export function installPythonPackages(job: BuildJob, command: CommandRequest, sh
     const added = namesIn(site).filter((each) => !before.has(each) && each !== '__pycache__');
     if (added.length === 0) return;
     if (command.launcher === undefined)
-      return warn('the Python packages that the command installed are not kept: add --runtime-revision 4');
+      return warn('the Python packages that the command installed are not kept: deploy the code again');
     const kept = join(command.treeDirectory, KEPT_DIRECTORY);
     for (const each of added) cpSync(join(site, each), join(kept, each), { recursive: true });
     keepCommands(added.map((each) => join(site, each, 'RECORD')).filter(existsSync), bin, join(kept, 'bin'));

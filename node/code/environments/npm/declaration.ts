@@ -75,7 +75,6 @@ export async function readNpmDeclaration(inputs: BuildInputs, entry: string): Pr
         `"dependencies" of ${source}`,
       ),
     );
-  if (packages.size > 1 || configs.length + sdk.length > 0) inputs.needsNewNodes = true;
   const common = {
     runtime: 'node',
     source,

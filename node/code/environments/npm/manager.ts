@@ -86,7 +86,6 @@ export async function chooseManager(inputs: BuildInputs, project: NodeProject): 
     specsIn(tableAt(table, 'patchedDependencies')),
   );
   for (const patch of patches) await inputs.require(join(root, 'package.json'), root, patch);
-  inputs.needsNewNodes = true;
   return { name: 'pnpm', version: pnpmVersionOf(json, path, lock && head) };
 }
 

@@ -70,7 +70,6 @@ export async function applySettings(
 async function applyPipConf(inputs: BuildInputs, reader: RequirementsReader, path: string): Promise<void> {
   const text = await inputs.text(path);
   if (text === null) return;
-  inputs.needsNewNodes = true;
   for (const [written, value] of ['global', 'install'].flatMap((section) => iniSection(text, section))) {
     const key = written.toLowerCase().replaceAll('_', '-');
     if (PIP_VALUES.includes(key))

@@ -81,7 +81,6 @@ async function findUndeclaredSdk(
   const sdk = (await isPresent('boto3')) ? null : await findPythonSdk(inputs.files, entry);
   if (sdk === null || (await isPresent(sdk.name))) return null;
   inputs.warn(sdkNotice([sdk.name], sdk.file, source));
-  inputs.needsNewNodes = true;
   return { file: sdk.file, fields: { sdk: sdk.name, ...(ofLayers.length > 0 && { ofLayers }) } };
 }
 
@@ -142,7 +141,6 @@ async function readRequirementsFiles(inputs: BuildInputs, directory: string): Pr
     // Apply the project's settings as "uv pip install" does. Options in the requirements file override them.
     const given = tableAt(await readToml(inputs, pyproject), 'tool', 'uv');
     settings = await applySettings(inputs, reader, { root: directory, source: pyproject, given });
-    if (Object.keys(settings).length + reader.result.options.length > 0) inputs.needsNewNodes = true;
     await reader.include(path, basename(path));
     reader.result.packages.sort();
     variants[match[1] ?? ''] = reader.result;

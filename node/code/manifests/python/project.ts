@@ -92,11 +92,6 @@ export async function readPyproject(inputs: BuildInputs, directory: string): Pro
     throw new DependencyError(
       `${source} has dynamic dependencies: list them in [project] or in requirements.txt`,
     );
-  const { sources, ...settings } = foreign.uv;
-  const isTranslated =
-    [foreign.dependencies, foreign.options, Object.keys({ ...sources, ...settings })].flat().length > 0;
-  if (isTranslated || workspace !== null || lock === 'pdm.lock' || lock === 'pylock.toml')
-    inputs.needsNewNodes = true;
   return assemble(inputs, source, declared, { lockFile: lock && join(root, lock), workspace, files });
 }
 
@@ -107,7 +102,6 @@ export async function readOtherFormats(
 ): Promise<PythonProject | null> {
   const [name] = await inputs.existing(directory, ['Pipfile', 'pylock.toml', 'Pipfile.lock']);
   if (name === undefined) return null;
-  inputs.needsNewNodes = true;
   const source = join(directory, name);
   if (name === 'pylock.toml')
     return assemble(inputs, source, fromPylock(source, await readToml(inputs, source)), {});

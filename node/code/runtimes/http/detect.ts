@@ -2,12 +2,11 @@
 import type { Handler, Runtime } from '../../../../protocols/schema/function.ts';
 import type { FunctionConfig } from '../../../../protocols/schema/function-config.ts';
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
-import { revisionHas } from '../../../../protocols/schema/runtime-revision.ts';
 import { LANGUAGE_IDS, parseRuntimeName } from '../../../../protocols/schema/runtime-version.ts';
 import type { BundleFiles } from '../../bundle/types.ts';
 import { readOwnProject, scriptsOf } from '../../manifests/python/own-project.ts';
 import { LANGUAGES } from '../registry.ts';
-import { findAtRoot, findInProject, wordsOf } from './start-file.ts';
+import { findInProject, wordsOf } from './start-file.ts';
 
 const NODE_LAUNCHERS = ['npm', 'npx'];
 const PACKAGE_MANAGERS: Readonly<Record<string, Runtime>> = {
@@ -55,7 +54,6 @@ function settingsProblem(config: FunctionConfig): string | null {
 export async function detectServer(
   files: BundleFiles,
   config: FunctionConfig,
-  revision: number,
 ): Promise<Outcome<Server | null, string>> {
   const problem = settingsProblem(config);
   if (problem !== null) return fail(problem);
@@ -68,18 +66,11 @@ export async function detectServer(
   const stated =
     words.map(languageOfProgram).find((id) => id !== undefined) ??
     LANGUAGE_IDS.find((id) => id === named) ??
-    (revisionHas(revision, 'platformConventions')
-      ? LANGUAGE_IDS.find((id) => words.some((word) => PACKAGE_MANAGERS[word] === id))
-      : undefined);
-  const knowsProjects = revisionHas(revision, 'virtualEnvironment');
-  const found = knowsProjects
-    ? await findInProject(files, words, stated && stated === 'python')
-    : findAtRoot(files, words);
+    LANGUAGE_IDS.find((id) => words.some((word) => PACKAGE_MANAGERS[word] === id));
+  const found = await findInProject(files, words, stated && stated === 'python');
   if (!found.ok) return found;
   const { started, file } = found.value;
-  const scripts = scriptsOf(
-    knowsProjects && started === undefined ? await readOwnProject(files, file) : null,
-  );
+  const scripts = scriptsOf(started === undefined ? await readOwnProject(files, file) : null);
   const language =
     stated ??
     languageOfFile(started ?? '') ??

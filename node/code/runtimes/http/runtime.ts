@@ -7,7 +7,6 @@ import { DEFAULT_GRACE_MS, type Handler } from '../../../../protocols/schema/fun
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import { LATEST_REVISION, revisionHas } from '../../../../protocols/schema/runtime-revision.ts';
 import { NODE_HEADER_LIMIT, protocolArguments } from '../command.ts';
-import { defaultNode } from '../javascript/included-node.ts';
 import { LAUNCHER, PROGRAM_DIRECTORY, programPath } from '../programs.ts';
 import type { Code, HandlerOptions, HandlerRuntime, Interpreter, SandboxCommand } from '../types.ts';
 
@@ -117,7 +116,7 @@ function siteCommand(
   { directory, fallback }: NonNullable<Handler['site']>,
 ): Outcome<SandboxCommand, string> {
   const site = [join(options.codeDirectory, directory), fallback ?? []].flat();
-  const node = defaultNode();
+  const node = process.execPath;
   const bridge = serverCommand(options, [node, SMALL_HEAP, programPath('site-program.cjs'), ...site]);
   return bridge.ok ? succeed({ ...bridge.value, readOnly: [PROGRAM_DIRECTORY, node] }) : bridge;
 }

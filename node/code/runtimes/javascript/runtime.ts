@@ -17,7 +17,6 @@ import {
 } from '../discovery.ts';
 import { programPath } from '../programs.ts';
 import type { Language, SearchPlaces } from '../types.ts';
-import { ownNodes } from './included-node.ts';
 import { outlineNode } from './outline.ts';
 
 const RELEASE = /^v(\d+)\.\d+\.\d+$/;
@@ -38,7 +37,7 @@ async function candidates(places: SearchPlaces): Promise<readonly string[]> {
     ...ofNvm.map((prefix) => join(prefix, 'bin/node')),
     ...ofFnm.map((prefix) => join(prefix, 'installation/bin/node')),
   ]);
-  return [...ownNodes(), ...others];
+  return [process.execPath, ...others];
 }
 
 /** The memory that a Node process needs besides its heap. */

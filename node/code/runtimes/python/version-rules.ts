@@ -3,7 +3,6 @@
 import { join } from 'node:path';
 import { parse } from 'smol-toml';
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
-import { REVISION_3_LACKS, revisionHas } from '../../../../protocols/schema/runtime-revision.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
 import { isSpecifier } from '../../../base/lib/version-range.ts';
 import { quoted } from '../../bundle/member.ts';
@@ -60,26 +59,18 @@ function readProject({ source, text }: Found): Rules {
       );
 }
 
-export async function versionRules(
-  files: BundleFiles,
-  entry: string,
-  hasSetting: boolean,
-  revision: number,
-): Promise<Rules> {
+export async function versionRules(files: BundleFiles, entry: string, hasSetting: boolean): Promise<Rules> {
   const find = (name: string) => (hasSetting ? null : findNearest(files, entry, name));
-  const ofHeroku = revisionHas(revision, 'platformConventions') ? await find('runtime.txt') : null;
+  const ofHeroku = await find('runtime.txt');
   // Other programs use that name too.
   const pin =
     (await find('.python-version')) ??
     (/^\s*(?:python-|pypy|\d+\.\d)/.test(ofHeroku?.text ?? '') ? ofHeroku : null);
   const kept = await findNearest(files, entry, KEPT_VERSION_FILE);
   const project = await findNearest(files, entry, 'pyproject.toml');
-  const pinned = pin && readPin(pin);
-  if (pinned?.ok === false && pin === ofHeroku)
-    return fail(`${pinned.error}; --runtime-revision 3 runs it without ${REVISION_3_LACKS}`);
   const rules: VersionRule[] = [];
   for (const read of [
-    pinned,
+    pin && readPin(pin),
     kept && readPin({ ...kept, source: 'the packages of its build' }),
     project && readProject(project),
   ]) {

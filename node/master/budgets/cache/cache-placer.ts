@@ -3,7 +3,6 @@
  * better. It also reviews the running functions in turn, because their traits are known only once they have worked.
  */
 import type { FunctionUse, WorkerReport } from '../../../../protocols/schema/budget.ts';
-import { supports } from '../../../../protocols/schema/features.ts';
 import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { backOff } from '../../../base/lib/back-off.ts';
 import { sumProcesses } from '../../../calls/host/budget.ts';
@@ -89,8 +88,7 @@ export class CachePlacer {
     const nowMs = clock.monotonicMs();
     uses.expire(nowMs, (taskId) => stateStore.task(taskId) !== undefined);
     uses.expireWorkers((id) => stateStore.blocks.get(id) !== undefined);
-    if (nodes.cpusByNode.size < 2 || !nodes.isSettled || !supports(stateStore.featureLevel, 'cacheMoves'))
-      return;
+    if (nodes.cpusByNode.size < 2 || !nodes.isSettled) return;
     const due = uses.taskIds.flatMap((taskId) => {
       const scaler = stateStore.blocks.ofTask(taskId).length > 0 ? scalerOf(taskId) : undefined;
       if (scaler === undefined) return [];

@@ -76,8 +76,6 @@ function newHistory(kind: Kind): History {
 
 export interface WorkerHealthDependencies
   extends Pick<FunctionScalerDependencies, 'nodes' | 'clock' | 'logger'> {
-  /** Whether all nodes report their workers. Otherwise a worker counts as steady unless its node cannot launch it. */
-  readonly isReported: () => boolean;
   /** The nodes that could run the worker, whether ejected or not. */
   readonly suitableNodes: (kind: Kind) => readonly NodeId[];
 }
@@ -170,15 +168,11 @@ export class WorkerHealth {
   }
 
   #reportOf(heard: Heard, node: NodeId): Report {
-    const { nodes, isReported, clock } = this.#deps;
+    const { nodes, clock } = this.#deps;
     const nowMs = clock.monotonicMs();
     // The workers of a silent node are replaced when it counts as lost.
     if (nodes.of(node).silentMs > 0) Object.assign(heard, { report: NO_REPORT, atMs: nowMs });
-    const isFresh = nowMs - heard.atMs < UNREPORTED_MS;
-    if (isReported()) return isFresh ? heard.report : stuck('its node does not report it');
-    if (isFresh && heard.report.isStuck) return heard.report;
-    Object.assign(heard, { report: NO_REPORT, atMs: nowMs, steadyAfter: 0 });
-    return { ...NO_REPORT, upMs: WORKER_RECOVERED_MS };
+    return nowMs - heard.atMs < UNREPORTED_MS ? heard.report : stuck('its node does not report it');
   }
 
   #eject(node: NodeId, kind: Kind, { reason }: Report): boolean {

@@ -5,7 +5,6 @@
  */
 
 import type { BudgetBlock, WorkerReport } from '../../../../protocols/schema/budget.ts';
-import { supports } from '../../../../protocols/schema/features.ts';
 import type { Problem } from '../../../../protocols/schema/problem.ts';
 import { WORKER_GRACE_MS } from '../../../../protocols/schema/process-types.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
@@ -80,7 +79,6 @@ export class WorkerScaler {
     this.departures = new WorkerDepartures({ ...dependencies, hasRoom });
     this.health = new WorkerHealth({
       ...dependencies,
-      isReported: () => this.#isReported,
       suitableNodes: (kind) => this.#placer.withRoom(kind).map(({ node }) => node),
     });
   }
@@ -113,7 +111,7 @@ export class WorkerScaler {
   }
 
   problems(): Problem[] {
-    return workerProblems(this.statuses(), this.#isReported);
+    return workerProblems(this.statuses());
   }
 
   forgetTasks(): void {
@@ -151,10 +149,6 @@ export class WorkerScaler {
     this.health.retain(ids, kinds);
     this.departures.retain(reviewed);
     this.#spreadNext(ids);
-  }
-
-  get #isReported(): boolean {
-    return supports(this.#deps.stateStore.featureLevel, 'workHealth');
   }
 
   #circumstancesOf(kind: Kind, blocks: readonly BudgetBlock[]): Circumstances {
@@ -228,7 +222,7 @@ export class WorkerScaler {
       workers.map((each) => (held.includes(each) ? { ...each, mustLeave: false } : each)),
     );
     for (const { block } of stop) this.#stop(block);
-    for (const { block, condition } of this.#isReported ? workers : [])
+    for (const { block, condition } of workers)
       if (condition === 'steady' && !block.isProven) void this.#deps.ledger.update(block, { isProven: true });
     const isUntried = current.length === 0 && !isGrowing && (obstacle === null || hasLasted);
     const isHopeless = current.some(({ remedy }) => remedy === 'none') || (isFailing && isUntried);

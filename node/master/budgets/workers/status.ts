@@ -1,9 +1,7 @@
 /** Summarizes the workers of a process type for users. Pure. */
 
-import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
 import { ofFunction, type Problem } from '../../../../protocols/schema/problem.ts';
 import { plural } from '../../../base/lib/format.ts';
-import { requireFeature } from '../../cluster/feature-level.ts';
 import { type Group, type Kind, scaleOf } from './groups.ts';
 import type { Verdict } from './health.ts';
 import type { PlannedWorker } from './plan.ts';
@@ -57,19 +55,10 @@ export function statusOf(
   };
 }
 
-/** Fails with CONFLICT while nodes do not report their workers, because every placed one then counts as running. */
-export function checkedStatuses(
-  statuses: readonly WorkerStatus[],
-  cluster: Parameters<typeof requireFeature>[1],
-): Answer<readonly WorkerStatus[]> {
-  const reported = requireFeature('workHealth', cluster);
-  return reported.ok || statuses.length === 0 ? succeed(statuses) : reported;
-}
-
 /** Returns a problem for each process type that something keeps from its scale, and a remark while it starts. */
-export function workerProblems(statuses: readonly WorkerStatus[], isReported: boolean): Problem[] {
+export function workerProblems(statuses: readonly WorkerStatus[]): Problem[] {
   return statuses.flatMap(({ task, type, running, wanted, failing, reason }) => {
-    const counts = `${running} of ${plural(wanted, 'worker')} of type ${type} ${isReported ? 'running' : 'placed'}`;
+    const counts = `${running} of ${plural(wanted, 'worker')} of type ${type} running`;
     if (reason === null && failing === 0)
       return running < wanted ? ofFunction('workers-starting', task, counts) : [];
     const details = `${counts}${failing > 0 ? `, ${failing} in a crash loop` : ''}${reason === null ? '' : `; ${reason}`}`;

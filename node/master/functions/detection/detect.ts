@@ -2,7 +2,6 @@
 
 import { CONFIG_FILE, type FunctionConfig, PROCFILE } from '../../../../protocols/schema/function-config.ts';
 import { type ApiFailure, fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
-import { revisionHas } from '../../../../protocols/schema/runtime-revision.ts';
 import type { BundleFiles } from '../../../code/bundle/types.ts';
 import { Project, textsOf } from '../../../code/plans/project.ts';
 import { fetchBuildOf } from '../../../code/platforms/find.ts';
@@ -22,8 +21,6 @@ import type { Found } from './handler-candidates.ts';
 import { type Previous, returnNotes, withPreviousFirst } from './previous-start.ts';
 
 export interface DetectOptions {
-  /** The version's runtime revision, unless the settings select one. */
-  readonly revision: number;
   /** The settings of the request, without those of fsched.json. */
   readonly overrides: FunctionConfig;
   /**
@@ -58,12 +55,7 @@ function isLastResort({ candidates: [only, ...others], problem }: Found, previou
 }
 
 /** The project with those settings that do not name its start. */
-function subjectOf(
-  files: BundleFiles,
-  settings: FunctionConfig,
-  revision: number,
-  bytes: Uint8Array | null,
-): Subject {
+function subjectOf(files: BundleFiles, settings: FunctionConfig, bytes: Uint8Array | null): Subject {
   const {
     handler: _h,
     entry: _e,
@@ -74,8 +66,8 @@ function subjectOf(
     fetch: _f,
     ...config
   } = settings;
-  const procfile = bytes && revisionHas(revision, 'procfile') ? withProcfile(config, bytes, revision) : null;
-  return { project: new Project(files, config.environment), config, revision, procfile };
+  const procfile = bytes && withProcfile(config, bytes);
+  return { project: new Project(files, config.environment), config, procfile };
 }
 
 function formerCodeIn({ paths }: BundleFiles, previous: Previous | undefined): string | undefined {
@@ -91,12 +83,8 @@ function givenIn(config: FunctionConfig, source: string): Candidate[] {
 }
 
 /** Returns the ranked candidates of a new function, whose settings are those of its fsched.json. */
-export async function candidatesOf(
-  files: BundleFiles,
-  config: FunctionConfig,
-  revision: number,
-): Promise<Candidate[]> {
-  const subject = subjectOf(files, config, revision, await files.read(PROCFILE, MAX_PROCFILE_BYTES + 1));
+export async function candidatesOf(files: BundleFiles, config: FunctionConfig): Promise<Candidate[]> {
+  const subject = subjectOf(files, config, await files.read(PROCFILE, MAX_PROCFILE_BYTES + 1));
   return [...givenIn(config, CONFIG_FILE), ...(await gather(subject, false)).candidates];
 }
 
@@ -104,12 +92,11 @@ export async function candidatesOf(
 export async function detect(
   files: BundleFiles,
   config: FunctionConfig,
-  { revision: implied, overrides, stage, previous }: DetectOptions,
+  { overrides, stage, previous }: DetectOptions,
 ): Promise<Outcome<Detection, string | ApiFailure>> {
-  const revision = config.runtime_revision ?? implied;
   const bytes = stage === 'source' ? await files.read(PROCFILE, MAX_PROCFILE_BYTES + 1) : null;
   const plain: Configured = { config, notes: [], derived: [] };
-  const subject = subjectOf(files, config, revision, bytes);
+  const subject = subjectOf(files, config, bytes);
   const { procfile } = subject;
   const [given] = givenIn(config, kindOf(overrides) === undefined ? CONFIG_FILE : 'a flag');
   if (given !== undefined) {
@@ -146,16 +133,9 @@ export async function detect(
   const chosen = leaders.length === 1 && leaders[0]?.kind !== 'image' ? leaders[0] : undefined;
 
   const skipsProcfile = chosen?.kind === 'handler' && !prefersProcfile(config);
-  const reason =
-    procfile === null
-      ? `this version has runtime revision ${revision}, and that file needs --runtime-revision 3 or later`
-      : `the code has the handler ${chosen?.settings.handler ?? chosen?.source}`;
+  const reason = `the code has the handler ${chosen?.settings.handler ?? chosen?.source}`;
   const base =
-    bytes === null
-      ? succeed(plain)
-      : procfile === null || skipsProcfile
-        ? succeed(unusedProcfile(config, reason))
-        : procfile;
+    procfile === null ? succeed(plain) : skipsProcfile ? succeed(unusedProcfile(config, reason)) : procfile;
   if (!base.ok) return base;
 
   // A given build command may make the handler.

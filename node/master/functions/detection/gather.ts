@@ -2,7 +2,6 @@
 
 import { type FunctionConfig, PROCFILE } from '../../../../protocols/schema/function-config.ts';
 import type { Outcome } from '../../../../protocols/schema/outcome.ts';
-import { revisionHas } from '../../../../protocols/schema/runtime-revision.ts';
 import { DOCKERFILES } from '../../../code/plans/dockerfile.ts';
 import { foreignProblem } from '../../../code/plans/foreign-functions.ts';
 import { otherStarts } from '../../../code/plans/other-starts.ts';
@@ -19,7 +18,6 @@ import { type Found, handlerCandidates } from './handler-candidates.ts';
 export interface Subject {
   readonly project: Project;
   readonly config: FunctionConfig;
-  readonly revision: number;
   /** The settings with those of the Procfile, or why that file is invalid. Null if it is not read. */
   readonly procfile: Outcome<Configured, string> | null;
   /** The file that the previous version ran, if it is still there. A site must not publish it by a guess. */
@@ -49,7 +47,7 @@ const isLive = ({ doubt }: Candidate): boolean => doubt === undefined;
 
 /** The candidate that runs the commands of a Procfile, or only the workers that the settings name. */
 async function withCommands(
-  { project, revision }: Subject,
+  { project }: Subject,
   { serve, processes = {} }: FunctionConfig,
   origin: Pick<Candidate, 'evidence' | 'source' | 'doubt'>,
 ): Promise<Candidate> {
@@ -58,7 +56,7 @@ async function withCommands(
     ...origin,
     kind: serve === undefined ? 'workers' : 'server',
     settings: serve === undefined ? {} : { serve },
-    ...(revisionHas(revision, 'platformConventions') && (await planBuild(project, commands))),
+    ...(await planBuild(project, commands)),
   };
 }
 
@@ -173,9 +171,7 @@ export async function gather(subject: Subject, onlyHandlers: boolean): Promise<F
   const web = [...servers, ...(await siteCandidates(subject, hasBackEnd))];
   // The start script of a project with only workers usually starts one of them.
   const isDeclared = idle !== undefined || (config.scale !== undefined && project.has(PROCFILE));
-  const ofCalls = revisionHas(subject.revision, 'platformConventions')
-    ? await withFetchCandidates(project, own.candidates)
-    : own.candidates;
+  const ofCalls = await withFetchCandidates(project, own.candidates);
   const needsFetch = !mayHaveOnlyWorkers(config) && ofCalls.some(({ kind }) => kind === 'fetch');
   const hasWorkers =
     config.scale !== undefined && procfile === null && !needsFetch && (isDeclared || problem === undefined);

@@ -16,7 +16,7 @@ export class OfferCounts {
     if (isEnforced) this.enforced += by;
     if (cores < cpus) this.smt += by;
     if (cpus - freeCpus < cores) this.idleCore += by;
-    const canYield = yielding > 0 || (sharing > 0 && domain.reclaimsAllWays === true);
+    const canYield = yielding + sharing > 0;
     if (freeCpus > 0 && (canYield || onlyCountsWays(domain))) this.reclaimable += by;
   }
 }

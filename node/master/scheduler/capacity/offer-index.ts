@@ -30,9 +30,7 @@ interface Bucket extends CacheGeometry, Pick<DomainOffer, 'minWays'> {
   size: number;
   /** The offers as seen by a run that needs its own partition, indexed by free ways. */
   readonly own: Level[];
-  /**
-   * The offers as seen by a run that joins the shared pool, indexed by the cache ways that are free after it joins.
-   */
+  /** The offers as seen by a run that joins the shared pool, indexed by the cache ways that are free after it joins. */
   readonly sharing: Level[];
 }
 
@@ -308,13 +306,7 @@ const belongsOn = (
   bucket.reservedWays === reservedWays &&
   bucket.minWays === minWays;
 
-const hasCapacity = ({
-  freeCpus,
-  freeWays,
-  sharing = 0,
-  yielding = 0,
-  sharesPartitions = false,
-}: DomainOffer): boolean => freeCpus > 0 && (sharesPartitions || freeWays + sharing + yielding > 0);
+const hasCapacity = ({ freeCpus }: DomainOffer): boolean => freeCpus > 0;
 
 function levelOf(levels: Level[], free: number): Level {
   while (levels.length <= free) levels.push(new Level());

@@ -8,7 +8,6 @@
 
 import type { CacheGeometry } from '../../../../predictor/types.ts';
 import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
-import { advertisedLevel, supports } from '../../../../protocols/schema/features.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
 import {
   type Allocated,
@@ -49,16 +48,6 @@ export interface DomainOffer extends CacheGeometry {
    * @default any number
    */
   readonly partitions?: number | undefined;
-  /**
-   * Whether any number of best-effort runs can share the domain's partitions.
-   * @default false
-   */
-  readonly sharesPartitions?: boolean;
-  /**
-   * Whether a guaranteed run can reclaim all ways of best-effort runs. Older nodes keep the pool and minimal masks.
-   * @default false
-   */
-  readonly reclaimsAllWays?: boolean;
   /**
    * The number of guaranteed runs that have their own cache partition.
    * @default 0
@@ -193,8 +182,6 @@ export function offersOf(
           partitions,
           isEnforced: notice.enforcement === 'enforced',
           isPartitioned: notice.enforcement !== 'unenforced',
-          sharesPartitions: supports(advertisedLevel(notice), 'cachePlacement'),
-          reclaimsAllWays: notice.reclaimsAllWays === true,
           excessWays: Math.max(0, allocatedWays(here, minWays) - ways),
           dedicated: here.runs - here.sharing - here.yielding,
           sharing: here.sharing,
@@ -272,20 +259,15 @@ export const rangeOn = (cache: CacheGeometry, demand: WayDemand): WayRange =>
 export const openWaysOf = ({ openWays, freeWays }: DomainOffer): number => openWays ?? freeWays;
 
 /** The ways that one more run can own once best-effort runs have yielded. */
-export function obtainableWays(domain: DomainOffer): number {
-  const { reclaimsAllWays, sharing = 0, minWays = 1 } = domain;
-  return (
-    openWaysOf(domain) + (reclaimsAllWays ? poolWays(sharing, minWays) : -bestEffortHolders(domain) * minWays)
-  );
-}
+export const obtainableWays = (domain: DomainOffer): number =>
+  openWaysOf(domain) + poolWays(domain.sharing ?? 0, domain.minWays ?? 1);
 
 /** The most partitions that best-effort runs hold on the domain. Each such partition retains a CLOSID. */
-const bestEffortHolders = ({ yielding = 0, sharesPartitions, partitions }: DomainOffer): number =>
-  sharesPartitions ? Math.min(yielding, bestEffortPartitions(partitions)) : yielding;
+const bestEffortHolders = ({ yielding = 0, partitions }: DomainOffer): number =>
+  Math.min(yielding, bestEffortPartitions(partitions));
 
 /** Whether the domain counts ways without partitioning the cache, and lets any number of runs exceed that count. */
-export const onlyCountsWays = ({ isPartitioned, sharesPartitions }: DomainOffer): boolean =>
-  isPartitioned === false && sharesPartitions === true;
+export const onlyCountsWays = ({ isPartitioned }: DomainOffer): boolean => isPartitioned === false;
 
 export const hasFreeClosid = (domain: DomainOffer): boolean =>
   domain.partitions === undefined || (domain.dedicated ?? 0) + bestEffortHolders(domain) < domain.partitions;

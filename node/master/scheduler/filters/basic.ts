@@ -58,9 +58,7 @@ const waysKey = (domain: DomainOffer): string => `${keyOf(domain)} ways`;
  */
 export function reservationKey(demand: Demand, domain: DomainOffer): string {
   const needsOnlyWays = !isBestEffort(demand) && !isAlone(demand) && demand.needs === undefined;
-  return needsOnlyWays && domain.sharesPartitions && (domain.dedicated ?? 0) > 0
-    ? waysKey(domain)
-    : keyOf(domain);
+  return needsOnlyWays && (domain.dedicated ?? 0) > 0 ? waysKey(domain) : keyOf(domain);
 }
 
 export const starvation: Filter = {

@@ -6,12 +6,10 @@
 
 import { hash } from 'node:crypto';
 import pMap from 'p-map';
-import { supports } from '../../../../protocols/schema/features.ts';
 import {
   codesOf,
   keyOfProblem,
   keyOfSubject,
-  NEWER_KINDS,
   type Problem,
   type ReportedProblem,
 } from '../../../../protocols/schema/problem.ts';
@@ -36,7 +34,7 @@ const COMMITS = 16;
 const WITHOUT_CAUSE = 'the receiver did not take the message with its cause';
 
 export interface ProblemNotifierDependencies {
-  readonly stateStore: Pick<StateStore, 'webhooks' | 'featureLevel'>;
+  readonly stateStore: Pick<StateStore, 'webhooks'>;
   /** Brings `problems` up to date. */
   readonly search: () => Promise<void>;
   readonly problems: () => readonly Problem[];
@@ -60,13 +58,6 @@ interface Memory {
   failed: readonly string[];
   /** What it was told beyond the room in the log, by `keyOfSubject`. */
   readonly unrecorded: Map<string, ReportedProblem>;
-}
-
-/** Returns a problem as the log can record it, if it can. */
-function storable(problem: Problem, featureLevel: number): Problem[] {
-  if (supports(featureLevel, 'problemCodes')) return [problem];
-  const { id: _, ...subject } = problem.subject;
-  return NEWER_KINDS.some((kind) => kind === subject.kind) ? [] : [{ ...problem, subject }];
 }
 
 export class ProblemNotifier {
@@ -115,11 +106,7 @@ export class ProblemNotifier {
       const reported = webhooks
         .flatMap(({ id }) => [...this.#knownBy(id).values()])
         .flatMap((each) => codesOf(each).map((code) => keyOfProblem({ code, subject: each.subject })));
-      this.#tracker.observe(
-        problems().flatMap((each) => storable(each, stateStore.featureLevel)),
-        clock.monotonicMs(),
-        new Set(reported),
-      );
+      this.#tracker.observe(problems(), clock.monotonicMs(), new Set(reported));
       for (const { id, events } of webhooks) if (events === 'problems') void this.#serve(id);
     } catch (err) {
       if (this.#cancel !== null) logger.warn({ err }, 'the search for problems failed');

@@ -12,10 +12,8 @@ import type { NodeStatusCache } from '../../../cluster/membership/node-status-ca
 import { useOfTrigger } from '../../../cluster/state/outside-uses.ts';
 import { limitRefusal } from '../../access/cluster-limits.ts';
 import { type SecretService, STALE_KEY } from '../../access/secret-service.ts';
-import { requireFeature } from '../../cluster/feature-level.ts';
 import { resolveFunction, unknownName } from '../../names.ts';
 import { type Propose, unavailable } from '../../propose.ts';
-import { requireOptions } from '../../runs/option-checks.ts';
 import { type ConsumerDependencies, type ConsumerStatus, QueueConsumer } from './consumer.ts';
 
 export interface TriggerRequest {
@@ -105,11 +103,6 @@ export class TriggerService {
 
   #validate(settings: TriggerSettings): Answer<unknown> {
     const { stateStore } = this.#deps;
-    for (const gate of [
-      requireFeature('triggers', this.#deps),
-      requireOptions(settings.options ?? {}, this.#deps),
-    ])
-      if (!gate.ok) return gate;
     const existing = stateStore.triggers.named(settings);
     if (
       stateStore.eventSources.named(settings) ||

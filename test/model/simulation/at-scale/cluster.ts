@@ -249,7 +249,6 @@ export class Cluster {
         publishDigest: () => {},
         sendHeartbeat: () => false,
       },
-      hasHeartbeats: () => false,
     });
     this.#gossipers.set(machine.options.id, gossiper);
     gossiper.start();

@@ -418,8 +418,8 @@ describe('other commands', () => {
       ['task', 'show'],
       ['token', 'revoke'],
       ['token', 'rotate'],
-      ['workers', 'remove'],
-      ['members', 'transfer'],
+      ['node', 'remove'],
+      ['node', 'transfer'],
       ['drain'],
     ]) {
       const { exitCode, stderr, seen } = await fsched([...command, ''], answers);
@@ -442,10 +442,10 @@ describe('other commands', () => {
     };
     assert.equal((await fsched(['cancel', 'run123'], answers)).stdout, 'run run123 is cancelled\n');
     assert.match(
-      (await fsched(['workers', 'remove', 'beta'], answers)).stdout,
+      (await fsched(['node', 'remove', 'beta'], answers)).stdout,
       /^beta .* was removed from the cluster/,
     );
-    assert.equal((await fsched(['workers', 'remove', 'nobody'], answers)).exitCode, 6);
+    assert.equal((await fsched(['node', 'remove', 'nobody'], answers)).exitCode, 6);
   });
 
   test('drain waits for runs and for the next master, and says whether the node can be stopped', async () => {
@@ -503,10 +503,10 @@ describe('other commands', () => {
       'GET /cluster': [200, { ...cluster, master, term }],
       'POST /cluster/master/transfer': [202, { to: beta?.id, term: 3 }],
     });
-    const done = await fsched(['members', 'transfer', 'beta'], answers(beta?.id, 4));
+    const done = await fsched(['node', 'transfer', 'beta'], answers(beta?.id, 4));
     assert.equal(done.stdout, 'beta is master now, in term 4\n');
     assert.deepEqual(JSON.parse(String(done.seen.at(-2)?.body)), { to: beta?.id });
-    const failed = await fsched(['members', 'transfer'], answers(alpha?.id, 3));
+    const failed = await fsched(['node', 'transfer'], answers(alpha?.id, 3));
     assert.equal(failed.exitCode, 7);
     assert.match(failed.stderr, /beta .*\bnot\b.*alpha .*master/);
   });

@@ -33,11 +33,6 @@ async function logsOfCall(...pages: object[]) {
   return { queries, texts: stdout.match(/\w+$/gm), stderr };
 }
 
-test('a log query for one call uses only parameters that an older node knows', async () => {
-  const { queries, texts } = await logsOfCall(page('only'));
-  assert.deepEqual([queries, texts], [[{ request_id: 'abc' }], ['only']]);
-});
-
 test("a call's logs that span several pages are read from the oldest page, with a note for each gap", async () => {
   const gaps = [{ node: 'n7', reason: 'dropped', at, count: 4321 }];
   const { queries, texts, stderr } = await logsOfCall(

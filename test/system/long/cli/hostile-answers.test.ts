@@ -121,7 +121,7 @@ const COMMANDS = [
   'status',
   'top --once',
   'peers',
-  'workers',
+  'peers',
   'workers add 192.0.2.1',
   'workers remove alpha',
   'capacity',

@@ -34,13 +34,6 @@ test('stats reports whether calls got their guaranteed cache ways, and does not 
   assert.match(missed, /^protection +exclusive ways for 5 of 10 .*3/m);
 });
 
-test('stats reads the response of an older node', async () => {
-  const shown = await stats({ instances: [released] });
-  assert.match(shown, /^aa112233 .* - +6 +- +-$/m);
-  assert.doesNotMatch(shown, /protection/);
-  assert.match(shown, /^time per call +unknown/m);
-});
-
 test('instances shows the finished calls, and those in progress if an instance has several', async () => {
   const listed = async (changes: object): Promise<string> => {
     await using node = await FakeNode.start({

@@ -50,20 +50,3 @@ test('a webhook is deleted by name', async () => {
   assert.equal((await webhookCommand(['delete', 'ci'], answers)).stdout, 'webhook ci deleted\n');
   assert.equal((await webhookCommand(['delete', 'none'], answers)).exitCode, 6);
 });
-
-test('webhook commands refuse --tenant if an older master would ignore it', async () => {
-  const file = join(folder, 'tenant-secret');
-  await writeFile(file, 'MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw');
-  for (const args of [
-    ['add', 'ci', webhook.url, '--secret-file', file],
-    ['delete', 'ci'],
-  ]) {
-    const { exitCode, stderr, seen } = await webhookCommand([...args, '--tenant', 'red'], {});
-    assert.equal(exitCode, 5);
-    assert.match(stderr, /cannot .*webhook .*tenant red/);
-    assert.deepEqual(
-      seen.filter(({ request }) => !request.startsWith('GET')),
-      [],
-    );
-  }
-});

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { withSupportedSettings } from '../../../../cli/projects/deploy/reconcile.ts';
-import { planOf, read, serverless } from './read.ts';
+import { read, serverless } from './read.ts';
 import { arn, lambda, ref, resource, samFunction, template } from './templates.ts';
 
 const QUEUE = 'arn:aws:sqs:eu-west-1:111122223333:dead';
@@ -137,24 +136,6 @@ test('the Serverless Framework names a destination by its key, by an ARN or by a
   assert.match(
     outcomeOf(service('destinations: {onFailure: typo}')).listed.join(),
     /onFailure: .*no function/,
-  );
-});
-
-test('a cluster that is being upgraded gets the project without these settings, and a warning', async () => {
-  const plan = planOf(sam({ EventInvokeConfig: { MaximumRetryAttempts: 0 } }));
-  const at = async (feature_level: number) => {
-    const warnings: string[] = [];
-    const client = { get: async () => Object({ feature_level }) };
-    const { config } =
-      (await withSupportedSettings(client, plan, (text) => warnings.push(text))).functions[0] ?? {};
-    return [config?.event_retries, config?.runtime, warnings.length];
-  };
-  assert.deepEqual(
-    [await at(6), await at(5)],
-    [
-      [0, 'python3.13', 0],
-      [undefined, 'python3.13', 1],
-    ],
   );
 });
 

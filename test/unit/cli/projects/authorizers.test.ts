@@ -5,7 +5,6 @@ import { describePlan, eventFieldsOf } from '../../../../cli/projects/deploy/pla
 import { Reading } from '../../../../cli/projects/reading/reading.ts';
 import { Section } from '../../../../cli/projects/reading/section.ts';
 import { routeKeyOf } from '../../../../protocols/schema/route-set.ts';
-import { deployed } from './fake-cluster.ts';
 import { inputsOf, planOf, read, refusal } from './read.ts';
 
 const POOL_ARN = 'arn:aws:cognito-idp:eu-west-1:123456789012:userpool/eu-west-1_Abc';
@@ -578,15 +577,6 @@ describe('fsched.json', () => {
       eventFieldsOf(planOf(project({ authorizer: 'own' }, { own }), options)).http?.authorizers,
       [{ name: 'own', ...own, function_name: 'check@live' }],
     );
-  });
-
-  test('below feature level 5, the routes are deployed without their authorizers, and a warning says so', async () => {
-    const files = { 'fsched.json': project({ authorizer: 'login', scopes: ['a'] }, { login }), 'app.py': '' };
-    const route = { method: 'ANY', path: '/', function_name: 'fn', payload: '2.0', access: 'token' };
-    const old = await deployed(files, { level: 4 });
-    assert.deepEqual(old.project?.http, { routes: [route] });
-    assert.match(old.stderr, /warning: .*need an fsched token: login/);
-    assert.equal((await deployed(files)).project?.http?.routes[0]?.authorizer, 'login');
   });
 
   for (const [route, authorizers, message] of [

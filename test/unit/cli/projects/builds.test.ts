@@ -3,7 +3,6 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { buildCommand, runsMake } from '../../../../cli/projects/packaging/build-script.ts';
 import { buildSettingOf, bundleCode } from '../../../../cli/projects/packaging/bundles.ts';
 import { layerBuildOf } from '../../../../cli/projects/packaging/layer-builds.ts';
 import { gradleRecipe, mavenRecipe } from '../../../../cli/projects/packaging/recipes.ts';
@@ -172,7 +171,6 @@ test('a Makefile runs in the directories that Metadata names, and only its artif
   execFileSync('sh', ['-c', command], { cwd: tree });
   assert.deepEqual(readdirSync(tree).sort(), ['.made', 'fsched.json']);
   assert.equal(readFileSync(join(tree, '.made'), 'utf8'), 'here top');
-  assert.equal(buildSettingOf(code, project, { isOldCluster: true }), undefined);
 });
 
 test('a Java build collects classes for a function, jars for a layer, or the named artifact', () => {
@@ -296,18 +294,4 @@ test('a Maven project that stands alone gets a recipe if it is a server', () => 
 test('a build cannot reach outside its directory by an absolute path', () => {
   const text = template('provided.al2', 'BuildMethod: makefile, ContextPath: /other');
   assert.throws(() => built(text, { '/other/Makefile': '' }), refusal(/name them by relative paths/));
-});
-
-test('only a generated command with make counts as having run a Makefile', () => {
-  const commandWith = (tool: string) =>
-    buildCommand({
-      layers: [],
-      own: undefined,
-      recipe: { title: '', root: '.', patterns: [], script: '', tools: [tool] },
-    });
-  assert.deepEqual([commandWith('make'), commandWith('go'), 'command -v make && make'].map(runsMake), [
-    true,
-    false,
-    false,
-  ]);
 });

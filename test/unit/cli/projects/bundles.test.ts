@@ -122,7 +122,7 @@ test('code that cannot be packed is refused by name, with or without generated f
   }
 });
 
-test('zipped layers are searched for extensions, and an old cluster gets only their packages', async () => {
+test('zipped layers are searched for extensions', async () => {
   using root = scratch({
     'src/app.py': '',
     'a.zip': storedZip({ 'python/a.py': 'a', 'extensions/agent': 'x' }),
@@ -136,7 +136,4 @@ test('zipped layers are searched for extensions, and an old cluster gets only th
     findings.flat().map(({ path }) => path),
     ['a.zip (/opt/extensions)'],
   );
-  const project = { root: root.path, file: 'a.yaml' };
-  const archive = await bundleCode({ ...CODE, layers }, project, root.at('output'), { isOldCluster: true });
-  assert.deepEqual(contentsOf(archive), { 'app.py': '', 'a.py': 'a', 'b.py': 'b' });
 });

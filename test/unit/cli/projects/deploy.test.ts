@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { gunzipSync } from 'node:zlib';
 import { EXIT } from '../../../../cli/exit-codes.ts';
 import { answersOf, flagFor } from '../../../../cli/projects/deploy/questions.ts';
 import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
@@ -222,25 +221,6 @@ test('an image is sent by its name, and an image archive is uploaded', async () 
   assert.deepEqual([steps, error?.exitCode], [[], EXIT.USAGE]);
 });
 
-test('below feature level 5, layers are copied into the code and nothing is built', async () => {
-  const layer = '  L: {Type: AWS::Serverless::LayerVersion, Properties: {ContentUri: l}}';
-  const files = {
-    'template.yaml': sam(['CodeUri: src', 'Layers: [!Ref L]'], layer),
-    'src/app.py': '',
-    'l/python/m.py': '',
-  };
-  for (const level of [4, 5]) {
-    const { uploads, stderr } = await deployed(files, { level });
-    const hasLayer = gunzipSync(uploads[0] ?? '').includes('python/m.py');
-    assert.deepEqual([hasLayer, stderr.includes('upgraded')], [level === 5, level === 4]);
-  }
-  const unbuilt = { 'template.yaml': sam(['CodeUri: target/a.jar']), 'pom.xml': '' };
-  assert.match((await deployed(unbuilt, { level: 4 })).error?.message ?? '', /target\/a\.jar.*upgrade/);
-  assert.match((await deployed(unbuilt)).project?.functions[0]?.build ?? '', /mvn/);
-  const shown = await deployed(files, { flags: { dryRun: true } });
-  assert.match(shown.stdout, /layer +l\n/);
-});
-
 test('answers come from flags, and a secret from a file without its final line break', async () => {
   using directory = scratch({ secret: 'a b\r\n', empty: '\n' });
   const secretParam = (name: string) => ({ secretParam: [`S=${join(directory.path, name)}`] });
@@ -276,7 +256,7 @@ test('a project file that is too large, invalid or without functions is refused'
   }
 });
 
-test('triggers are sent from feature level 5, and below it are left out with a warning', async () => {
+test('triggers are sent, and those that the project loses are named', async () => {
   const triggers = {
     jobs: { sqs: { queue_url: 'http://sqs.test/jobs' } },
     mail: { sqs: { queue_url: 'http://sqs.test/mail' } },
@@ -291,10 +271,6 @@ test('triggers are sent from feature level 5, and below it are left out with a w
     ['jobs', 'mail'],
   );
   assert.match(current.stderr, /triggers: jobs, mail\n.*removed triggers: old\n/);
-  const { project, stderr, error } = await deployed(files, { level: 4 });
-  assert.deepEqual([error, project?.event_sources], [undefined, undefined]);
-  assert.match(stderr, /left out: jobs, mail/);
-  assert.doesNotMatch(stderr, /triggers:/);
 });
 
 test('a deploy that forgets the queue of a running trigger uploads nothing', async () => {
@@ -363,7 +339,6 @@ test("a plain function that cannot run does not stop SAM's functions, unless it 
     deployed(files('python3.12'), { only: 'shop-plain', refusal: [422, { code: 'UNPROCESSABLE', ...body }] });
   for (const { stdout, stderr } of [
     await failing({ message: 'no node', function_name: 'shop-plain' }),
-    await failing({ message: 'nothing was deployed because of shop-plain: no node' }),
     await deployed(files('nodejs18.x')),
     await deployed(files('python3.12'), refusing),
   ]) {
@@ -388,31 +363,6 @@ test('the JSON result names open routes and removed triggers', async () => {
     triggers: [{ name: 'old', project: 'shop', tenant: 'acme' }],
   });
   assert.deepEqual(JSON.parse(stdout).warnings, ['removed triggers: old', 'of-project']);
-});
-
-test('without the scope operate, an existing project deploys without unused new aliases and triggers', async () => {
-  const files = (line: string) => ({
-    'template.yaml': sam(['InlineCode: pass', 'AutoPublishAlias: live', line]),
-  });
-  const kafka = files(
-    'Events: {K: {Type: SelfManagedKafka, Properties: {Topics: [a], KafkaBootstrapServers: ["127.0.0.1:1"]}}}',
-  );
-  const existing = { triggers: [], aliases: [{ reference: 'other@live' }] };
-  const { stdout, stderr } = await deployed(kafka, existing);
-  assert.equal(stdout, 'shop-fn@7\n');
-  assert.match(stderr, /warning: .*left out: shop-fn@live, shop-fn-k/);
-  for (const { error } of [
-    await deployed(kafka, { aliases: [] }),
-    await deployed(kafka, { ...existing, scope: 'operate' }),
-    await deployed(kafka, { ...existing, aliases: [{ reference: 'shop-fn@live' }] }),
-    await deployed(kafka, {
-      ...existing,
-      triggers: [{ name: 'shop-fn-k', project: 'shop', tenant: 'acme' }],
-    }),
-    await deployed(files('Events: {All: {Type: HttpApi}}'), existing),
-    await deployed(files('FunctionUrlConfig: {AuthType: NONE}'), existing),
-  ])
-    assert.match(String(error), /not allowed/);
 });
 
 test('a function whose condition needs a missing value deploys only if it is deployed already', async () => {
@@ -488,33 +438,6 @@ test('a choice of layers needs its value only if it can select a local layer or 
   assert.equal(questions(`"\${self:custom.adapter}"`, adapter), 1);
 });
 
-test('a function from before Makefiles were run stays unbuilt, with a warning, until its revision moves', async () => {
-  const metadata = 'Metadata: {BuildMethod: makefile}';
-  const layer = `  L: {Type: AWS::Serverless::LayerVersion, Properties: {ContentUri: .}, ${metadata}}`;
-  const old = { deployment: { runtime_revision: 2 } };
-  for (const template of [sam([], `    ${metadata}`), sam(['Layers: [!Ref L]'], layer)]) {
-    const files = { 'template.yaml': template, Makefile: '' };
-    const build = (await deployed(files)).project?.functions[0]?.build;
-    assert.ok(build);
-    for (const [options, expected] of [
-      [{ task: old }, undefined],
-      [{ task: old, fields: { runtime_revision: 2 } }, undefined],
-      [{ task: old, fields: { runtime_revision: 3 } }, build],
-      [{ task: old, stored: ['other'] }, build],
-      [{ task: { ...old, settings: { build } } }, build],
-      [{ task: { deployment: { runtime_revision: 3 } } }, build],
-      [{ task: { deployment: {} } }, build],
-    ] as const) {
-      const { project, stderr } = await deployed(files, { ...EXISTING, ...options });
-      assert.deepEqual(
-        project?.functions.map((each) => each.build),
-        [expected],
-      );
-      assert.equal(stderr.includes('warning: shop-fn (make build-'), expected === undefined);
-    }
-  }
-});
-
 test('a missing value is named before any code is looked for, also if there is no plan without it', async () => {
   for (const text of [
     serverless(['package: {artifact: absent.zip}', 'environment:', `  A: \${param:a}`]),
@@ -549,33 +472,6 @@ test("the cluster's refusal keeps its code, names its function and is not retrie
   });
   assert.partialDeepStrictEqual({ ...error }, { code: 'CONFLICT', functionName: 'shop-a' });
   assert.deepEqual(steps.slice(steps.indexOf(PLAN)), [PLAN]);
-});
-
-test('below feature level 5, a route loses its authorizer and needs a token', async () => {
-  const authorizers = { own: { type: 'token', function_name: 'f' } };
-  const functions = { f: { routes: [{ path: '/a', authorizer: 'own' }, { path: '/b' }] } };
-  const files = { 'fsched.json': JSON.stringify({ authorizers, functions }), 'app.py': '' };
-  for (const [level, authorizer] of [
-    [4, undefined],
-    [5, 'own'],
-  ] as const) {
-    const { project, stderr } = await deployed(files, { level });
-    const [route] = project?.http?.routes ?? [];
-    assert.deepEqual(
-      [route?.access, route?.authorizer, stderr.includes('upgraded')],
-      ['token', authorizer, level === 4],
-    );
-  }
-});
-
-test('only a use of the alias itself keeps it from being left out', async () => {
-  const warningsWith = async (a: object) => {
-    const functions = { a: { alias: 'live', ...a }, b: { routes: [{ path: '/' }] } };
-    const files = { 'fsched.json': JSON.stringify({ functions }), 'app.py': '' };
-    return (await deployed(files, { triggers: [], aliases: [] })).stderr;
-  };
-  assert.match(await warningsWith({}), /left out: a@live\n/);
-  assert.doesNotMatch(await warningsWith({ url: 'token', url_alias: 'live' }), /left out/);
 });
 
 test('of two plain functions, only the refused one is left out', async () => {

@@ -66,22 +66,20 @@ test('generated files have a fixed time and replace a link, and copies keep whol
   await assert.rejects(unpack(at('broken.zip'), at('broken')), { name: 'ProjectError' });
 });
 
-test('a merge replaces or keeps what exists, and refuses a dangling link unless it is excluded', () => {
-  for (const keepsExisting of [false, true]) {
-    using source = scratch({ a: 'new', 'b/x': '', 'c/y': '' });
-    using target = scratch({ 'a/old': '', b: 'old', 'c/old': '' });
-    symlinkSync('a', join(source.path, 'inner'));
-    symlinkSync('../absent-file', join(source.path, 'dangling'));
-    const excludes = (path: string, isDirectory: boolean) => path === 'dangling' && !isDirectory;
-    copyInto(source.path, target.path, { keepsExisting, excludes });
-    const isDirectory = (path: string) => statSync(join(target.path, path)).isDirectory();
-    assert.deepEqual([isDirectory('a'), isDirectory('b')], [keepsExisting, !keepsExisting]);
-    assert.deepEqual(
-      [namesIn(join(target.path, 'c')), readlinkSync(join(target.path, 'inner'))],
-      [['old', 'y'], 'a'],
-    );
-    assert.throws(() => copyInto(source.path, target.path, { mountedAt: '/opt' }), /leads to nothing/);
-  }
+test('a merge replaces what exists, and refuses a dangling link unless it is excluded', () => {
+  using source = scratch({ a: 'new', 'b/x': '', 'c/y': '' });
+  using target = scratch({ 'a/old': '', b: 'old', 'c/old': '' });
+  symlinkSync('a', join(source.path, 'inner'));
+  symlinkSync('../absent-file', join(source.path, 'dangling'));
+  const excludes = (path: string, isDirectory: boolean) => path === 'dangling' && !isDirectory;
+  copyInto(source.path, target.path, { excludes });
+  const isDirectory = (path: string) => statSync(join(target.path, path)).isDirectory();
+  assert.deepEqual([isDirectory('a'), isDirectory('b')], [false, true]);
+  assert.deepEqual(
+    [namesIn(join(target.path, 'c')), readlinkSync(join(target.path, 'inner'))],
+    [['old', 'y'], 'a'],
+  );
+  assert.throws(() => copyInto(source.path, target.path, { mountedAt: '/opt' }), /leads to nothing/);
 });
 
 test('patterns above the project copy what they select, without caches, cycles or replaced files', () => {

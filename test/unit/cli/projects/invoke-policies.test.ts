@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { withoutInferredCalls, withSupportedSettings } from '../../../../cli/projects/deploy/reconcile.ts';
-import { FEATURES } from '../../../../protocols/schema/features.ts';
+import { withoutInferredCalls } from '../../../../cli/projects/deploy/reconcile.ts';
 import { planOf, read, serverless } from './read.ts';
 import { arn, lambda, NEVER, ref, resource, samFunction, template } from './templates.ts';
 
@@ -143,14 +142,9 @@ describe('a SAM template', () => {
     assert.match(effects.join(), /--calls/);
   });
 
-  test('a cluster that lacks function identities gets the project without the inferred calls', async (t) => {
+  test('the inferred calls can be left out', () => {
     const plan = planOf(sam({ Policies: [INVOKE_MAIL] }));
-    const callsAt = async (feature_level: number) => {
-      const client = { get: async () => ({ feature_level }) } as Parameters<typeof withSupportedSettings>[0];
-      return (await withSupportedSettings(client, plan, t.mock.fn())).functions[0]?.config.calls;
-    };
-    assert.deepEqual(await callsAt(FEATURES.functionIdentity.level), ['shop-mail@*']);
-    assert.equal(await callsAt(FEATURES.functionIdentity.level - 1), undefined);
+    assert.deepEqual(plan.functions[0]?.config.calls, ['shop-mail@*']);
     assert.equal(withoutInferredCalls(plan).functions[0]?.config.calls, undefined);
   });
 });

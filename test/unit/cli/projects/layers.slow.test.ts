@@ -198,34 +198,6 @@ test("a Node layer's sources go to nodejs, and its build gets no local node_modu
   assert.deepEqual(readdirSync(target), ['package.json']);
 });
 
-test('below feature level 5, packages are copied into the code and requirements are merged', async (t) => {
-  const root = directoryWith(t, {
-    'src/app.py': 'own',
-    'src/requirements.txt': 'own',
-    'src/package.json': '{"dependencies": {"a": "1"}}',
-    'one/python/app.py': 'one',
-    'one/python/shared.py': 'one',
-    'one/nodejs/node_modules/x/index.js': 'x',
-    'one/python/lib/python3.13/site-packages/library.py': 'one',
-    'two/shared.py': 'two',
-    'two/requirements.txt': 'two',
-    'three/package.json': '{"dependencies": {"a": "2", "b": "2"}}',
-  });
-  const layers = [layer('one'), layer('two', 'python3.13'), layer('three', 'nodejs22.x')];
-  const { 'package.json': manifest = '', ...files } = await bundled(t, root, 'src', layers, {
-    isOldCluster: true,
-  });
-  assert.deepEqual(JSON.parse(manifest), { dependencies: { a: '1', b: '2' } });
-  assert.deepEqual(files, {
-    'app.py': 'own',
-    'shared.py': 'two',
-    'library.py': 'one',
-    'node_modules/x/index.js': 'x',
-    'requirements.txt': 'own\n-r .layer-1.txt',
-    '.layer-1.txt': 'two',
-  });
-});
-
 test('a Python handler that only a layer has is imported by a generated module', () => {
   const text = sam(
     ['CodeUri: src', 'Layers: [!Ref L]'],
@@ -264,29 +236,6 @@ test('extensions are listed, and a layer that is missing or damaged is refused',
   for (const method of ['rust-cargolambda', 'go1.x', 'dotnet8'])
     assert.match(JSON.stringify(await inspect(layer('two', method))), /L\.Metadata\.BuildMethod/);
   assert.deepEqual(await inspect(layer('two', 'provided.al2')), await inspect(layer('two', 'makefile')));
-});
-
-test('below feature level 5, requirements that cannot be merged are refused', async (t) => {
-  const merged = (files: Record<string, string>, method: string) =>
-    bundled(t, directoryWith(t, { 'src/app.py': '', ...files }), 'src', [layer('l', method)], {
-      isOldCluster: true,
-    });
-  const python = { 'l/requirements.txt': 'a', 'src/pyproject.toml': 'dependencies = []' };
-  await assert.rejects(merged(python, 'python3.13'), /pyproject\.toml/);
-  for (const own of [{ 'src/requirements.txt': '' }, { 'src/pyproject.toml': '' }])
-    assert.equal((await merged({ ...python, ...own }, 'python3.13'))['requirements.txt'], '-r .layer-0.txt');
-  await assert.rejects(
-    merged({ 'l/package.json': '{"dependencies": {"a": "file:../a"}}' }, 'nodejs22.x'),
-    /local package a/,
-  );
-  await assert.rejects(merged({ 'l/package.json': '{' }, 'nodejs22.x'), /package\.json/);
-  for (const method of ['python3.13', 'nodejs22.x'])
-    assert.deepEqual(
-      Object.keys(await merged({ 'l/notes': '' }, method)).filter((path) =>
-        /requirements|package/.test(path),
-      ),
-      [],
-    );
 });
 
 test('a Makefile gets no files beside its directory, and its failure names the remedy', async (t) => {

@@ -1,19 +1,21 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import Type from 'typebox';
 import { emptyStatus } from '../../../../node/cluster/consensus/status-view.ts';
 import type { ConsensusStatus } from '../../../../node/cluster/consensus/types.ts';
 import { RpcRouter } from '../../../../node/daemon/rpc-router.ts';
-import { Attempt, type LogLevel, RunId } from '../../../../protocols/schema/fields.ts';
-import { ControlRequest } from '../../../../protocols/schema/messages.ts';
+import type { LogLevel } from '../../../../protocols/schema/fields.ts';
+import type { ControlRequest } from '../../../../protocols/schema/messages.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
-import { decode, encode } from '../../../../protocols/wire/codec.ts';
 import { dispatchOf, peerId } from '../../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 
 const [SELF, MASTER, LIAR] = ['self', 'master', 'liar'].map(peerId) as [string, string, string];
-const CANCEL = { type: 'cancel', runId: 'r', attempt: 1 } as const;
-const dispatchIn = (term: number): ControlRequest => ({ type: 'dispatch', dispatch: dispatchOf({ term }) });
+const CANCEL = { type: 'cancel', runId: 'r', attempt: 1, masterTerm: 5 } as const;
+const dispatchIn = (term: number): ControlRequest => ({
+  type: 'dispatch',
+  dispatch: dispatchOf({ term }),
+  masterTerm: term,
+});
 
 /** A worker that knows `MASTER` as the leader of term 5. */
 function setUp(
@@ -74,8 +76,8 @@ function setUp(
 
 describe('a query about the runs and output of a worker', () => {
   const questions: readonly ControlRequest[] = [
-    { type: 'held' },
-    { type: 'output', runId: 'r', attempt: 1, stream: 'stdout', offset: 0 },
+    { type: 'held', masterTerm: 5 },
+    { type: 'output', runId: 'r', attempt: 1, stream: 'stdout', offset: 0, masterTerm: 5 },
   ];
   for (const question of questions) {
     test(`a worker accepts a ${question.type} query from the master`, async () => {
@@ -122,8 +124,8 @@ describe('commands to a worker', () => {
     const { ask, clock, done, listeners } = setUp();
     assert.equal(await ask(LIAR, dispatchIn(5)), 'NOT_MASTER');
     assert.equal(await ask(MASTER, dispatchIn(4)), 'NOT_MASTER');
-    // A request of a later term, or a cancel, waits briefly in case its sender turns out to be the new master.
-    const late = [ask(LIAR, dispatchIn(6)), ask(LIAR, CANCEL)];
+    // A request of a later term waits briefly in case its sender turns out to be the new master.
+    const late = [ask(LIAR, dispatchIn(6)), ask(LIAR, { ...CANCEL, masterTerm: 6 })];
     await settled();
     clock.advance(2_000);
     assert.deepEqual(await Promise.all(late), ['NOT_MASTER', 'NOT_MASTER']);
@@ -140,8 +142,8 @@ describe('commands to a worker', () => {
   const ORDERS: readonly ControlRequest[] = [
     dispatchIn(4),
     CANCEL,
-    { type: 'held' },
-    { type: 'output', runId: 'r', attempt: 1, stream: 'stdout', offset: 0 },
+    { type: 'held', masterTerm: 5 },
+    { type: 'output', runId: 'r', attempt: 1, stream: 'stdout', offset: 0, masterTerm: 5 },
   ];
 
   test('a worker refuses a command from an earlier term at once, even if its sender is the leader again', async () => {
@@ -157,17 +159,9 @@ describe('commands to a worker', () => {
     assert.deepEqual(done, ['dispatch of term 4']);
   });
 
-  test('worker commands are wire-compatible with the older release, whose commands have no term', () => {
-    const Before = Type.Object({ type: Type.Literal('cancel'), runId: RunId, attempt: Attempt });
-    const now = { ...CANCEL, term: 5, masterTerm: 5 } as const;
-    assert.deepEqual(decode(Before, encode(ControlRequest, now)), CANCEL);
-    assert.deepEqual(decode(ControlRequest, encode(Before, CANCEL)), CANCEL);
-    assert.deepEqual(decode(ControlRequest, encode(ControlRequest, now)), now);
-  });
-
   test('a command from a new master waits until the worker learns of that master', async () => {
     const { ask, clock, done, learn } = setUp({ term: 5, leader: null });
-    const early = [ask(MASTER, dispatchIn(6)), ask(MASTER, CANCEL)];
+    const early = [ask(MASTER, dispatchIn(6)), ask(MASTER, { ...CANCEL, masterTerm: 6 })];
     await settled();
     assert.deepEqual(done, []);
     learn({ term: 6, leader: MASTER });

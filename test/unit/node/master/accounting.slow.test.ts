@@ -112,8 +112,6 @@ for (const [name, make] of NODES) {
             const isPlaced = isBestEffort(demand) || canTake(view, demand);
             assert.ok(answer.ok || !isPlaced, `overbooked: ${told}`);
             assert.ok(isPlaced || !answer.ok || view.ways < 10, `wasted: ${told}`);
-            // An earlier master ignores the flag, and must not be refused either.
-            assert.ok(answer.ok || !canTake({ ...view, reclaimsAllWays: false }, demand), told);
             const holder = holderOf(demand, { node: 'n', domain: 0, ways });
             if (answer.ok) held.push({ lease: answer.value, holder });
           }

@@ -47,8 +47,7 @@ function setUp(level = 2) {
   return { ...dependencies, apply, cluster, files, intake, upload };
 }
 
-test('an upload needs the feature level and a quorum, and concurrent uploads share the quota', async () => {
-  assert.equal(await setUp(1).upload('small'), 'CONFLICT');
+test('an upload needs a quorum, and concurrent uploads share the quota', async () => {
   const { upload, cluster, stateStore } = setUp();
   cluster.hasQuorum = false;
   assert.deepEqual([await upload('small'), stateStore.files.all()], ['UNAVAILABLE', []]);

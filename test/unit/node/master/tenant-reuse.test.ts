@@ -82,14 +82,12 @@ test("reusing a name removes that tenant's history and no other, and the default
   assert.deepEqual([stateStore.versions().runs, stateStore.tenants.account('red.ab')?.runs], [runs + 1, 3]);
 });
 
-test('a name with leftovers of an older release is refused below level 6, and then emptied on reuse', async () => {
+test('a name with leftovers of an older release is emptied on reuse', async () => {
   const { fill, put, remove, raise, rowsOf, apply, stateStore } = setUp(2);
   await fill('red', 'red.a', 'blue');
   for (const name of ['red.a', 'red']) await remove(name);
   apply({ type: 'file-put', file: { ...BLOB, tenant: 'red', uploadedAtMs: 1 } });
   apply({ type: 'call-usage', usage: [{ tenant: 'red', calls: 1, callMs: 1 }], atMs: 1 });
-  raise(5);
-  assert.deepEqual([await put('red'), await put('re'), await put('blue')], ['CONFLICT', 'OK', 'OK']);
   raise(6);
   assert.deepEqual(rowsOf('red.a'), HISTORY);
   assert.equal(await put('red'), 'OK');

@@ -56,7 +56,6 @@ export async function functionBench(
       ensureBlob: (sha256) => blobs.has(sha256),
       shortage: () => null,
       permitFor,
-      revisionOf: () => 2,
       onOutput: () => undefined,
       guardLoopback: () => () => {},
     },

@@ -4,8 +4,6 @@ import { appendFile, link, mkdir, mkdtemp, rm, symlink, truncate, writeFile } fr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
-import * as fc from 'fast-check';
-import { measuredGeometry } from '../../../../node/llc/profiler-traits.ts';
 import { CachegrindProfiler } from '../../../../node/worker/profilers/cachegrind.ts';
 import {
   ProfilerSet,
@@ -16,56 +14,6 @@ import { censusOf, estimate, parseSummary } from '../../../../predictor/cachegri
 import { directoryWith } from '../../../support/builders/directories.ts';
 import { missingTools } from '../../../support/c-programs.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-
-const KIB = 1024;
-const MIB = 1024 * KIB;
-
-describe('the measured cache geometry', () => {
-  test("the timing profilers use the machine's own cache geometry", () => {
-    const odd = { ways: 11, wayBytes: 1.375 * MIB };
-    assert.deepEqual(measuredGeometry('wallclock', odd), odd);
-    assert.deepEqual(measuredGeometry('resctrl', odd), odd);
-  });
-
-  test('cachegrind simulates a cache of about the real size, with a power-of-two number of sets', async () => {
-    const cases = [
-      [
-        { ways: 16, wayBytes: 128 * KIB },
-        { ways: 16, wayBytes: 128 * KIB },
-      ],
-      [
-        { ways: 16, wayBytes: 1.25 * MIB },
-        { ways: 20, wayBytes: MIB },
-      ],
-      [
-        { ways: 11, wayBytes: 1.375 * MIB },
-        { ways: 15, wayBytes: MIB },
-      ],
-      [
-        { ways: 12, wayBytes: 2.25 * MIB },
-        { ways: 14, wayBytes: 2 * MIB },
-      ],
-      [
-        { ways: 1, wayBytes: 100 },
-        { ways: 2, wayBytes: 64 },
-      ],
-    ] as const;
-    for (const [domain, measured] of cases)
-      assert.deepEqual(measuredGeometry('cachegrind', domain), measured);
-    await fc.assert(
-      fc.property(
-        fc.integer({ min: 1, max: 32 }),
-        fc.integer({ min: 4 * KIB, max: 1024 * MIB }),
-        (ways, wayBytes) => {
-          const measured = measuredGeometry('cachegrind', { ways, wayBytes });
-          assert.ok(Number.isInteger(Math.log2(measured.wayBytes / 64)));
-          assert.ok(measured.wayBytes <= wayBytes);
-          assert.ok(Math.abs(measured.ways * measured.wayBytes - ways * wayBytes) <= measured.wayBytes / 2);
-        },
-      ),
-    );
-  });
-});
 
 const HEAD = `desc: I1 cache:         32768 B, 64 B, 8-way associative
 desc: D1 cache:         32768 B, 64 B, 8-way associative

@@ -17,7 +17,6 @@ export async function startDomains(level = 5, options: Partial<RestOptions> = {}
   const service = new DomainService({
     stateStore,
     clock: new FakeClock(),
-    statusCache: { get: () => undefined },
     propose: async (command) => succeed(apply(command)),
   });
   const backend = new FakeBackend();

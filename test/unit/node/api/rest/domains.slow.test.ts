@@ -63,15 +63,6 @@ test('a domain is refused with the reason, and nothing is stored', async () => {
   assert.equal((await rest.call('PUT', '/domains/xfn.own.test', { target: 'web' })).status, 200);
 });
 
-test('domains and grants need feature level 5', async () => {
-  await using rest = await startDomains(4);
-  for (const [path, body] of [
-    ['/domains/a.test', { target: 'web' }],
-    ['/domain-grants/a.test', { tenant: 'default' }],
-  ] as const)
-    assert.match((await rest.call('PUT', path, body)).text, /feature level 5/);
-});
-
 test("the list gives each domain's status", async () => {
   await using rest = await startDomains();
   rest.grant('*.test');

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { FunctionList } from '../../../../../client/index.ts';
 import { unwrap } from '../../../../../node/calls/http/errors.ts';
-import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { ofFunction } from '../../../../../protocols/schema/problem.ts';
 import type { Run } from '../../../../../protocols/schema/run.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
@@ -166,23 +166,6 @@ test('the list of an unknown tenant is an error, and that of an unused tenant is
   const { status, json } = await list('typo');
   assert.equal(status, 404);
   assert.match(JSON.stringify(json), /there is no tenant typo/);
-});
-
-test('the list and the metrics work while workers cannot be checked', async () => {
-  const backend = new FakeBackend();
-  backend.tasks = () => [
-    server('jobs', { scale: [{ type: 'mail', value: 1 }] }),
-    server('off', { scale: [{ type: 'mail', value: 0 }] }),
-  ];
-  backend.processTypes = () => fail({ code: 'CONFLICT', message: 'level 7' });
-  await using rest = await startRest({}, backend);
-  const { functions } = (await rest.call('GET', '/functions')).json as FunctionList;
-  assert.deepEqual(
-    functions.map(({ problems }) => problems.length),
-    [1, 0],
-  );
-  assert.equal((await rest.call('GET', '/process-types')).status, 409);
-  assert.equal((await rest.call('GET', '/metrics')).status, 200);
 });
 
 test('a function that nobody calls has the health of its own volumes', async () => {

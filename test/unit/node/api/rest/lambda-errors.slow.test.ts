@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { OPERATIONS } from '../../../../../node/api/rest/lambda/management/routes.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
-import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import {
   CONFLICT,
@@ -167,13 +166,4 @@ test('of concurrent requests that create the same object or use the same revisio
     const replies = await Promise.all(outcomes.map(() => rest.call(operation, parameters)));
     assert.deepEqual(replies.map(outcomeOf).sort(), outcomes, operation);
   }
-});
-
-test('while older members would ignore conditions, only the master checks them', async () => {
-  await using rest = await setUp(FEATURES.conditionalChanges.level - 1);
-  const creation = (FunctionName: string) => rest.call('CreateFunction', { ...NEW_FUNCTION, FunctionName });
-  rest.rivals.push(() => rest.own.deploy('h'));
-  assert.equal(outcomeOf(await creation('h')), '201');
-  rest.duringUpload.push(() => rest.own.deploy('i'));
-  assert.equal(outcomeOf(await creation('i')), CONFLICT);
 });

@@ -72,12 +72,6 @@ test('an EventInvokeConfig that cannot work is refused', async () => {
     ),
   ] as const)
     assert.equal(await rest.outcome('PUT', pathOf('f'), body), `400 ${outcome}`, JSON.stringify(body));
-  await using older = await startManaged(false, 5);
-  await older.create();
-  assert.match(
-    String((await older.json('PUT', pathOf('f'), { MaximumRetryAttempts: 0 })).message),
-    /level 6/,
-  );
 });
 
 test("fsched's own settings are shown as ARNs, and are not changed through an EventInvokeConfig", async () => {

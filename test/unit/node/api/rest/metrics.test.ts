@@ -101,7 +101,7 @@ function lint(text: string): readonly string[] {
 test('metric names follow the Prometheus conventions', async () => {
   await using rest = await startRest();
   // These released names predate the naming rules.
-  const aliases = /^.*\b(fsched_info|nodejs_active_\w+_total)\b.*\n/gm;
+  const aliases = /^.*\bnodejs_active_\w+_total\b.*\n/gm;
   const text = (await scrape(rest)).replace(aliases, '');
   assert.deepEqual(lint(text), []);
   const judged = spawnSync('promtool', ['check', 'metrics'], { input: text, encoding: 'utf8' });

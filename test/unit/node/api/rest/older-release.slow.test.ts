@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { duplexPair } from 'node:stream';
-import { mock, test } from 'node:test';
+import { test } from 'node:test';
 import { startFollower, startRest } from './harness.ts';
 
 const RELEASED_CLI = { accept: 'application/json, */*;q=0.5' };
@@ -67,20 +67,4 @@ test("a follower relays the master's 404 for a missing object, and for routes th
   await using ofOlder = await followerOf(404, 'there is nothing at GET /functions/f');
   assert.equal((await ofOlder.call('GET', '/functions/f', undefined, RELEASED_CLI)).status, 404);
   assert.equal((await ofOlder.call('GET', '/functions/f')).status, 409);
-});
-
-test('a backup includes a placeholder snapshot for older CLIs only if a CLI requests it above feature level 3', async () => {
-  await using rest = await startRest();
-  const view = rest.backend.cluster();
-  const backups = mock.method(rest.backend, 'backUp');
-  for (const [featureLevel, headers, forReleasedCli] of [
-    [3, RELEASED_CLI, false],
-    [4, RELEASED_CLI, true],
-    [4, { accept: '*/*' }, false],
-    [4, { accept: 'application/octet-stream' }, false],
-  ] as const) {
-    rest.backend.cluster = () => ({ ...view, featureLevel });
-    assert.equal((await rest.call('POST', '/cluster/backup', undefined, headers)).status, 200);
-    assert.deepEqual(backups.mock.calls.at(-1)?.arguments, [{ forReleasedCli }]);
-  }
 });

@@ -10,7 +10,7 @@ test('a tenant can be created with limits, listed and deleted', async () => {
   const limits = { runs: 8, ways: null, way_seconds_per_day: 100, queued: null, stored_bytes: null };
   assert.deepEqual([made.json.name, made.json.weight, made.json.limits], ['acme.web', 3, limits]);
   assert.deepEqual([made.json.way_seconds, made.json.way_seconds_today], [6, 7.5]);
-  assert.deepEqual((await rest.call('GET', '/tenants')).json.tenants, [made.json]);
+  assert.deepEqual((await rest.call('GET', '/tenants')).json.tenants, [{ ...made.json, memory_bytes: 0 }]);
   assert.equal((await rest.call('DELETE', '/tenants/acme.web')).status, 200);
   assert.equal((await rest.call('DELETE', '/tenants/acme.web')).status, 404);
   for (const name of ['Acme', 'a..b', '-a', 'a.b.c.d.e'])

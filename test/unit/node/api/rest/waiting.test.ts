@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { frameOutput } from '../../../../../node/api/rest/output-framer.ts';
-import { FRAMES_TYPE, OutputReader } from '../../../../../node/api/rest/output-frames.ts';
+import { OutputReader } from '../../../../../node/api/rest/output-frames.ts';
 import { POLL_GRACE_MS, PolledJobs } from '../../../../../node/api/rest/polled-jobs.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { FakeBackend } from './fake-backend.ts';
@@ -57,10 +57,7 @@ test('the output reader throws if a stream breaks, and repeats or skips no bytes
       frameOutput(content, { heartbeatMs: 1, isTruncated: async () => false, clock: new FakeClock() }),
     );
     const bytes = Buffer.from((isBroken ? lines.slice(0, -1) : lines).join(''));
-    for await (const fresh of reader.read(
-      FRAMES_TYPE,
-      Readable.from([bytes.subarray(0, 9), bytes.subarray(9)]),
-    ))
+    for await (const fresh of reader.read(Readable.from([bytes.subarray(0, 9), bytes.subarray(9)])))
       text += Buffer.from(fresh);
   }
   await assert.rejects(connect(1, 'one', true), /ended early/);

@@ -33,7 +33,7 @@ async function recordedWith(reports: Readonly<Record<string, NodeOptions>>) {
   for (const id of [WORKER, MASTER]) apply({ type: 'member-put', member: memberOf(id) });
   apply({ type: 'task-create', task: { ...TASK, id: 'online', settings: { network: true } } });
   const opened = await openBackup(
-    { forReleasedCli: false },
+    {},
     {
       consensus: { status: () => STATUS },
       stateStore,

@@ -6,7 +6,6 @@ import { type PeerViolation, VIOLATIONS } from '../../../../../node/cluster/cons
 import { emptyStatus } from '../../../../../node/cluster/consensus/status-view.ts';
 import { NodeStatusCache } from '../../../../../node/cluster/membership/node-status-cache.ts';
 import { STALLED } from '../../../../../node/cluster/membership/stall.ts';
-import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import {
   MAX_LISTED_PROBLEMS,
   ofFunction,
@@ -163,6 +162,7 @@ test("a tenant's view has its own warnings and run ids, and no node's warnings",
   const clock = new FakeClock();
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'member-put', member: memberOf(id) });
+  for (const name of ['red', 'red.a', 'reds']) apply(putTenant(name));
   for (const [runId, tenant] of Object.entries({ own: 'red.a', foreign: 'reds' }))
     apply({ type: 'run-create', spec: spec(runId, { tenant }), assignment: assignment({ node: id }) });
   const runs = ['own', 'foreign', 'unknown'].map((runId) => shareOf({ runId }));
@@ -246,7 +246,6 @@ test('each warning that may end a member names its volumes, but not those of oth
   const clock = new FakeClock();
   const lastAtMs = clock.monotonicMs();
   const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level: FEATURES.volumes.level, members: [] });
   apply({ type: 'member-put', member: memberOf(id, { name: 'alice' }) });
   apply(putTenant('red'));
   apply(putVolume({ name: 'orders' }));

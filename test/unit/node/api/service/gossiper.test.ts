@@ -16,7 +16,7 @@ test('a node counts as unresponsive only after three lost capacity reports, for 
   assert.equal(silenceMs(3), 5_000);
 });
 
-function setUp(members: number, links = { work: false, isSupported: false }) {
+function setUp(members: number, links = { work: false }) {
   const clock = new FakeClock();
   const startMs = clock.monotonicMs();
   const told: number[] = [];
@@ -27,7 +27,6 @@ function setUp(members: number, links = { work: false, isSupported: false }) {
     clock,
     changed,
     members: () => members,
-    hasHeartbeats: () => links.isSupported,
     statusCache: { receive: () => undefined },
     self: { capacity: () => ({}), digest: () => ({}) },
     mesh: {
@@ -73,7 +72,7 @@ test('a node gossips soon after a change, at most four times a second, and once 
 });
 
 test('an idle minute has three gossip messages, and a new status in a heartbeat in every other second', () => {
-  const { clock, gossiper, told, digests, heartbeats } = setUp(3, { work: true, isSupported: true });
+  const { clock, gossiper, told, digests, heartbeats } = setUp(3, { work: true });
   clock.advance(60_000);
   assert.deepEqual(told, [0, 20_000, 40_000, 60_000]);
   assert.deepEqual(digests, told);
@@ -83,7 +82,7 @@ test('an idle minute has three gossip messages, and a new status in a heartbeat 
 });
 
 test('a change is gossiped at once, and so is each status while a link does not work', () => {
-  const links = { work: true, isSupported: true };
+  const links = { work: true };
   const { clock, changed, gossiper, told } = setUp(3, links);
   clock.advance(2500);
   changed.raise();
@@ -94,13 +93,12 @@ test('a change is gossiped at once, and so is each status while a link does not 
   gossiper.stop();
 });
 
-test('a large cluster, and one with an older release, get no heartbeat', () => {
-  for (const [members, isSupported, expected] of [
-    [32, true, 2],
-    [33, true, 0],
-    [3, false, 0],
+test('a large cluster gets no heartbeat', () => {
+  for (const [members, expected] of [
+    [32, 2],
+    [33, 0],
   ] as const) {
-    const { clock, gossiper, heartbeats } = setUp(members, { work: true, isSupported });
+    const { clock, gossiper, heartbeats } = setUp(members, { work: true });
     clock.advance(2000);
     assert.equal(heartbeats.length, expected, `${members} members`);
     gossiper.stop();

@@ -144,17 +144,12 @@ test('tenants take turns in the list, each with its failing names last', async (
   assert.deepEqual(tenants, ['b.big.sub', 'a.small', 'c.big', 'a.big']);
 });
 
-test('a worker-only member and a cluster below the feature level say that they cannot serve HTTPS', async () => {
+test('a worker-only member says that it cannot serve HTTPS', async () => {
   assert.equal(setUp().node.healthWarning, null);
-  for (const [changes, warning] of [
-    [{ id: WORKER }, /worker-only/],
-    [{ level: 7 }, /upgraded/],
-  ] as const) {
-    const { node, visit, own } = setUp({ ...changes, apiDomain: 'api.test' });
-    assert.match(node.healthWarning ?? '', warning);
-    assert.equal(await visit('api.test'), 'NOT_FOUND');
-    assert.deepEqual(own.lists, []);
-  }
+  const { node, visit, own } = setUp({ id: WORKER, apiDomain: 'api.test' });
+  assert.match(node.healthWarning ?? '', /worker-only/);
+  assert.equal(await visit('api.test'), 'NOT_FOUND');
+  assert.deepEqual(own.lists, []);
 });
 
 test("another authority's certificate does not count", async () => {

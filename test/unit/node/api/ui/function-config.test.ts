@@ -19,6 +19,6 @@ test('the settings editor shows cpus only if the function sets it', () => {
   const task = { memory_bytes: null, max_running: null, environment: {} };
   assert.equal(configOf({ ...task, cpus: 1 }).cpus, undefined);
   assert.equal(configOf({ ...task, cpus: 1, cpus_configured: true }).cpus, 1);
-  assert.equal(configOf({ ...task, cpus: 0.5 }).cpus, 0.5);
+  assert.equal(configOf({ ...task, cpus: 0.5, cpus_configured: true }).cpus, 0.5);
   assert.deepEqual(patchOf(configOf({ ...task, cpus: 1 }), '{"cpus": 1}'), { cpus: 1 });
 });

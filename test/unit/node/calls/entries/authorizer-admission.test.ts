@@ -10,7 +10,6 @@ import { type GuardedRequest, identityOf } from '../../../../../node/calls/entri
 import type { LookUp } from '../../../../../node/calls/entries/lookups.ts';
 import type { Authorizer } from '../../../../../protocols/schema/authorizer.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
-import { newestFeatureOf } from '../../../../../protocols/schema/route-set.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { aTask } from '../../api/rest/fixtures.ts';
@@ -146,12 +145,6 @@ test("a JWT needs its route's scope and its own issuer's key, also if two issuer
   for (const issuer of issuers) await ask(issuer, issuer, 'write');
   await assert.rejects(ask('https://b.test', 'https://a.test', 'write'), { code: 'UNAUTHORIZED' });
   await assert.rejects(ask('https://a.test', 'https://a.test', 'read'), { code: 'FORBIDDEN' });
-});
-
-test('a route set with authorizers needs their feature, whatever else it has', () => {
-  for (const setting of [{ jwksUri: 'https://a.test' }, { headerClaims: ['sub'] }])
-    assert.equal(newestFeatureOf({ authorizers: [CHECK, { ...CHECK, ...setting }] }), 'keySetUrls');
-  assert.equal(newestFeatureOf({ authorizers: [CHECK], stageVariables: { v: 'x' } }), 'authorizers');
 });
 
 test('a tenant that floods the cache of decisions evicts only its own', async () => {

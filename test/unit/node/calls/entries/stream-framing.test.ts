@@ -5,8 +5,6 @@ import { finish } from '../../../../../node/base/lib/steps.ts';
 import { CollectedStream } from '../../../../../node/calls/entries/lambda/response-streams.ts';
 import { PreludeReader } from '../../../../../node/calls/entries/urls/client-stream.ts';
 import { frameStream } from '../../../../../node/calls/entries/urls/response.ts';
-import { mayStream } from '../../../../../node/calls/routing/policy.ts';
-import { TASK } from '../../cluster/state/fixtures.ts';
 
 const withPrelude = (json: string, body = ''): Buffer => Buffer.from(`${json}${'\0'.repeat(8)}${body}`);
 
@@ -52,11 +50,4 @@ test("Invoke returns the bytes of a handler's stream only if the stream has ende
   assert.equal(finish(stream.resultOf(returned)).type, 'error');
   stream.end();
   assert.deepEqual(finish(stream.resultOf(returned)), { ...returned, value: Buffer.of(255, 0, 1) });
-});
-
-test('calls are not streamed while the cluster may have older nodes', () => {
-  assert.deepEqual(
-    [3, 4].map((featureLevel) => mayStream({ featureLevel }, TASK)),
-    [false, true],
-  );
 });

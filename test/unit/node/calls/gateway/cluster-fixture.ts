@@ -131,7 +131,6 @@ export function gatewayCluster(task: Task, { ids = [NODE_A, NODE_B], level = SUP
         ports,
         clock,
         answers: new AnswerCache({ clock, askLease: async () => 0 }),
-        node: () => ({ validMs: 0, featureLevel: level, weights: new Map(), logsRequests: false }),
         unsentBatches: () => 0,
         random: { id: unexpected, next: unexpected },
         logger: silentLogger,

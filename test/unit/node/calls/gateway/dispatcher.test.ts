@@ -4,7 +4,6 @@ import { test } from 'node:test';
 import { Account } from '../../../../../node/base/lib/turns.ts';
 import { Dispatcher } from '../../../../../node/calls/gateway/child/dispatcher.ts';
 import { CallTally } from '../../../../../node/calls/gateway/child/reports.ts';
-import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import type { Call, CallResult, ExecutedCall } from '../../../../../protocols/schema/invocation.ts';
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { A_CALL, aStream, returning, TIMING } from '../../../../support/builders/calls.ts';
@@ -42,7 +41,6 @@ function setUp(...places: (typeof PLACES)[number][]) {
   };
   const dispatcher = new Dispatcher({
     clock,
-    node: () => ({ featureLevel: SUPPORTED_LEVEL }),
     reports: { of: () => tally, addPath: (path) => events.push(path) },
     pauses: {
       begin() {

@@ -139,15 +139,13 @@ test('a call to another node goes from gateway to gateway, and the first waits f
 });
 
 test('without a link, the daemon sends the call over the mesh', async () => {
-  for (const cause of ['refused', 'old member']) {
-    using rig = await remote(cause === 'old member' ? { level: 4 } : {});
-    rig.meshPort.isOffered = cause !== 'refused';
-    const call = rig.entry.call(10);
-    await rig.started(1);
-    assert.equal(await rig.outcomeOf(call), 'value');
-    assert.deepEqual([rig.entry.orders, rig.host.orders, rig.passed], [['send', 'pass'], [], ['r1']], cause);
-    assert.equal(rig.recorded.length, 1);
-  }
+  using rig = await remote();
+  rig.meshPort.isOffered = false;
+  const call = rig.entry.call(10);
+  await rig.started(1);
+  assert.equal(await rig.outcomeOf(call), 'value');
+  assert.deepEqual([rig.entry.orders, rig.host.orders, rig.passed], [['send', 'pass'], [], ['r1']]);
+  assert.equal(rig.recorded.length, 1);
 });
 
 test('a call whose link breaks may have executed, and is not repeated', async () => {

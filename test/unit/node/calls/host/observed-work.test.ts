@@ -58,10 +58,8 @@ test('a process that is always on is observed without any call', async () => {
   assert.equal(observed[0]?.taskId, ORDER.taskId);
 });
 
-test("a worker ignores predictions that may be its server's", () => {
-  const pressure = (isOwn: boolean) =>
-    workerWorkload({ ...ORDER, pressure: 0.5 }, {}, 'mail', isOwn).policy.pressure;
-  assert.deepEqual([pressure(false), pressure(true)], [undefined, 0.5]);
+test('a worker gets the predictions of its dispatch', () => {
+  assert.equal(workerWorkload({ ...ORDER, pressure: 0.5 }, {}, 'mail').policy.pressure, 0.5);
 });
 
 test("the master learns the input size of a gateway's calls", async () => {

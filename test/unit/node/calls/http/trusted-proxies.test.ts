@@ -3,7 +3,6 @@ import { test } from 'node:test';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { clientOf, loggedAddress } from '../../../../../node/calls/http/client.ts';
 import { clientAddress } from '../../../../../node/calls/http/trusted-proxies.ts';
-import { entryAtLevel } from '../../../../../node/cluster/state/audit-trail.ts';
 import { FakeBackend } from '../../api/rest/fake-backend.ts';
 import { other, type Rest, startRest, until } from '../../api/rest/harness.ts';
 
@@ -102,12 +101,6 @@ test('the audit log has the address from a trusted proxy or else the connection,
     master.backend.auditEvents.map((event) => event.clientAddress),
     ['198.51.100.7', '198.51.100.7', '127.0.0.1'],
   );
-});
-
-test("an audit entry has the client's address only from feature level 5", () => {
-  const older = { atMs: 1, who: 'ci', tokenId: null, node: 'a', action: 'POST /tokens', subject: 'api' };
-  const entry = { ...older, clientAddress: '198.51.100.7' };
-  assert.deepEqual([entryAtLevel(entry, 4), entryAtLevel(entry, 5)], [older, entry]);
 });
 
 test('an IPv4 client of a dual-stack listener has its IPv4 address, and only a proxy can name another', () => {

@@ -3,11 +3,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fastify } from 'fastify';
 import { addKeyHooks } from '../../../../../node/api/rest/key-hooks.ts';
-import { toleranceOf } from '../../../../../node/api/rest/tolerant-routes.ts';
 import { type Reply, startFollower, startRest } from '../../api/rest/harness.ts';
 import { FUNCTIONS, startManaged } from '../../api/rest/lambda-master.ts';
 
 const WARNING = 'ignored unknown key "typo" in the query';
+/** The original routes, probes and pages. */
+const TOLERANT =
+  /^post \/(controller\/task\/\w+|cluster\/worker\/add)$|^get \/(cluster\/workers|\w+z(\/calls)?|tls-check|ui.*)?$/;
 const warningOf = ({ headers }: Reply) => headers['fsched-warning'];
 
 test('every documented route names an unknown query key, in a warning or in a refusal', async () => {
@@ -18,7 +20,7 @@ test('every documented route names an unknown query key, in a warning or in a re
     for (const method of Object.keys(methods)) {
       const reply = await rest.call(method.toUpperCase(), `${template.replace(/\{\w+\}/g, 'a')}?typo=1`);
       const isRefused = reply.status === 400 && /"typo" in the query/.test(String(reply.json.message));
-      const isStrict = toleranceOf(method.toUpperCase(), template.replace(/\{(\w+)\}/g, ':$1')) === 'nowhere';
+      const isStrict = !TOLERANT.test(`${method} ${template}`);
       if (isStrict ? !isRefused : warningOf(reply) !== WARNING)
         silent.push(`${method} ${template}: ${reply.text}`);
     }

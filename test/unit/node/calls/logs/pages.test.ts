@@ -44,12 +44,9 @@ test('log pages contain every entry once and in order, even if nodes stop at dif
   );
 });
 
-test("merging logs filters entries from a node of an older release, and keeps an unreachable node's cursor", () => {
-  const parts = [{ member: member('old'), log: { entries: [entry(1), entry(2), entry(3)] } }];
-  const { entries, cursor, gaps } = combineLogs(parts, { search: 'LINE 2' }, parseCursor('down-9'));
-  assert.deepEqual([entries.map(({ text }) => text), cursor], [['line 2'], 'down-9.old-3']);
-  assert.deepEqual(gaps, [{ node: 'old', reason: 'not_stored', atMs: null, count: null }]);
-  assert.deepEqual(combineLogs(parts, {}, new Map()).gaps, []);
+test("merging logs keeps an unreachable node's cursor", () => {
+  const parts = [{ member: member('up'), log: { entries: [entry(1), entry(3)], position: 3, gaps: [] } }];
+  assert.equal(combineLogs(parts, {}, parseCursor('down-9')).cursor, 'down-9.up-3');
 });
 
 test('a log time range accepts ages and valid dates, and rejects anything else', () => {

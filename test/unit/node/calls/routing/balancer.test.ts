@@ -224,10 +224,10 @@ test('the balancer remembers the calls of a node that rejoins, and charges no ca
 
 test("a function's policy combines its own limits with those of its tenant and the parent tenant", () => {
   const task = { ...handlerTask('f', { minInstances: 5, concurrency: 3 }), tenant: 'red.web' };
-  const policyWith = (limits: object, maxRunning: number | null = null, featureLevel = 4) => {
+  const policyWith = (limits: object, maxRunning: number | null = null) => {
     const get = (name: string) =>
       name === 'red' ? { name, weight: 1, createdAtMs: 0, limits: { ...NO_LIMITS, ...limits } } : undefined;
-    const policy = policyOf({ tenants: { get }, maxRunning: () => maxRunning, featureLevel }, task);
+    const policy = policyOf({ tenants: { get }, maxRunning: () => maxRunning }, task);
     return [
       policy.isLimited,
       policy.isReserved,
@@ -238,7 +238,7 @@ test("a function's policy combines its own limits with those of its tenant and t
   };
   assert.deepEqual(policyWith({ queued: 0 }), [false, false, 5, 3, 1]);
   assert.deepEqual(policyWith({ runs: 2, queued: 7 }), [true, false, 2, 3, 7]);
-  assert.deepEqual(policyWith({ ways: 2 }, null, 3), [true, true, 5, 3, 99]);
+  assert.deepEqual(policyWith({ ways: 2 }), [true, false, 5, 3, 99]);
   assert.deepEqual(policyWith({}, 4), [true, false, 5, 1, 99]);
 });
 

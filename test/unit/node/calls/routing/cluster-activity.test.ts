@@ -46,15 +46,14 @@ const processOf = (id: string, task: Task, cache = SHARED): HostedProcess => ({
 });
 const codeOf = (answer: Answer<unknown>) => (answer.ok ? 'ok' : answer.error.code);
 
-function setUp(level = 4) {
+function setUp(createdAtMs = 0) {
   const { stateStore, apply } = stateWithTask();
   const time = { ms: 1_000_000 };
   const nodeOf = (name: string) => {
     const node = {
       id: peerId(name),
       name,
-      kind: 'current' as 'current' | 'withoutTallies' | 'old' | 'down',
-      requests: 0,
+      kind: 'current' as 'current' | 'down',
       refusals: new RefusalLog(),
       failedResponses: new RefusalLog(),
       neutralResponses: new RefusalLog(),
@@ -78,15 +77,13 @@ function setUp(level = 4) {
   const a = nodeOf('a');
   const b = nodeOf('b');
   const c = nodeOf('c');
-  apply({ type: 'feature-level', level, members: [a.id, b.id, c.id] });
+  for (const name of ['acme', 'acme.web'])
+    apply({ type: 'tenant-put', tenant: { name, weight: 1, limits: NO_LIMITS, createdAtMs } });
   for (const task of [f1, f2, namesake]) apply({ type: 'task-create', task });
   const call: Mesh['call'] = async (to, sent) => {
     const node = [a, b, c].find(({ id }) => id === to) ?? a;
     const request = decode(ControlRequest, encode(ControlRequest, sent)) as ActivityRequest;
-    node.requests++;
-    if (node.kind === 'withoutTallies') Reflect.deleteProperty(request, 'onlyTallies');
-    if (node.kind === 'down' || (node.kind === 'old' && request.type !== 'function-stats'))
-      return fail({ code: 'UNREACHABLE', message: 'the stream was reset' });
+    if (node.kind === 'down') return fail({ code: 'UNREACHABLE', message: 'the stream was reset' });
     const hosted = {
       processes: () => node.processes,
       crashLoops: () => [],
@@ -106,8 +103,6 @@ function setUp(level = 4) {
       usage: { memory: () => node.memory },
       clock: { nowMs: () => time.ms },
     });
-    if (node.kind === 'old' && response.type === 'function-stats')
-      return succeed({ type: response.type, intervals: response.intervals });
     return succeed(decode(ControlResponse, encode(ControlResponse, response)));
   };
   const record = (id: string, node: string) => {
@@ -129,16 +124,6 @@ function setUp(level = 4) {
     activity,
   };
 }
-
-test('statistics count only calls in the time range, and report a gap if a node ignores the range', async () => {
-  const { a, time, activity } = setUp();
-  a.served(1, f1);
-  time.ms += 60_000;
-  a.served(2, f1);
-  const { total, gaps } = await activity.stats(f1, { sinceMs: time.ms });
-  assert.equal(total.calls, 2);
-  assert.deepEqual(gaps[0], { node: 'a', reason: 'not_stored', atMs: null, count: null });
-});
 
 test('statistics report the cache ways that calls ran with, and whether slowdown guarantees were met', async () => {
   const { a, b, time, activity } = setUp();
@@ -165,32 +150,6 @@ test('statistics report the cache ways that calls ran with, and whether slowdown
   assert.deepEqual(stats.guarantee, { enforced: 7, emulated: 3, missed: 2 });
   time.ms += 15 * 60_000;
   assert.deepEqual((await activity.stats(f2)).cache, []);
-});
-
-test('the instance list combines reported processes with stored records for nodes of older releases', async () => {
-  const { a, b, c, record, activity } = setUp(3);
-  a.processes = [processOf('p1', f1), processOf('p2', f2, OWN), processOf('other', namesake)];
-  c.kind = 'old';
-  c.served(2, f1);
-  record('empty block', b.id);
-  record('old', c.id);
-  const { instances, total, unreachable } = await activity.stats(f2);
-  assert.deepEqual(
-    instances.map(({ id, node, version, ways, cache }) => [id, node, version, ways, cache]).sort(),
-    [
-      ['old', 'c', 1, 3, null],
-      ['p1', 'a', 1, 0, SHARED],
-      ['p2', 'a', 2, 4, OWN],
-    ],
-  );
-  assert.deepEqual([total.calls, unreachable], [2, []]);
-  assert.deepEqual(
-    (await activity.instances('acme')).instances.map(({ id }) => id),
-    ['other'],
-  );
-  assert.deepEqual((await activity.overview(null)).unreachable, ['c']);
-  assert.equal(codeOf(await activity.stopInstance('old', null)), 'CONFLICT');
-  assert.equal(codeOf(await activity.stopInstance('p1', null)), 'ok');
 });
 
 test('in an upgraded cluster, the instance list omits the stored records of an unresponsive node', async () => {
@@ -309,8 +268,7 @@ test("statistics are broken down by version, and selecting a version counts only
 });
 
 test('a tenant does not see the last processes of a deleted tenant with its name', async () => {
-  const { a, apply, activity } = setUp();
-  apply({ type: 'tenant-put', tenant: { name: 'acme', weight: 1, limits: NO_LIMITS, createdAtMs: 2 } });
+  const { a, activity } = setUp(2);
   a.processes = [
     processOf('old', deleted),
     processOf('live', namesake),
@@ -348,35 +306,31 @@ test("the overview lists a function whose newest version is unanswered, within t
   assert.deepEqual(await listed(null), [], 'a later probe was answered');
 });
 
-test("a tenant's memory includes its sub-tenants' on the nodes that answer, once all nodes measure it", async () => {
-  const { a, b, c, activity } = setUp(8);
+test("a tenant's memory includes its sub-tenants' on the nodes that answer", async () => {
+  const { a, b, c, activity } = setUp();
   a.memory.push({ tenant: 'acme', bytes: 1 }, { tenant: 'acme.web', bytes: 2 });
   b.memory.push({ tenant: 'acme.web', bytes: 4 });
   c.kind = 'down';
   assert.deepEqual(Object.fromEntries((await activity.memory()) ?? []), { acme: 7, 'acme.web': 6 });
-  assert.equal(await setUp(7).activity.memory(), null);
 });
 
-for (const kind of ['current', 'withoutTallies'] as const)
-  test(`tallies sum all nodes and omit what strangers cause, with a node that is ${kind}`, async () => {
-    const { a, b, c, time, activity } = setUp();
-    const responses = (status: number, count: number) => ({ status, count, cause: '', lastAtMs: time.ms });
-    b.kind = kind;
-    c.kind = 'down';
-    a.served(4, f1);
-    a.served(9, { ...f1, id: 'next', staged: true });
-    b.served(2, f2, undefined, 'error');
-    b.rejected(1, f2);
-    a.failedResponses.record(f1.id, responses(500, 3), 'default');
-    a.failedResponses.record(f1.id, responses(501, 50), 'default');
-    b.refusals.record(f2.id, responses(503, 7), 'default');
-    b.refusals.record(f2.id, responses(429, 50), 'default');
-    a.refusals.record(namesake.id, responses(500, 1), 'acme.web');
-    const { byFunction, unreachable } = await activity.tallies(null);
-    const own = { calls: 6, errors: 2, badResponses: 3, unserved: 8, missed: 0 };
-    assert.partialDeepStrictEqual(byFunction.get('default/f'), own);
-    assert.partialDeepStrictEqual(byFunction.get('acme.web/f'), { calls: 0, unserved: 1 });
-    assert.deepEqual(unreachable, ['c']);
-    assert.equal(a.requests, kind === 'current' ? 1 : 2);
-    assert.deepEqual([...(await activity.tallies('acme')).byFunction.keys()], ['acme.web/f']);
-  });
+test('tallies sum all nodes and omit what strangers cause', async () => {
+  const { a, b, c, time, activity } = setUp();
+  const responses = (status: number, count: number) => ({ status, count, cause: '', lastAtMs: time.ms });
+  c.kind = 'down';
+  a.served(4, f1);
+  a.served(9, { ...f1, id: 'next', staged: true });
+  b.served(2, f2, undefined, 'error');
+  b.rejected(1, f2);
+  a.failedResponses.record(f1.id, responses(500, 3), 'default');
+  a.failedResponses.record(f1.id, responses(501, 50), 'default');
+  b.refusals.record(f2.id, responses(503, 7), 'default');
+  b.refusals.record(f2.id, responses(429, 50), 'default');
+  a.refusals.record(namesake.id, responses(500, 1), 'acme.web');
+  const { byFunction, unreachable } = await activity.tallies(null);
+  const own = { calls: 6, errors: 2, badResponses: 3, unserved: 8, missed: 0 };
+  assert.partialDeepStrictEqual(byFunction.get('default/f'), own);
+  assert.partialDeepStrictEqual(byFunction.get('acme.web/f'), { calls: 0, unserved: 1 });
+  assert.deepEqual(unreachable, ['c']);
+  assert.deepEqual([...(await activity.tallies('acme')).byFunction.keys()], ['acme.web/f']);
+});

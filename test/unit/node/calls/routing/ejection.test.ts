@@ -73,12 +73,6 @@ test('an ejected node is used again when no other is left', async () => {
   assert.deepEqual([await steady(1), hosts()], ['vv', [NODE_A]]);
 });
 
-test('no node is ejected while a member runs an older release', async () => {
-  const { faults, steady } = setUp(f, { level: 5 });
-  faults.set(NODE_A, 'damaged');
-  assert.equal(await steady(1), 'ee');
-});
-
 test('a function leaves a node that its calls cannot reach, unless it has a strict limit', async () => {
   for (const [task, outcomes, host] of [
     [single, 'vv', NODE_B],

@@ -26,7 +26,7 @@ import type { RunSpec } from '../../../../../protocols/schema/run.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { lineageOf, NO_LIMITS, tenantOf } from '../../../../../protocols/schema/tenant.ts';
 import { A_FAULT, unexpected } from '../../../../support/builders/calls.ts';
-import { dispatchOf } from '../../../../support/builders/entities.ts';
+import { dispatchOf, withPython } from '../../../../support/builders/entities.ts';
 import { FakeResident } from '../../../../support/fake-resident.ts';
 import { invokeByName } from '../../../../support/invoke-by-name.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
@@ -50,7 +50,7 @@ export function cluster(
   const notices = ids.map((id) => ({
     ...notice(id, 16, cpus),
     memoryBytes: 64 * 1024 * MIB,
-    platforms: { python: 'p' },
+    ...withPython(),
   }));
   const world = setUp({ queueLimit: 1000, nodes: notices });
   const { stateStore, apply, clock, scheduler, statusCache } = world;

@@ -264,12 +264,6 @@ test('gateways send no calls to the instance of a replaced version that has a vo
   assert.equal(placement(), 'last');
 });
 
-test('gateways send no calls to other nodes while a member lacks call links', async () => {
-  const { call, within, nodes } = cluster([f], { level: 4 });
-  assert.equal(await within(100, call(f)), 'value');
-  assert.equal(nodes[1]?.gateways.remotePlacement(f.id), null);
-});
-
 test('calls between gateways are counted and charged by their entry node, and not by their host', async () => {
   const { call, within, nodes, pass, stateStore } = cluster([f]);
   const [host = assert.fail(), entry = assert.fail()] = nodes;

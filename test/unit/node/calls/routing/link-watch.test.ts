@@ -100,15 +100,6 @@ test('a new link, and one that has failed, must pass a jumbo frame each way, and
   assert.equal(answerProbe(probes[1]?.call ?? assert.fail()), NO_INSTANCE);
 });
 
-test("an older release's short answer proves a link", async () => {
-  const { link, probes, watch } = setUp();
-  link.answers = false;
-  const proving = watch.prove(false);
-  probes[0]?.end({ ...NO_INSTANCE });
-  await proving;
-  assert.equal(watch.isSilent, false);
-});
-
 test('results of earlier calls do not let new calls onto a link whose way out has failed', async () => {
   const { link, calls, send, pass } = setUp();
   for (let count = 0; count < 20; count++) await send();

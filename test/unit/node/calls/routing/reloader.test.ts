@@ -25,7 +25,6 @@ function setUp(text = '') {
     hasRoom: true,
     hasBeenFull: false,
     stuck: '',
-    level: 7,
   };
   const asked: unknown[] = [];
   let reloader: Reloader | undefined;
@@ -42,7 +41,6 @@ function setUp(text = '') {
         },
       },
       stateStore: {
-        featureLevel: world.level,
         task: taskOf,
         taskNamed: (name) => (name.endsWith('ed') ? undefined : taskOf(idOf(name))),
         aliasesUsing: ({ name }) => Array(Number(name === 'aliased' || name === 'mounted')),
@@ -98,14 +96,12 @@ test('loading waits for a master and for room, and a restart meanwhile forgets n
   }
 });
 
-test('a version that does not load holds up no other and is given up, and an older master is not asked', async () => {
+test('a version that does not load holds up no other and is given up', async () => {
   const { world, restart, use } = setUp();
   await restart();
   use('a', 'b');
   world.stuck = 'b';
   assert.equal((await restart()).join(''), 'babbbb');
-  world.level = 6;
-  assert.deepEqual(await restart(), []);
 });
 
 test('steady use is written once, as soon as the disk has room', async () => {

@@ -63,7 +63,6 @@ test('a reference that cannot be called says why', () => {
   for (const each of ['g', 'g@1', 'f@1@1', 'staged', 'foreign'])
     assert.match(`${resolve(each)}`, /^NOT_FOUND: there is no function/);
   assert.match(`${resolve('plain')}`, /^CONFLICT: .* plain program/);
-  assert.match(`${setUp(1).resolve('f')}`, /^CONFLICT: .* upgraded/);
 });
 
 test('a result is cached until the state changes, and a name never hides an id', () => {
@@ -75,20 +74,18 @@ test('a result is cached until the state changes, and a name never hides an id',
   assert.equal(resolve('1'), ONE);
 });
 
-test('a call keeps its stream only where the cluster and the runtime can stream', () => {
-  const sent = (runtime: 'node' | 'python', featureLevel: number, call: Call) => {
+test('a call keeps its stream only where the runtime can stream', () => {
+  const sent = (runtime: 'node' | 'python', call: Call) => {
     const deployment = { handler: { runtime, file: 'app', name: 'handler' }, dependencies: null };
-    return callFor(version('1', { deployment }), call, { featureLevel });
+    return callFor(version('1', { deployment }), call);
   };
   const call = { ...A_CALL, stream: aStream() };
-  const buffered = { ...A_CALL, stream: undefined };
-  assert.deepEqual(
-    [sent('node', 5, call), sent('python', 5, call), sent('node', 2, call), sent('python', 5, A_CALL)],
-    [call, buffered, buffered, A_CALL],
-  );
+  assert.deepEqual(sent('node', call), call);
+  assert.deepEqual(sent('python', call), { ...A_CALL, stream: undefined });
+  assert.deepEqual(sent('python', A_CALL), A_CALL);
 });
 
 test('a call carries the qualifier that its caller named', () => {
   const task = { ...ONE, selection: { qualifier: 'live', versions: [ONE] } };
-  assert.deepEqual(callFor(task, A_CALL, { featureLevel: 5 }), { ...A_CALL, qualifier: 'live' });
+  assert.deepEqual(callFor(task, A_CALL), { ...A_CALL, qualifier: 'live' });
 });

@@ -37,7 +37,7 @@ test('a node that no longer applies the log stops the workers that the master ha
   const states: string[] = [];
   const reporter: WorkerReporter = new WorkerReporter({
     self: IDS.a,
-    stateStore: { blocks, featureLevel: stateStore.featureLevel },
+    stateStore: { blocks },
     stateOf: () => undefined,
     cpuMsOf: () => undefined,
     callMaster: (request) =>
@@ -53,28 +53,24 @@ test('a node that no longer applies the log stops the workers that the master ha
   assert.deepEqual(states, ['draining']);
 });
 
-test("every fifth report has a worker's CPUs, except after its restart, and below feature level 10", async () => {
-  const reportedAt = async (featureLevel: number) => {
-    const { after, stateStore, clock } = workerCluster([version('v1', { scale: { worker: 1 } })], 1);
-    await after(1);
-    const cpuMs = [1000, 3500, 100, 5100];
-    const reported: number[] = [];
-    new WorkerReporter({
-      self: IDS.a,
-      stateStore: { blocks: stateStore.blocks, featureLevel },
-      stateOf: () => undefined,
-      cpuMsOf: () => cpuMs.shift(),
-      callMaster: async (request) => {
-        if (request.type === 'instance-workers')
-          reported.push(...request.workers.flatMap(({ cpus }) => cpus ?? []));
-        return null;
-      },
-      onDismissal: () => {},
-      clock,
-    }).start();
-    await after(21);
-    return reported;
-  };
-  assert.deepEqual(await reportedAt(10), [0.5, 1]);
-  assert.deepEqual(await reportedAt(9), []);
+test("every fifth report has a worker's CPUs, except after its restart", async () => {
+  const { after, stateStore, clock } = workerCluster([version('v1', { scale: { worker: 1 } })], 1);
+  await after(1);
+  const cpuMs = [1000, 3500, 100, 5100];
+  const reported: number[] = [];
+  new WorkerReporter({
+    self: IDS.a,
+    stateStore,
+    stateOf: () => undefined,
+    cpuMsOf: () => cpuMs.shift(),
+    callMaster: async (request) => {
+      if (request.type === 'instance-workers')
+        reported.push(...request.workers.flatMap(({ cpus }) => cpus ?? []));
+      return null;
+    },
+    onDismissal: () => {},
+    clock,
+  }).start();
+  await after(21);
+  assert.deepEqual(reported, [0.5, 1]);
 });

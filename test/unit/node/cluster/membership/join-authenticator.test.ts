@@ -10,7 +10,7 @@ import { joinTokenOf, memberOf, peerId } from '../../../../support/builders/enti
 import { eventually } from '../../../../support/eventually.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
-import { stateWithTask } from '../state/fixtures.ts';
+import { earliestState } from '../state/fixtures.ts';
 
 const STRANGER = peerId('stranger');
 const MEMBER = peerId('member');
@@ -18,7 +18,7 @@ const TOKEN = 'the join token of a cluster';
 const ID = tokenId(TOKEN);
 
 function setUp({ own = null, ready = true }: { own?: string | null; ready?: boolean } = {}) {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   const clock = new FakeClock();
   const authenticator = new JoinAuthenticator({ token: own }, { stateStore, caughtUp: () => ready, clock });
   apply({ type: 'member-put', member: memberOf(MEMBER) });

@@ -9,7 +9,6 @@ import {
   REVIEW_MS,
 } from '../../../../../node/cluster/membership/machines.ts';
 import { JoinHandler } from '../../../../../node/master/cluster/join-handler.ts';
-import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import type { MachineAddresses } from '../../../../../protocols/schema/member.ts';
 import { ControlRequest } from '../../../../../protocols/schema/messages.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
@@ -20,13 +19,11 @@ import { stateWithTask } from '../state/fixtures.ts';
 
 const SELF = peerId('self');
 const OTHER = peerId('other');
-const LEVEL = FEATURES.memberAddresses.level;
 const LOCAL_API = { host: '127.0.0.1', port: 8200 };
 const PUBLIC = '203.0.113.1';
 
 function setUp({
   addresses = [PUBLIC],
-  level = LEVEL as number,
   api = LOCAL_API,
   stored = undefined as MachineAddresses | undefined,
 } = {}) {
@@ -39,8 +36,6 @@ function setUp({
     type: 'member-put',
     member: memberOf(OTHER, { name: 'other', addresses: ['/ip4/10.0.0.2/tcp/8300'] }),
   });
-  const raiseTo = (to: number) => apply({ type: 'feature-level', level: to, members: [SELF, OTHER] });
-  raiseTo(level);
   const master = new JoinHandler({
     mesh: { id: OTHER },
     stateStore,
@@ -70,7 +65,7 @@ function setUp({
     await settled();
     return stateStore.member(SELF)?.machine?.ranges;
   };
-  return { machines, world, master, stateStore, raiseTo, rangesAfter, self };
+  return { machines, world, master, stateStore, rangesAfter, self };
 }
 
 test('a node stores its public addresses once, and no others', async () => {
@@ -115,16 +110,6 @@ test('addresses that are too scattered for the limit are a health warning', asyn
   const { rangesAfter, machines } = setUp({ addresses });
   assert.equal((await rangesAfter(0))?.length, 240);
   assert.match(machines.healthWarning ?? '', /10 ranges more/);
-});
-
-test('nothing is stored until all members support it', async () => {
-  const { rangesAfter, world, raiseTo, master, self, machines } = setUp({ level: LEVEL - 1 });
-  await master.handle(SELF, { type: 'admit', member: self, machine: { ranges: [PUBLIC], api: LOCAL_API } });
-  assert.equal(await rangesAfter(REVIEW_MS), undefined);
-  assert.equal(world.calls, 0);
-  assert.deepEqual(machines.unreported(), ['other']);
-  raiseTo(LEVEL);
-  assert.deepEqual(await rangesAfter(REVIEW_MS), [PUBLIC]);
 });
 
 test("a change of a member's name keeps its addresses, however often they have changed", async () => {

@@ -128,7 +128,7 @@ test('a stalled receiver applies backpressure to the sender', async () => {
   const pushed = a.mesh.pushBlob(b.mesh.id, 'b'.repeat(64));
   await taking.promise;
   // During ten RPC round trips, a sender without backpressure would get far ahead of the receiver.
-  for (let round = 0; round < 10; round += 1) await a.mesh.call(b.mesh.id, { type: 'held' });
+  for (let round = 0; round < 10; round += 1) await a.mesh.call(b.mesh.id, { type: 'held', masterTerm: 1 });
   assert.ok(produced < 8 * MEBIBYTE, `${produced} bytes were sent to nobody`);
   resume.resolve();
   assert.equal((await pushed).ok, true);

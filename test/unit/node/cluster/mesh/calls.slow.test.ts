@@ -18,7 +18,7 @@ test('an RPC reaches the addressed member, including this node itself', async ()
     recorder.control = async (from) => ({ type: 'refused', code: from, message: mesh.id });
   }
   for (const { mesh } of [a, b, c]) {
-    assert.deepEqual(await a.mesh.call(mesh.id, { type: 'held' }), {
+    assert.deepEqual(await a.mesh.call(mesh.id, { type: 'held', masterTerm: 1 }), {
       ok: true,
       value: { type: 'refused', code: a.mesh.id, message: mesh.id },
     });
@@ -61,10 +61,10 @@ test('an RPC fails when it times out or is aborted', async () => {
   const { a, b } = fleet;
   const never = Promise.withResolvers<ControlResponse>();
   b.recorder.control = () => never.promise;
-  const called = await a.mesh.call(b.mesh.id, { type: 'held' }, { timeoutMs: 50 });
+  const called = await a.mesh.call(b.mesh.id, { type: 'held', masterTerm: 1 }, { timeoutMs: 50 });
   assert.equal(called.ok ? '' : called.error.code, 'TIMEOUT');
   const controller = new AbortController();
-  const aborted = a.mesh.call(b.mesh.id, { type: 'held' }, { signal: controller.signal });
+  const aborted = a.mesh.call(b.mesh.id, { type: 'held', masterTerm: 1 }, { signal: controller.signal });
   controller.abort();
   assert.equal((await aborted).ok, false);
   never.resolve({ type: 'ok' });
@@ -75,7 +75,7 @@ test('an RPC fails immediately for an unknown or disconnected peer, a throwing h
   const a = fleet.at(0);
   const b = fleet.at(1);
   const code = async () => {
-    const called = await a.mesh.call(b.mesh.id, { type: 'held' });
+    const called = await a.mesh.call(b.mesh.id, { type: 'held', masterTerm: 1 });
     return called.ok ? 'OK' : called.error.code;
   };
   assert.equal(await code(), 'UNREACHABLE');
@@ -101,7 +101,7 @@ test('each of 600 concurrent RPCs to one member either succeeds or is refused', 
   const a = fleet.at(0);
   const b = fleet.at(1);
   const calls = Array.from({ length: 600 }, () =>
-    a.mesh.call(b.mesh.id, { type: 'held' }, { timeoutMs: 20_000 }),
+    a.mesh.call(b.mesh.id, { type: 'held', masterTerm: 1 }, { timeoutMs: 20_000 }),
   );
   const codes = (await Promise.all(calls)).map((called) => (called.ok ? 'OK' : called.error.code));
   assert.ok(codes.filter((code) => code === 'OK').length >= 500, JSON.stringify([...new Set(codes)]));

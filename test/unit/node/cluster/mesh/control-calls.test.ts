@@ -12,7 +12,7 @@ import { StreamReader } from '../../../../../protocols/wire/reader.ts';
 import { finishWriting } from '../../../../../protocols/wire/writer.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
-const REQUEST = { type: 'held' } as const;
+const REQUEST = { type: 'held', masterTerm: 1 } as const;
 const OK = { type: 'ok' } as const;
 
 /** Creates an RPC client for a fake member that handles each stream with `serve`. Records the opened streams. */

@@ -80,7 +80,7 @@ test('invalid messages from a member never reach a handler, and the node still r
     assert.deepEqual(reached, []);
     const stream = await connection.newStream(CONTROL_PROTOCOL);
     const reader = new StreamReader(stream);
-    await writeFrame(stream, encodeCbor({ type: 'held', fromANewerVersion: true }));
+    await writeFrame(stream, encodeCbor({ type: 'held', masterTerm: 1, fromANewerVersion: true }));
     const answer = await readMessage(reader, ControlResponse, MAX_FRAME_BYTES);
     assert.deepEqual([answer, reached], [{ type: 'held', attempts: [] }, ['held']]);
   } finally {

@@ -77,7 +77,7 @@ test('a stalled reader applies backpressure to the writer', async () => {
   const [incoming] = (await once(outgoing, 'response')) as [IncomingMessage];
   // During these RPC round trips, a writer without backpressure would get far ahead of the reader.
   for (let round = 0; round < 20; round += 1) {
-    await fleet.at(0).mesh.call(fleet.at(1).mesh.id, { type: 'held' });
+    await fleet.at(0).mesh.call(fleet.at(1).mesh.id, { type: 'held', masterTerm: 1 });
   }
   assert.ok(written < 10 * MEGABYTE, `${written} bytes were written to nobody`);
   incoming.destroy();

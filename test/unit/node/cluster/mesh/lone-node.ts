@@ -10,7 +10,7 @@ const [argument = ''] = process.argv.slice(2);
 if (argument === 'stop') {
   const fleet = await Fleet.of(3);
   await fleet.form();
-  await fleet.at(0).mesh.call(fleet.at(1).mesh.id, { type: 'held' });
+  await fleet.at(0).mesh.call(fleet.at(1).mesh.id, { type: 'held', masterTerm: 1 });
   // A connection from an unauthenticated peer makes the mesh start a ten-second timer, which must not outlive the
   // mesh.
   const stranger = await fleet.add();

@@ -85,7 +85,7 @@ test('RPCs from a removed or duplicate peer are rejected on a stream that is sti
     const { peer, asked, open } = await serve();
     const stream = await open(CONTROL_PROTOCOL);
     const ask = async () => {
-      stream.say(frame(encode(ControlRequest, { type: 'held' })));
+      stream.say(frame(encode(ControlRequest, { type: 'held', masterTerm: 1 })));
       await settled();
     };
     await ask();

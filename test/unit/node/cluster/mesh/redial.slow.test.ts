@@ -42,7 +42,7 @@ test('a member that restarts on another address is recognized by its peer id whe
   assert.notDeepEqual(again.mesh.addresses(), b.mesh.addresses());
   again.mesh.setCluster('test', fleet.known([a]));
   await found(a, b.mesh.id);
-  assert.equal((await a.mesh.call(b.mesh.id, { type: 'held' })).ok, true);
+  assert.equal((await a.mesh.call(b.mesh.id, { type: 'held', masterTerm: 1 })).ok, true);
 });
 
 test('a member is dialled immediately when its address changes', async () => {
@@ -70,7 +70,7 @@ test('reach() reconnects a member at an unknown address without duplicating the 
   const { remoteAddress } = a.mesh.peers()[0] ?? {};
   for (let time = 0; time < 3; time += 1) assert.equal(await a.mesh.reach(address), true);
   assert.equal(a.mesh.peers()[0]?.remoteAddress, remoteAddress);
-  assert.equal((await a.mesh.call(b.mesh.id, { type: 'held' })).ok, true);
+  assert.equal((await a.mesh.call(b.mesh.id, { type: 'held', masterTerm: 1 })).ok, true);
   assert.equal(await a.mesh.reach('127.0.0.1:1'), false);
 });
 
@@ -94,7 +94,7 @@ test('members that dial each other simultaneously never report a disconnect', as
   await fleet.form();
   for (const { mesh } of fleet.nodes) {
     for (const { id } of mesh.peers()) {
-      if (id !== mesh.id) assert.equal((await mesh.call(id, { type: 'held' })).ok, true);
+      if (id !== mesh.id) assert.equal((await mesh.call(id, { type: 'held', masterTerm: 1 })).ok, true);
     }
   }
   for (const { recorder } of fleet.nodes) {
@@ -125,7 +125,7 @@ test('the mesh detects a killed member from the broken connection, without waiti
     a.mesh.setCluster('test', [JSON.parse(known)]);
     const { id } = JSON.parse(known) as { id: string };
     await found(a, id);
-    assert.equal((await a.mesh.call(id, { type: 'held' })).ok, true);
+    assert.equal((await a.mesh.call(id, { type: 'held', masterTerm: 1 })).ok, true);
     child.kill('SIGKILL');
     await lost(a, id);
   } finally {

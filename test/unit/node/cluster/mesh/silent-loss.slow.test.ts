@@ -42,7 +42,7 @@ test('a dead connection is closed at both ends, although the end that notices fi
   await quick.recorder.until(() => quick.recorder.changes.length === 3);
   for (let count = 0; count < 5; count++) {
     // A response over the new connection shows that the earlier pings and pongs have passed it.
-    for (let trip = 0; trip < 3; trip++) await quick.mesh.call(slow.mesh.id, { type: 'held' });
+    for (let trip = 0; trip < 3; trip++) await quick.mesh.call(slow.mesh.id, { type: 'held', masterTerm: 1 });
     checks.slow.check();
   }
   for (let tries = 0; tries < 100 && quick.recorder.frames.length === 0; tries++) {
@@ -50,6 +50,6 @@ test('a dead connection is closed at both ends, although the end that notices fi
     await delay(100);
   }
   assert.notEqual(quick.recorder.frames.length, 0);
-  assert.equal((await slow.mesh.call(quick.mesh.id, { type: 'held' })).ok, true);
+  assert.equal((await slow.mesh.call(quick.mesh.id, { type: 'held', masterTerm: 1 })).ok, true);
   assert.deepEqual(slow.recorder.changes, [{ id: quick.mesh.id, connected: true }]);
 });

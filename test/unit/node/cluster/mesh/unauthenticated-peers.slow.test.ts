@@ -209,5 +209,5 @@ test('a removed member is disconnected and its RPCs fail', async () => {
   await removed.recorder.until(() => !removed.recorder.isConnected(node.mesh.id));
   assert.deepEqual(node.mesh.peers(), []);
   node.recorder.control = () => assert.fail('a call of a former member was served');
-  assert.equal((await removed.mesh.call(node.mesh.id, { type: 'held' })).ok, false);
+  assert.equal((await removed.mesh.call(node.mesh.id, { type: 'held', masterTerm: 1 })).ok, false);
 });

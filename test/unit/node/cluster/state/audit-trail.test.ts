@@ -1,11 +1,7 @@
 /** Tenants' shares of the audit trail. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import {
-  AuditTrail,
-  entryAtLevel,
-  KEPT_AUDIT_ENTRIES,
-} from '../../../../../node/cluster/state/audit-trail.ts';
+import { AuditTrail, KEPT_AUDIT_ENTRIES } from '../../../../../node/cluster/state/audit-trail.ts';
 
 const ENTRY = { atMs: 0, who: 'ops', tokenId: null, node: 'n', action: 'a', subject: 's' };
 
@@ -22,12 +18,4 @@ test('a tenant displaces only its own audit entries, also after a snapshot', () 
   assert.deepEqual(restored.all(), trail.all());
   trail.clear();
   assert.deepEqual(trail.all(), []);
-});
-
-test('an audit entry has a tenant only from feature level 7', () => {
-  const entry = { ...ENTRY, tenant: 'acme' };
-  assert.deepEqual(
-    [4, 6, 7].map((level) => entryAtLevel(entry, level)),
-    [ENTRY, ENTRY, entry],
-  );
 });

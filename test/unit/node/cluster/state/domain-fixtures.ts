@@ -4,10 +4,10 @@ import { parseTarget } from '../../../../../protocols/schema/domain.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
-import { codeOf, stateWithTask, TASK } from './fixtures.ts';
+import { codeOf, earliestState, TASK } from './fixtures.ts';
 
 export function domainState(level = 5) {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   const run = (command: Command) => codeOf(apply(command));
   run({ type: 'feature-level', level, members: [] });
   const addTenant = (name: string) =>

@@ -2,6 +2,7 @@ import { encodeCommand } from '../../../../../node/cluster/state/commands.ts';
 import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import type { ArraySpec } from '../../../../../protocols/schema/array.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
+import { BASE_LEVEL, OLDEST_LEVEL } from '../../../../../protocols/schema/features.ts';
 import type { ModelVersion } from '../../../../../protocols/schema/model.ts';
 import type { Assignment, RunResult, RunSpec } from '../../../../../protocols/schema/run.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
@@ -44,7 +45,10 @@ export function assignment(changes: Partial<Assignment> = {}): Assignment {
 }
 
 /** A state store with one task, and a function that applies commands to it as the log would. */
-export function stateWithTask(options: ConstructorParameters<typeof StateStore>[0] = {}): {
+export function stateWithTask(
+  options: ConstructorParameters<typeof StateStore>[0] = {},
+  level = OLDEST_LEVEL,
+): {
   readonly stateStore: StateStore;
   readonly apply: (command: Command) => ReturnType<StateStore['apply']>;
 } {
@@ -55,15 +59,16 @@ export function stateWithTask(options: ConstructorParameters<typeof StateStore>[
     return stateStore.apply(encodeCommand(command), index);
   };
   apply({ type: 'task-create', task: TASK });
+  if (level > BASE_LEVEL) apply({ type: 'feature-level', level, members: [] });
   return { stateStore, apply };
 }
 
 /** Like `stateWithTask`, in a cluster at this feature level. */
-export function stateAtLevel(level: number): ReturnType<typeof stateWithTask> {
-  const state = stateWithTask();
-  state.apply({ type: 'feature-level', level, members: [] });
-  return state;
-}
+export const stateAtLevel = (level: number): ReturnType<typeof stateWithTask> => stateWithTask({}, level);
+
+/** Like `stateWithTask`, at the start of a log, before any feature level. */
+export const earliestState = (options: Parameters<typeof stateWithTask>[0] = {}) =>
+  stateWithTask(options, BASE_LEVEL);
 
 export const codeOf = (result: ReturnType<StateStore['apply']>): string => (result.ok ? 'OK' : result.code);
 

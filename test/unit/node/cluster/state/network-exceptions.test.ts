@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { useOfQueue, useOfSource, useOfTrigger } from '../../../../../node/cluster/state/outside-uses.ts';
-import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { aliasOf } from '../../../../support/builders/entities.ts';
@@ -9,14 +8,14 @@ import { imageVariant } from '../../../../support/builders/images.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
 import { aSource, KAFKA, settingsOf } from '../../calls/sources/fixtures.ts';
 import { SETTINGS } from '../../master/triggers/queue-fixture.ts';
-import { restoredFrom, stateWithTask, TASK } from './fixtures.ts';
+import { earliestState, restoredFrom, TASK } from './fixtures.ts';
 
-const { level } = FEATURES.daemonRules;
+const level = 10;
 const QUEUE = 'https://sqs.test/1/queue';
 const ARN = 'arn:aws:sqs:eu-west-1:1:queue';
 
 function setUp() {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   let versions = 0;
   const raise = (to: number) => apply({ type: 'feature-level', level: to, members: [] });
   const setRules = (name: string, network?: string[]) =>

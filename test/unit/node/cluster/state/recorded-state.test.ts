@@ -19,7 +19,7 @@ import {
   scheduleOf,
   webhookOf,
 } from '../../../../support/builders/entities.ts';
-import { assignment, candidate, finish, LLC, spec, stateWithTask, TASK } from './fixtures.ts';
+import { assignment, candidate, earliestState, finish, LLC, spec, TASK } from './fixtures.ts';
 
 const a = peerId('a');
 const b = peerId('b');
@@ -139,7 +139,7 @@ const CASES = [
 
 for (const { name, commands, recorded } of CASES) {
   test(`the snapshot and fingerprint of ${name} match the recording`, () => {
-    const { stateStore, apply } = stateWithTask();
+    const { stateStore, apply } = earliestState();
     for (const command of commands) assert.ok(apply(command).ok, command.type);
     assert.deepEqual(describe(stateStore), recorded);
 

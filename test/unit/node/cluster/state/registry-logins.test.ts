@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
-import { codeOf, stateWithTask } from './fixtures.ts';
+import { codeOf, earliestState } from './fixtures.ts';
 
 const KEY = { tenant: 'acme', registry: 'registry.example.org' };
 const sealedUnder = (digit: string) => [
@@ -10,7 +10,7 @@ const sealedUnder = (digit: string) => [
 ];
 
 test('a registry login is validated when it is stored or re-encrypted, and is deleted with its tenant', () => {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   const code = (command: Command) => codeOf(apply(command));
   const put = (digit: string) =>
     code({

@@ -38,22 +38,27 @@ function upgrade(stateStore: StateStore, ...followers: StateStore[]) {
     return succeed(stateStore.apply(encodeCommand(command), 100));
   };
   const statusCache = { get: () => undefined };
-  new LevelRaiser({ self: 'a', stateStore, statusCache, propose, clock: new FakeClock(), logger }).start();
+  new LevelRaiser({
+    self: 'a',
+    voters: () => ['a'],
+    stateStore,
+    statusCache,
+    propose,
+    clock: new FakeClock(),
+    logger,
+  }).start();
   for (const each of followers) assert.equal(each.fingerprint(), stateStore.fingerprint());
   return stateStore.tasks().map((task) => task.deployment?.revision);
 }
 
-test('every deployed version of a cluster below level 4 has revision 1, before and after the upgrade', () => {
+test('every deployed version of a cluster below level 4 has revision 1', () => {
   const store = compacted(replay(level(3), deploy('a', RELEASE + 5), { type: 'task-create', task: TASK }));
-  assert.equal(store.revisionOf('a'), 1);
   assert.deepEqual(upgrade(store), [1, undefined]);
   assert.equal(store.taskNamed('a')?.deployment?.revision, 1);
-  assert.equal(store.revisionOf('a'), 1);
 });
 
 test('every version of a cluster that was founded at level 4 has revision 2, whatever its date', () => {
   const store = replay(level(4), deploy('a', 0));
-  assert.equal(store.revisionOf('a'), 2);
   assert.deepEqual(upgrade(store), [2]);
 });
 

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { hasFeature } from '../../../../../node/cluster/state/levels.ts';
 import {
   KEPT_SERIES,
   KEPT_SIZES,
@@ -8,7 +9,6 @@ import {
 } from '../../../../../node/cluster/state/run-times.ts';
 import { evidenceOf } from '../../../../../predictor/evidence.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
-import { supports } from '../../../../../protocols/schema/features.ts';
 import type { RunResult, RunSpec } from '../../../../../protocols/schema/run.ts';
 import { putTenant } from '../../../../support/builders/tenants.ts';
 import { assignment, finish, LLC, restoredFrom, spec, stateWithTask, TASK } from './fixtures.ts';
@@ -196,7 +196,7 @@ test('from feature level 7, the tenant with the most series for its weight loses
   const retainedAt = (level: number): number => {
     const create = () =>
       new RunTimeTable({
-        versions: { supports: (feature) => supports(level, feature) },
+        versions: { supports: (feature) => hasFeature(level, feature) },
         tasks: { get: (id) => ({ ...TASK, tenant: id }) },
         tenants: stateStore.tenants,
       });

@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { occurrenceKey } from '../../../../../protocols/schema/schedule.ts';
 import { scheduleOf } from '../../../../support/builders/entities.ts';
-import { spec, stateWithTask } from './fixtures.ts';
+import { earliestState, spec } from './fixtures.ts';
 
 const SCHEDULE = scheduleOf('nightly', { createdAtMs: 100 });
 const { id } = SCHEDULE;
 
 function withSchedule() {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   const before = stateStore.fingerprint();
   assert.deepEqual(apply({ type: 'schedule-put', schedule: SCHEDULE }), { ok: true });
   const run = (runId: string, dueAtMs: number, of = id) =>

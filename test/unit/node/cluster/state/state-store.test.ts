@@ -8,7 +8,7 @@ import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { isTerminal, MAX_ATTEMPTS } from '../../../../../protocols/schema/run.ts';
 import type { Profile } from '../../../../../protocols/schema/task.ts';
-import { assignment, candidate, finish, LLC, restoredFrom, spec, stateWithTask, TASK } from './fixtures.ts';
+import { assignment, candidate, earliestState, finish, LLC, restoredFrom, spec, TASK } from './fixtures.ts';
 
 const PROFILE: Profile = {
   taskId: TASK.id,
@@ -26,14 +26,14 @@ const PROFILE: Profile = {
 
 describe('tasks', () => {
   test('a function name resolves to its newest task', () => {
-    const { stateStore, apply } = stateWithTask();
+    const { stateStore, apply } = earliestState();
     apply({ type: 'task-create', task: { ...TASK, id: 'task-2' } });
     assert.equal(stateStore.taskNamed('sort')?.id, 'task-2');
     assert.equal(stateStore.task('task-1')?.id, 'task-1');
   });
 
   test('after a task is deleted, its function name resolves to the newest remaining task', () => {
-    const { stateStore, apply } = stateWithTask();
+    const { stateStore, apply } = earliestState();
     for (const id of ['task-2', 'task-3', 'task-4']) apply({ type: 'task-create', task: { ...TASK, id } });
     apply({ type: 'task-create', task: { ...TASK, id: 'other', name: 'other' } });
     const named = (taskId: string) => {
@@ -53,7 +53,7 @@ describe('tasks', () => {
   });
 
   test('function versions keep their numbers when other versions are deleted, also in a snapshot', () => {
-    const { stateStore, apply } = stateWithTask();
+    const { stateStore, apply } = earliestState();
     for (const id of ['task-2', 'task-3', 'task-4']) apply({ type: 'task-create', task: { ...TASK, id } });
     apply({ type: 'task-create', task: { ...TASK, id: 'other', name: 'other' } });
     const named = (of: StateStore) => [1, 2, 3, 4, 5].map((version) => of.taskNamed(`sort@${version}`)?.id);
@@ -73,7 +73,7 @@ describe('tasks', () => {
   });
 
   test('a task with unfinished runs cannot be deleted, and its finished runs outlive it', () => {
-    const { stateStore, apply } = stateWithTask();
+    const { stateStore, apply } = earliestState();
     const remove = { type: 'task-delete', taskId: TASK.id } as const;
     apply({ type: 'run-create', spec: spec('r', { idempotencyKey: 'k' }), assignment: null });
     assert.deepEqual(apply(remove), { ok: false, code: 'IN_USE' });
@@ -88,7 +88,7 @@ describe('tasks', () => {
   });
 
   test('deleting a task deletes its profiles, run times and secrets', () => {
-    const { stateStore, apply } = stateWithTask();
+    const { stateStore, apply } = earliestState();
     const other = { ...TASK, id: 'task-2' };
     apply({ type: 'task-create', task: other });
     for (const taskId of [TASK.id, other.id]) {
@@ -111,7 +111,7 @@ describe('tasks', () => {
   });
 
   test('storing a profile for an unknown task changes nothing', () => {
-    const { stateStore, apply } = stateWithTask();
+    const { stateStore, apply } = earliestState();
     const profile = { ...PROFILE, taskId: 'nope' };
     assert.deepEqual(apply({ type: 'profile-put', profile }), { ok: false, code: 'NOT_FOUND' });
     assert.equal(stateStore.versions().profiles, 0);
@@ -120,7 +120,7 @@ describe('tasks', () => {
 
 describe('the run lifecycle', () => {
   test('a run passes through queued, assigned, running and succeeded', () => {
-    const { stateStore, apply } = stateWithTask();
+    const { stateStore, apply } = earliestState();
     apply({ type: 'run-create', spec: spec('r'), assignment: null });
     assert.equal(stateStore.run('r')?.state, 'queued');
     apply({ type: 'run-assign', runId: 'r', assignment: assignment() });
@@ -133,7 +133,7 @@ describe('the run lifecycle', () => {
   });
 
   test('a result with a stale attempt or term is refused, and so is a second result', () => {
-    const { stateStore, apply } = stateWithTask();
+    const { stateStore, apply } = earliestState();
     apply({ type: 'run-create', spec: spec('r'), assignment: assignment() });
     apply({ type: 'run-requeue', runId: 'r', attempt: 1, reason: 'node gone', atMs: 1_500 });
     assert.deepEqual(apply(finish('r', 1)), { ok: false, code: 'STALE' });
@@ -146,14 +146,14 @@ describe('the run lifecycle', () => {
   });
 
   test("a run's assignment is accepted only with the next attempt number", () => {
-    const { apply } = stateWithTask();
+    const { apply } = earliestState();
     apply({ type: 'run-create', spec: spec('r'), assignment: null });
     const ahead = { type: 'run-assign', runId: 'r', assignment: assignment({ attempt: 2 }) } as const;
     assert.deepEqual(apply(ahead), { ok: false, code: 'STALE' });
   });
 
   test(`a run is lost after ${MAX_ATTEMPTS} attempts`, () => {
-    const { stateStore, apply } = stateWithTask();
+    const { stateStore, apply } = earliestState();
     apply({ type: 'run-create', spec: spec('r'), assignment: null });
     for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
       assert.equal(stateStore.run('r')?.state, 'queued');
@@ -165,7 +165,7 @@ describe('the run lifecycle', () => {
   });
 
   test('attempts that end in a graceful shutdown are exempt from the attempt limit, up to a cap', () => {
-    const { stateStore, apply } = stateWithTask();
+    const { stateStore, apply } = earliestState();
     apply({ type: 'run-create', spec: spec('r'), assignment: null });
     const fail = (attempt: number, excused: boolean): string | undefined => {
       apply({ type: 'run-assign', runId: 'r', assignment: assignment({ attempt }) });
@@ -188,14 +188,14 @@ describe('the run lifecycle', () => {
   });
 
   test('a benchmark run is not retried on another node', () => {
-    const { stateStore, apply } = stateWithTask();
+    const { stateStore, apply } = earliestState();
     apply({ type: 'run-create', spec: spec('b', { purpose: 'benchmark' }), assignment: assignment() });
     apply({ type: 'run-requeue', runId: 'b', attempt: 1, reason: 'node gone', atMs: 1 });
     assert.equal(stateStore.run('b')?.state, 'lost');
   });
 
   test('cancelled runs stay cancelled', () => {
-    const { stateStore, apply } = stateWithTask();
+    const { stateStore, apply } = earliestState();
     apply({ type: 'run-create', spec: spec('r'), assignment: assignment() });
     assert.deepEqual(apply({ type: 'run-cancel', runId: 'r', atMs: 1 }), { ok: true });
     assert.deepEqual(apply(finish('r')), { ok: false, code: 'STALE' });
@@ -203,7 +203,7 @@ describe('the run lifecycle', () => {
   });
 
   test('two submissions with the same idempotency key create only one run', () => {
-    const { stateStore, apply } = stateWithTask();
+    const { stateStore, apply } = earliestState();
     apply({ type: 'run-create', spec: spec('r', { idempotencyKey: 'k' }), assignment: null });
     const again = apply({ type: 'run-create', spec: spec('s', { idempotencyKey: 'k' }), assignment: null });
     assert.deepEqual(again, { ok: false, code: 'EXISTS', runId: 'r' });
@@ -212,7 +212,7 @@ describe('the run lifecycle', () => {
   });
 
   test('the oldest finished runs are evicted with their idempotency keys, and unfinished runs are retained', () => {
-    const { stateStore, apply } = stateWithTask({ keptFinishedRuns: 2 });
+    const { stateStore, apply } = earliestState({ keptFinishedRuns: 2 });
     for (const id of ['a', 'b', 'c', 'd']) {
       apply({
         type: 'run-create',
@@ -230,7 +230,7 @@ describe('the run lifecycle', () => {
 });
 
 test('a run keeps its parameters until it finishes, and then only their size and hash', () => {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   const parameters = '{"word":"ä"}';
   apply({ type: 'run-create', spec: spec('r', { parameters }), assignment: assignment() });
   apply({ type: 'run-requeue', runId: 'r', attempt: 1, reason: 'gone', atMs: 5 });
@@ -248,7 +248,7 @@ test('a run keeps its parameters until it finishes, and then only their size and
 });
 
 test('finished runs are also evicted to limit total output size, but the latest run is retained', () => {
-  const { stateStore, apply } = stateWithTask({ keptFinishedBytes: 100 });
+  const { stateStore, apply } = earliestState({ keptFinishedBytes: 100 });
   const end = (id: string, bytes: number): void => {
     apply({ type: 'run-create', spec: spec(id), assignment: assignment() });
     const command = finish(id);
@@ -281,7 +281,7 @@ test('finished runs are also evicted to limit total output size, but the latest 
 });
 
 test('the output of cancelled runs counts towards the size limit for finished runs', () => {
-  const { stateStore, apply } = stateWithTask({ keptFinishedBytes: 100 });
+  const { stateStore, apply } = earliestState({ keptFinishedBytes: 100 });
   const stdout = {
     kind: 'inline',
     encoding: 'utf8',
@@ -310,7 +310,7 @@ test('a malformed log entry changes nothing', () => {
 
 describe('models', () => {
   test('a new model becomes current only if it was trained from the current version', () => {
-    const { stateStore, apply } = stateWithTask();
+    const { stateStore, apply } = earliestState();
     assert.equal(stateStore.models.current, 0);
     const put = (changes: Parameters<typeof candidate>[0] = {}) =>
       apply({ type: 'model-put', model: candidate(changes) });
@@ -336,7 +336,7 @@ describe('models', () => {
   });
 
   test('the latest model versions are retained, and dropped candidates are recorded with their scores', () => {
-    const { stateStore, apply } = stateWithTask();
+    const { stateStore, apply } = earliestState();
     for (let base = 0; base < 20; base += 1) apply({ type: 'model-put', model: candidate({ base }) });
     const kept = stateStore.models.versions.map(({ version }) => version);
     assert.deepEqual([kept.length, kept[0], kept.at(-1)], [16, 5, 20]);
@@ -350,7 +350,7 @@ describe('models', () => {
   });
 
   test('models are part of the fingerprint, and a reset clears them', () => {
-    const { stateStore, apply } = stateWithTask();
+    const { stateStore, apply } = earliestState();
     const before = stateStore.fingerprint();
     apply({ type: 'model-put', model: candidate() });
     assert.notEqual(stateStore.fingerprint(), before);
@@ -394,7 +394,7 @@ const anyCommand: fc.Arbitrary<Command> = fc.oneof(
 test("under any commands, a run's result is recorded at most once and never replaced", async () => {
   await fc.assert(
     fc.property(fc.array(anyCommand, { maxLength: 60 }), (commands) => {
-      const { stateStore, apply } = stateWithTask();
+      const { stateStore, apply } = earliestState();
       const over = new Map<string, string>();
       for (const command of commands) {
         apply(command);

@@ -4,7 +4,7 @@ import { TenantTable } from '../../../../../node/cluster/state/tenants.ts';
 import type { Run } from '../../../../../protocols/schema/run.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { resultOf } from '../../../../support/builders/entities.ts';
-import { assignment, finish, spec, stateAtLevel, stateWithTask } from './fixtures.ts';
+import { assignment, earliestState, finish, spec, stateAtLevel } from './fixtures.ts';
 
 const tenantNamed = (name: string) => ({ name, weight: 1, limits: NO_LIMITS, createdAtMs: 0 });
 
@@ -56,7 +56,7 @@ test('from feature level 6, a gap of a month is charged as an hour', () => {
   const hourMs = 3_600_000;
   const monthMs = 720 * hourMs;
   const charged = [5, 6].map((level) => {
-    const { stateStore, apply } = stateWithTask();
+    const { stateStore, apply } = earliestState();
     const wayMs = (): number => stateStore.tenants.account('default')?.wayMs ?? 0;
     apply({ type: 'feature-level', level, members: [] });
     const placed = assignment({ ways: 1, atMs: 0 });

@@ -3,19 +3,18 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { KEPT_AUDIT_ENTRIES } from '../../../../../node/cluster/state/audit-trail.ts';
 import { MAX_LISTED, type References } from '../../../../../protocols/schema/callers.ts';
-import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import type { ApiToken } from '../../../../../protocols/schema/token.ts';
 import { apiTokenOf } from '../../../../support/builders/entities.ts';
-import { restoredFrom, stateWithTask, TASK } from './fixtures.ts';
+import { earliestState, restoredFrom, TASK } from './fixtures.ts';
 
-const LEVEL = FEATURES.tenantReferences.level;
+const LEVEL = 9;
 const NONE = { callers: [], calls: [] };
 const OF_SHOP = { callers: ['shop/checkout', 'shop/*'], calls: ['shop/stock@live'] };
 
 /** Each step happens one millisecond after the last. */
 function setUp(level: number = LEVEL) {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   let nowMs = 0;
   const raise = (to: number) => apply({ type: 'feature-level', level: to, members: [] });
   const audit = (action: string, subject: string) =>

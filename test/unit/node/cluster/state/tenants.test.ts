@@ -9,11 +9,11 @@ import {
   arraySpec,
   assignment,
   EXPIRE,
+  earliestState,
   finish,
   restoredFrom,
   spec,
   stateAtLevel,
-  stateWithTask,
   TASK,
 } from './fixtures.ts';
 
@@ -37,7 +37,7 @@ function ran(
 }
 
 test("a run's usage is charged to its tenant and the tenant's parents, on the day that it ends", () => {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   ran(apply, 'before', 'a', 0, 1000);
   assert.equal(stateStore.tenants.account('a'), undefined, 'nothing is counted while there are no tenants');
   for (const name of ['a', 'a.b']) apply(put(name));
@@ -56,8 +56,8 @@ test("a run's usage is charged to its tenant and the tenant's parents, on the da
 });
 
 test('tenants change the fingerprint, and a snapshot restores them with their accounts', () => {
-  const one = stateWithTask();
-  const other = stateWithTask();
+  const one = earliestState();
+  const other = earliestState();
   const before = one.stateStore.fingerprint();
   one.apply(put('a'));
   assert.notEqual(one.stateStore.fingerprint(), before);
@@ -74,7 +74,7 @@ test('tenants change the fingerprint, and a snapshot restores them with their ac
 });
 
 test('a tenant with sub-tenants, tasks or runs cannot be deleted', () => {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   for (const name of ['a', 'a.b', 'ab']) apply(put(name));
   const remove = (name: string) => apply({ type: 'tenant-delete', name });
   assert.deepEqual(remove('a'), { ok: false, code: 'IN_USE' });
@@ -95,7 +95,7 @@ test('a tenant with sub-tenants, tasks or runs cannot be deleted', () => {
 });
 
 test('tenants can have functions with the same name', () => {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   apply({ type: 'task-create', task: { ...TASK, id: 't', tenant: 'a' } });
   assert.deepEqual(
     [stateStore.taskNamed(TASK.name)?.id, stateStore.taskNamed(TASK.name, 'a')?.id],
@@ -106,7 +106,7 @@ test('tenants can have functions with the same name', () => {
 });
 
 test('a queued run can expire, but a placed or finished run cannot', () => {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   apply({ type: 'run-create', spec: spec('waits'), assignment: null });
   apply({ type: 'run-create', spec: spec('placed'), assignment: assignment() });
   assert.equal(apply({ ...EXPIRE, runId: 'waits', atMs: 9 }).ok, true);
@@ -125,7 +125,7 @@ const CALLS: Command = {
 };
 
 function atLevel(level: number) {
-  const state = stateWithTask();
+  const state = earliestState();
   assert.ok(state.apply({ type: 'feature-level', level, members: [] }).ok);
   return state;
 }

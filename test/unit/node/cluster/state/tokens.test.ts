@@ -5,7 +5,7 @@ import { KEPT_AUDIT_ENTRIES } from '../../../../../node/cluster/state/audit-trai
 import { encodeCommand } from '../../../../../node/cluster/state/commands.ts';
 import { tokenId } from '../../../../../protocols/proof/token-keys.ts';
 import { apiTokenOf, joinTokenOf, memberOf, peerId } from '../../../../support/builders/entities.ts';
-import { stateWithTask } from './fixtures.ts';
+import { earliestState } from './fixtures.ts';
 
 const A = peerId('a');
 const B = peerId('b');
@@ -21,7 +21,7 @@ const put = (
 ) => ({ type: 'join-token-put', token: joinTokenOf(secret, changes), replaces }) as const;
 
 test('a join token admits nodes until its uses or its lifetime run out', () => {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   assert.deepEqual(apply(admit(A, 5)), { ok: false, code: 'UNKNOWN_TOKEN' });
   apply(put({ uses: 2, expiresAtMs: 100 }));
   assert.deepEqual(apply(admit(A, 100)), { ok: false, code: 'EXPIRED' });
@@ -36,7 +36,7 @@ test('a join token admits nodes until its uses or its lifetime run out', () => {
 });
 
 test('a removed member cannot rejoin with its own token or any token created before the removal', () => {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   apply(put());
   apply(put({ createdAtMs: 9 }, 'another token of before'));
   apply(admit(A, 5));
@@ -51,7 +51,7 @@ test('a removed member cannot rejoin with its own token or any token created bef
 });
 
 test('a token rotation creates the new token and revokes the old one atomically', () => {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   apply(put());
   apply(put({ createdAtMs: 7 }, 'the next token of all', ID));
   assert.equal(stateStore.tokens.join(ID)?.revokedAtMs, 7);
@@ -60,7 +60,7 @@ test('a token rotation creates the new token and revokes the old one atomically'
 });
 
 test('a token id can be created only once, and revoking keeps the first revocation time', () => {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   const token = apiTokenOf('a token for the API');
   assert.deepEqual(apply({ type: 'api-token-put', token, replaces: null }), { ok: true });
   assert.deepEqual(apply({ type: 'api-token-put', token, replaces: null }), { ok: false, code: 'EXISTS' });
@@ -71,7 +71,7 @@ test('a token id can be created only once, and revoking keeps the first revocati
 });
 
 test('beyond a thousand tokens, the oldest invalid tokens are deleted and valid tokens are retained', () => {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   apply(put());
   for (let at = 0; at < 1_100; at += 1)
     apply(put({ createdAtMs: at + 2, expiresAtMs: at + 2 }, `token ${at}`));
@@ -82,7 +82,7 @@ test('beyond a thousand tokens, the oldest invalid tokens are deleted and valid 
 });
 
 test('the audit trail keeps the latest entries', () => {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   const entry = { who: 'ops', tokenId: null, node: A, action: 'DELETE /cluster/workers/:id', subject: B };
   for (let atMs = 0; atMs < 2 * KEPT_AUDIT_ENTRIES + 5; atMs += 1)
     apply({ type: 'audit', entry: { ...entry, atMs } });
@@ -91,7 +91,7 @@ test('the audit trail keeps the latest entries', () => {
 });
 
 test('members from a format 1 log may vote and have no join token', () => {
-  const { stateStore } = stateWithTask();
+  const { stateStore } = earliestState();
   const format1 = (command: unknown): Uint8Array => Uint8Array.from([1, ...encodeCbor(command)]);
   const member = { id: A, name: 'alpha', addresses: ['/ip4/10.0.0.1/tcp/8300'], joinedAtMs: 3 };
   assert.deepEqual(stateStore.apply(format1({ type: 'member-put', member }), 2), { ok: true });

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { keyIdOf } from '../../../../../node/base/secrets/sealing.ts';
 import { webhookOf } from '../../../../support/builders/entities.ts';
-import { assignment, finish, spec, stateWithTask, TASK } from './fixtures.ts';
+import { assignment, earliestState, finish, spec, TASK } from './fixtures.ts';
 
 function setUp() {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   const before = stateStore.fingerprint();
   const put = (name: string, functionName: string | null = null) =>
     apply({ type: 'webhook-put', webhook: webhookOf(name, { functionName }) });

@@ -166,7 +166,7 @@ test('the packages that a command adds to the virtual environment are kept, or n
   assert.deepEqual(kept.sort(), ['a', 'added.py', 'version']);
   const lost = await run({});
   assert.deepEqual(lost.packed, ['a']);
-  assert.match(lost.said, /not kept: add --runtime-revision 4/);
+  assert.match(lost.said, /not kept: deploy the code again/);
 });
 
 test('only Java functions get JAVA_HOME, and only Python functions get pip', async (t) => {

@@ -80,7 +80,7 @@ describe('lock and configuration files', () => {
     }
   });
 
-  test("a project's files select the pnpm version, and a pnpm build requires upgraded nodes", async () => {
+  test("a project's files select the pnpm version", async () => {
     const files = { ...NODE, 'pnpm-lock.yaml': "lockfileVersion: '6.0'" };
     assert.deepEqual((await node(files))?.manager, { name: 'pnpm', version: '8.15.9' });
     const named = {
@@ -88,10 +88,6 @@ describe('lock and configuration files', () => {
       'package.json': json({ dependencies: { a: '1' }, packageManager: 'pnpm@8.1.0+sha1.00' }),
     };
     assert.deepEqual((await node(named))?.manager, { name: 'pnpm', version: '8.1.0' });
-    assert.deepEqual(
-      [(await detect(files))?.needsNewNodes, (await detect(NODE))?.needsNewNodes],
-      [true, false],
-    );
   });
 
   test("Poetry constraints are translated as Poetry's documentation specifies", () => {

@@ -37,7 +37,7 @@ async function started(tasks: readonly Task[]) {
   const keeper = new ImageKeeper(
     { maxFileBytes: 1 },
     {
-      stateStore: { registryLogins, featureLevel: 5, tasks: () => tasks, members: () => [] },
+      stateStore: { registryLogins, tasks: () => tasks, members: () => [] },
       files: { reserve: () => succeed(new DisposableStack()) },
       statusCache: { get: () => undefined },
       secretService: { open: () => assert.fail() },

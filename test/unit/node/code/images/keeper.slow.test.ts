@@ -5,8 +5,6 @@ import { globSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { missingImages } from '../../../../../node/cluster/recovery/missing-images.ts';
-import { outlineOf } from '../../../../../node/cluster/recovery/released-backup.ts';
-import { decodeRows } from '../../../../../node/cluster/state/snapshot.ts';
 import { OWN_ARCHITECTURE } from '../../../../../node/code/images/start.ts';
 import { storedBytes } from '../../../../../node/master/access/storage-quota.ts';
 import { FileService } from '../../../../../node/master/files/file-service.ts';
@@ -22,12 +20,12 @@ import { eventually } from '../../../../support/eventually.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { NO_IMAGES } from '../../../../support/no-images.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
-import { stateAtLevel, TASK } from '../../cluster/state/fixtures.ts';
+import { stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 import { contentOf, failure, storeFixture, value } from './store-fixture.ts';
 
-async function setUp({ level = 5, maxFileBytes = 2 ** 20, quota = null as number | null } = {}) {
+async function setUp({ maxFileBytes = 2 ** 20, quota = null as number | null } = {}) {
   const bench = await storeFixture();
-  const { stateStore, apply } = stateAtLevel(level);
+  const { stateStore, apply } = stateWithTask();
   const pull = await bench.pullOf(
     bench.registry.tag('v1', await bench.registry.image([{ a: '1' }, { b: '2' }])),
   );
@@ -66,9 +64,6 @@ async function setUp({ level = 5, maxFileBytes = 2 ** 20, quota = null as number
         registryLogins: stateStore.registryLogins,
         tasks: () => stateStore.tasks(),
         members: () => cluster.architectures.map((id) => memberOf(id)),
-        get featureLevel() {
-          return stateStore.featureLevel;
-        },
       },
       statusCache: { get: (id) => statusOf(noticeOf(id, { imageArchitecture: id })) },
       secretService: { open: () => assert.fail() },
@@ -192,16 +187,11 @@ test('a cached download is stored without the registry, unless it is damaged', a
   assert.deepEqual(value(await bench.store(other)).stored, ['mips']);
 });
 
-test('earlier versions are stored once the cluster is upgraded, and a variant once a node can run it', async () => {
-  await using bench = await setUp({ level: 4 });
+test('earlier versions are stored, and a variant once a node can run it', async () => {
+  await using bench = await setUp();
   const { clock, keeper, cluster, storedOf } = bench;
   for (const id of ['one', 'two']) bench.add(id);
-  assert.equal(value(await bench.store()).stored, undefined);
   keeper.start();
-  clock.advance(5000);
-  await settled();
-  assert.deepEqual([storedOf('two'), cluster.replicated.length], [undefined, 0]);
-  bench.apply({ type: 'feature-level', level: 5, members: [] });
   clock.advance(5000);
   await eventually('both versions', () => storedOf('one') && storedOf('two'));
   assert.deepEqual(storedOf('one'), [OWN_ARCHITECTURE]);
@@ -231,7 +221,7 @@ test('an image that cannot be stored is tried again after growing delays', async
   keeper.stop();
 });
 
-test('a backup names the versions whose layers it lacks, also to the clients of earlier releases', async () => {
+test('a backup names the versions whose layers it lacks', async () => {
   await using bench = await setUp();
   const { image, stateStore } = bench;
   const whole = { ...image, stored: ['mips', OWN_ARCHITECTURE] };
@@ -245,11 +235,6 @@ test('a backup names the versions whose layers it lacks, also to the clients of 
     withoutImage: ['web@1 of team'],
     withoutVariant: ['web@2 (mips)'],
   });
-  const outlined = [...outlineOf(stateStore)(files)].flatMap(decodeRows);
-  assert.deepEqual(
-    outlined.flatMap((row) => (row.type === 'task' && !files.has(row.task.sha256) ? row.task.id : [])),
-    ['unstored'],
-  );
   files.delete(bench.layers[1]?.sha256 ?? '');
   assert.deepEqual(missingImages(stateStore.tasks(), files).withoutImage, ['web@2', 'web@1 of team']);
 });

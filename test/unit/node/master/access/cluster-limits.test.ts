@@ -9,15 +9,13 @@ import { putTenant } from '../../../../support/builders/tenants.ts';
 import { stateAtLevel, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 import { REQUEST, setUp } from '../triggers/queue-fixture.ts';
 
-test('a tenant can reach the limit and replace its objects, and the reserve opens with its feature', () => {
+test('a tenant can reach the limit and replace its objects, and others keep a reserve', () => {
   const { stateStore, apply } = stateWithTask();
   const fits = (tenant: string, added: number) =>
     limitRefusal(stateStore, 'schedules', tenant, added) === null;
   apply(putTenant('acme'));
   assert.ok(fits('default', 1000));
   for (let at = 0; at < 1000; at++) apply({ type: 'schedule-put', schedule: scheduleOf(`s${at}`) });
-  assert.ok(!fits('acme', 1));
-  apply({ type: 'feature-level', level: 7, members: [] });
   assert.deepEqual([fits('default', 1), fits('acme', 250)], [false, true]);
   assert.doesNotMatch(limitRefusal(stateStore, 'schedules', 'acme', 251) ?? assert.fail(), /default/);
   apply({ type: 'schedule-put', schedule: scheduleOf('excess') });
@@ -32,7 +30,6 @@ test("one tenant leaves a share of the cluster's triggers to another", async (t)
   const { service, stateStore, apply } = await setUp();
   t.after(() => service.stop());
   apply(putTenant('acme'));
-  apply({ type: 'feature-level', level: 7, members: [] });
   apply({ type: 'task-create', task: { ...TASK, id: 'of-acme', tenant: 'acme' } });
   const create = (tenant: string, name: string) =>
     service.create({ ...REQUEST, settings: { ...REQUEST.settings, tenant, name } });

@@ -246,7 +246,7 @@ describe('when a member is removed', () => {
     await until('the removed member has deleted its keys', () => ring('d').ids().length === 0);
     const token = joinTokenOf('for the removed member', { createdAtMs: 2 });
     apply({ type: 'join-token-put', token, replaces: null });
-    apply({ type: 'member-admit', member: memberOf(ids.d), tokenId: token.id, atMs: 3 });
+    apply({ type: 'member-admit', member: memberOf(ids.d), tokenId: token.id, atMs: 3, featureLevel: 10 });
     await until('the readmitted member has the current key', () => ring('d').key(current()) !== null);
     secretService.stop();
   });

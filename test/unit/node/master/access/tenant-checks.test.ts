@@ -60,10 +60,8 @@ test('a refused deletion names what is in the way', async () => {
   });
 });
 
-test("the number of tenants is limited, and a tenant's retention setting needs its feature level", async () => {
-  const { tenants, lost, common } = setUp(1);
-  const retention = { retention: { runs: 5 } };
-  assert.equal(codeOf(await tenants.put('red', { ...PLAIN, ...retention })), 'CONFLICT');
+test('the number of tenants is limited', async () => {
+  const { tenants, lost, common } = setUp();
   for (let at = 0; at < 999; at++)
     await common.propose({ type: 'tenant-put', tenant: { name: `t${at}`, ...PLAIN, createdAtMs: 7 } });
   assert.deepEqual(

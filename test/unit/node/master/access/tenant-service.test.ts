@@ -1,11 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TenantService, type TenantSettings } from '../../../../../node/master/access/tenant-service.ts';
-import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { aRestoration } from '../../../../support/builders/backups.ts';
-import { apiTokenOf, memberOf, peerId } from '../../../../support/builders/entities.ts';
+import { memberOf, peerId } from '../../../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 
@@ -66,7 +65,6 @@ test("an update keeps a tenant's creation time, and a tenant in use cannot be de
 
 test('the default tenant has usage without being configured, and its total includes uncharged use', () => {
   const { service, apply } = setUp();
-  apply({ type: 'feature-level', level: 4, members: [NODE] });
   const used = (wayMs: number, atMs: number) =>
     apply({ type: 'call-usage', usage: [{ tenant: 'default', calls: 2, callMs: 5, wayMs }], atMs });
   used(100, new FakeClock().nowMs() - 86_400_000);
@@ -77,25 +75,20 @@ test('the default tenant has usage without being configured, and its total inclu
   );
 });
 
-test('network rules are refused below their feature level, and if one is invalid', async () => {
-  const { service, stateStore, apply } = setUp();
+test('network rules are refused if one is invalid', async () => {
+  const { service, stateStore } = setUp();
   const refusalOf = async (network: string[] | null) => {
     const answer = await service.put('acme', { ...SETTINGS, network });
     return answer.ok ? null : answer.error.code;
   };
-  assert.equal(await refusalOf([]), 'CONFLICT');
   assert.equal(await refusalOf(null), null);
-  apply({ type: 'feature-level', level: FEATURES.networkRules.level, members: [NODE] });
   assert.equal(await refusalOf(['public', 'db.internal']), 'BAD_REQUEST');
-  assert.equal(await refusalOf(['public', '*.example.org:443']), 'CONFLICT');
-  assert.deepEqual(stateStore.tenants.networkRulesOf('acme'), []);
-  apply({ type: 'feature-level', level: FEATURES.wildcardRules.level, members: [NODE] });
   assert.equal(await refusalOf(['*.example.org:443']), null);
+  assert.equal(stateStore.tenants.networkRulesOf('acme').length, 1);
 });
 
 test('an update keeps the network rules unless it names them, and only null removes them', async () => {
-  const { service, stateStore, apply } = setUp();
-  apply({ type: 'feature-level', level: FEATURES.networkRules.level, members: [NODE] });
+  const { service, stateStore } = setUp();
   const rulesAfter = async (change: Pick<TenantSettings, 'network'>) => {
     await service.put('acme', { ...SETTINGS, ...change });
     return stateStore.tenants.get('acme')?.network;
@@ -117,32 +110,12 @@ test("a tenant's CPU time adds up, and includes that of its sub-tenants", async 
 });
 
 test('a concurrent change of the weight does not remove new network rules', async () => {
-  const { service, stateStore, apply } = setUp();
-  apply({ type: 'feature-level', level: FEATURES.networkRules.level, members: [NODE] });
+  const { service, stateStore } = setUp();
   await service.put('acme', SETTINGS);
   await Promise.all(
     [{ network: ['public'] }, { weight: 7 }].map((each) => service.put('acme', { ...SETTINGS, ...each })),
   );
   assert.partialDeepStrictEqual(stateStore.tenants.get('acme'), { network: ['public'], weight: 7 });
-});
-
-test('until references can end, a deleted name that a function or token names cannot be used again', async () => {
-  const { service, apply } = setUp();
-  apply({ type: 'feature-level', level: FEATURES.tenantReferences.level - 1, members: [NODE] });
-  const settings = { callers: ['shop/*', 'new/*'] };
-  apply({ type: 'task-create', task: { ...TASK, id: 'pay', settings } });
-  apply({ type: 'api-token-put', token: apiTokenOf('t', { calls: ['mail/send'] }), replaces: null });
-  for (const subject of ['shop', 'mail', 'unnamed']) {
-    const entry = { atMs: 1, who: 'a', tokenId: null, node: NODE, action: 'DELETE /tenants/:name', subject };
-    apply({ type: 'audit', entry });
-  }
-  const isCreated = async (name: string) => (await service.put(name, SETTINGS)).ok;
-  assert.equal(await isCreated('shop'), false);
-  assert.equal(await isCreated('mail'), false);
-  assert.equal(await isCreated('new'), true);
-  assert.equal(await isCreated('unnamed'), true);
-  apply({ type: 'feature-level', level: FEATURES.tenantReferences.level, members: [NODE] });
-  assert.equal(await isCreated('shop'), true);
 });
 
 test("a rehearsal's new tenant has no network access until it is given some", async () => {
@@ -151,7 +124,6 @@ test("a rehearsal's new tenant has no network access until it is given some", as
     assert.ok((await service.put(name, settings)).ok);
     return stateStore.tenants.get(name)?.network;
   };
-  apply({ type: 'feature-level', level: FEATURES.restoredClusters.level, members: [NODE] });
   assert.equal(await rulesAfter('usual'), undefined);
   apply({ type: 'restoration-put', restoration: aRestoration({ role: 'rehearsal' }) });
   assert.deepEqual(await rulesAfter('acme'), []);

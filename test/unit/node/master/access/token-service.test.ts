@@ -5,7 +5,6 @@ import { encodeCommand } from '../../../../../node/cluster/state/commands.ts';
 import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import { TokenService } from '../../../../../node/master/access/token-service.ts';
 import { apiTokenHash, joinKey, tokenId } from '../../../../../protocols/proof/token-keys.ts';
-import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
@@ -102,50 +101,26 @@ test('active tokens are limited per kind, and expired ones do not count', async 
   unwrap(await service.create(API, 'root'));
 });
 
-test("an access key is refused while the cluster's feature level is too low", async () => {
+test('an access key manages functions only if it has operate scope and was issued to do so', async () => {
   const { service, stateStore } = setUp();
-  const made = await service.create(
-    { kind: 'api', name: 'ci', scope: 'submit', ttlMs: null, aws: true },
-    'root',
-  );
-  assert.equal(!made.ok && made.error.code, 'CONFLICT');
-  assert.deepEqual(stateStore.tokens.apiTokens(), []);
-});
-
-test('an access key manages functions only if it has operate scope and dates from feature level 4', async () => {
-  const { service, stateStore } = setUp();
-  const raise = (level: number) => stateStore.applyDecoded({ type: 'feature-level', level, members: [] }, 0);
   const issue = async (scope: 'submit' | 'operate' | 'admin') =>
     unwrap(await service.create({ ...API, scope, aws: true }, 'root')).token.id;
   const rotate = async (id: string) => unwrap(await service.rotate(id, 'root')).token.id;
   const manages = (id: string) => stateStore.tokens.api(id)?.accessKey?.manages ?? false;
-  raise(3);
   const old = await issue('admin');
-  raise(4);
+  // An access key from before Lambda's management API.
+  Reflect.deleteProperty(stateStore.tokens.api(old)?.accessKey ?? assert.fail(), 'manages');
   const ids = [old, await rotate(old), await issue('submit'), await rotate(await issue('operate'))];
   assert.deepEqual(ids.map(manages), [false, false, false, true]);
 });
 
-test('an invoke token needs its feature level, and keeps its functions when it is rotated', async () => {
+test('an invoke token keeps its functions when it is rotated', async () => {
   const { service, stateStore } = setUp();
   const request = { ...API, scope: 'invoke', calls: ['mail@live'] } as const;
-  const refused = await service.create(request, 'root');
-  assert.equal(!refused.ok && refused.error.code, 'CONFLICT');
-  stateStore.applyDecoded({ type: 'feature-level', level: FEATURES.invokeTokens.level, members: [] }, 0);
   const old = unwrap(await service.create(request, 'root'));
   const { id } = unwrap(await service.rotate(old.token.id, 'root')).token;
   assert.partialDeepStrictEqual(stateStore.tokens.api(id), { scope: 'invoke', calls: ['mail@live'] });
   await service.revoke(id);
   const revoked = await service.rotate(id, 'root');
   assert.match(revoked.ok ? '' : revoked.error.message, /--scope invoke --calls mail@live/);
-});
-
-test('a deploy token needs its feature level, because older nodes cannot read its scope', async () => {
-  const { service, stateStore } = setUp();
-  const request = { ...API, scope: 'deploy' } as const;
-  const refused = await service.create(request, 'root');
-  assert.equal(!refused.ok && refused.error.code, 'CONFLICT');
-  stateStore.applyDecoded({ type: 'feature-level', level: FEATURES.deployTokens.level, members: [] }, 0);
-  const { id } = unwrap(await service.create(request, 'root')).token;
-  assert.equal(stateStore.tokens.api(id)?.scope, 'deploy');
 });

@@ -49,16 +49,6 @@ test('a caller who waits gets none of the asynchronous settings, and leaves no f
   assert.deepEqual([spec.parameters, isFailedEvent, stateStore.deliveries.isEmpty], [null, undefined, true]);
 });
 
-test("below feature level 6, Lambda's events are retried, and nothing new reaches the log", async () => {
-  const { submit, ask } = rig({}, 5);
-  const { spec } = await submit('{}', { ...LAMBDA, idempotencyKey: 'k' });
-  assert.deepEqual([spec.retry?.times, spec.asyncEvent, spec.functionName], [2, undefined, undefined]);
-  assert.equal((await submit('{}', { ...LAMBDA, idempotencyKey: 'k' })).spec.id, spec.id);
-  assert.partialDeepStrictEqual(await ask(eventOf(MAX_PARAMETERS_BYTES + 1)), {
-    error: { code: 'TOO_LARGE' },
-  });
-});
-
 test('a repeated request gets its run after the settings have changed, unless its own options differ', async () => {
   const { submit, ask, deploy, clock } = rig({ eventRetries: 1, eventMaxAgeSeconds: 90 });
   const { spec } = await submit('{}', { idempotencyKey: 'k' });
@@ -169,7 +159,7 @@ test('a deploy warns of a missing function, and of a queue without credentials',
   assert.deepEqual(warned({ environment, secrets }), ['on_failure']);
 });
 
-test("from level 7, only a submission's own deadline makes an event urgent", async () => {
+test("only a submission's own deadline makes an event urgent", async () => {
   const settings = { eventMaxAgeSeconds: 60, onFailure: QUEUE };
   const all = rig(settings);
   const run = await all.failure('1');
@@ -178,5 +168,4 @@ test("from level 7, only a submission's own deadline makes an event urgent", asy
   all.deploy('mail');
   await all.failed.handle([run], { type: 'replay' });
   assert.deepEqual(all.queued()[0]?.asyncEvent, { isReplay: true });
-  assert.deepEqual((await rig(settings, 6).submit('1')).spec.asyncEvent, {});
 });

@@ -101,14 +101,6 @@ test('an event is withdrawn by its own cancellation, and by the failure of a par
   assert.deepEqual([all.queued(), all.listed(), await all.deadLetters()], [[], [], []]);
 });
 
-test('below level 7, a deletion cancels events as older nodes do', async () => {
-  const all = withAlias(6);
-  const { spec } = await all.submit('1');
-  all.moveAlias();
-  await all.deleteFirst();
-  assert.deepEqual([all.current(spec.id).error, all.listed()], ['cancelled by request', []]);
-});
-
 test('an event stores its version for either destination, because the version may be deleted first', async () => {
   const versions = [];
   for (const settings of [{ onSuccess: QUEUE }, { onFailure: QUEUE }, SETTINGS])

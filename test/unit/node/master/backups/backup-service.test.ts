@@ -6,7 +6,7 @@ import { PlanStore } from '../../../../../node/master/backups/plan-store.ts';
 import { copyLimitMs } from '../../../../../node/master/backups/save-set.ts';
 import { MAX_UNCHECKED } from '../../../../../node/master/backups/upkeep.ts';
 import { conflict, succeed } from '../../../../../protocols/schema/outcome.ts';
-import { aPlan } from '../../../../support/builders/backups.ts';
+import type { aPlan } from '../../../../support/builders/backups.ts';
 import { unexpected } from '../../../../support/builders/calls.ts';
 import { aVolume, mounting, putVolume } from '../../../../support/builders/volumes.ts';
 import { TASK } from '../../cluster/state/fixtures.ts';
@@ -38,7 +38,6 @@ test('setting up creates the repository, and saves the state, then the volumes, 
 
 test('bad settings are refused, and leave no plan', async () => {
   const { setUp, repository, stateStore } = backupCluster();
-  assert.equal(codeOf(await backupCluster(7).setUp()), 'CONFLICT');
   assert.equal(codeOf(await setUp({ cron: 'nightly' })), 'BAD_REQUEST');
   assert.equal(codeOf(await setUp({ address: 's3:https://a/b' })), 'BAD_REQUEST');
   assert.equal(codeOf(await setUp({ address: '/data' })), 'UNPROCESSABLE');
@@ -225,7 +224,6 @@ test('the state takes only the next revision of a plan, under a key that it know
   const { setUp, apply, plan } = backupCluster();
   const put = (changes: Parameters<typeof aPlan>[0]) =>
     apply({ type: 'backup-plan-put', plan: { ...plan(), revision: plan().revision + 1, ...changes } }).ok;
-  assert.equal(backupCluster(7).apply({ type: 'backup-plan-put', plan: aPlan() }).ok, false);
   await setUp();
   assert.equal(put({ revision: plan().revision }), false);
   assert.equal(

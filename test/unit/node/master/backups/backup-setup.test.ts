@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { DEFAULT_BACKUP_CRON } from '../../../../../protocols/schema/backup-plan.ts';
 import { codeOf } from '../volumes/fixture.ts';
 import { backupCluster, REQUEST } from './fixture.ts';
 
@@ -18,15 +17,6 @@ test('omitted settings stay, also while backups were off, and in another reposit
   Object.assign(repository, { repositoryId: 'other', snapshots: [] });
   await backups.setUp({ ...BARE, timezone: 'UTC' }).finally(idle);
   assert.partialDeepStrictEqual(plan(), { ...CHOSEN, timezone: 'UTC' });
-});
-
-test('a cluster with older members records nothing that they would drop', async () => {
-  const { setUp, backups, plan } = backupCluster(8);
-  await setUp(CHOSEN);
-  await backups.turnOff();
-  assert.equal(plan().lastCron, undefined);
-  await backups.setUp(BARE);
-  assert.partialDeepStrictEqual(plan(), { ...CHOSEN, cron: DEFAULT_BACKUP_CRON });
 });
 
 test("a state from an early backup takes the repository's longer retention", async () => {

@@ -76,7 +76,6 @@ export function backupCluster(level?: number) {
       plans,
       propose,
       restores,
-      statusCache: new Map(),
       volumes: cluster.service,
       random: { id: () => `b${++ids}` },
       clusterId: () => world.clusterId,

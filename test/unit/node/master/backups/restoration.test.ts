@@ -104,15 +104,6 @@ test("setting backups up ends the silence only in the original's repository", as
   assert.equal(same.isSilent(), false);
 });
 
-test('before feature level 9, only a promotion that must be recorded is refused', async () => {
-  const resumed = await restored(null, 8);
-  assert.equal(codeOf(await resumed.backups.promote()), 'OK');
-  const off = await restored(null, 8);
-  await off.backups.turnOff();
-  assert.equal(codeOf(await off.backups.promote()), 'CONFLICT');
-  assert.equal(off.apply({ type: 'restoration-put', restoration: aRestoration() }).ok, false);
-});
-
 test('a rehearsal makes no backups, and stays a rehearsal', async () => {
   const { backups, setUp, backUp, repository, isSilent, warning } = await restored('rehearsal');
   repository.calls.length = 0;

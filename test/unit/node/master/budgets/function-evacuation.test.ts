@@ -93,12 +93,6 @@ test('a drain keeps a replaced version that still has calls', async () => {
   assert.deepEqual(await drain(), LOADING);
 });
 
-test('a stopping node of an older release takes no calls, so its block does not wait', async () => {
-  const { drain, gossip } = await setUp([F], { level: 9 });
-  gossip({ takesRuns: false, memoryBytes: 4, freeMemoryBytes: 4 });
-  assert.deepEqual(await drain(), MOVED);
-});
-
 test('a stop stays within the maximum number of instances, and retains an old block if it can', async () => {
   for (const [maxInstances, expected] of [
     [1, ['f a draining 1', 'f b idle pre']],
@@ -120,11 +114,6 @@ test('a volume, always-on work in a stop, a newer version and a used-up quota ea
   const unfunded = await setUp();
   unfunded.world.isOverQuota = true;
   assert.deepEqual(await unfunded.drain(), COLD);
-});
-
-test('nothing is loaded first while the nodes may be too old to report a load', async () => {
-  const { drain } = await setUp([F], { level: 3 });
-  assert.deepEqual(await drain(), ['f a draining pre']);
 });
 
 test('in a stop, only a function with calls is loaded on a node that is short of memory', async () => {

@@ -6,6 +6,7 @@ import { BudgetBlock } from '../../../../../protocols/schema/budget.ts';
 import type { CapacityNotice } from '../../../../../protocols/schema/capacity.ts';
 import { check } from '../../../../../protocols/schema/check.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
+import { withPython } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { stateWithTask } from '../../cluster/state/fixtures.ts';
 import { NODE_A, notice } from '../runs/scheduling-fixture.ts';
@@ -23,7 +24,7 @@ function start(
   apply({ type: 'cluster-key-put', id: keyIdOf(KEY), removals: 0 });
   apply({ type: 'task-create', task });
   stateStore.isDrained = () => isDrained;
-  const own = { ...notice(NODE_A, 16, 2), memoryBytes: 100 * MIB, platforms: { python: 'p' }, ...offers };
+  const own = { ...notice(NODE_A, 16, 2), memoryBytes: 100 * MIB, ...withPython(), ...offers };
   const starts = createLocalStarts(
     { timeLimitMs: 7_000 },
     {
@@ -53,7 +54,7 @@ test('a node does not start a function that it does not suit, and says why witho
   for (const [outcome, cause] of [
     [start(f, { hasKey: false }), /^(?!.*PASSWORD).*key/],
     [start(f, { isDrained: true }), /drained/],
-    [start(f, { offers: { platforms: {} } }), /runtime/],
+    [start(f, { offers: { interpreters: [] } }), /runtime/],
     [start({ ...f, settings: { network: true } }), /network/],
     [start({ ...f, needs: { cpus: 3 } }), /CPUs/],
     [start({ ...f, needs: { memoryBytes: 101 * MIB } }), /memory/],

@@ -150,32 +150,29 @@ test('an instance starts with the latest prediction after a failover, and drains
   assert.deepEqual(blocks(), ['f a draining 2']);
 });
 
-test('the master commits call usage every 5 s, omitting deleted tenants and unsupported fields', async () => {
+test('the master commits call usage every 5 s, omitting deleted tenants', async () => {
   const usage = ['default', 'red', 'late', 'gone'].map((tenant) => ({
     tenant,
     calls: 1,
     callMs: 2,
     wayMs: 3,
   }));
-  for (const level of [3, 4]) {
-    const { report, pass, quota, apply, world } = masterRig([], { level });
-    for (const name of ['red', 'gone']) quota(name, null);
-    await report({}, { usage });
-    quota('late', null);
-    apply({ type: 'tenant-delete', name: 'gone' });
-    quota('gone', null);
-    await pass(10_000);
-    const expected = usage.slice(0, 2).map(({ wayMs, ...rest }) => (level === 4 ? { ...rest, wayMs } : rest));
-    assert.deepEqual(
-      world.commits.map((each) => 'usage' in each && each.usage),
-      [expected],
-    );
-    for (const name of ['red', 'late', 'gone']) apply({ type: 'tenant-delete', name });
-    await report({}, { usage });
-    await pass(5000);
-    assert.equal(world.commits.length, level === 4 ? 2 : 1);
-  }
-  assert.deepEqual(await masterRig([f], { level: 1 }).report({ f: 1 }), ['refused']);
+  const { report, pass, quota, apply, world } = masterRig([]);
+  for (const name of ['red', 'gone']) quota(name, null);
+  await report({}, { usage });
+  quota('late', null);
+  apply({ type: 'tenant-delete', name: 'gone' });
+  quota('gone', null);
+  await pass(10_000);
+  const expected = usage.slice(0, 2);
+  assert.deepEqual(
+    world.commits.map((each) => 'usage' in each && each.usage),
+    [expected],
+  );
+  for (const name of ['red', 'late', 'gone']) apply({ type: 'tenant-delete', name });
+  await report({}, { usage });
+  await pass(5000);
+  assert.equal(world.commits.length, 2);
 });
 
 test("a loading version gets process budgets like the old version's, but inactive ones under a limit", async () => {

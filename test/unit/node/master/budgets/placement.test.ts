@@ -132,9 +132,8 @@ test("the master sums the nodes' load reports, and each report lasts until repla
 
 test("a node's load is the mean of three reports plus expected work, and its sustained load their minimum", () => {
   const loads = new Loads();
-  const seen = [{ work: 12 }, {}, { work: 18 }, { work: 0 }].map((report) => {
+  const seen = [{ work: 12 }, { work: 6 }, { work: 18 }, { work: 0 }].map((report) => {
     loads.report('a', { loads: [], uses: [use({ cpus: 6 })], ...report }, 100);
-    loads.report('a', { loads: [] }, 100);
     const { load, sustainedLoad } = loads.on('a', 2);
     return `${load} ${sustainedLoad}`;
   });

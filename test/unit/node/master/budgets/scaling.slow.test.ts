@@ -105,25 +105,6 @@ test('a quota that is set during a burst of calls limits the concurrent calls', 
   assert.deepEqual([state.peak, new Set(outcomes)], [3, new Set(['value'])]);
 });
 
-test('until every member is upgraded, the Raft log gets only records that an older node understands', async () => {
-  const f = handlerTask('f');
-  const g = { ...handlerTask('g'), maxRunning: 1 };
-  const { burst, within, stateStore, apply, pass } = cluster([f, g], { level: 3 });
-  assert.deepEqual(await within(1500, Promise.all([burst(f, 10, 1000), burst(g, 2, 10)])), [
-    ['value'],
-    ['value'],
-  ]);
-  const shapes = () =>
-    stateStore.blocks
-      .all()
-      .map((each) => `${each.spec.taskId} ${each.processes} ${each.isAllocated}`)
-      .sort();
-  assert.deepEqual(shapes(), [...Array(10).fill('f undefined false'), 'g undefined true']);
-  apply({ type: 'feature-level', level: 4, members: [NODE_A, NODE_B] });
-  await pass(1000);
-  assert.deepEqual([await within(100, burst(g, 1, 10)), shapes().at(-1)], [['value'], 'g undefined false']);
-});
-
 test('steady calls cause no Raft commits, and stay within the maximum number of instances', async () => {
   const f = handlerTask('f', { maxInstances: 2 });
   const { load, pass, state } = cluster([f]);

@@ -159,11 +159,10 @@ test('an always-on instance stops before it moves, so that it does not run twice
   assert.deepEqual(await work(5000, 4, 0), ['f a draining 1']);
 });
 
-test('no block moves if it has reserved CPUs, serves all of several calls, or an older master may take over', async () => {
+test('no block moves if it has reserved CPUs or serves all of several calls', async () => {
   for (const [task, level] of [
     [{ ...handlerTask('f'), needs: { cpus: 1 } }, 4],
     [handlerTask('f', { maxInstances: 1, concurrency: 2 }), 4],
-    [handlerTask('f'), 3],
   ] as const) {
     const { work, blocks } = await twoNodes(task, 1, level);
     const before = blocks();

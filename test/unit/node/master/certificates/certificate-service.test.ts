@@ -42,9 +42,8 @@ test('a certificate is ordered once, and again after two thirds of its lifetime,
   assert.equal(record('a.test')?.issued?.chain, 'order 5 with key 4');
 });
 
-test('nothing is ordered for a worker-only member, or below the feature level', async () => {
+test('nothing is ordered for a worker-only member', async () => {
   assert.deepEqual(await certificateRig().want(A, 0, WORKER), []);
-  assert.deepEqual(await certificateRig(7).want(A), []);
 });
 
 test('the next master continues the order of the last one, whose late failure counts for nothing', async () => {
@@ -296,7 +295,6 @@ test('the state takes only the next revision, and new secrets only under a curre
   const secrets = old.secrets.map((each) => ({ ...each, sealed: { ...each.sealed, box: 'new' } }));
   assert.equal(put({ revision: old.revision + 1, secrets }), false);
   assert.equal(put({ revision: old.revision + 1 }), true);
-  assert.equal(certificateRig(7).apply({ type: 'certificate-put', certificate: aCertificate() }).ok, false);
 });
 
 test('concurrent first orders share one account, which the state replaces only by its next revision', async () => {

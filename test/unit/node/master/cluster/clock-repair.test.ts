@@ -62,15 +62,10 @@ test('a block that was charged into the future is charged again', () => {
   assert.equal(stateStore.tenants.wayMsOn('default', dayOf(machine.trueMs())), 3000);
 });
 
-test('nothing is rewound while older members remain, or while a step is being ignored', () => {
-  for (const [level, aheadMs] of [
-    [5, 0],
-    [6, MONTH],
-  ] as const) {
-    const { machine, proposed, schedule } = setUp(level);
-    schedule('poisoned', MONTH);
-    machine.aheadMs = aheadMs;
-    machine.advance(60_000);
-    assert.deepEqual(proposed, []);
-  }
+test('nothing is rewound while a step is being ignored', () => {
+  const { machine, proposed, schedule } = setUp();
+  schedule('poisoned', MONTH);
+  machine.aheadMs = MONTH;
+  machine.advance(60_000);
+  assert.deepEqual(proposed, []);
 });

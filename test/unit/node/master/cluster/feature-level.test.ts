@@ -7,7 +7,7 @@ import { decodeRows } from '../../../../../node/cluster/state/snapshot.ts';
 import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import { LevelRaiser, requireFeature } from '../../../../../node/master/cluster/feature-level.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
-import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
+import { BASE_LEVEL, OLDEST_LEVEL, SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { memberOf, noticeOf, peerId } from '../../../../support/builders/entities.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
@@ -15,7 +15,7 @@ import { silentLogger as logger } from '../../../../support/silent-logger.ts';
 import { restoredFrom, stateWithTask } from '../../cluster/state/fixtures.ts';
 
 function setUp(...names: string[]) {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = stateWithTask({}, BASE_LEVEL);
   const clock = new FakeClock();
   const statusCache = new NodeStatusCache({ clock, logger });
   for (const name of names) apply({ type: 'member-put', member: memberOf(peerId(name), { name }) });
@@ -24,7 +24,15 @@ function setUp(...names: string[]) {
     proposed.push(command);
     return succeed(apply(command));
   };
-  const raiser = new LevelRaiser({ self: peerId('a'), stateStore, statusCache, propose, clock, logger });
+  const raiser = new LevelRaiser({
+    self: peerId('a'),
+    voters: () => names.map(peerId),
+    stateStore,
+    statusCache,
+    propose,
+    clock,
+    logger,
+  });
   let sequence = 0;
   const receive = (name: string, featureLevel?: number) =>
     statusCache.receive(
@@ -48,21 +56,48 @@ test('a founding node proposes its own feature level without waiting for gossip'
 });
 
 test('the feature level rises only when every member has recently advertised it', async () => {
-  const { raiser, stateStore, proposed, receive, pass } = setUp('a', 'b', 'c');
+  const { raiser, stateStore, proposed, receive, pass, raise } = setUp('a', 'b', 'c');
+  raise(10);
   raiser.start();
-  receive('b', 2);
+  receive('b', 11);
   await pass(1_000);
   assert.equal(proposed.length, 0, 'c is unknown');
-  receive('c');
+  receive('c', 10);
   await pass(60_000);
-  assert.equal(proposed.length, 0, 'c is at level 1');
-  receive('c', 3);
+  assert.equal(proposed.length, 0, 'c is at level 10');
+  receive('c', 12);
   await pass(1_000);
   assert.equal(proposed.length, 0, 'b is unresponsive');
-  receive('b', 2);
+  receive('b', 11);
   await pass(1_000);
   await pass(1_000);
-  assert.deepEqual([stateStore.featureLevel, proposed.length], [2, 1]);
+  assert.deepEqual([stateStore.featureLevel, proposed.length], [11, 1]);
+});
+
+test('a quorum of upgraded voters raises an old cluster to the oldest level, and a lone one raises nothing', async () => {
+  const { raiser, stateStore, receive, pass, raise } = setUp('a', 'b', 'c', 'd');
+  raise(3);
+  raiser.start();
+  for (const name of ['b', 'c', 'd']) receive(name, OLDEST_LEVEL - 1);
+  await pass(1_000);
+  assert.equal(stateStore.featureLevel, 3, 'the old voters have elected it');
+  receive('b', SUPPORTED_LEVEL);
+  await pass(1_000);
+  assert.equal(stateStore.featureLevel, 3, 'half of the voters are no quorum');
+  receive('c', SUPPORTED_LEVEL);
+  await pass(1_000);
+  assert.equal(stateStore.featureLevel, OLDEST_LEVEL);
+});
+
+test('a member below the oldest level is isolated whatever the level of the cluster, and is told why', () => {
+  const { stateStore, statusCache, receive, raise } = setUp('a', 'b');
+  raise(OLDEST_LEVEL - 1);
+  const store = { requireFeatureLevel: async () => {} };
+  const guard = new LevelGuard({ stateStore, statusCache, store, onFatal: assert.fail });
+  receive('b', OLDEST_LEVEL - 1);
+  assert.equal(guard.isOutdated(peerId('b')), true);
+  const { troubles } = guard.screen(noticeOf(peerId('b'), { featureLevel: OLDEST_LEVEL - 1 }));
+  assert.match(troubles.join(), /to 0\.7\.0 first, or stop them all/);
 });
 
 test('a feature level change is rejected as stale if it omits a member or would lower the level', () => {
@@ -88,13 +123,13 @@ test('a snapshot records the feature level only if the level is above 1', () => 
 
 test('a feature level error names the members to upgrade, and a committed level is accepted without gossip', () => {
   const cluster = setUp('a', 'b', 'c');
-  cluster.receive('a', 2);
-  cluster.receive('b');
-  const answer = requireFeature('functions', cluster);
+  cluster.receive('a', 11);
+  cluster.receive('b', 10);
+  const answer = requireFeature('keptSettings', cluster);
   assert.ok(!answer.ok && answer.error.code === 'CONFLICT');
-  assert.match(answer.error.message, /need feature level 2.*: b \(level 1\), c \(unreachable\)$/);
-  cluster.raise(2);
-  assert.ok(requireFeature('functions', cluster).ok);
+  assert.match(answer.error.message, /need feature level 11.*: b \(level 10\), c \(unreachable\)$/);
+  cluster.raise(11);
+  assert.ok(requireFeature('keptSettings', cluster).ok);
 });
 
 test('the level guard records the feature level, isolates outdated peers and stops an outdated node', () => {
@@ -103,17 +138,20 @@ test('the level guard records the feature level, isolates outdated peers and sto
   const errors: Error[] = [];
   const store = { requireFeatureLevel: async (level: number) => void recorded.push(level) };
   const guard = new LevelGuard({ stateStore, statusCache, store, onFatal: (error) => errors.push(error) });
-  const treatment = () => [guard.isOutdated(peerId('b')), guard.screen(noticeOf(peerId('b'))).takesRuns];
-  receive('b');
+  const treatment = () => [
+    guard.isOutdated(peerId('b')),
+    guard.screen(noticeOf(peerId('b'), { featureLevel: 10 })).takesRuns,
+  ];
+  receive('b', 10);
   assert.deepEqual(treatment(), [false, true]);
-  raise(2);
+  raise(11);
   assert.deepEqual(treatment(), [true, false]);
-  receive('b', 2);
-  assert.deepEqual([guard.isOutdated(peerId('b')), recorded, errors.length], [false, [2], 0]);
+  receive('b', 11);
+  assert.deepEqual([guard.isOutdated(peerId('b')), recorded, errors.length], [false, [11], 0]);
   const newer = setUp();
   newer.raise(SUPPORTED_LEVEL + 1);
   copy(newer.stateStore, stateStore);
-  assert.deepEqual(recorded, [2, SUPPORTED_LEVEL + 1]);
+  assert.deepEqual(recorded, [11, SUPPORTED_LEVEL + 1]);
   assert.match(String(errors[0]), /upgrade fsched/);
 });
 

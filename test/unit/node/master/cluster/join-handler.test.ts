@@ -7,6 +7,7 @@ import { signatureOf, transcriptOf } from '../../../../../protocols/proof/signat
 import { joinCredential, joinKey, tokenId } from '../../../../../protocols/proof/token-keys.ts';
 import { isValid } from '../../../../../protocols/schema/check.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
+import { OLDEST_LEVEL } from '../../../../../protocols/schema/features.ts';
 import { MAX_MEMBERS } from '../../../../../protocols/schema/fields.ts';
 import { NewMember } from '../../../../../protocols/schema/member.ts';
 import type { ControlRequest, ShownProof } from '../../../../../protocols/schema/messages.ts';
@@ -39,7 +40,12 @@ function proofFor(responder: string, member: NewMember, token = TOKEN): ShownPro
   };
 }
 const joinRequest = (responder: string, member: NewMember, token = TOKEN) =>
-  ({ type: 'admit-joiner', member, proof: proofFor(responder, member, token) }) as const;
+  ({
+    type: 'admit-joiner',
+    member,
+    proof: proofFor(responder, member, token),
+    featureLevel: OLDEST_LEVEL,
+  }) as const;
 
 function setUp(token: Partial<Parameters<typeof joinTokenOf>[1]> = {}) {
   const { stateStore, apply } = stateWithTask();
@@ -133,12 +139,13 @@ test("replaying a join proof does not roll back a member's row", async () => {
   assert.equal(await send(STRANGER, { type: 'admit', member: moved }), 'ok');
   const before = stateStore.fingerprint();
   assert.equal(await send(LIAR, proved), 'ok');
-  assert.ok((await joinHandler.admitInvited(tokenId(TOKEN), row(STRANGER))).ok);
+  assert.ok((await joinHandler.admitInvited(tokenId(TOKEN), row(STRANGER), OLDEST_LEVEL)).ok);
   const late = {
     type: 'member-admit',
     member: memberOf(STRANGER),
     tokenId: tokenId(TOKEN),
     atMs: 9,
+    featureLevel: OLDEST_LEVEL,
   } as const;
   assert.deepEqual(apply(late), { ok: true }, 'an admission that was already proposed');
   assert.equal(stateStore.fingerprint(), before);
@@ -249,7 +256,7 @@ test('a worker token creates non-voting members, by join or by invitation', asyn
   const { send, joinHandler, stateStore } = setUp({ role: 'worker' });
   assert.equal(await send(FRIEND, joinRequest(FRIEND, row(STRANGER))), 'ok');
   const invited = peerId('invited');
-  assert.ok((await joinHandler.admitInvited(tokenId(TOKEN), row(invited))).ok);
+  assert.ok((await joinHandler.admitInvited(tokenId(TOKEN), row(invited), OLDEST_LEVEL)).ok);
   for (const id of [STRANGER, invited]) assert.equal(stateStore.member(id)?.mayVote, false);
   // A member that announces a change to its row does not become a voter either.
   assert.equal(await send(STRANGER, { type: 'admit', member: row(STRANGER, { name: 'x' }) }), 'ok');
@@ -258,7 +265,7 @@ test('a worker token creates non-voting members, by join or by invitation', asyn
 
 test('an invitation with a revoked token is refused, and the error says what to do', async () => {
   const { joinHandler } = setUp({ revokedAtMs: 3 });
-  const answer = await joinHandler.admitInvited(tokenId(TOKEN), row(STRANGER));
+  const answer = await joinHandler.admitInvited(tokenId(TOKEN), row(STRANGER), OLDEST_LEVEL);
   assert.ok(!answer.ok && answer.error.code === 'CONFLICT');
   assert.match(answer.error.message, /revoked.*token create --join/);
 });
@@ -341,7 +348,7 @@ test('a node below the feature level is refused, even if the level rises during 
   const { stateStore, apply, send, joinHandler, clock } = setUp();
   const request = joinRequest(FRIEND, row(STRANGER));
   const propose = async (command: Command) => {
-    apply({ type: 'feature-level', level: 2, members: [FRIEND, LIAR] });
+    apply({ type: 'feature-level', level: 11, members: [FRIEND, LIAR] });
     return succeed(apply(command));
   };
   const overtaken = await new JoinHandler({ mesh: { id: MASTER }, stateStore, propose, clock }).handle(
@@ -349,12 +356,12 @@ test('a node below the feature level is refused, even if the level rises during 
     request,
   );
   assert.ok(overtaken.type === 'refused' && overtaken.code === 'OUTDATED');
-  assert.match(overtaken.message, /level 1\b.*level 2\b/);
+  assert.match(overtaken.message, /level 10\b.*level 11\b/);
   assert.equal(await send(FRIEND, request), 'OUTDATED');
-  assert.equal((await joinHandler.admitInvited(tokenId(TOKEN), row(STRANGER))).ok, false);
+  assert.equal((await joinHandler.admitInvited(tokenId(TOKEN), row(STRANGER), OLDEST_LEVEL)).ok, false);
   assert.deepEqual(
     [stateStore.member(STRANGER), stateStore.tokens.join(tokenId(TOKEN))?.used],
     [undefined, 0],
   );
-  assert.equal(await send(FRIEND, { ...request, featureLevel: 2 }), 'ok');
+  assert.equal(await send(FRIEND, { ...request, featureLevel: 11 }), 'ok');
 });

@@ -37,7 +37,6 @@ function setUp(level = 4) {
     stateStore,
     propose,
     clock,
-    statusCache: { get: () => undefined },
     random: { id: () => `r${++ids}` },
   });
   const put = async (change: AliasChange, key = LIVE) => codeOf(await service.put(key, change));

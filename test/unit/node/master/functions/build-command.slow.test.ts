@@ -4,7 +4,6 @@ import { storedBytes } from '../../../../../node/master/access/storage-quota.ts'
 import { canRun } from '../../../../../node/master/scheduler/filters/platform.ts';
 import { secretVariable } from '../../../../../protocols/schema/secret.ts';
 import { NO_RULES } from '../../../../support/no-rules.ts';
-import { setUp } from './deploy-fixture.ts';
 import { setUpStages } from './stages-fixture.ts';
 
 const GO = { 'go.mod': 'module f\n', 'main.go': 'package main\n' };
@@ -175,18 +174,6 @@ test('a project that needs a build is named with its command, also when the depl
   assert.equal(said(), '');
 });
 
-test('below feature level 5, nothing new reaches the log', async (t) => {
-  const { deploy, complete, stateStore, apply } = setUp(t);
-  apply({ type: 'feature-level', level: 4, members: [] });
-  for (const config of [{ build: 'x' }, { release: 'x' }])
-    assert.equal(await deploy('', { config }), 'CONFLICT');
-  await complete('six', { config: { serve: 'python app.py', ...BROKEN } });
-  assert.deepEqual(
-    stateStore.files.all().filter(({ product }) => product),
-    [],
-  );
-});
-
 test('other resolved dependencies, or another platform, build again', async (t) => {
   const { deploy, script, systems } = setUpStages(t);
   script.built = PYTHON;
@@ -255,13 +242,4 @@ test('code is built on a platform that has its dependencies, even if another is 
   for (const node of 'bc') platforms[node] = 'cpython-312-x86_64-glibc2.36';
   assert.deepEqual(await deploy(PYTHON, { build: 'y' }), [2, 'build']);
   assert.equal(runs.at(-1)?.build?.platform, platforms.a);
-});
-
-test('code with layers needs feature level 5, and other code does not', async (t) => {
-  const { deploy, apply } = setUp(t);
-  const files = { '.fsched-layers/python/shared.py': '' };
-  apply({ type: 'feature-level', level: 4, members: [] });
-  assert.deepEqual([await deploy('', { files }), await deploy('')], ['CONFLICT', '1 none']);
-  apply({ type: 'feature-level', level: 5, members: [] });
-  assert.equal(await deploy('', { files }), '2 none');
 });

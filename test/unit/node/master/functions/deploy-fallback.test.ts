@@ -14,7 +14,6 @@ const BUILT = { ...SERVER, ...PACKAGE };
 const HANDLER = { 'app.py': 'def handler(event): pass' };
 const pinned = (version: string) => ({ ...HANDLER, 'runtime.txt': `python-${version}` });
 const FAILS = { environment: { LOAD: 'failed' } };
-const FLAG = /^.*--runtime-revision 3/;
 
 function setUp(t: TestContext, fails = '', pythons: readonly string[] = []) {
   const stages = setUpStages(t);
@@ -24,53 +23,20 @@ function setUp(t: TestContext, fails = '', pythons: readonly string[] = []) {
   return stages;
 }
 
-test('a release command that fails runs once, and the error names revision 3', async (t) => {
-  const { deploy, said } = setUp(t, 'release');
+test('a release command that fails runs once', async (t) => {
+  const { deploy } = setUp(t, 'release');
   assert.deepEqual(await deploy(SERVER, { release: 'migrate' }), ['UNPROCESSABLE', 'release']);
-  assert.match(said(), FLAG);
-  assert.match(said(), /^.*NODE_ENV=production/, 'the advice says what it gives up');
 });
 
-test('a server that does not start is not deployed, and the error names revision 3', async (t) => {
-  const { deploy, said, stateStore } = setUp(t);
+test('a server that does not start is not deployed', async (t) => {
+  const { deploy, stateStore } = setUp(t);
   assert.deepEqual(await deploy(SERVER, { ...FAILS, release: 'migrate' }), ['UNPROCESSABLE', 'release']);
-  assert.match(said(), FLAG);
   assert.deepEqual(stateStore.versionsOf('f', 'default'), []);
 });
 
-test('a given build command that fails runs once, and the error names revision 3', async (t) => {
-  const { deploy, said } = setUp(t, 'build');
+test('a given build command that fails runs once', async (t) => {
+  const { deploy } = setUp(t, 'build');
   assert.deepEqual(await deploy(SERVER, { build: 'yarn' }), ['UNPROCESSABLE', 'build']);
-  assert.match(said(), FLAG);
-});
-
-test('revision 3 is not named if it is no remedy, or the function has its revision already', async (t) => {
-  const { deploy, said, faults } = setUp(t);
-  await deploy(SERVER, { ...FAILS, runtime_revision: 4 });
-  assert.doesNotMatch(said(), FLAG, 'a selected revision');
-  await deploy({ 'a.js': '', 'package.json': '{"scripts": {"start": "node a.js"}}' }, FAILS);
-  assert.doesNotMatch(said(), FLAG, 'a detected server');
-  await deploy({ 'fsched.json': '{' }, {});
-  assert.doesNotMatch(said(), FLAG, 'invalid settings');
-  await deploy(HANDLER, { ...FAILS, name: 'handler' });
-  assert.doesNotMatch(said(), /revision/, 'a plain handler');
-  faults.seal = { ok: false, error: { code: 'UNAVAILABLE', message: 'later' } };
-  await deploy(SERVER, {});
-  assert.equal(said(), 'later');
-  delete faults.seal;
-  await deploy(SERVER, {});
-  assert.doesNotMatch(said(), /revision/, 'a server that works');
-  await deploy(SERVER, FAILS);
-  assert.doesNotMatch(said(), FLAG, 'an existing function');
-});
-
-test('a new Node server that is not verified stays in production mode, and names revision 3', async (t) => {
-  const { deploy, said, live } = setUp(t);
-  await deploy(SERVER, FAILS, { verify: false });
-  assert.equal(live().deployment?.revision, 4);
-  assert.match(said(), FLAG);
-  await deploy({ 'a.py': '', Procfile: 'web: python a.py' }, { name: 'python' }, { verify: false });
-  assert.doesNotMatch(said(), /revision/);
 });
 
 test('a release command runs once if the deploy starts over because the function has changed', async (t) => {
@@ -93,7 +59,7 @@ test('a release command runs once if the deploy starts over because the function
   assert.equal(runs.length, 1);
 });
 
-test('a derived build that fails is left out at revision 4 if the server cannot need it', async (t) => {
+test('a derived build that fails is left out if the server cannot need it', async (t) => {
   const { deploy, live, said, stateStore } = setUp(t, 'build');
   const files = { ...BUILT, Procfile: 'web: npm start\nrelease: migrate\nmail: send' };
   assert.deepEqual(await deploy(files, { environment: { A: '1' } }), [1, 'build', 'release']);
@@ -120,11 +86,9 @@ test('a derived build that fails ends the deploy if the server may need it', asy
   const { deploy, said } = setUp(t, 'build');
   const serves = { ...BUILT, 'a.js': 'app.use(express.static("public"))' };
   assert.deepEqual(await deploy(serves, {}), ['UNPROCESSABLE', 'build']);
-  assert.match(said(), FLAG);
   assert.match(said(), /--build true/);
   for (const [files, config] of [
     [PACKAGE, {}],
-    [BUILT, { runtime_revision: 4 }],
     [BUILT, { build: 'npm run build' }],
     [{ ...BUILT, Procfile: 'web: node a.js\nmail: node dist/mail.js' }, { scale: { mail: 1 } }],
   ] as const)
@@ -154,7 +118,7 @@ test('a cancelled build ends the deploy', async (t) => {
   assert.deepEqual(await deployed, ['UNPROCESSABLE', 'build']);
 });
 
-test('a stale runtime.txt is a lower bound at revision 4, in plans, builds and later deploys', async (t) => {
+test('a stale runtime.txt is a lower bound, in plans, builds and later deploys', async (t) => {
   const { deploy, live, said, functions, requestFor, script } = setUp(t, '', ['3.11.2']);
   assert.ok((await functions.service.plan(requestFor(pinned('3.6.9'), {}))).ok);
   assert.deepEqual(await deploy(pinned('3.6.9'), {}), [1]);
@@ -169,12 +133,10 @@ test('a stale runtime.txt is a lower bound at revision 4, in plans, builds and l
 test('runtime.txt is obeyed if a node has its version, or it is newer, or the function has used it', async (t) => {
   const { deploy, live, said, pythons } = setUp(t, '', ['3.11.2', '3.9.1']);
   assert.deepEqual(await deploy(pinned('3.13.0'), {}), ['UNPROCESSABLE']);
-  assert.match(said(), /needs Python 3\.13 .*--runtime-revision 3/);
-  assert.deepEqual(await deploy(pinned('3.6.9'), { runtime_revision: 4 }), ['UNPROCESSABLE']);
+  assert.match(said(), /needs Python 3\.13/);
   assert.deepEqual(await deploy({ ...HANDLER, '.python-version': '3.6' }, {}), ['UNPROCESSABLE']);
   await deploy(pinned('3.9.1'), FAILS);
   assert.equal(live().deployment?.interpreter?.versions, '==3.9.*');
-  assert.match(said(), /--runtime-revision 3/, 'the handler does not load');
   pythons.pop();
   assert.deepEqual(await deploy(pinned('3.9.1'), {}), ['UNPROCESSABLE']);
 });
@@ -207,17 +169,6 @@ test('no client is told to try a Dockerfile that would leave production mode', a
   assert.equal((await failureOf({ Dockerfile: 'FROM node' }, 'build')).reason, 'BUILD_FAILED');
 });
 
-test('a deploy of a server at revision 3 keeps that revision, and says what it lacks', async (t) => {
-  const { deploy, live, said, apply } = setUp(t);
-  await deploy(SERVER, { runtime_revision: 3 });
-  // Release 0.5.0 stored its fallback like this.
-  const { runtimeRevision: _, ...settings } = live().settings ?? {};
-  apply({ type: 'task-create', task: { ...live(), id: 'fallen-back', settings } });
-  assert.deepEqual(await deploy(BUILT, {}), [3]);
-  assert.equal(live().deployment?.revision, 3);
-  assert.match(said(), /keeps runtime revision 3.*without NODE_ENV=production.*--runtime-revision 4/);
-});
-
 test('a manifest that detection cannot parse is refused by name', async (t) => {
   const { deploy, said } = setUp(t);
   for (const name of ['Pipfile', 'pyproject.toml']) {
@@ -240,8 +191,6 @@ test('a deploy or an update names the variables that a profile script overrides'
   assert.deepEqual(named(), ['.profile A', '.profile.d/a.sh E']);
   await update({ environment: { F: '' } });
   assert.equal(named().at(-1), 'vars F');
-  await update({ runtime_revision: 3 });
-  assert.deepEqual(named(), []);
 });
 
 test('build hooks are named with a flag that retains the derived build', async (t) => {

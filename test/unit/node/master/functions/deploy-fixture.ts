@@ -27,7 +27,7 @@ import { eventually } from '../../../../support/eventually.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { NO_IMAGES } from '../../../../support/no-images.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
-import { assignment, finish, stateAtLevel } from '../../cluster/state/fixtures.ts';
+import { assignment, finish, stateWithTask } from '../../cluster/state/fixtures.ts';
 
 /** The node to which every run is assigned. */
 export const WORKER = peerId('worker');
@@ -43,13 +43,13 @@ const hash = (text: string) => createHash('sha256').update(text).digest('hex');
 export function setUp(t: TestContext) {
   const root = mkdtempSync(join(tmpdir(), 'fsched-deploy-test-'));
   t.after(() => rmSync(root, { recursive: true }));
-  const { stateStore, apply } = stateAtLevel(2);
+  const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   const watch = new RunWatch({ stateStore, clock });
   const platforms: Record<string, string> = { a: 'x64' };
   /** The Node platform of each node, which also names its architecture. */
   const systems: Record<string, string> = {};
-  /** The versions of Python on each node. Without any, a node reports only its platforms. */
+  /** The versions of Python on each node. The default is 3.11.2. */
   const pythons: string[] = [];
   /** The nodes that cannot make a sandbox. */
   const trustedOnly = new Set<string>();
@@ -72,13 +72,14 @@ export function setUp(t: TestContext) {
           noticeOf(node, {
             platforms: { python: platforms[node] ?? '', ...(systems[node] && { node: systems[node] }) },
             ...(trustedOnly.has(node) && { trustedOnly: true }),
-            ...(pythons.length > 0 && {
-              interpreters: pythons.map((version) => ({
+            interpreters: [
+              ...(pythons.length > 0 ? pythons : ['3.11.2']).map((version) => ({
                 runtime: 'python',
                 version,
                 platform: platforms[node] ?? '',
               })),
-            }),
+              ...(systems[node] ? [{ runtime: 'node', version: '26.0.0', platform: systems[node] }] : []),
+            ],
           }),
         ),
     },

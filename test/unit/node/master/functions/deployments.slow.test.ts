@@ -37,19 +37,10 @@ test('warnings about a dependency declaration come with every deployment, even w
   for (const { warnings } of answers) assert.match(warnings.join(), /poetry\.lock/);
 });
 
-test('dependency formats that older nodes ignore need feature level 4', async (t) => {
-  const { complete, apply } = setUp(t);
-  const files = { Pipfile: 'packages.numpy = "*"' };
-  assert.deepEqual(await complete('', { files }), ['CONFLICT']);
-  apply({ type: 'feature-level', level: 4, members: [] });
-  assert.deepEqual(await complete('', { files }), ['1 installed', 'resolve', 'install']);
-});
-
 test('a function whose only dependency is the AWS SDK deploys with a warning if the SDK build fails', async (t) => {
-  const { deploy, build, apply, answers } = setUp(t);
+  const { deploy, build, answers } = setUp(t);
   const files = { 'lib.py': 'import boto3' };
   assert.equal(await deploy('', { files }), '1 none');
-  apply({ type: 'feature-level', level: 4, members: [] });
   const failing = deploy('', { files });
   await build(null);
   assert.equal(await failing, '2 none');
@@ -81,7 +72,8 @@ test('a new platform gets dependencies from the same lock file, and runs wait on
   const run = spec('run', { taskId: task.id });
   const fitness = new NodeFitness({ stateStore });
   platforms.b = 'arm64';
-  for (const [node, python] of Object.entries(platforms)) fitness.update({ node, platforms: { python } });
+  for (const [node, python] of Object.entries(platforms))
+    fitness.update({ node, interpreters: [{ runtime: 'python', version: '3.11.2', platform: python }] });
   assert.deepEqual([[...fitness.unfitFor(run)], functions.awaitsBuild(run)], [['b'], null]);
 
   delete platforms.a;
@@ -97,21 +89,18 @@ test('a new platform gets dependencies from the same lock file, and runs wait on
 });
 
 test('a function URL needs feature level 3, a handler and a name that fits a host name', async (t) => {
-  const { deploy, apply } = setUp(t);
+  const { deploy } = setUp(t);
   const withUrl = (more = {}) => deploy('', { config: { url: 'public', ...more } });
   assert.equal(await withUrl(), 'CONFLICT');
-  apply({ type: 'feature-level', level: 3, members: [] });
   assert.equal(await withUrl({ name: 'a.b' }), 'BAD_REQUEST');
   assert.equal(await withUrl({ command: 'cat app.py' }), 'BAD_REQUEST');
   assert.equal(await withUrl(), '1 none');
 });
 
 test('a slowdown target needs feature level 4, and is stored with the version', async (t) => {
-  const { deploy, stateStore, apply } = setUp(t);
+  const { deploy, stateStore } = setUp(t);
   const config = { max_slowdown: 1.1 };
-  apply({ type: 'feature-level', level: 3, members: [] });
   assert.equal(await deploy('', { config }), 'CONFLICT');
-  apply({ type: 'feature-level', level: 4, members: [] });
   assert.equal(await deploy('', { config }), '1 none');
   assert.equal(stateStore.taskNamed('f', 'default')?.settings?.maxSlowdown, 1.1);
 });

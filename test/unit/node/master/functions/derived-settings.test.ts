@@ -72,13 +72,12 @@ test('a directory that deploys as a handler stays one', async (t) => {
   assert.match(await planOf(t, { ...HANDLER, ...WORKERS }, { scale: { worker: 1 } }), /^serve: node a\.js/);
 });
 
-test("a Procfile gets a build from revision 4, and a warning names each worker's flag", async (t) => {
+test("a Procfile gets a build, and a warning names each worker's flag", async (t) => {
   const files = { ...APP, ...WORKERS };
   assert.match(
     await planOf(t, files),
     /^build: npm run build.*\nserve: .*\nrelease: .*\n"worker" .* --scale worker=1$/,
   );
-  assert.match(await planOf(t, files, { runtime_revision: 3 }), /^serve:/);
   assert.match(
     await planOf(t, files, { build: 'make', scale: { worker: 0 } }),
     /^serve: .*\nrelease: true \(Procfile\)$/,
@@ -200,7 +199,7 @@ test('the flags of process types are read or refused', () => {
   assert.equal(showByType({ a: 1, b: 2 }), 'a=1, b=2');
 });
 
-test("Heroku's runtime.txt selects a Python from revision 4, after .python-version", async () => {
+test("Heroku's runtime.txt selects a Python, after .python-version", async () => {
   const versionsOf = async (files: Record<string, string>, config: FunctionConfig = {}) => {
     const found = await inspectUpload(memoryFiles({ 'a.py': '', ...files }), 'f', {
       serve: 'python a.py',
@@ -210,12 +209,8 @@ test("Heroku's runtime.txt selects a Python from revision 4, after .python-versi
   };
   const heroku = { 'runtime.txt': 'python-3.9.1\r\n' };
   assert.equal(await versionsOf(heroku), '==3.9.*');
-  assert.equal(await versionsOf(heroku, { runtime_revision: 3 }), undefined);
   assert.equal(await versionsOf({ ...heroku, '.python-version': '>= 3.10 # any\n' }), '>=3.10');
-  assert.match(
-    String(await versionsOf({ 'runtime.txt': 'pypy3.9-7.3' })),
-    /not a CPython version.*--runtime-revision 3/,
-  );
+  assert.match(String(await versionsOf({ 'runtime.txt': 'pypy3.9-7.3' })), /not a CPython version/);
   assert.match(
     String(await versionsOf({ '.python-version': 'pypy3.9' })),
     /not a CPython version(?!.*revision)/,

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import type { Authorize } from '../../../../../node/master/access/effects.ts';
 import type { UpdateRequest } from '../../../../../node/master/functions/deploy-types.ts';
-import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { secretVariable } from '../../../../../protocols/schema/secret.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
@@ -12,7 +11,6 @@ import { setUp } from './deploy-fixture.ts';
 
 function withUpdates(t: TestContext) {
   const world = setUp(t);
-  world.apply({ type: 'feature-level', level: FEATURES.tenantReferences.level, members: [] });
   const update = (more: Partial<UpdateRequest>) =>
     world.functions.service.deploy({
       tenant: 'default',

@@ -1,15 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemRandom } from '../../../../../node/base/os/adapters.ts';
 import { nextBatch } from '../../../../../node/master/archive/batch.ts';
 import { describeCommand } from '../../../../../node/master/functions/command-service.ts';
 import { MAX_PROCFILE_BYTES, withProcfile } from '../../../../../node/master/functions/procfile.ts';
-import { stageSpec } from '../../../../../node/master/functions/stage-spec.ts';
 import type { FunctionConfig } from '../../../../../protocols/schema/function-config.ts';
 import { secretVariable } from '../../../../../protocols/schema/secret.ts';
 import { memberOf } from '../../../../support/builders/entities.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { eventually } from '../../../../support/eventually.ts';
-import { FakeClock, settled } from '../../../../support/fake-clock.ts';
+import { settled } from '../../../../support/fake-clock.ts';
 import { TASK } from '../../cluster/state/fixtures.ts';
 import { WORKER } from './deploy-fixture.ts';
 import { setUpStages } from './stages-fixture.ts';
@@ -155,7 +154,7 @@ test('a Procfile gives the server and the release command, unless the settings s
   assert.match(said(), /--scale worker=1$/);
   assert.deepEqual(await deploy({ ...APP, Procfile }, { handler: 'app.handler' }), [2]);
   assert.match(said(), /--release/);
-  const read = (config: FunctionConfig, text: string) => withProcfile(config, Buffer.from(text), 3);
+  const read = (config: FunctionConfig, text: string) => withProcfile(config, Buffer.from(text));
   assert.deepEqual(read({ release: 'own' }, 'web: a\nrelease: b'), {
     ok: true,
     value: {
@@ -168,22 +167,6 @@ test('a Procfile gives the server and the release command, unless the settings s
   const large = `web: a${'\n'.repeat(MAX_PROCFILE_BYTES)}`;
   assert.equal(read({}, large).ok, false);
   assert.deepEqual(await deploy({ 'app.py': '', Procfile: large }, { serve: 'b' }), [3]);
-});
-
-test('a Procfile is not used below runtime revision 3', async (t) => {
-  const { deploy, live, said } = setUpStages(t);
-  const files = {
-    'index.mjs': 'export default express();\n',
-    Procfile: 'web: node index.mjs\nrelease: migrate',
-  };
-  assert.deepEqual(await deploy(files, { runtime_revision: 2 }), [1]);
-  assert.deepEqual([live().deployment?.handler?.name, live().settings?.serve], ['default', undefined]);
-  assert.match(said(), /runtime revision 2.*--serve/);
-  // A deploy keeps the revision without naming it.
-  await deploy(files, {});
-  assert.deepEqual([live().deployment?.revision, live().settings?.serve], [2, undefined]);
-  assert.deepEqual(await deploy(files, { runtime_revision: 3 }), [3, 'release']);
-  assert.equal(live().settings?.serve, 'node index.mjs');
 });
 
 test('a bundle with a handler stays a handler beside a Procfile, unless it exports a web application', async (t) => {
@@ -217,8 +200,9 @@ test('an unreadable line of a Procfile is named, also when the deployment fails'
 });
 
 test("functions of the same name in two tenants share no release command and no command's key", async (t) => {
-  const { deploy, functions, script, runs, end, clock, stateStore } = setUpStages(t);
+  const { deploy, functions, script, runs, end, clock, stateStore, apply } = setUpStages(t);
   script.isManual = true;
+  apply(putTenant('other'));
   const tenants = ['default', 'other'];
   const all = tenants.map((tenant) => deploy(APP, MIGRATE, { tenant }));
   await eventually(
@@ -234,14 +218,4 @@ test("functions of the same name in two tenants share no release command and no 
     const run = await functions.exec({ task, argv: ['ls'], idempotencyKey: 'same', timeLimitMs: null });
     assert.equal(run.ok && run.value.spec.taskId, task.id);
   }
-});
-
-test('the run of a stage names its function only when every member keeps that field', () => {
-  const nameAt = (featureLevel: number) =>
-    stageSpec(TASK, 'build', 1000, {
-      stateStore: { featureLevel },
-      clock: new FakeClock(),
-      random: systemRandom,
-    }).functionName;
-  assert.deepEqual([nameAt(4), nameAt(5)], [undefined, TASK.name]);
 });

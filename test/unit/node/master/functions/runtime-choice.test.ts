@@ -94,17 +94,10 @@ describe('the versions that a function accepts', () => {
         NO_RULES,
       );
     const both = nodeWith('3.11.2', '3.13.1');
-    const old = { platforms: { python: 'p3.11.2' } } as CapacityNotice;
-    assert.deepEqual(
-      [fits('>=3.12', both), fits('>=3.12', nodeWith('3.11.2')), fits('>=3.12', old)],
-      [true, false, false],
-    );
+    assert.deepEqual([fits('>=3.12', both), fits('>=3.12', nodeWith('3.11.2'))], [true, false]);
     assert.deepEqual([fits('>=3.12', both, 'p3.13.1'), fits('>=3.12', both, 'p3.11.2')], [true, false]);
     // A version without a requirement uses the node's default interpreter.
-    assert.deepEqual(
-      [fits(null, both, 'p3.11.2'), fits(null, both, 'p3.13.1'), fits(null, old, 'p3.11.2')],
-      [true, false, true],
-    );
+    assert.deepEqual([fits(null, both, 'p3.11.2'), fits(null, both, 'p3.13.1')], [true, false]);
   });
 
   test('a requirement that no node meets is refused, and the error names the version to install', async () => {

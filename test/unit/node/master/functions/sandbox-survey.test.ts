@@ -38,14 +38,14 @@ test('the remedy is a quoted command that repeats the present volumes', () => {
 
 const PORTS = [2022, 8080, 20_000].map((port) => ({ port, protocol: 'tcp' as const }));
 
-function surveyOf(featureLevel: number, files: EphemeralFile[], runsOn = 'up') {
+function surveyOf(files: EphemeralFile[], runsOn = 'up') {
   const asked: string[] = [];
   const clock = new FakeClock();
   const blocks = {
     ofTask: (id: string) => (id === 't2' ? [{ assignment: { node: runsOn } } as BlockRecord] : []),
   };
   const survey = new SandboxSurvey({
-    stateStore: { featureLevel, versionsOf: () => [1, 2].map(versionOf), volumes: new VolumeTable(), blocks },
+    stateStore: { versionsOf: () => [1, 2].map(versionOf), volumes: new VolumeTable(), blocks },
     nodes: () => [{ node: 'up' }, { node: 'down' }],
     clock,
     async call(node, { type }) {
@@ -62,7 +62,7 @@ function surveyOf(featureLevel: number, files: EphemeralFile[], runsOn = 'up') {
 }
 
 test('a deploy names each file of the newest version, of older workers and of its release once', async () => {
-  const { named } = surveyOf(7, [
+  const { named } = surveyOf([
     fileOf('replaced.db', { taskId: 't1' }),
     fileOf('worker.db', { taskId: 't1', writer: 'worker' }),
     fileOf('ended.db', { taskId: 't1', writer: 'worker', exists: false }),
@@ -76,25 +76,20 @@ test('a deploy names each file of the newest version, of older workers and of it
   ]);
 });
 
-test('an unresponsive node is asked once, and a cluster with older nodes never', async () => {
-  for (const [level, expected] of [
-    [7, ['up', 'down', 'up']],
-    [6, []],
-  ] as const) {
-    const { asked, named } = surveyOf(level, []);
-    await named();
-    await named();
-    assert.deepEqual(asked, expected);
-  }
+test('an unresponsive node is asked once', async () => {
+  const { asked, named } = surveyOf([]);
+  await named();
+  await named();
+  assert.deepEqual(asked, ['up', 'down', 'up']);
 });
 
 test('an unresponsive node that runs the newest version may have files', async () => {
-  const { named } = surveyOf(7, [], 'down');
+  const { named } = surveyOf([], 'down');
   for (const _ of ['asked', 'skipped']) assert.deepEqual(await named(), [[null, true]]);
 });
 
 test('an unresponsive node is asked again later', async () => {
-  const { asked, named, clock } = surveyOf(7, []);
+  const { asked, named, clock } = surveyOf([]);
   await named();
   clock.advance(10_000);
   await named();
@@ -115,30 +110,28 @@ test("a running command's files need no confirmation", () => {
   );
 });
 
-test('the further ports of a server without network access are named, from feature level 8', async () => {
+test('the further ports of a server without network access are named', async () => {
   const task = versionOf(1);
   const { deployment = assert.fail() } = task;
-  const named = async (level: number, changes = {}, settings = {}) => {
+  const named = async (changes = {}, settings = {}) => {
     const handler = { ...(deployment.handler ?? assert.fail()), runtime: 'http' as const, ...changes };
     const server = { ...task, settings, deployment: { ...deployment, handler } };
-    return (await surveyOf(level, []).survey.portWarnings(server)).join().match(/\d+/g);
+    return (await surveyOf([]).survey.portWarnings(server)).join().match(/\d+/g);
   };
-  assert.deepEqual(await named(8), ['2022']);
-  assert.deepEqual(await named(8, { port: 2022 }), ['8080']);
-  assert.equal(await named(8, {}, { network: true }), null);
-  assert.equal(await named(8, { runtime: 'python' }), null);
-  assert.equal(await named(7), null);
+  assert.deepEqual(await named(), ['2022']);
+  assert.deepEqual(await named({ port: 2022 }), ['8080']);
+  assert.equal(await named({}, { network: true }), null);
+  assert.equal(await named({ runtime: 'python' }), null);
 });
 
-test("the nodes are asked for a frozen server's timeout, from feature level 10", async () => {
+test("the nodes are asked for a frozen server's timeout", async () => {
   const task = versionOf(1);
   const { deployment = assert.fail() } = task;
-  const named = async (level: number, settings = {}) => {
+  const named = async (settings = {}) => {
     const handler = { runtime: 'http', file: 'app.py', name: 'web', command: 'gunicorn -t 5 app' } as const;
     const server = { ...task, settings, deployment: { ...deployment, handler } };
-    return (await surveyOf(level, []).survey.timeoutWarnings(server)).join().match(/\d+/g);
+    return (await surveyOf([]).survey.timeoutWarnings(server)).join().match(/\d+/g);
   };
-  assert.deepEqual(await named(10), ['7']);
-  assert.deepEqual(await named(9), ['5']);
-  assert.equal(await named(10, { alwaysOn: true }), null);
+  assert.deepEqual(await named(), ['7']);
+  assert.equal(await named({ alwaysOn: true }), null);
 });

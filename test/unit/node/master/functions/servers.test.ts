@@ -121,7 +121,6 @@ test('a server at the root of a uv workspace gets the dependencies of the member
   const own = { ...WORKSPACE, 'requirements.txt': 'fastapi' };
   assert.equal((await inspect(own, { serve: 'fastapi run' })).declared?.source, 'requirements.txt');
   await assert.rejects(inspect(WORKSPACE, { serve: 'vite preview' }), /bun\.lock/);
-  await assert.rejects(inspect(WORKSPACE, { serve: 'fastapi run', runtime_revision: 2 }), /bun\.lock/);
   const twin = { 'jobs/pyproject.toml': '[project]\nname = "jobs"\ndependencies = ["fastapi"]' };
   await assert.rejects(inspect({ ...WORKSPACE, ...twin }, { serve: 'fastapi run' }), /backend and jobs/);
   await assert.rejects(
@@ -130,11 +129,10 @@ test('a server at the root of a uv workspace gets the dependencies of the member
   );
 });
 
-test('from revision 3, a shell script gets the Python dependencies and the project beside it', async () => {
+test('a shell script gets the Python dependencies and the project beside it', async () => {
   const script = { 'run.sh': 'python app.py' };
   const declared = { ...script, 'requirements.txt': 'flask' };
   assert.equal((await inspect(declared, { entry: 'run.sh' })).declared?.runtime, 'python');
-  assert.equal((await inspect(declared, { entry: 'run.sh', runtime_revision: 2 })).declared, null);
   assert.equal(
     (await inspect({ ...declared, tool: '\x7fELF\x02' }, { entry: 'tool', command: './tool' })).declared,
     null,

@@ -1,12 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isValid } from '../../../../../protocols/schema/check.ts';
-import {
-  configOf,
-  featuresOf,
-  toSettings,
-  toTaskParts,
-} from '../../../../../protocols/schema/function-config.ts';
+import { configOf, toTaskParts } from '../../../../../protocols/schema/function-config.ts';
 import { FunctionSettings } from '../../../../../protocols/schema/function-settings.ts';
 
 test('function settings are stored in the released format, and read back as they were written', () => {
@@ -38,14 +33,4 @@ test('function settings are stored in the released format, and read back as they
   });
   assert.ok(isValid(FunctionSettings, parts.settings));
   assert.deepEqual(configOf(parts), config);
-});
-
-test('each function setting requires the feature level that introduced it', () => {
-  assert.deepEqual(featuresOf({}), ['functions']);
-  assert.deepEqual(featuresOf(toSettings({ concurrency: 2, url: 'public', max_slowdown: 1.1 })), [
-    'functions',
-    'instances',
-    'callGuarantees',
-    'lambda',
-  ]);
 });

@@ -38,7 +38,6 @@ function setUp(failingStep?: 'find' | 'submit' | 'finished') {
   const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
   const task = handlerTask('f');
-  apply({ type: 'feature-level', level: 5, members: [] });
   apply({ type: 'member-put', member: memberOf(NODE, { name: 'north' }) });
   apply({ type: 'task-create', task });
   const ports = { stateStore, clock, random: systemRandom };
@@ -173,7 +172,7 @@ test('only plain words in an image run without a shell', async () => {
 
 test('the largest Procfile is read, and its warnings stay short', () => {
   const lines = Array.from({ length: 200 }, (_, at) => `type${at}: a\nbroken\n`).join('');
-  const read = withProcfile({}, Buffer.from(`web: a\n${lines}`.padEnd(MAX_PROCFILE_BYTES, '\n')), 3);
+  const read = withProcfile({}, Buffer.from(`web: a\n${lines}`.padEnd(MAX_PROCFILE_BYTES, '\n')));
   assert.ok(read.ok);
   assert.match(textsOf(read.value.notes).join(), /^line 3 of.*--scale type0=1/);
   assert.doesNotMatch(textsOf(read.value.notes).join(), /line 99 |type99/);
@@ -192,10 +191,6 @@ test("a product replaces only its function's earlier one of that stage, and a te
     return retainProduct(store, { name, tenant }, { stage, key: hashOf(stage) }, blobOf(digit));
   };
   const stored = () => stateStore.files.all().map(({ sha256 }) => Number(sha256[0]));
-  apply({ type: 'feature-level', level: 4, members: [] });
-  await retain(1, 'f', 'code');
-  assert.deepEqual(stored(), []);
-  apply({ type: 'feature-level', level: 5, members: [] });
   apply({ type: 'tenant-put', tenant: { name: 'other', weight: 1, limits: NO_LIMITS, createdAtMs: 0 } });
   await retain(1, 'f', 'code');
   await retain(2, 'g', 'code');

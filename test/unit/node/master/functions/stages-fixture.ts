@@ -9,11 +9,10 @@ import { setUp } from './deploy-fixture.ts';
 
 type Files = Readonly<Record<string, string>>;
 
-/** The deploy fixture at feature level 5, with a worker that finishes runs unless `script.isManual` is set. */
+/** The deploy fixture with a worker that finishes runs unless `script.isManual` is set. */
 export function setUpStages(t: TestContext) {
   const base = setUp(t);
   const { stateStore, apply, platforms, systems, store, functions } = base;
-  apply({ type: 'feature-level', level: 5, members: [] });
   platforms.a = 'cpython-311-x86_64-glibc2.36';
   systems.a = 'node-24-x86_64-glibc2.36';
   const script = { built: { server: '\x7fELF' } as Files, fails: '', isManual: false };

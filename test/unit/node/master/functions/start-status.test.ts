@@ -203,14 +203,6 @@ for (const [name, config, expected] of [
     assert.equal(await start(files), expected);
   });
 
-test('--no-verify does not ask a server of an earlier release, so its flag lasts', async (t) => {
-  const { start, reach } = setUp(t, 8);
-  await start(APP);
-  reach(SUPPORTED_LEVEL);
-  await start(APP, SERVE, { verify: false });
-  assert.equal(await start(APP), SERVE.serve);
-});
-
 test('without its earlier versions, a temporary start stays if detection finds no other', async (t) => {
   const { start, apply, idOf } = setUp(t);
   const script = { 'pause.js': '' };
@@ -218,14 +210,6 @@ test('without its earlier versions, a temporary start stays if detection finds n
   await start(script, SERVE);
   apply({ type: 'task-delete', taskId: idOf(1), keepsVersions: true });
   assert.equal(await start(script), SERVE.serve);
-});
-
-test('below feature level 9, nothing is recorded and a flag lasts', async (t) => {
-  const { start, stateStore } = setUp(t, 8);
-  await start(APP);
-  await start(APP, SERVE);
-  assert.equal(await start(APP), SERVE.serve);
-  assert.ok(stateStore.tasks().every((task) => !('startStatus' in task)));
 });
 
 test('the record alone makes no new version', async (t) => {

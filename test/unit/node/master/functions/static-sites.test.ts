@@ -85,10 +85,8 @@ test("a site's settings are honoured or refused by name", async () => {
   assert.deepEqual(read.ok && read.value.config, { static: '.', health_path: '/', environment: {} });
 });
 
-test('a site needs its feature, is built for its directory, and never replaces a handler', async (t) => {
-  const { deploy, apply, script, runs, live, said } = setUpStages(t);
-  assert.deepEqual(await deploy(VITE, {}), ['CONFLICT']);
-  apply({ type: 'feature-level', level: 7, members: [] });
+test('a site is built for its directory, and never replaces a handler', async (t) => {
+  const { deploy, script, runs, live, said } = setUpStages(t);
   script.built = { 'dist/index.html': '', 'dist/_redirects': '', 'out/index.html': '' };
   const unverified = { verify: false };
   assert.deepEqual(await deploy(VITE, {}, unverified), [1, 'build']);
@@ -122,8 +120,7 @@ test('a given fallback stays, and a base path is named', async () => {
 });
 
 test("a prepared site has the warning about its source's or its build's access rules", async (t) => {
-  const { apply, functions, requestFor, script } = setUpStages(t);
-  apply({ type: 'feature-level', level: 7, members: [] });
+  const { functions, requestFor, script } = setUpStages(t);
   const warningOf = async (files: Files): Promise<string | undefined> => {
     const prepared = await functions.service.prepare(
       requestFor(

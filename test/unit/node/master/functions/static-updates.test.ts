@@ -3,8 +3,7 @@ import { test } from 'node:test';
 import { setUpStages } from './stages-fixture.ts';
 
 test('an update builds a site again only if it needs other files', async (t) => {
-  const { deploy, update, apply, script, live } = setUpStages(t);
-  apply({ type: 'feature-level', level: 7, members: [] });
+  const { deploy, update, script, live } = setUpStages(t);
   script.built = { 'a/index.html': '', 'b/index.html': '' };
   const unverified = { verify: false };
   await deploy({ source: '' }, { build: 'x', static: 'a' }, unverified);
@@ -21,8 +20,7 @@ const UNVERIFIED = { verify: false };
 const PROTECTED = { 'index.html': '', _headers: '/*\n  Basic-Auth: ann:secret' };
 
 test('a site that asks for a password gets no public URL, by a deploy or by an update', async (t) => {
-  const { deploy, update, apply, said } = setUpStages(t);
-  apply({ type: 'feature-level', level: 7, members: [] });
+  const { deploy, update, said } = setUpStages(t);
   assert.deepEqual(await deploy(PROTECTED, { url: 'public' }, UNVERIFIED), ['BAD_REQUEST']);
   assert.match(said(), /_headers.*--url token/);
   assert.doesNotMatch(said(), /secret/);
@@ -33,8 +31,7 @@ test('a site that asks for a password gets no public URL, by a deploy or by an u
 });
 
 test("the rules of a built site are those in the build's output, and those above it", async (t) => {
-  const { deploy, apply, script } = setUpStages(t);
-  apply({ type: 'feature-level', level: 7, members: [] });
+  const { deploy, script } = setUpStages(t);
   const config = { build: 'x', static: 'dist', url: 'public' } as const;
   script.built = { 'dist/index.html': '', 'dist/a/.htaccess': 'Require valid-user' };
   assert.deepEqual(await deploy({ source: '' }, config, UNVERIFIED), ['BAD_REQUEST', 'build']);

@@ -10,10 +10,9 @@ import { aliasOf, profileOf } from '../../../../support/builders/entities.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { setUp, updateOf } from './deploy-fixture.ts';
 
-function atLevel4(t: TestContext) {
+function withUpdates(t: TestContext) {
   const world = setUp(t);
   const { functions, stateStore } = world;
-  world.apply({ type: 'feature-level', level: 4, members: [] });
   const update = async (...request: Parameters<typeof updateOf>) => {
     const answer = await functions.service.deploy(updateOf(...request));
     return answer.ok ? answer.value.task.version : answer.error.code;
@@ -33,7 +32,7 @@ test('a version that fails to load goes live only if it replaces no working vers
     ['no-node', 'no-node', '2 none'],
   ] as const;
   for (const [previous, next, expected] of cases) {
-    const { deploy, answers, stateStore } = atLevel4(t);
+    const { deploy, answers, stateStore } = withUpdates(t);
     if (previous !== null) await deploy('', { config: { environment: { LOAD: previous } } });
     assert.equal(
       await deploy('', { config: { environment: { LOAD: next } } }),
@@ -45,26 +44,21 @@ test('a version that fails to load goes live only if it replaces no working vers
   }
 });
 
-test('a deployment skips verification on request, or with a warning if members are not upgraded', async (t) => {
-  const { deploy, answers, apply } = setUp(t);
-  const config = { environment: { LOAD: 'failed' } };
-  await deploy('', { config });
-  assert.equal(await deploy('', { more: { secrets: [secretVariable('P', 'x')] } }), 'CONFLICT');
-  apply({ type: 'feature-level', level: 4, members: [] });
+test('a deployment skips verification on request', async (t) => {
+  const { deploy, answers } = setUp(t);
+  await deploy('', { config: { environment: { LOAD: 'failed' } }, more: { verify: false } });
   await deploy('', { more: { keepsSettings: false } });
-  await deploy('', { config, more: { verify: false } });
   assert.deepEqual(
     answers.map(({ verification, warnings, dropped }) => [verification, warnings.length, dropped]),
     [
-      ['skipped', 1, []],
-      ['loaded', 0, ['variable LOAD']],
       ['skipped', 0, []],
+      ['loaded', 0, ['variable LOAD']],
     ],
   );
 });
 
 test('an update keeps code, dependencies and profiles, and does not read fsched.json again', async (t) => {
-  const { complete, update, live, apply, stateStore } = atLevel4(t);
+  const { complete, update, live, apply, stateStore } = withUpdates(t);
   await complete('numpy', { files: { 'fsched.json': '{"url": "public", "cpus": 2, "max_running": 3}' } });
   const first = live();
   apply({ type: 'profile-put', profile: profileOf({ taskId: first.id }) });
@@ -90,7 +84,7 @@ test('an update keeps code, dependencies and profiles, and does not read fsched.
 });
 
 test('an update can change a handler into a plain program and back', async (t) => {
-  const { deploy, update, live } = atLevel4(t);
+  const { deploy, update, live } = withUpdates(t);
   await deploy('', { files: { 'main.py': 'print(1)\n' } });
   await update({ entry: 'main.py', args: '{size}' });
   assert.deepEqual([live().deployment?.handler, live().entry], [null, 'main.py']);
@@ -100,7 +94,7 @@ test('an update can change a handler into a plain program and back', async (t) =
 });
 
 test('concurrent updates all apply, and an update that a deployment overtakes fails as a conflict', async (t) => {
-  const { deploy, update, live, functions } = atLevel4(t);
+  const { deploy, update, live, functions } = withUpdates(t);
   await deploy('');
   const names = [...'ABCDEFGH'];
   await Promise.all(names.map((name) => update({ environment: { [name]: '1' } })));
@@ -114,7 +108,7 @@ test('concurrent updates all apply, and an update that a deployment overtakes fa
 });
 
 test('an update keeps, replaces or removes each secret, and keeping a secret needs permission', async (t) => {
-  const { deploy, update, live, functions } = atLevel4(t);
+  const { deploy, update, live, functions } = withUpdates(t);
   const p = secretVariable('P', 'one');
   const q = secretVariable('Q', '');
   const file = { name: 'key', value: Uint8Array.of(1) };
@@ -134,7 +128,7 @@ test('an update keeps, replaces or removes each secret, and keeping a secret nee
 });
 
 test('prepared versions are invisible until one write commits them all', async (t) => {
-  const { deploy, functions, stateStore, apply } = atLevel4(t);
+  const { deploy, functions, stateStore, apply } = withUpdates(t);
   const names = ['f', 'g'];
   for (const name of names) await deploy('', { config: { name } });
   const answers = await Promise.all(
@@ -153,8 +147,7 @@ test('prepared versions are invisible until one write commits them all', async (
 });
 
 test('a deployment warns while its URL calls an alias that does not exist', async (t) => {
-  const { deploy, answers, apply, functions } = atLevel4(t);
-  apply({ type: 'feature-level', level: 5, members: [] });
+  const { deploy, answers, apply, functions } = withUpdates(t);
   const commandsIn = (warnings: readonly string[] = []) => warnings.join().match(/alias set \S+ \d+/g);
   const updated = async (changes: SettingsPatch) => {
     const answer = await functions.service.deploy(updateOf(changes));
@@ -170,12 +163,10 @@ test('a deployment warns while its URL calls an alias that does not exist', asyn
 
 test('an alias of an earlier version with a volume is named by each deploy, and cannot be set', async (t) => {
   const { deploy, answers, apply, stateStore } = setUp(t);
-  apply({ type: 'feature-level', level: 7, members: [] });
   const key = { tenant: 'default', functionName: 'f', name: 'live' };
   const aliases = new AliasService({
     stateStore,
     propose: async (command) => succeed(apply(command)),
-    statusCache: new Map(),
     load: async () => {},
     clock: new FakeClock(),
     random: { id: () => 'revision' },
@@ -205,8 +196,7 @@ test('an alias of an earlier version with a volume is named by each deploy, and 
 });
 
 test('an update does not advise a version number for an alias that a volume shuts out', async (t) => {
-  const { deploy, apply, functions, live } = atLevel4(t);
-  apply({ type: 'feature-level', level: 7, members: [] });
+  const { deploy, apply, functions, live } = withUpdates(t);
   await deploy('', { config: { volumes: ['data:/data'] } });
   apply({ type: 'alias-put', alias: aliasOf('f', live().id), replaces: null });
   const answer = await functions.service.deploy(updateOf({ time_limit_seconds: 2 }));
@@ -216,8 +206,7 @@ test('an update does not advise a version number for an alias that a volume shut
 });
 
 test('a plan names a volume that would leave its path, and a client without warnings is refused', async (t) => {
-  const { deploy, apply, functions, update } = atLevel4(t);
-  apply({ type: 'feature-level', level: 7, members: [] });
+  const { deploy, functions, update } = withUpdates(t);
   await deploy('', { config: { volumes: ['data:/data'] } });
   const plan = await functions.service.plan(updateOf({ volumes: ['other:/other'] }));
   assert.match(plan.ok ? String(plan.value.lostVolumes) : '', /volume data is detached/);

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { STALE_KEY } from '../../../../../node/master/access/secret-service.ts';
-import { conditions } from '../../../../../node/master/cluster/feature-level.ts';
 import { CHANGED, repeatIfChanged, writeIfNewest } from '../../../../../node/master/lambda/conditions.ts';
 import type { Propose } from '../../../../../node/master/propose.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
@@ -39,9 +38,4 @@ test('a conditional deployment replaces its staged version, and tells a rival fr
     ['new'],
   );
   assert.deepEqual(await write(never), fail(CHANGED));
-});
-
-test('a command carries its conditions only from feature level 5', () => {
-  const at = (featureLevel: number) => conditions({ featureLevel }, { ifNewest: 'a' });
-  assert.deepEqual([at(4), at(5)], [{}, { ifNewest: 'a' }]);
 });

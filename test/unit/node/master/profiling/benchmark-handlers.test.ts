@@ -40,19 +40,13 @@ test('a handler is simulated and calibrated on warm calls, with the real size of
   const { profile, warm } = await benchmarkHandler(3, 2);
   assert.deepEqual(
     [profile.wayBytes, profile.calls, profile.note, warm],
-    [1.25 * MIB, 2, null, [true, true, true]],
+    [1.25 * MIB, 2, null, [true, false, true, true]],
   );
 });
 
 test('a simulation that included start-up gets a note, and its calibration includes start-up too', async () => {
   const { profile, warm } = await benchmarkHandler(3);
-  assert.deepEqual([profile.note !== null, warm], [true, [true, false, false]]);
-});
-
-test('below feature level 3, a handler benchmark writes none of the newer fields to the log', async () => {
-  const { profile, measures } = await benchmarkHandler(2);
-  assert.deepEqual(measures[0], { profiler: 'cachegrind', ways: 20, wayBytes: MIB, wantsCurve: true });
-  assert.equal(profile.hierarchy, undefined);
+  assert.deepEqual([profile.note !== null, warm], [true, [true, false, false, false]]);
 });
 
 async function fromEvent(bench: Bench, parameters: string) {
@@ -74,12 +68,11 @@ test('a benchmark with an event but no input size stores one calibrated profile 
   assert.deepEqual((await fromEvent(withHandler(4), '{"input_size":8}'))[0], ['cachegrind', 8, undefined]);
 });
 
-test('a benchmark needs an input size for a plain program, with sizeFrom, and below feature level 4', async () => {
+test('a benchmark needs an input size for a plain program and with sizeFrom', async () => {
   const plain = withHandler(4, { deployment: { handler: null, dependencies: null } });
   assert.equal(await fromEvent(plain, '{"rows":1}'), 'BAD_REQUEST');
   assert.equal(await fromEvent(withHandler(4, { settings: { sizeFrom: 'n' } }), '{"rows":1}'), 'BAD_REQUEST');
-  assert.equal(await fromEvent(withHandler(3), '{"rows":1}'), 'CONFLICT');
-  assert.deepEqual((await fromEvent(withHandler(3), '{}'))[0], ['cachegrind', 0, undefined]);
+  assert.deepEqual((await fromEvent(withHandler(4), '{}'))[0], ['cachegrind', 0, true]);
 });
 
 const TRIALS = trialsOf([1.2, 1.3, 1.4]);
@@ -136,9 +129,8 @@ test('trials get only the calls of unused executions', () => {
   assert.equal(trialBudget({ executions: null }, 'wallclock', { executions: 0, calls: 1 }), 15);
 });
 
-test('trials need feature level 6 and warm calls, and rounds are refused without them', async () => {
+test('trials need warm calls, and rounds are refused without them', async () => {
   for (const [bench, code] of [
-    [withHandler(5), 'CONFLICT'],
     [withHandler(6, { deployment: { handler: null, dependencies: null } }), 'UNPROCESSABLE'],
     [withHandler(6, { settings: { outputs: ['out'] } }), 'UNPROCESSABLE'],
   ] as const) {

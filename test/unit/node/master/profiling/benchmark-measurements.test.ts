@@ -32,7 +32,7 @@ describe('calibrating the cost of a simulated miss', () => {
     bench.execute = carryOut;
     const answer = await bench.benchmark(request);
     assert.ok(answer.ok && answer.value.profiler === 'cachegrind', message(answer));
-    assert.deepEqual(bench.measured, [null, 20, 1, 16]);
+    assert.deepEqual(bench.measured, [null, 16, 1, 16]);
     assert.deepEqual(
       bench.plans.slice(2).map(({ ways }) => ways),
       [1, 16],
@@ -46,7 +46,7 @@ describe('calibrating the cost of a simulated miss', () => {
     assert.match(known?.note ?? '', /calibrate/);
     bench.plans.length = 0;
     assert.ok((await bench.benchmark(request)).ok);
-    assert.deepEqual(bench.measured, [null, 20], 'the calibration is reused');
+    assert.deepEqual(bench.measured, [null, 16], 'the calibration is reused');
   });
 
   test('miss cost calibration is skipped without resctrl, on a busy cache, or with only one execution', async () => {
@@ -57,7 +57,7 @@ describe('calibrating the cost of a simulated miss', () => {
     for (const bench of [unheld, busy, frugal]) {
       bench.execute = carryOut;
       assert.ok((await bench.benchmark({ ...request, ...(bench === frugal && { executions: 1 }) })).ok);
-      assert.deepEqual(bench.measured, [null, 20]);
+      assert.deepEqual(bench.measured, [null, 16]);
     }
   });
 
@@ -87,7 +87,7 @@ describe('half the input size', () => {
     assert.ok(answer.ok, message(answer));
     assert.deepEqual([answer.value.inputSize, answer.value.note], [701, null]);
     assert.deepEqual(bench.sizes, [701, 701, 350, 350]);
-    assert.deepEqual(bench.measured, [null, 20, null, 20]);
+    assert.deepEqual(bench.measured, [null, 16, null, 16]);
     const [asked, half] = bench.state.stateStore.profiles(TASK.id);
     assert.deepEqual(asked, answer.value);
     assert.deepEqual(half, { ...answer.value, inputSize: 350 });
@@ -202,10 +202,10 @@ describe('the memory bandwidth of a point', () => {
   test("with cachegrind, a profile point's bandwidth is its misses divided by the unprofiled duration", async () => {
     const bench = new Bench();
     bench.execute = (measure) =>
-      measure ? { seconds: 50, llMisses: measure.ways < 20 ? 3000 : 1000, bandwidth: 7 } : { seconds: 0.5 };
+      measure ? { seconds: 50, llMisses: measure.ways < 16 ? 3000 : 1000, bandwidth: 7 } : { seconds: 0.5 };
     assert.deepEqual(await bandwidths(bench), [
       [1, 384_000],
-      [20, 128_000],
+      [16, 128_000],
     ]);
   });
 

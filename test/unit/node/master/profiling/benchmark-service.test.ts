@@ -7,7 +7,6 @@ import {
   CACHEGRIND,
   CURVE,
   DOMAIN,
-  MIB,
   message,
   type RunOutcome,
   withCurve,
@@ -45,12 +44,13 @@ describe('a benchmark', () => {
       command: './task',
       profiler: 'cachegrind',
       note: null,
-      ways: 20,
-      wayBytes: MIB,
+      ways: 16,
+      wayBytes: DOMAIN.wayBytes,
+      hierarchy: { inclusive: true, l2Bytes: 0 },
       cpuModel: 'CPU of a',
       node: 'a',
     });
-    assert.deepEqual(bench.measured.slice(0, 3), [null, 20, 1]);
+    assert.deepEqual(bench.measured.slice(0, 3), [null, 16, 1]);
     const ways = points.map((point) => point.ways);
     assert.deepEqual(
       ways,
@@ -67,10 +67,10 @@ describe('a benchmark', () => {
     for (const inputSize of [1, 0]) {
       const answer = await bench.benchmark({ inputSize });
       assert.ok(answer.ok, message(answer));
-      assert.deepEqual(bench.measured, [null, 20]);
+      assert.deepEqual(bench.measured, [null, 16]);
       bench.plans.length = 0;
       const { points, beyond = [] } = answer.value;
-      assert.equal(points.length, 20);
+      assert.equal(points.length, 16);
       assert.deepEqual(
         [...points, ...beyond],
         CURVE.map(({ ways, seconds }) => ({ ways, seconds: [seconds], bandwidthBytesPerSecond: 128_000 })),
@@ -91,9 +91,9 @@ describe('a benchmark', () => {
       const answer = await bench.benchmark({ executions });
       assert.ok(answer.ok, message(answer));
       const ways = answer.value.points.map((point) => point.ways);
-      assert.deepEqual(bench.measured.slice(0, 2), [null, 20]);
+      assert.deepEqual(bench.measured.slice(0, 2), [null, 16]);
       assert.ok(bench.measured.length <= 1 + executions, `${bench.measured}`);
-      // Bisecting 20 cache ways takes one execution with the full cache and five more executions.
+      // Bisecting 16 cache ways takes one execution with the full cache and at most five more executions.
       if (executions === 6) assert.ok(ways.includes(edge) && ways.includes(edge - 1), `${edge}: ${ways}`);
       else assert.equal(bench.measured.length, 1 + executions);
     }

@@ -12,6 +12,7 @@ import { MAX_ROUTE_SETS_PER_TENANT } from '../../../../../protocols/schema/route
 import { aliasOf, scheduleOf } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { SQS, settingsOf } from '../../calls/sources/fixtures.ts';
 import { allowAll, OWNER, ROUTE, requestOf, setUp, TICK } from './fixtures.ts';
@@ -74,6 +75,7 @@ test('a project needs free host names and room for its routes, and a refusal nam
 test("another tenant's project has its own functions and schedules", async () => {
   const { stateStore, apply, deploy } = setUp();
   await deploy('1');
+  apply(putTenant('acme'));
   apply({ type: 'task-create', task: { ...handlerTask('b'), tenant: 'acme' } });
   assert.equal(await deploy('2', { tenant: 'acme', http: null }), 'ok');
   assert.deepEqual(
@@ -105,16 +107,9 @@ test('at the limit of aliases or projects, the refusal says what to delete', asy
   assert.match(await said('1', { name: 'more', ...only(named('more')) }), /"fsched project delete"/);
 });
 
-test('a project that is invalid or too new for the cluster is refused before any build', async () => {
+test('an invalid project is refused before any build', async () => {
   const deploys = { prepare: () => assert.fail(), commit: () => assert.fail() };
-  const kafka = { brokers: ['broker.test:9092'], topic: 't', bisect: true };
-  const bisecting = { settings: settingsOf({ kafka }, { functionName: 'b' }), paused: false };
-  for (const [level, changes, expected] of [
-    [4, { schedules: [TICK, TICK] }, /twice/],
-    [4, { eventSources: [queue('jobs')] }, /need feature level 5/],
-    [5, { eventSources: [queue('other'), bisecting] }, /the cluster is at level 5/],
-  ] as const)
-    assert.match(await setUp(level, { deploys }).said('1', changes), expected);
+  assert.match(await setUp(undefined, { deploys }).said('1', { schedules: [TICK, TICK] }), /twice/);
 });
 
 test('a host name that is taken after the first check stops the deploy', async () => {

@@ -51,7 +51,7 @@ export const requestOf = (release: string, changes: Partial<ProjectRequest> = {}
   ...changes,
 });
 
-export function setUp(level = 4, replaced: Partial<ProjectServiceDependencies> = {}) {
+export function setUp(level = 10, replaced: Partial<ProjectServiceDependencies> = {}) {
   const { stateStore, apply } = stateAtLevel(level);
   const proposed: Command[] = [];
   const disposed: string[] = [];
@@ -61,7 +61,6 @@ export function setUp(level = 4, replaced: Partial<ProjectServiceDependencies> =
     sources: { problemOf: async () => 'it is down' },
     stateStore,
     clock: new FakeClock(),
-    statusCache: { get: () => undefined },
     random: { id: () => `r${++ids}` },
     propose: async (command) => {
       for (const earlier of race.splice(0)) assert.ok(apply(earlier).ok);

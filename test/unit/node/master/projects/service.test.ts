@@ -161,9 +161,8 @@ test('a tenant at its limit of route sets or projects cannot add more, but can r
   assert.deepEqual([await bare('more'), await bare('p0', '2')], ['CONFLICT', 'ok']);
 });
 
-test('stage variables need feature level 5', async () => {
+test('a project stores its stage variables', async () => {
   const request = requestOf('1', { http: { routes: [ROUTE], stageVariables: { a: 'b' } } });
-  assert.equal((await setUp(4).service.deploy(request)).ok, false);
   const { service, stateStore } = setUp(5);
   assert.equal((await service.deploy(request)).ok, true);
   assert.deepEqual(stateStore.routeSets.named(OWNER)?.stageVariables, { a: 'b' });
@@ -174,20 +173,10 @@ function withRoutes(level: number) {
   const routes = new RouteService({
     stateStore,
     clock: new FakeClock(),
-    statusCache: { get: () => undefined },
     propose: async (command) => succeed(apply(command)),
   });
   return { service, stateStore, routes };
 }
-
-test('a route set of its own also needs feature level 5 for stage variables', async () => {
-  const putAt = async (level: number) => {
-    const { service, routes } = withRoutes(level);
-    await service.deploy(requestOf('1'));
-    return (await routes.put({ ...OWNER, routes: [ROUTE], stageVariables: { a: 'b' } })).ok;
-  };
-  assert.deepEqual([await putAt(4), await putAt(5)], [false, true]);
-});
 
 test('a project cannot route to a plain program, or take over a route set that was made by hand', async () => {
   const { service, apply } = setUp();
@@ -219,7 +208,7 @@ test('a function that leaves a project is named in a warning, with its URL if it
   );
 });
 
-test('authorizers need feature level 5, and a function that exists', async () => {
+test('authorizers need a function that exists', async () => {
   const httpOf = (functionName: string) => ({
     routes: [{ ...ROUTE, access: 'token', authorizer: 'own' } as const],
     authorizers: [{ name: 'own', type: 'token', functionName } as const],
@@ -231,7 +220,6 @@ test('authorizers need feature level 5, and a function that exists', async () =>
     const answers = [await service.deploy(requestOf('2', { http })), await routes.put({ ...OWNER, ...http })];
     return [...answers.map(({ ok }) => ok), stateStore.routeSets.named(OWNER)?.authorizers?.length];
   };
-  assert.deepEqual(await results(4, 'b'), [false, false, undefined]);
   assert.deepEqual(await results(5, 'absent'), [false, false, undefined]);
   assert.deepEqual(await results(5, 'b'), [true, true, 1]);
 });
@@ -245,8 +233,6 @@ test("a project owns its event sources, and an operator's pause outlasts a redep
     stateStore.eventSources
       .all()
       .map(({ revision, paused, settings }) => [revision, paused, settings.batchSize]);
-  assert.equal(await deploy('1', wanted(1)), 'CONFLICT');
-  apply({ type: 'feature-level', level: 5, members: [] });
   const first = await service.deploy(requestOf('1', wanted(1)));
   assert.deepEqual(first.ok && first.value.warnings, ['trigger jobs: it is down']);
   const [source = assert.fail()] = stateStore.eventSources.all();
@@ -369,15 +355,6 @@ test("a deploy does not undo a change of an alias's access that commits just bef
   });
   assert.deepEqual([await deploy('2'), await deploy('2')], ['CONFLICT', 'ok']);
   assert.partialDeepStrictEqual(stateStore.aliases.get(alias), { url: 'token', taskId: 'a-2' });
-});
-
-test('below feature level 5, a deploy has no condition that older members would ignore', async () => {
-  const { deploy, proposed } = setUp(4);
-  await deploy('1');
-  assert.deepEqual(
-    proposed.map((each) => 'ifRevisions' in each),
-    [false],
-  );
 });
 
 test('a deploy names the routes and URLs that it removes or opens, and a repeated one names none', async () => {

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { reservedCpus } from '../../../../../node/cluster/state/cpus.ts';
 import { withCpuShare } from '../../../../../node/master/runs/cpu-share.ts';
-import { requireOptions } from '../../../../../node/master/runs/option-checks.ts';
 import type { RunSpec } from '../../../../../protocols/schema/run.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { finish, spec, TASK } from '../../cluster/state/fixtures.ts';
@@ -40,12 +39,4 @@ test('runs that share a handler process divide its CPUs and use the shared pool 
   assert.deepEqual(share({ needs: { cpus: 3 } }), [0.5, 1, false]);
   assert.deepEqual(share({ outputs: ['out'] }), [1, 8, true]);
   assert.deepEqual(share({ needs: { cpus: 0.5 } }, 1.05), [0.5, 8, true]);
-});
-
-test('fractional CPUs need feature level 3', () => {
-  const cluster = setUp();
-  const allows = (cpus: number) => requireOptions({ needs: { cpus } }, cluster).ok;
-  assert.deepEqual([allows(2), allows(0.5)], [true, false]);
-  cluster.apply({ type: 'feature-level', level: 3, members: [NODE_A] });
-  assert.ok(allows(0.5));
 });

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import { storedKey } from '../../../../../node/master/runs/idempotency-keys.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { spec, stateWithTask } from '../../cluster/state/fixtures.ts';
 
 const DEFAULT = { namespace: null, owns: (tenant: string) => tenant === 'default' };
@@ -17,6 +18,7 @@ test('idempotency keys keep the format that stored runs already use', () => {
 
 test("an idempotency key that another tenant's run holds is replaced by a fallback key that stays valid", () => {
   const { stateStore, apply } = stateWithTask();
+  apply(putTenant('red'));
   apply({
     type: 'run-create',
     spec: spec('theirs', { tenant: 'red', idempotencyKey: 'k' }),

@@ -93,17 +93,17 @@ test('placement uses the largest CPU share that any node measured, until that me
   );
 });
 
-test('measured CPU is ignored for plain programs, old clusters, and runs with CPUs, files or guarantees', async () => {
+test('measured CPU is ignored for plain programs and runs with CPUs, files or guarantees', async () => {
   const cases = [
     { taskId: TASK.id },
     { needs: { cpus: 1 } },
     { outputs: ['out'] },
     { yields: undefined, ways: 1 },
   ];
-  for (const changes of [...cases, null]) {
-    const { submit, report, placed } = cluster([node()], changes === null ? 3 : SUPPORTED_LEVEL);
-    await submit(5, (changes ?? {}) as Partial<RunSpec>);
-    await report({ taskId: changes?.taskId ?? 'f' });
+  for (const changes of cases) {
+    const { submit, report, placed } = cluster([node()]);
+    await submit(5, changes as Partial<RunSpec>);
+    await report({ taskId: changes.taskId ?? 'f' });
     assert.equal(placed().length, 2, JSON.stringify(changes));
   }
 });

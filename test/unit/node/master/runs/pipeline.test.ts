@@ -4,6 +4,7 @@ import { nodeReason } from '../../../../../node/master/scheduler/explanation-tex
 import { isPlaced, type RunSpec } from '../../../../../protocols/schema/run.ts';
 import { occurrenceKey } from '../../../../../protocols/schema/schedule.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
+import { withPython } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { finish, spec, TASK } from '../../cluster/state/fixtures.ts';
 import { NODE_A, notice, setUp } from './scheduling-fixture.ts';
@@ -22,7 +23,7 @@ async function warmedUp({ cpus = 1, level = 3, runMs = 30 } = {}) {
       inputSize === PROFILED_SIZE
         ? { predictedCurve: { slowdown: [2, ...Array(15).fill(1)], quantiles: [] } }
         : null,
-    nodes: [{ ...notice(NODE_A, 16, cpus), platforms: { python: 'p' } }],
+    nodes: [{ ...notice(NODE_A, 16, cpus), ...withPython() }],
   });
   const { apply, scheduler, stateStore, clock } = rig;
   apply({ type: 'feature-level', level, members: [NODE_A] });
@@ -103,10 +104,9 @@ test("a lane (a worker's queue of short runs) stays reserved while its only run 
   assert.equal(placed(), 'b');
 });
 
-test('pipelining skips long runs, runs with deadlines or larger needs, and clusters below level 3', async () => {
+test('pipelining skips long runs, and runs with deadlines or larger needs', async () => {
   const cases = [
     [{ runMs: 60 }, {}],
-    [{ level: 2 }, {}],
     [{}, { startByMs: 2 ** 42 }],
     [{}, { ways: 8 }],
   ] as const;

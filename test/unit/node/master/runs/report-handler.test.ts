@@ -10,6 +10,7 @@ import type { Command } from '../../../../../protocols/schema/command.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { RunResult } from '../../../../../protocols/schema/run.ts';
 import { dispatchOf, peerId, resultOf } from '../../../../support/builders/entities.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { spec, stateWithTask } from '../../cluster/state/fixtures.ts';
@@ -268,6 +269,7 @@ test("a run's logs are pushed within its tenant's share", async () => {
   const charges: unknown[] = [];
   const { handler, apply } = handlerWith(async (_, charge) => succeed(void charges.push(charge)));
   const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: 1 };
+  apply(putTenant('acme'));
   apply({ type: 'run-create', spec: spec('theirs', { tenant: 'acme' }), assignment });
   await handler.report(WORKER, largeReport(1, { ...FENCE, runId: 'theirs' }));
   assert.deepEqual(charges, Array(2).fill({ tenant: 'acme', size: 100_000 }));

@@ -246,7 +246,6 @@ describe('a submission that is repeated with its Idempotency-Key', () => {
 
   test('a repeated submission is compared by its whole `after` list, even once the run has finished', async () => {
     const { service, apply } = setUp();
-    assert.ok(apply({ type: 'feature-level', level: 3, members: [] }).ok);
     const call = { functionName: 'sort', parameters: '1', secrets: [], maxSlowdown: null };
     for (const idempotencyKey of ['a', 'b', 'c']) await service.submit({ ...call, idempotencyKey });
     const submit = async (others: string[]) => {
@@ -367,7 +366,6 @@ test("a function's slowdown target is the default of its runs, also when a reque
 
 test('each run of an alias picks a version by weight, and a retry finds its run after an alias change', async () => {
   const { apply, service, random } = setUp();
-  apply({ type: 'feature-level', level: 4, members: [] });
   for (const id of ['v2', 'v3']) apply({ type: 'task-create', task: { ...TASK, id } });
   apply({ type: 'task-create', task: { ...TASK, id: 'o1', name: 'other' } });
   const alias = aliasOf(TASK.name, TASK.id, { canary: { taskId: 'v2', weight: 0.25 } });

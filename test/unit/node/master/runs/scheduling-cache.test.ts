@@ -97,18 +97,12 @@ describe('best-effort runs', () => {
     });
   }
 
-  test('best-effort runs keep one cache way each on a node of an older release', async () => {
-    const { admit, running } = cluster(server(NODE_A, 40, [{ ways: 11 }], { featureLevel: 2 }));
-    for (let i = 0; i < 12; i++) await admit(UNPROFILED);
-    assert.equal(running().length, 11);
-  });
-
   test('best-effort runs share the whole cache, and shrink to three cache ways for a guaranteed run', async () => {
     const { admit, orders } = cluster(server(NODE_A, 40, [{ ways: 15, partitions: 14 }]));
     for (let i = 0; i < 30; i++) await admit(UNPROFILED);
     assert.equal(orders()[0]?.yields?.wanted, 15);
     assert.equal((await admit(guaranteed(12))).assignment?.ways, 12);
-    assert.equal((await admit({ ways: 1 })).state, 'queued');
+    assert.equal((await admit({ ways: 4 })).state, 'queued');
   });
 
   test('a best-effort run records the slowdown for the cache that it is placed on', async () => {

@@ -127,7 +127,8 @@ describe('admission', () => {
 });
 
 test('a queued run starts once the cache ways that it needs are free, without waiting for extra ways', async () => {
-  const { scheduler, stateStore, apply, clock, calls } = setUp();
+  const nodes = [{ ...notice(NODE_A), enforcement: 'enforced' } as const];
+  const { scheduler, stateStore, apply, clock, calls } = setUp({ nodes });
   const choice = { expectedSlowdown: 1, atMost: 1, maxSlowdown: 1.05, model: 'm', modelVersion: null };
   const wanting = (needed: number, ways: number) => ({ ways, choice: { ...choice, needed, ways } });
   await scheduler.admit(spec('first', { ways: 12 }));

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { nodeReason } from '../../../../../node/master/scheduler/explanation-text.ts';
 import type { CapacityNotice } from '../../../../../protocols/schema/capacity.ts';
 import type { RunSpec } from '../../../../../protocols/schema/run.ts';
 import { memberOf, peerId, profileOf, resultOf } from '../../../../support/builders/entities.ts';
@@ -164,7 +165,7 @@ function named(...changes: readonly Partial<CapacityNotice>[]) {
   const place = async (options: Partial<RunSpec> = {}): Promise<string> => {
     const answer = await bench.scheduler.admit(spec(`r${++made}`, { ways: 1, ...options }));
     assert.ok(answer.ok);
-    return answer.value.assignment?.reason ?? bench.scheduler.waitOf(answer.value)?.why ?? '';
+    return nodeReason(answer.value) ?? bench.scheduler.waitOf(answer.value)?.why ?? '';
   };
   return { ...bench, nodes, place };
 }
@@ -275,5 +276,5 @@ test('best-effort runs that share cache are limited by the CPUs, and their place
     ids.map((id) => stateStore.run(id)?.state),
     ['assigned', 'assigned', 'queued'],
   );
-  assert.match(stateStore.run('r2')?.assignment?.reason ?? '', /best-effort runs share/);
+  assert.match(nodeReason(stateStore.run('r2') ?? assert.fail()) ?? '', /best-effort runs share/);
 });

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { PendingPlacements } from '../../../../../node/master/scheduler/capacity/pending-placements.ts';
 import { NO_LIMITS, type TenantLimits } from '../../../../../protocols/schema/tenant.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { finish, spec, TASK } from '../../cluster/state/fixtures.ts';
 import { NODE_A, notice, setUp } from './scheduling-fixture.ts';
@@ -38,6 +39,7 @@ describe('deadlines and wait reasons', () => {
   test('a queued run reports its position and what it waits for', async () => {
     const { scheduler, stateStore, apply } = setUp({ nodes: [nodeStatus], queueLimit: 100 });
     apply(put('a', { runs: 1, queued: 2 }));
+    apply(putTenant('a.b'));
     await scheduler.admit(spec('a1', { tenant: 'a', ways: 10 }));
     await scheduler.admit(spec('a2', { tenant: 'a', ways: 1 }));
     await scheduler.admit(spec('a3', { tenant: 'a.b', ways: 1 }));
@@ -229,7 +231,7 @@ describe('a tenant that floods the queue', () => {
 
   test('one tenant cannot fill the whole queue', async () => {
     const { scheduler, apply, stateStore } = setUp({ nodes: [nodeStatus], queueLimit: 8 });
-    for (const name of ['a', 'b']) apply({ type: 'tenant-put', tenant: { name, ...tenant } });
+    for (const name of ['a', 'a.x', 'b']) apply({ type: 'tenant-put', tenant: { name, ...tenant } });
     await scheduler.admit(spec('first', { ways: 16 }));
     const many = Array.from({ length: 12 }, (_, at) =>
       scheduler.admit(spec(`r${at}`, { ways: 16, tenant: at % 2 === 0 ? 'a.x' : 'a' })),

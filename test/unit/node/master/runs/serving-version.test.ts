@@ -34,7 +34,6 @@ test('a run for the name moves to the newest version if either has a volume', ()
   assert.equal(fate([V1, bare('v2')]), 'v2');
   assert.equal(fate([bare('v1'), bare('v2')]), 'stay');
   assert.equal(fate([V1, { ...V2, staged: true }]), 'stay');
-  assert.equal(fate([V1, V2], {}, undefined, 7), 'stay');
 });
 
 test('work for an exact version fails if that has lost its volume', () => {

@@ -6,25 +6,21 @@ import { PLUGINS } from '../../../../../node/master/scheduler/plugins.ts';
 import { spec } from '../../cluster/state/fixtures.ts';
 import { NODE_A, NODE_B, notice, setUp } from '../runs/scheduling-fixture.ts';
 
-test('a placement reason reads the same whether stored as text (below feature level 3) or as codes', async () => {
-  const { scheduler, stateStore, apply } = setUp({
+test('a placement reason is stored as codes, and the text that an earlier release stored is still read', async () => {
+  const { scheduler, stateStore } = setUp({
     nodes: [notice(NODE_A), { ...notice(NODE_B), labels: ['gpu'] }],
   });
-  const runAt = async (level: number) => {
-    assert.ok(apply({ type: 'feature-level', level, members: [NODE_A, NODE_B] }).ok);
-    await scheduler.admit(spec(`r${level}`, { requires: ['gpu'] }));
-    return stateStore.run(`r${level}`) ?? assert.fail();
-  };
-  const before = await runAt(2);
-  const after = await runAt(3);
-  assert.deepEqual([before.assignment?.explanation, after.assignment?.reason], [undefined, undefined]);
-  assert.deepEqual(after.assignment?.explanation, {
+  await scheduler.admit(spec('r', { requires: ['gpu'] }));
+  const run = stateStore.run('r') ?? assert.fail();
+  const { explanation, ...assignment } = run.assignment ?? assert.fail();
+  assert.deepEqual(explanation, {
     node: stateStore.member(NODE_B)?.name,
     code: 'fit',
     others: [{ code: 'required-label', nodes: [stateStore.member(NODE_A)?.name] }],
     omitted: 0,
   });
-  for (const run of [before, after]) assert.equal(nodeReason(run), before.assignment?.reason);
+  assert.match(nodeReason(run) ?? '', /had capacity for it; .* lacked a label/);
+  assert.equal(nodeReason({ ...run, assignment: { ...assignment, reason: 'stored' } }), 'stored');
 });
 
 test('an unknown reason code from a newer master is shown verbatim', () => {

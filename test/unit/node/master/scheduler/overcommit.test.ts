@@ -95,22 +95,10 @@ describe('when there are too few free ways', () => {
     const pooled = specOf({ id: 'p', taskId: 'flat', ways: 1, sensitive: false });
     for (const others of [[pooled], [pooled, yielding('a', 'slope', 8), yielding('b', 'slope', 7)]]) {
       const current = new Domain();
-      const older = new Domain(8, { isOlder: true });
-      for (const domain of [current, older]) domain.start(...others);
+      current.start(...others);
       assert.deepEqual(current.start(specOf({ id: 'c', ways: WAYS })), { c: WAYS });
       assert.deepEqual(current.start(specOf({ id: 'd', ways: 1 })), {});
-      assert.deepEqual(older.start(specOf({ id: 'c', ways: WAYS })), {});
     }
-  });
-
-  test('on a node of an earlier release, a guaranteed run leaves each best-effort partition one way', () => {
-    const domain = new Domain(8, { isOlder: true });
-    domain.start(yielding('a', 'slope', 8), yielding('b', 'slope', 8));
-    const promised = specOf({ id: 'c', taskId: 'slope', ways: 8 });
-    assert.deepEqual(domain.start(promised), { c: 8 });
-    assert.deepEqual(domain.start({ ...promised, id: 'd', ways: 7 }), {}, 'each of them keeps a way');
-    const shares = specOf({ id: 'e', taskId: 'flat', ways: 1, sensitive: false });
-    assert.deepEqual(domain.start(shares), { e: 1 }, 'it takes its share of the pool');
   });
 
   test('overcommitting cache ways does not let a run start without a free CPU', () => {

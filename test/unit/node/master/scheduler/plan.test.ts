@@ -165,7 +165,7 @@ describe('planQueue', () => {
     function* endless() {
       for (let index = 0; ; index += 1) yield queuedRun(`r${index}`, 1, 15_000);
     }
-    const full = { ...domain('a', 8), freeWays: 0 };
+    const full = { ...domain('a', 8), freeCpus: 0 };
     assert.deepEqual(planQueue(endless(), [full], options), []);
     assert.equal(planQueue(endless(), [full, { ...domain('b', 8), freeCpus: 3 }], options).length, 3);
   });

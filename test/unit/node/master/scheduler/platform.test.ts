@@ -6,6 +6,7 @@ import {
   whyNoNetwork,
 } from '../../../../../node/master/scheduler/filters/platform.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 
 const ON = { network: true };
@@ -52,6 +53,7 @@ for (const [title, settings, node, hasRules, cause] of [
 test("a node's network is for the tenant default, and for those that it is shared with", () => {
   const { stateStore, apply } = stateWithTask();
   const fitness = new NodeFitness({ stateStore });
+  for (const name of ['acme', 'acme.web', 'default.guest']) apply(putTenant(name));
   const nodes = { reserved: [], named: ['acme'], open: ['*'], unsandboxed: undefined };
   for (const [node, sharedWith] of Object.entries(nodes))
     fitness.update({ node, allowsNetwork: true, ...SHARING, ...(sharedWith && { sharedWith }) });

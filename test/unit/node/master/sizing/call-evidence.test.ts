@@ -29,13 +29,12 @@ const samples = (count: number, cpuMs: number, cache: Partial<CallSample['cache'
     }),
   );
 
-function collecting(featureLevel = 4, observations: Observation[] = []) {
+function collecting(observations: Observation[] = []) {
   const clock = new FakeClock();
   const batches: CallTimes[][] = [];
   const evidence = new CallEvidence({
     clock,
     stateStore: {
-      featureLevel,
       observations: { of: () => observations },
       profiles: (taskId: string) => (taskId === 'new' ? [] : [profileOf({ taskId, inputSize: 4 })]),
     },
@@ -78,9 +77,6 @@ test('the latest call times are committed for the four most frequent input sizes
     ],
   );
   assert.equal(commit(), undefined);
-  const older = collecting(3);
-  older.add(samples(5, 1, {}));
-  assert.equal(older.commit(), undefined);
 });
 
 test('the collector of call times limits the input sizes per function and the series of times per commit', () => {
@@ -111,7 +107,7 @@ test('a call time is evidence for a number of ways only if the call had those wa
 
 test('without a benchmark, only enforced times of a readable program are committed, also over several periods', () => {
   for (const isPartial of [false, true]) {
-    const { add, commit } = collecting(7, [
+    const { add, commit } = collecting([
       observationOf({ footprint: footprintOf(1, isPartial ? { isPartial } : {}) }),
     ]);
     add([...samples(2, 1, {}), ...samples(5, 1, { enforcement: 'unenforced' })], { taskId: 'new' });

@@ -44,6 +44,9 @@ test('a target needs a benchmark only if the cluster cannot observe', () => {
       nodes: [{ enforcement }, { enforcement, observes: true }],
     } as const;
     assert.deepEqual(missingForGuarantee(TASK, facts), []);
-    assert.match(missingForGuarantee(TASK, { ...facts, featureLevel: 6 }).join(), /fsched benchmark f/);
+    assert.match(
+      missingForGuarantee(TASK, { ...facts, nodes: [{ enforcement }] }).join(),
+      /fsched benchmark f/,
+    );
   }
 });

@@ -95,8 +95,7 @@ test('after a failover, a heavier footprint counts sooner than a lighter one', (
   assert.equal(newMaster().report(3, sampleOf(20))?.footprint.peakBytes, 20 * MIB);
 });
 
-test('nothing is committed below level 7, for a deleted task or by a deposed master, and batches are bounded', () => {
-  assert.equal(cluster(6).newMaster().report(3, sampleOf(1)), undefined);
+test('nothing is committed for a deleted task or by a deposed master, and batches are bounded', () => {
   const { newMaster, batches, apply, clock } = cluster();
   const { service, report } = newMaster();
   const ids = Array.from({ length: 70 }, (_, index) => `g${index}`);
@@ -336,13 +335,8 @@ test('a guaranteed run needs as many ways as a call, also when it is placed', ()
   }
 });
 
-test('huge pages are committed from feature level 8 on, even if the footprint stays the same', () => {
-  for (const level of [7, 8]) {
-    const { report } = cluster(level).newMaster();
-    report(8, sampleOf(8));
-    assert.equal(
-      report(4, sampleOf(8, { hasHugePages: true }))?.footprint.hasHugePages,
-      level === 8 || undefined,
-    );
-  }
+test('huge pages are committed even if the footprint stays the same', () => {
+  const { report } = cluster().newMaster();
+  report(8, sampleOf(8));
+  assert.equal(report(4, sampleOf(8, { hasHugePages: true }))?.footprint.hasHugePages, true);
 });

@@ -19,7 +19,6 @@ test('only a new Kafka source gets signed headers, and with "latest" the ends of
   assert.deepEqual(await formatAfter(6, latest, latest), [true, [5]]);
   assert.deepEqual(await formatAfter(6, kafka(), latest), [true, undefined]);
   assert.deepEqual(await formatAfter(6, settingsOf()), [undefined, undefined]);
-  assert.deepEqual(await formatAfter(5, latest), [undefined, undefined]);
 });
 
 test('a source from an earlier release keeps its format, and a new one of a project gets its origin', async () => {
@@ -32,9 +31,8 @@ test('a source from an earlier release keeps its format, and a new one of a proj
   assert.deepEqual([await service.problemOf(stored(), true), stored().origin?.ends], [null, [5]]);
 });
 
-test('newer settings are refused until every node knows them, and a start in the future always', async () => {
+test('bisection and a past start are accepted, and a start in the future is refused', async () => {
   for (const changes of [{ bisect: true }, { start_at: '2020-01-01T00:00:00Z' }]) {
-    assert.notEqual(await setUp(5).put({ settings: kafka(changes) }), 'OK');
     assert.equal(await setUp(6).put({ settings: kafka(changes) }), 'OK');
   }
   assert.equal(await setUp(6).put({ settings: kafka({ start_at: '2999-01-01T00:00:00Z' }) }), 'BAD_REQUEST');

@@ -91,7 +91,7 @@ test("a source is refused before its broker is tried if a trigger has its name, 
       stateStore,
     );
   assert.equal(conflictOf(1), null);
-  assert.match(conflictOf(2) ?? '', /would exceed the limit/);
+  assert.match(conflictOf(2) ?? '', /would exceed its share of the cluster's limit/);
 });
 
 test('a new source is tried even if it is paused, and a repeated pause commits nothing', async () => {

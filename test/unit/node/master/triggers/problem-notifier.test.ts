@@ -10,7 +10,6 @@ import {
 import { MAX_SEPARATE, TENANTS_SUBJECTS } from '../../../../../node/master/triggers/problems/steps.ts';
 import { ProblemTracker, QUIET } from '../../../../../node/master/triggers/problems/tracker.ts';
 import type { Delivery } from '../../../../../node/master/triggers/webhook-sender.ts';
-import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import {
   MAX_CAUSES,
@@ -25,6 +24,7 @@ import {
   type ProblemCode,
 } from '../../../../../protocols/schema/problem-codes.ts';
 import type { Webhook } from '../../../../../protocols/schema/webhook.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
 import { assignment, finish, spec, stateWithTask } from '../../cluster/state/fixtures.ts';
@@ -45,6 +45,7 @@ const CONFIRMED_MS = HOLD_MS + PERIOD_MS;
 function setUp(...hooks: Partial<Webhook>[]) {
   const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
+  apply(putTenant('acme'));
   for (const [at, changes] of hooks.entries()) {
     const common = { url: 'http://hook', functionName: null, secrets: [], createdAtMs: 1, createdBy: 'root' };
     apply({
@@ -210,19 +211,13 @@ test('a remark is never reported, and a lost node only after the time of a resta
   assert.deepEqual(await pass(QUIET.longestMs), ['problem.started a']);
 });
 
-test('nodes of one name, and the cluster, are reported once the log can tell them apart', async () => {
-  const { world, pass, apply } = setUp({});
+test('nodes of one name, and the cluster, are each reported', async () => {
+  const { world, pass } = setUp({});
   const twins = ['1', '2'].map(
     (id): Problem => ({ ...SHOP, subject: { kind: 'node', tenant: null, name: 'a', id } }),
   );
   world.problems = [...twins, { ...SHOP, subject: THE_CLUSTER }];
-  assert.deepEqual(await pass(CONFIRMED_MS), ['problem.started a']);
-  apply({ type: 'feature-level', level: FEATURES.problemCodes.level, members: [] });
-  assert.deepEqual(await pass(QUIET.longestMs), [
-    'problem.started a',
-    'problem.started a',
-    'problem.started',
-  ]);
+  assert.deepEqual(await pass(CONFIRMED_MS), ['problem.started a', 'problem.started a', 'problem.started']);
 });
 
 test('what an earlier release has reported ends only with the problems of its object', async () => {
@@ -324,7 +319,6 @@ const domains = (length: number, tenant: string): Problem[] =>
 
 function setUpLatest() {
   const parts = setUp({});
-  parts.apply({ type: 'feature-level', level: FEATURES.problemCodes.level, members: [] });
   const recorded = () => parts.stateStore.webhooks.get('w0')?.reported?.map(({ subject }) => subject) ?? [];
   return { ...parts, recorded };
 }

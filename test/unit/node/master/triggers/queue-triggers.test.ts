@@ -6,12 +6,6 @@ import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import { finish, TASK } from '../../cluster/state/fixtures.ts';
 import { REQUEST, setUp } from './queue-fixture.ts';
 
-test('triggers need feature level 3', async () => {
-  const { created, stateStore } = await setUp(2);
-  assert.equal(!created.ok && created.error.code, 'CONFLICT');
-  assert.deepEqual(stateStore.triggers.all(), []);
-});
-
 test('a message is acknowledged only after its run has finished and its reply is confirmed', async () => {
   const { apply, service, world, events, deliver, pass, runCount } = await setUp();
   const state = () => [runCount(), events, service.problems().length > 0];

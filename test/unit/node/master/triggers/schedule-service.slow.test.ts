@@ -58,10 +58,9 @@ test('a schedule reports its next due time, except while it is paused', async ()
 });
 
 test('schedule run options need feature level 3, and a repeated request with other options conflicts', async () => {
-  const { create, apply } = setUp();
+  const { create } = setUp();
   const withLabel = (label: string) => create({ options: { requires: [label] } });
   assert.equal(refusal(await withLabel('gpu'))?.code, 'CONFLICT');
-  apply({ type: 'feature-level', level: 3, members: [] });
   assert.deepEqual(unwrap(await withLabel('gpu')).schedule.options, { requires: ['gpu'] });
   unwrap(await withLabel('gpu'));
   assert.equal(refusal(await withLabel('ssd'))?.code, 'CONFLICT');
@@ -118,19 +117,17 @@ test('two tenants can use the same schedule name only from the tenantNames featu
   const { schedule } = unwrap(await create({ tenant: 'red' }));
   assert.equal(schedule.tenantScoped, undefined);
   assert.match(refusal(await create())?.message ?? '', /nightly.*level 2\b/);
-  apply({ type: 'feature-level', level: 2, members: [] });
   assert.notEqual(unwrap(await create()).schedule.id, schedule.id);
   assert.equal(unwrap(await create({ tenant: 'red' })).schedule.id, schedule.id);
 });
 
 test("a schedule's time limit and rate expression need feature level 4, and 16 KiB of parameters fit", async () => {
-  const { create, apply } = setUp();
+  const { create } = setUp();
   const requests = [
     { name: 'a', timeLimitMs: 5000 },
     { name: 'b', cron: 'rate(5 minutes)' },
   ];
   for (const request of requests) assert.equal(refusal(await create(request))?.code, 'CONFLICT');
-  apply({ type: 'feature-level', level: 4, members: [] });
   for (const request of requests) assert.equal(unwrap(await create(request)).schedule.tenantScoped, true);
   unwrap(await create({ parameters: JSON.stringify('x'.repeat(16 * 1024 - 2)) }));
 });
@@ -159,7 +156,6 @@ test('a schedule change fails without a commit, and a schedule shows its last ru
 
 test("concurrent requests of one tenant leave a share of the cluster's schedules to another", async () => {
   const { stateStore, apply, clock } = setUp();
-  apply({ type: 'feature-level', level: 7, members: [] });
   apply(putTenant('acme'));
   apply({ type: 'task-create', task: { ...TASK, id: 'of-acme', tenant: 'acme' } });
   let ids = 0;

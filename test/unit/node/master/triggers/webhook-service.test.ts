@@ -4,7 +4,6 @@ import { keyIdOf, open, seal } from '../../../../../node/base/secrets/sealing.ts
 import type { Propose } from '../../../../../node/master/propose.ts';
 import type { WebhookRequest } from '../../../../../node/master/requests.ts';
 import { viewWebhooks, WebhookService } from '../../../../../node/master/triggers/webhook-service.ts';
-import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { putTenant } from '../../../../support/builders/tenants.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
@@ -49,8 +48,7 @@ test("a webhook's secret is stored sealed, and opens only for that webhook", asy
 });
 
 test('creating a webhook fails for an unknown function, a duplicate name, or at the webhook limit', async () => {
-  const { create, service, apply } = setUp();
-  apply({ type: 'feature-level', level: 2, members: [] });
+  const { create, service } = setUp();
   assert.equal(codeOf(await create({ functionName: 'none' })), 'NOT_FOUND');
   assert.equal(codeOf(await create({ functionName: TASK.name })), null);
   assert.equal(codeOf(await create()), 'CONFLICT', 'the name is taken');
@@ -60,26 +58,9 @@ test('creating a webhook fails for an unknown function, a duplicate name, or at 
   assert.equal(codeOf(await create()), 'CONFLICT', 'there are too many');
 });
 
-test('only cluster-wide webhooks can be created below the tenantNames feature level', async () => {
-  const { create, apply, stateStore } = setUp();
-  const scoped = [
-    { name: 'a', tenant: 'default' },
-    { name: 'b', functionName: TASK.name },
-  ];
-  for (const request of scoped) assert.match(JSON.stringify(await create(request)), /CONFLICT.*level 2\b/);
-  await create();
-  apply({ type: 'feature-level', level: 2, members: [] });
-  for (const request of scoped) await create(request);
-  assert.deepEqual(
-    stateStore.webhooks.all().map(({ webhook }) => webhook.tenant),
-    [undefined, 'default', 'default'],
-  );
-});
-
 test('creating a webhook needs an existing tenant, an unversioned function name and a successful commit', async () => {
   const proposals: Parameters<typeof setUp>[0] = [];
-  const { create, apply, service, stateStore } = setUp(proposals);
-  apply({ type: 'feature-level', level: 2, members: [] });
+  const { create, service, stateStore } = setUp(proposals);
   assert.equal(codeOf(await create({ tenant: 'none' })), 'NOT_FOUND');
   assert.equal(codeOf(await create({ functionName: `${TASK.name}@1` })), 'BAD_REQUEST');
   proposals.push(
@@ -99,7 +80,6 @@ test('creating a webhook needs an existing tenant, an unversioned function name 
 
 test('a sub-tenant leaves webhooks to its sibling, and all siblings leave some to the next tenant', async () => {
   const { create, apply } = setUp();
-  apply({ type: 'feature-level', level: 7, members: [] });
   apply(putTenant('acme'));
   const created = [];
   for (const tenant of ['acme.a', 'acme.b', 'acme.c', 'acme-labs']) {
@@ -111,11 +91,9 @@ test('a sub-tenant leaves webhooks to its sibling, and all siblings leave some t
   assert.deepEqual(created, [100, 12, 3, 14]);
 });
 
-test('a webhook for problems needs its feature level but no secret, and takes its format from its URL', async () => {
-  const { create, apply, stateStore } = setUp();
+test('a webhook for problems needs no secret, and takes its format from its URL', async () => {
+  const { create, stateStore } = setUp();
   const wanted = { events: 'problems', url: 'https://ntfy.sh/topic', secret: null } as const;
-  assert.equal(codeOf(await create(wanted)), 'CONFLICT');
-  apply({ type: 'feature-level', level: FEATURES.notifications.level, members: [] });
   await create(wanted);
   await create({ ...wanted, name: 'own', format: 'json' });
   assert.deepEqual(
@@ -127,11 +105,11 @@ test('a webhook for problems needs its feature level but no secret, and takes it
 test('the address of a chat is sealed, also one that an earlier release has stored', async () => {
   const { create, apply, stateStore, service, clock } = setUp();
   const url = 'https://hooks.slack.com/services/T0/B0/KEY';
-  apply({ type: 'feature-level', level: FEATURES.notifications.level, members: [] });
-  await create({ name: 'old', events: 'problems', url });
-  const before = stateStore.webhooks.all()[0]?.webhook ?? assert.fail();
-  assert.equal(before.url, url);
-  apply({ type: 'feature-level', level: FEATURES.sealedAddresses.level, members: [] });
+  await create({ name: 'old', events: 'problems', url: 'https://x.y/hook' });
+  const created = stateStore.webhooks.all()[0]?.webhook ?? assert.fail();
+  const before = { ...created, id: 'stored', url, format: 'slack' } as const;
+  apply({ type: 'webhook-delete', id: created.id });
+  assert.ok(apply({ type: 'webhook-put', webhook: before }).ok);
   await create({ name: 'new', events: 'problems', url });
   await create({ name: 'forced', events: 'problems', format: 'json', url });
   await create({ name: 'json', events: 'problems', url: 'https://x.y/hook' });

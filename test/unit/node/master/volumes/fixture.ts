@@ -1,4 +1,5 @@
 /** The master's volume services over a real state, with two fake nodes. Node `a` has more free space. */
+
 import assert from 'node:assert/strict';
 import type { ReceivedStatus } from '../../../../../node/cluster/membership/node-status-cache.ts';
 import { volumeAttacher } from '../../../../../node/master/volumes/attach.ts';
@@ -9,7 +10,7 @@ import type { ControlResponse } from '../../../../../protocols/schema/messages.t
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { VolumeCheck, VolumeReport, VolumeRequest } from '../../../../../protocols/schema/volume.ts';
 import { unexpected } from '../../../../support/builders/calls.ts';
-import { memberOf } from '../../../../support/builders/entities.ts';
+import { memberOf, withPython } from '../../../../support/builders/entities.ts';
 import { MIB } from '../../../../support/builders/observation.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { stateWithTask } from '../../cluster/state/fixtures.ts';
@@ -28,7 +29,7 @@ export function volumeCluster(level = SUPPORTED_LEVEL) {
   const hosts = [NODE_A, NODE_B].map((node, at) => ({
     ...notice(node),
     name: 'ab'.charAt(at),
-    platforms: { python: 'p' },
+    ...withPython(),
     spareDiskBytes: 2 ** (40 - at),
   }));
   for (const { node } of hosts) apply({ type: 'member-put', member: memberOf(node) });

@@ -86,7 +86,6 @@ test('a failed import changes nothing', async () => {
   assert.equal(await put(), 'CONFLICT');
   await settled();
   assert.deepEqual([stateStore.volumes.all(), open.size], [[aVolume()], 0]);
-  assert.notEqual(await setUp(6).put(), 'OK');
 });
 
 test('an import keeps the node and the size, unless it names others or the node is drained', async () => {

@@ -3,12 +3,11 @@ import { test } from 'node:test';
 import { stopsFunction } from '../../../../../node/master/volumes/condition.ts';
 import { CHECK_MS, TICK_MS } from '../../../../../node/master/volumes/volume-health.ts';
 import { SWEEP_MS } from '../../../../../node/master/volumes/volume-service.ts';
-import { FEATURES } from '../../../../../protocols/schema/features.ts';
 import { putTenant } from '../../../../support/builders/tenants.ts';
 import { aVolume, putVolume } from '../../../../support/builders/volumes.ts';
 import { textOf } from '../../../../support/problems.ts';
 import { NODE_A, NODE_B } from '../runs/scheduling-fixture.ts';
-import { codeOf, problemOf, volumeCluster } from './fixture.ts';
+import { codeOf, volumeCluster } from './fixture.ts';
 
 function setUp(level?: number) {
   const cluster = volumeCluster(level);
@@ -145,18 +144,6 @@ test('accepting ends the warning, but fails while the node is away', async () =>
   assert.equal(codeOf(await service.accept(aVolume())), 'CONFLICT');
 });
 
-test('older nodes get no check and no new command, but a removed node is reported', async () => {
-  const cluster = setUp(FEATURES.volumes.level);
-  const { service, checks, clock, apply } = cluster;
-  await clock.block(CHECK_MS);
-  assert.deepEqual(checks, []);
-  assert.equal(codeOf(await service.accept(aVolume())), 'CONFLICT');
-  assert.equal(apply({ type: 'volume-marks', marks: [{ id: 'v1', mark: 1 }] }).ok, false);
-  removeNode(cluster);
-  assert.match(textOf(service.health.problems()) ?? '', ADOPT);
-  assert.match(problemOf(await service.open(aVolume()).ask({ type: 'pack' })), /not in this cluster/);
-});
-
 test('a volume in use keeps its files if a recovered log ends during its creation', async () => {
   const { apply, found, clock, rows, steps, service, silent } = volumeCluster();
   service.start();
@@ -175,13 +162,6 @@ test('a mark that arrives late does not lower a newer one', () => {
   const { apply, stateStore } = setUp();
   for (const mark of [5, 3]) apply({ type: 'volume-marks', marks: [{ id: 'v1', mark }] });
   assert.equal(stateStore.volumes.named(aVolume())?.mark, 5);
-});
-
-test('while older nodes remain, a replaced volume is deleted as they do it', () => {
-  const { apply, rows } = setUp(FEATURES.volumes.level);
-  apply(putVolume({ id: 'v2', state: 'creating' }));
-  apply({ ...putVolume({ id: 'v2' }, 'creating'), replaces: 'v1', keepsFiles: true });
-  assert.deepEqual(rows(), ['data a 16 deleted', 'data a 16 ready']);
 });
 
 test("a node's report about another node's volume is ignored", async () => {

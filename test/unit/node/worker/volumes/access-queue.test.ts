@@ -26,10 +26,10 @@ class User {
   }
 }
 
-function setUp(refusesReplaced = () => false) {
+function setUp() {
   const clock = new FakeClock();
   const standings: Record<string, Standing> = { old: 'replaced', live: 'newest', next: 'staged' };
-  const queue = new AccessQueue({ clock, refusesReplaced, standingOf: (id) => standings[id] ?? 'unknown' });
+  const queue = new AccessQueue({ clock, standingOf: (id) => standings[id] ?? 'unknown' });
   const take = async (taskId: string | null, more: Partial<Claim> = {}) => {
     const stop = new AbortController();
     const claim = { taskId, ...more, stop, state: 'waits', end: () => stop.abort() };
@@ -97,20 +97,6 @@ test('at the limit of instances, one resident process gives way', async () => {
   );
 });
 
-test('before runs can move, a replaced version gets the volume only for a run, after the instance has had its turn', async () => {
-  const { take, instance, review } = setUp();
-  assert.deepEqual([(await instance('old')).state, (await take('gone')).state], ['waits', 'waits']);
-  const { user } = await instance('live', { isStarting: true, hasRun: true });
-  await instance('old', { hasRun: true });
-  assert.equal(user.isWanted, false);
-  user.isStarting = false;
-  await review();
-  assert.deepEqual([user.isWanted, user.isLeaving], [true, false]);
-  user.hasRun = false;
-  await review();
-  assert.ok(user.isLeaving);
-});
-
 test('while an export waits for a command, calls continue, but further commands wait', async () => {
   const { take, instance } = setUp();
   const command = await take('live');
@@ -156,7 +142,7 @@ test('in random histories, versions never overlap, the limit holds, and every cl
 
 test('the runs that waited for a deploy are refused once it is live, and proceed if it fails', async () => {
   for (const outcome of ['live', 'failed']) {
-    const { take, instance, review, standings } = setUp(() => true);
+    const { take, instance, review, standings } = setUp();
     const release = await take('next');
     const runs = [await take('live'), await instance('live', { hasRun: true }, 2)];
     const forCalls = await instance('live', {}, 2);
@@ -170,6 +156,6 @@ test('the runs that waited for a deploy are refused once it is live, and proceed
 });
 
 test('a command that was meant for a replaced version gets the volume', async () => {
-  const { take } = setUp(() => true);
+  const { take } = setUp();
   assert.equal((await take('old', { mayUseReplaced: true })).state, 'holds');
 });

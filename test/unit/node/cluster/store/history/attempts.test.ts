@@ -6,13 +6,13 @@ import type { ConsensusStatus } from '../../../../../../node/cluster/consensus/t
 import { createRun } from '../../../../../../node/cluster/state/run-lifecycle.ts';
 import { succeed } from '../../../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../../../support/fake-clock.ts';
-import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
+import { assignment, earliestState, finish, spec } from '../../state/fixtures.ts';
 import { blobOutput, throughSnapshot } from './rig.ts';
 
 const stderr = blobOutput('e', 5000);
 
 function afterThreeAttempts(level: number) {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   const retry = { times: 1, backoffMs: 0, exits: null, timeouts: false };
   apply({ type: 'run-create', spec: spec('r', { retry }), assignment: assignment() });
   apply({ type: 'feature-level', level, members: [] });

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { BlockedRuns } from '../../../../../../node/master/runs/blocked-runs.ts';
 import { succeed } from '../../../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../../../support/fake-clock.ts';
-import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
+import { assignment, earliestState, finish, spec } from '../../state/fixtures.ts';
 import { setUp, throughSnapshot } from './rig.ts';
 
 const after = { runId: 'p', succeeded: true };
@@ -40,7 +40,7 @@ test('a new run can depend on a finished run that is being archived at that mome
 });
 
 test('at feature level 1, an evicted parent run counts as succeeded only if the master saw it succeed', () => {
-  const { stateStore, apply } = stateWithTask({ keptFinishedRuns: 1 });
+  const { stateStore, apply } = earliestState({ keptFinishedRuns: 1 });
   for (const id of 'pq') apply({ type: 'run-create', spec: spec(id), assignment: assignment() });
   apply({ type: 'run-create', spec: spec('c', { after: { ...after, others: ['q'] } }), assignment: null });
   const ready: string[] = [];

@@ -6,10 +6,10 @@ import type { RunResult, RunSpec } from '../../../../../../protocols/schema/run.
 import { FakeClock } from '../../../../../support/fake-clock.ts';
 import { memoryArchive } from '../../../../../support/memory-archive.ts';
 import { silentLogger } from '../../../../../support/silent-logger.ts';
-import { assignment, finish, restoredFrom, spec, stateWithTask } from '../../state/fixtures.ts';
+import { assignment, earliestState, finish, restoredFrom, spec } from '../../state/fixtures.ts';
 
 export function setUp(changes: Partial<ArchiverOptions> = {}) {
-  const { stateStore, apply } = stateWithTask({ keptFinishedRuns: 2 });
+  const { stateStore, apply } = earliestState({ keptFinishedRuns: 2 });
   apply({ type: 'feature-level', level: 2, members: [] });
   const clock = new FakeClock();
   const archive = memoryArchive(stateStore);

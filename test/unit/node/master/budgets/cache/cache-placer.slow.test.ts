@@ -137,13 +137,6 @@ test('a function under a concurrency limit moves within that limit', async () =>
   assert.deepEqual([hosts(), failures(), state.peak], ['b', [], 2]);
 });
 
-test('nothing moves while an older release is a member', async () => {
-  const { pass, hosts, learn } = await setUp(MOVABLE, { level: 9 });
-  learn();
-  await pass(45_000);
-  assert.equal(hosts(), 'a');
-});
-
 test('a function whose start takes longer than the move would save stays', async () => {
   const world = cluster([MOVABLE, NEIGHBOUR], { cpus: 32 });
   world.load(NEIGHBOUR, 1, 250, 1);

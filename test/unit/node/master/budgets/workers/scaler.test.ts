@@ -10,17 +10,20 @@ import { NO_LIMITS } from '../../../../../../protocols/schema/tenant.ts';
 import { masterRig } from '../master-rig.ts';
 import { version } from './fixture.ts';
 
-/** At this level, nodes do not report their workers. */
-const UNREPORTED = 6;
-
 function rig(scale: Record<string, number>, more: Partial<Task> = {}) {
-  const all = masterRig([version('v1', { scale }, more)], { nodes: ['a', 'b'], level: UNREPORTED });
+  const all = masterRig([version('v1', { scale }, more)], { nodes: ['a', 'b'], level: SUPPORTED_LEVEL });
   const records = () => all.stateStore.blocks.all().filter(({ processType }) => processType !== undefined);
   return {
     ...all,
     /** Lists the workers after the next reviews. */
     async workers(ms = 500) {
-      await all.pass(ms);
+      for (let left = ms; left > 0; left -= 1000) {
+        await all.pass(Math.min(left, 1000));
+        for (const { spec, assignment } of records()) {
+          const workers = [{ id: spec.id, exits: 0, ranMs: 0, reason: '', upMs: 3_600_000, isStuck: false }];
+          await all.master().handle(assignment.node, { type: 'instance-workers', workers });
+        }
+      }
       return records().map(({ spec, processType, assignment, state }) =>
         [spec.taskId, processType, assignment.node, ...(state === 'active' ? [] : [state])].join(' '),
       );

@@ -390,7 +390,7 @@ test('a Procfile that is too large is refused, and not read in part', async () =
 
 test('a Procfile that only the build has written is not read', async () => {
   const files = memoryFiles({ ...NODE, Procfile: 'release: ./migrate\nweb: node other.js' });
-  const found = await detect(files, {}, { revision: 4, overrides: {}, stage: 'built' });
+  const found = await detect(files, {}, { overrides: {}, stage: 'built' });
   assert.ok(found.ok);
   assert.deepEqual([found.value.config.serve, found.value.config.release], ['npm start', undefined]);
 });

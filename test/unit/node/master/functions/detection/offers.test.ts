@@ -10,7 +10,7 @@ const json = JSON.stringify;
 const bundled = (name: string, more = {}) =>
   json({ scripts: { build: 'b' }, devDependencies: { [name]: '1' }, ...more });
 const offersIn = async (files: Record<string, string>) =>
-  (await candidatesOf(memoryFiles(files), {}, 4)).filter(isOffer).map(flagsOf);
+  (await candidatesOf(memoryFiles(files), {})).filter(isOffer).map(flagsOf);
 const GO = { 'go.mod': 'module shop', 'go.sum': '', 'main.go': 'package main\nfunc main() {}' };
 
 test("a package's other scripts are offered, but no development server", async () => {
@@ -95,15 +95,15 @@ test('a migration script is named unless something runs it', async () => {
 test("a Go module's build script is not its program", async () => {
   const files = { ...GO, 'main.go': `//go:build tools\n${GO['main.go']}`, 'cmd/a/main.go': GO['main.go'] };
   const firstOf = async (more: object) =>
-    (await candidatesOf(memoryFiles({ ...files, ...more }), {}, 4)).map(flagsOf)[0];
+    (await candidatesOf(memoryFiles({ ...files, ...more }), {})).map(flagsOf)[0];
   assert.match(String(await firstOf({})), /\.\/cmd\/a/);
   assert.equal(await firstOf({ Dockerfile: '' }), '--dockerfile Dockerfile');
 });
 
 test('a function with a volume is offered no site, which could not have it', async () => {
   const files = memoryFiles({ 'package.json': bundled('react-scripts') });
-  assert.ok((await candidatesOf(files, {}, 4)).some(isOffer));
-  assert.ok(!(await candidatesOf(files, { volumes: ['a:/data'] }, 4)).some(isOffer));
+  assert.ok((await candidatesOf(files, {})).some(isOffer));
+  assert.ok(!(await candidatesOf(files, { volumes: ['a:/data'] })).some(isOffer));
 });
 
 test("a release command does not hide a warning that quotes Cargo's --release", async () => {

@@ -1,11 +1,4 @@
-/**
- * A rolling upgrade, as docs/operate/compatibility.md describes it. It needs the bundle of an older version:
- *
- *     git worktree add ../older 6155459 && ln -s "$PWD/node_modules" ../older/
- *     (cd ../older && node cli/bin/build.mjs)
- *     FSCHED_OLDER=$PWD/../older/dist/fsched.js node --import tsx --test test/system/cluster/update.test.ts
- */
-
+/** Tests clusters whose members run the oldest supported release and this build. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { cp, rename, rm } from 'node:fs/promises';
@@ -13,11 +6,11 @@ import { test } from 'node:test';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { BUNDLE, DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
-import { SQUARES } from './programs.ts';
-import { runAsTenant } from './tenant-run.ts';
+import { SQUARES } from '../../system/cluster/programs.ts';
+import { runAsTenant } from '../../system/cluster/tenant-run.ts';
+import { builtReleases } from './releases.ts';
 
-const older = process.env.FSCHED_OLDER ?? '';
-const skip = older === '' && 'FSCHED_OLDER names no older version';
+const { program: older, level: OLD_LEVEL } = builtReleases()[0] ?? assert.fail();
 
 const untilNewestLevel = (node: DaemonProcess) =>
   eventually(
@@ -38,9 +31,7 @@ function addCurrent(cluster: TestCluster, flags: readonly string[]): Promise<Dae
   return node.start();
 }
 
-test('the cluster keeps working while its nodes are upgraded one by one, the master last', {
-  skip,
-}, async () => {
+test('the cluster keeps working while its nodes are upgraded one by one, the master last', async () => {
   await using cluster = await TestCluster.of(3, [], older);
   await cluster.first.upload('squares.mjs', SQUARES);
   let runs = 0;
@@ -76,17 +67,12 @@ test('the cluster keeps working while its nodes are upgraded one by one, the mas
   await outdated.kill('SIGKILL');
 
   await master.kill('SIGTERM');
-  await assert.rejects(
-    startWith(master, older),
-    new RegExp(`not a log of this version of fsched.*feature level ${SUPPORTED_LEVEL}`),
-  );
+  await assert.rejects(startWith(master, older), new RegExp(`the cluster is at level ${SUPPORTED_LEVEL}`));
   await startWith(master, BUNDLE);
   await cluster.untilStatesAreEqual();
 });
 
-test('upgraded nodes join an old cluster, which stays at feature level 1 while an old member is down', {
-  skip,
-}, async () => {
+test('upgraded nodes join an old cluster, which keeps its feature level while an old member is down', async () => {
   await using cluster = await TestCluster.of(1, ['--compact-after', '10'], older);
   const { first } = cluster;
   await addCurrent(cluster, ['--join', first.meshTarget]);
@@ -102,7 +88,10 @@ test('upgraded nodes join an old cluster, which stays at feature level 1 while a
     env: master.environment,
     encoding: 'utf8',
   });
-  assert.match(status, new RegExp(`level 1; for level ${SUPPORTED_LEVEL}, upgrade or start node-1`));
+  assert.match(
+    status,
+    new RegExp(`level ${OLD_LEVEL}; for level ${SUPPORTED_LEVEL}, upgrade or start node-1`),
+  );
 
   // The old build reads the new build's snapshots, both from a peer and after a rollback.
   await first.start();
@@ -112,9 +101,7 @@ test('upgraded nodes join an old cluster, which stays at feature level 1 while a
   await cluster.untilStatesAreEqual();
 });
 
-test('a member that is rolled back to the old version with its old data directory is isolated from the cluster', {
-  skip,
-}, async () => {
+test('a member that is rolled back to the old version with its old data directory is isolated from the cluster', async () => {
   await using cluster = await TestCluster.of(2, [], older);
   const master = await cluster.master();
   const member = await cluster.follower();
