@@ -10,6 +10,7 @@ import { execFileSync } from 'node:child_process';
 import {
   chmodSync,
   cpSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -23,7 +24,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { findCarriedNode, packageRoot } from '../cli/bin/launch.mjs';
-import { manifest, stage } from './stage.mjs';
+import manifest from '../package.json' with { type: 'json' };
 
 const here = dirname(fileURLToPath(import.meta.url));
 const architecture = execFileSync('dpkg', ['--print-architecture'], { encoding: 'utf8' }).trim();
@@ -43,16 +44,16 @@ const filesIn = (folder) =>
 /** Compresses a file without recording its name and time, so that equal contents give equal packages. */
 const compress = (path) => run('gzip', '-9n', path);
 
-/** See node/code/runtimes/javascript/included-node.ts. */
-const FUNCTIONS_NODE = `node_modules/node24-linux-${process.arch}/bin/node`;
-
 function layOutProgram() {
-  const program = at('usr/lib/fsched/package.json');
-  const folder = dirname(program);
-  stage(folder);
+  const folder = dirname(at('usr/lib/fsched/package.json'));
+  const launcher = join(packageRoot, 'dist', `launcher-${process.arch}`);
+  if (!existsSync(launcher)) throw new Error(`${launcher} is missing: run "npm run build" to see why`);
+  const pack = ['pack', '--ignore-scripts', '--loglevel=error', '--pack-destination', root];
+  const tarball = join(root, execFileSync('npm', pack, { cwd: packageRoot, encoding: 'utf8' }).trim());
+  run('tar', '-xzf', tarball, '-C', folder, '--strip-components=1');
+  rmSync(tarball);
   cpSync(findCarriedNode(packageRoot), at('usr/lib/fsched/bin/node'));
-  cpSync(join(packageRoot, FUNCTIONS_NODE), at(`usr/lib/fsched/${FUNCTIONS_NODE}`));
-  run('strip', join(folder, 'bin/node'), join(folder, FUNCTIONS_NODE));
+  run('strip', join(folder, 'bin/node'));
   dropForeign(folder);
   cpSync(join(here, 'debian/fsched'), at('usr/bin/fsched'));
 }

@@ -12,7 +12,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { functionUrlFlags } from './dev-urls.mjs';
-import { bundle, findCarriedNode, launch, packageRoot } from './launch.mjs';
+import { bundle, findWorkingNode, launch, packageRoot } from './launch.mjs';
 
 const [first, ...rest] = process.argv.slice(2);
 const runsCommand = !['--install-only', '--prepare', '--build-only'].includes(first);
@@ -91,7 +91,7 @@ function missingInstall() {
       return `${path} is ${there.version}, not ${version}`;
     }
   }
-  return findCarriedNode(packageRoot) === null ? 'Node 26 is missing' : null;
+  return findWorkingNode() === null ? 'Node 26 is missing' : null;
 }
 
 function install() {
@@ -108,7 +108,8 @@ function install() {
   };
   // Install scripts run with the user's privileges, so run only those in `allowScripts`. Newer versions of npm honour
   // that list themselves, but older ones run every script.
-  const { allowScripts, optionalDependencies } = readJson(join(packageRoot, 'package.json'));
+  const { allowScripts } = readJson(join(packageRoot, 'package.json'));
+  const { optionalDependencies } = readJson(join(packageRoot, 'packaging/native-tensorflow/package.json'));
   const allowed = Object.keys(allowScripts).filter((name) => allowScripts[name]);
   const isOptional = (name) => name in optionalDependencies;
   run(`installing the dependencies with npm (${reason}) …`, ['ci', '--ignore-scripts']);
@@ -135,7 +136,7 @@ function newestSource() {
 
 function buildBundle(always) {
   if (!always && existsSync(bundle) && statSync(bundle).mtimeMs >= newestSource()) return;
-  step('building dist/ …', findCarriedNode(packageRoot), [join(packageRoot, 'cli', 'bin', 'build.mjs')]);
+  step('building dist/ …', findWorkingNode(), [join(packageRoot, 'cli', 'bin', 'build.mjs')]);
 }
 
 const release = lock();

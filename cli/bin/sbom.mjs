@@ -3,8 +3,8 @@
  *
  *     node cli/bin/sbom.mjs [FILE]        default: sbom.cdx.json in the root of the clone
  *
- * `npm sbom` generates it from the lock file. Its `--omit=dev` also drops packages that both the program and a
- * development tool need, so development-only packages are filtered out here instead.
+ * `npm sbom` generates it from the lock file. The libraries that dist/ contains are development dependencies, so
+ * `--omit=dev` would drop them. The tools are filtered out here instead.
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -26,25 +26,20 @@ if (status !== 0) {
   process.exit(1);
 }
 
-const { name } = readJson('package.json');
-const shipped = new Set(
-  Object.entries(readJson('package-lock.json').packages)
-    .filter(([path, entry]) => path !== '' && entry.dev !== true)
-    .map(([path, entry]) => `${entry.name || path.split('node_modules/').pop()}@${entry.version}`),
-);
-const bill = JSON.parse(stdout);
-// Set the package name, because npm would use the directory's name.
-bill.metadata.component.name = name;
-bill.components = bill.components.filter((component) => shipped.has(idOf(component)));
-const kept = new Set([bill.metadata.component['bom-ref'], ...bill.components.map((each) => each['bom-ref'])]);
-bill.dependencies = bill.dependencies
-  .filter(({ ref }) => kept.has(ref))
-  .map((each) => ({ ...each, dependsOn: each.dependsOn.filter((ref) => kept.has(ref)) }));
+const TOOLS =
+  /^(@types\/|@biomejs\/|@redocly\/|(axe-core|dns-packet|esbuild|fast-check|knip|native-tensorflow|oidc-provider|playwright-core|tsx|typescript)@)/;
 
-/** Takes the id from the package URL, so that an aliased package has its real name. */
-function idOf({ purl }) {
-  return decodeURIComponent(purl.replace(/^pkg:npm\//, '').replace(/[?#].*$/, ''));
-}
+const bill = JSON.parse(stdout);
+const { component: root } = bill.metadata;
+// Set the package name, because npm would use the directory's name.
+root.name = readJson('package.json').name;
+const needs = new Map(bill.dependencies.map((each) => [each.ref, each]));
+const own = needs.get(root['bom-ref']);
+own.dependsOn = own.dependsOn.filter((ref) => !TOOLS.test(ref));
+const shipped = new Set([own.ref]);
+for (const ref of shipped) for (const each of needs.get(ref).dependsOn) shipped.add(each);
+bill.components = bill.components.filter((each) => shipped.has(each['bom-ref']));
+bill.dependencies = bill.dependencies.filter(({ ref }) => shipped.has(ref));
 
 const file = resolve(process.argv[2] || join(packageRoot, 'sbom.cdx.json'));
 writeFileSync(file, `${JSON.stringify(bill, null, 2)}\n`);

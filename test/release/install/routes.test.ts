@@ -53,10 +53,8 @@ async function commitWorkingTree(): Promise<void> {
   for (const file of files.split('\0'))
     if (file !== '' && existsSync(join(ROOT, file))) cpSync(join(ROOT, file), join(repository, file));
   // The optional tfjs-node would download its native library from outside the registry.
-  const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
-  delete manifest.optionalDependencies['@tensorflow/tfjs-node'];
-  delete manifest.allowScripts['@tensorflow/tfjs-node'];
-  writeFileSync(join(repository, 'package.json'), JSON.stringify(manifest));
+  const native = { name: 'native-tensorflow', version: '0.0.0', optionalDependencies: {} };
+  writeFileSync(join(repository, 'packaging/native-tensorflow/package.json'), JSON.stringify(native));
   await run(repository, [...INSTALL, '--package-lock-only', '--ignore-scripts']);
   const git = [
     'git',
@@ -83,13 +81,20 @@ await client.GET('/no-such-route');
 `;
 
 describe('install routes', { concurrency: 2 }, () => {
-  before(() => Promise.all([run(ROOT, ['node', 'packaging/npm.mjs', scratch]), commitWorkingTree()]));
+  before(() =>
+    Promise.all([
+      run(ROOT, ['npm', 'pack', '--ignore-scripts', '--pack-destination', scratch]),
+      commitWorkingTree(),
+    ]),
+  );
   after(() => rmSync(scratch, { recursive: true, force: true }));
 
   for (const [name, source] of Object.entries({ git: `git+file://${repository}`, tarball })) {
     test(`fsched installs from ${name} as a dependency`, async () => {
       const project = makeProject(name);
       await run(project, [...INSTALL, source]);
+      const [mebibytes] = (await run(project, ['du', '-sm', 'node_modules'])).split('\t');
+      assert.ok(Number(mebibytes) <= 300, `it takes ${mebibytes} MiB`);
       await runMainJob([join(project, 'node_modules/.bin/fsched')], project);
       writeFileSync(join(project, 'typed.ts'), TYPED_CLIENT);
       const tsc = [process.execPath, join(ROOT, 'node_modules/typescript/bin/tsc')];

@@ -13,6 +13,8 @@ import { type FileContents, sharedDirectory, writeFiles } from '../../support/bu
 const folder = sharedDirectory();
 const skip = spawnSync('script', ['-qec', 'true', '/dev/null']).status !== 0 && 'needs script';
 
+const CARRIED = `node_modules/node-linux-${process.arch}`;
+
 const directoryOf = (files: FileContents): string =>
   writeFiles(mkdtempSync(join(folder, 'clone-')), files, 0o755);
 
@@ -20,12 +22,12 @@ const directoryOf = (files: FileContents): string =>
 function atTerminal(args: string, failing = 'tfjs-node'): string {
   const clone = directoryOf({
     'tools/npm': `#!/bin/sh\necho chatter\ncase "$*" in *${failing}*) echo npm error >&2; exit 1;; esac`,
-    'node_modules/node/package.json': '{"version": "26.15.0"}',
-    'node_modules/node/bin/node': `#!/bin/sh
+    [`${CARRIED}/package.json`]: JSON.stringify({ version: process.versions.node }),
+    [`${CARRIED}/bin/node`]: `#!/bin/sh
 echo "quiet=$FSCHED_QUIET_BUILD" >&2
 echo 'console.log("args:", ...process.argv.slice(2))' > dist/fsched.js`,
   });
-  for (const name of ['cli/bin', 'package.json'])
+  for (const name of ['cli/bin', 'package.json', 'packaging'])
     cpSync(join(ROOT, name), join(clone, name), { recursive: true });
   const env = { PATH: `${join(clone, 'tools')}${delimiter}${process.env.PATH}` };
   const command = `'${process.execPath}' cli/bin/dev.mjs ${args}`;

@@ -4,6 +4,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { describe, test } from 'node:test';
+import { importsOf, readSources } from '../../import-graph.ts';
 import { sharedDirectory } from '../../support/builders/directories.ts';
 
 const root = join(import.meta.dirname, '../../..');
@@ -12,7 +13,7 @@ const folder = sharedDirectory();
 interface LockEntry {
   readonly name?: string;
   readonly version: string;
-  readonly dev?: boolean;
+  readonly link?: boolean;
   readonly integrity?: string;
   readonly hasInstallScript?: boolean;
 }
@@ -20,11 +21,10 @@ const readJson = (name: string) => JSON.parse(readFileSync(join(root, name), 'ut
 const locked: readonly (readonly [name: string, entry: LockEntry])[] = Object.entries<LockEntry>(
   readJson('package-lock.json').packages,
 )
-  .filter(([path]) => path !== '')
+  .filter(([path, { link }]) => path.startsWith('node_modules/') && !link)
   .map(([path, entry]) => [entry.name ?? path.split('node_modules/').at(-1) ?? '', entry]);
 const manifest: {
   readonly allowScripts: Readonly<Record<string, boolean>>;
-  readonly optionalDependencies: Readonly<Record<string, string>>;
 } = readJson('package.json');
 
 /** Installs a fresh clone with a fake npm. The fake prints errors and fails if its arguments contain `failing`. */
@@ -34,7 +34,8 @@ function install(failing: string) {
   const log = join(clone, 'log');
   mkdirSync(tools);
   cpSync(join(root, 'cli/bin'), join(clone, 'cli/bin'), { recursive: true });
-  for (const name of ['package.json', 'package-lock.json']) cpSync(join(root, name), join(clone, name));
+  for (const name of ['package.json', 'package-lock.json', 'packaging'])
+    cpSync(join(root, name), join(clone, name), { recursive: true });
   const script = `#!/bin/sh
 mkdir -p node_modules
 echo "$@" >> ${log}
@@ -102,7 +103,7 @@ describe('install scripts of packages', () => {
 
 const hasSbom = spawnSync('npm', ['sbom', '--help']).status === 0;
 
-test('the bill of materials lists exactly the shipped packages', {
+test('the bill of materials lists what the product imports, and no tool', {
   skip: hasSbom ? false : 'this npm has no sbom',
 }, () => {
   const file = join(folder, 'sbom.json');
@@ -114,8 +115,15 @@ test('the bill of materials lists exactly the shipped packages', {
   const told = bill.components.map(({ purl }: { readonly purl: string }) =>
     decodeURIComponent(purl.replace('pkg:npm/', '').replace(/[?#].*$/, '')),
   );
-  const shipped = locked.filter(([, entry]) => !entry.dev).map(([name, { version }]) => `${name}@${version}`);
-  assert.deepEqual(told.sort(), [...new Set(shipped)].sort());
+  const names = new Set(told.map((each: string) => each.replace(/(?<=.)@.*/, '')));
+  const imported = readSources(`{node,protocols,client}/**/*.{ts,tsx}`)
+    .entries()
+    .flatMap(([file, text]) => importsOf(file, text))
+    .flatMap(({ target }) => /^(?:@[^/]+\/)?[^/]+/.exec(target) ?? []);
+  const libraries = new Set(locked.map(([name]) => name));
+  assert.deepEqual([...new Set(imported.filter((name) => libraries.has(name) && !names.has(name)))], []);
+  for (const tool of ['esbuild', 'knip', '@biomejs/biome', '@tensorflow/tfjs-node'])
+    assert.ok(!names.has(tool), tool);
   const refs = new Set([bill.metadata.component, ...bill.components].map((each) => each['bom-ref']));
   for (const { ref, dependsOn } of bill.dependencies)
     for (const each of [ref, ...dependsOn]) assert.ok(refs.has(each), each);

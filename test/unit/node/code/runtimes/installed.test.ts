@@ -4,7 +4,6 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { RuntimeFinder } from '../../../../../node/code/runtimes/installed.ts';
-import { ownNodes } from '../../../../../node/code/runtimes/javascript/included-node.ts';
 import { programPath } from '../../../../../node/code/runtimes/programs.ts';
 import { directoryWith, writeFiles } from '../../../../support/builders/directories.ts';
 import { runtimes } from './harness.ts';
@@ -28,8 +27,7 @@ test('a node finds interpreters in PATH and version managers, and a rescan chang
     (await finder.scan()).filter((each) => each.runtime === runtime).map(({ version }) => version);
 
   assert.deepEqual(await scan('python'), ['3.11.2', '3.9.1', '3.13.1']);
-  const own = ownNodes().map((node) => execFileSync(node, ['-p', 'process.versions.node']).toString().trim());
-  assert.deepEqual(await scan('node'), [...new Set(own), '22.99.0']);
+  assert.deepEqual(await scan('node'), [process.versions.node, '22.99.0']);
   assert.equal((await scan('java'))[0], '99.0.1');
   python('first/python3', '3.14.0');
   rmSync(join(HOME, 'second/python3.9'));
