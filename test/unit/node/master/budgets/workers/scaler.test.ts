@@ -59,6 +59,7 @@ test('a new version starts each worker only after an old one has exited, and a s
   apply({ type: 'task-create', task: version('v2', { scale: { worker: 2 } }) });
   assert.deepEqual(await workers(5000), ['v1 worker a', 'v1 worker b draining']);
   await exit();
+  assert.deepEqual(await workers(), ['v1 worker a', 'v2 worker b'], 'until the new one is reported');
   assert.deepEqual(await workers(), ['v1 worker a draining', 'v2 worker b']);
   await exit();
   assert.deepEqual(await workers(), ['v2 worker b', 'v2 worker a']);
