@@ -50,8 +50,7 @@ function transpile(path: string): string {
 function addToCache(path: string, source: string): void {
   const { compileFunctionForCJSLoader } = internal('test/binding').internalBinding('contextify');
   if (!path.endsWith('.mjs') && orNull(() => compileFunctionForCJSLoader(source, path, false, false))) return;
-  const modules = internal('modules/esm/loader').getOrInitializeCascadedLoader();
-  internal('modules/esm/utils').compileSourceTextModule(pathToFileURL(path).href, source, modules);
+  internal('modules/esm/utils').compileSourceTextModule(pathToFileURL(path).href, source, 'user');
 }
 
 /** Returns the source of the function's files, and of all that they import. */
