@@ -6,6 +6,7 @@ import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.t
 import { WEBHOOK_SECRETS, type Webhook, type WebhookState } from '../../../protocols/schema/webhook.ts';
 import { PeriodicService } from '../../base/lib/periodic.ts';
 import type { Random } from '../../base/lib/ports.ts';
+import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { limitRefusal } from '../access/cluster-limits.ts';
 import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
@@ -32,6 +33,8 @@ const SEAL_MS = 10_000;
 
 export class WebhookService extends PeriodicService {
   readonly #deps: WebhookServiceDependencies;
+  /** Concurrent requests would all pass the limit before the first is committed. */
+  readonly #creations = new TenantMutex();
 
   constructor(dependencies: WebhookServiceDependencies) {
     super(dependencies.clock, SEAL_MS);
@@ -42,7 +45,11 @@ export class WebhookService extends PeriodicService {
    * Creates a webhook.
    * @param createdBy the display name of the caller
    */
-  async create({ secret, ...wanted }: WebhookRequest, createdBy: string): Promise<Answer<WebhookView>> {
+  create(request: WebhookRequest, createdBy: string): Promise<Answer<WebhookView>> {
+    return this.#creations.take(tenantOf(request), () => this.#create(request, createdBy));
+  }
+
+  async #create({ secret, ...wanted }: WebhookRequest, createdBy: string): Promise<Answer<WebhookView>> {
     const { random, secretService, clock, propose } = this.#deps;
     // A function name belongs to one tenant, so a webhook that names a function is never cluster-wide.
     const request = {

@@ -7,6 +7,7 @@ import { holdsTriggers } from '../../../../protocols/schema/restoration.ts';
 import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import type { Trigger, TriggerSettings } from '../../../../protocols/schema/trigger.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
+import { TenantMutex } from '../../../base/lib/tenant-shares.ts';
 import { type Credentials, reasonOf } from '../../../base/net/broker.ts';
 import type { NodeStatusCache } from '../../../cluster/membership/node-status-cache.ts';
 import { useOfTrigger } from '../../../cluster/state/outside-uses.ts';
@@ -38,6 +39,7 @@ export class TriggerService {
   readonly #deps: TriggerDependencies;
   readonly #consumers = new Map<string, QueueConsumer>();
   readonly #stopping = new AbortController();
+  readonly #creations = new TenantMutex();
   #unsubscribe: Cancel | null = null;
 
   constructor(dependencies: TriggerDependencies) {
@@ -84,13 +86,18 @@ export class TriggerService {
     if (!sealed.ok) return sealed;
     const login = { id, secrets: sealed.value, revision: (existing?.revision ?? 0) + 1 };
     const trigger = { settings, createdAtMs: clock.nowMs(), createdBy, ...existing, ...login };
-    const outcome = await propose(
-      existing ? { type: 'trigger-secrets', ...login } : { type: 'trigger-put', trigger },
-    );
-    if (!outcome.ok) return unavailable(outcome.error);
-    if (outcome.value.ok) return succeed(this.view(trigger));
-    if (outcome.value.code === 'STALE') return fail(STALE_KEY);
-    return conflict(`another request changed trigger ${settings.name} or its function; try again`);
+    return this.#creations.take(settings.tenant, async () => {
+      // Other triggers may have been created while the broker was tried.
+      const full = existing ? null : limitRefusal(stateStore, 'triggers', settings.tenant);
+      if (full !== null) return conflict(full);
+      const outcome = await propose(
+        existing ? { type: 'trigger-secrets', ...login } : { type: 'trigger-put', trigger },
+      );
+      if (!outcome.ok) return unavailable(outcome.error);
+      if (outcome.value.ok) return succeed(this.view(trigger));
+      if (outcome.value.code === 'STALE') return fail(STALE_KEY);
+      return conflict(`another request changed trigger ${settings.name} or its function; try again`);
+    });
   }
 
   async remove(name: QualifiedName): Promise<Answer<TriggerView>> {

@@ -155,3 +155,10 @@ test("a trigger's check and its consumer connect with the permit for the events 
   assert.deepEqual(ofCheck, use);
   assert.deepEqual(ofConsumer, use);
 });
+
+test('concurrent requests create no more triggers than the limit', async () => {
+  const { service, stateStore } = await setUp();
+  await Promise.all(Array.from({ length: 150 }, (_, at) => service.create(named(`n${at}`))));
+  assert.equal(stateStore.triggers.all().length, 100);
+  service.stop();
+});

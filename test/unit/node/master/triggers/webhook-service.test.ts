@@ -129,3 +129,9 @@ test('the address of a chat is sealed, also one that an earlier release has stor
     ],
   );
 });
+
+test('concurrent requests create no more webhooks than the limit', async () => {
+  const { create, stateStore } = setUp();
+  await Promise.all(Array.from({ length: 150 }, (_, at) => create({ name: `n${at}` })));
+  assert.equal(stateStore.webhooks.all().length, 100);
+});
