@@ -94,13 +94,12 @@ export async function visit(session: Session, random: Prng): Promise<void> {
   }
 }
 
-/** A trigger on an alias that cannot use the function's volume fails its calls, whatever the visitors get. */
-const hasFailingTrigger = ({ cluster }: Session, { tenant, name }: Callable): boolean => {
-  const codes = cluster.up
+/** A trigger on an alias or a version that cannot use the volume fails its calls, whatever the visitors get. */
+const hasFailingTrigger = ({ cluster }: Session, { tenant, name }: Callable): boolean =>
+  cluster.up
     .flatMap(({ parts }) => parts.backend.problems())
-    .flatMap((each) => (each.subject.tenant === tenant && each.functionName === name ? each.code : []));
-  return codes.includes('alias-shut-out') && codes.includes('trigger-stalled');
-};
+    .filter((each) => each.subject.tenant === tenant && each.functionName === name)
+    .some(({ code, details }) => code === 'trigger-stalled' && details.includes('can use the volume'));
 
 /**
  * Breaks some functions and calls all of them, until `isReported` agrees with each function's latest calls. Calls also

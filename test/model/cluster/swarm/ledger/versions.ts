@@ -131,9 +131,15 @@ export class Versions {
     if (given !== undefined || sent.route === UPLOAD) return [{ value: given ?? null, by: version }];
     const isSecret = field.startsWith('secret');
     const reference = sent.route.endsWith('/rollback') && !isSecret ? `${name}@${body.version}` : name;
-    const kept = this.resolve({ tenant, reference, namedAt: Infinity }, sent.span).flatMap((basis) =>
-      basis ? this.originsOf(basis, field, seen) : { value: null, by: version },
-    );
+    const originsIn = (named: string, visited: Set<Version>) =>
+      this.resolve({ tenant, reference: named, namedAt: Infinity }, sent.span).flatMap((basis) =>
+        basis ? this.originsOf(basis, field, visited) : { value: null, by: version },
+      );
+    const before = new Set(seen);
+    const kept = originsIn(reference, seen);
+    // A rollback to a version without volumes detaches none.
+    if (field === 'volumes' && reference !== name)
+      return kept.flatMap((origin) => (origin.value === null ? originsIn(name, before) : origin));
     // A deploy drops what a project had declared.
     const isDeploy = body.sha256 !== undefined;
     const mayDrop = isDeploy && !isSecret && kept.some(({ by }) => by.sent.route === 'PUT /projects/{name}');
