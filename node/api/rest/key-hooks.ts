@@ -1,4 +1,4 @@
-/** Routes that have always accepted unknown keys return a warning. All other routes refuse the request. */
+/** The original Fsched's routes warn of unknown keys. All other routes refuse the request. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import {
   type Described,
@@ -13,6 +13,7 @@ export const NO_KEYS: Described = { properties: {} };
 
 /** The routes of the original Fsched, which ignores unknown keys. */
 const ORIGINAL = new Set([
+  'POST /submit',
   'POST /controller/task/new',
   'POST /controller/task/run',
   'POST /controller/task/benchmark',

@@ -242,7 +242,7 @@ test('an invalid request to submit a run is refused', async () => {
   assert.equal((await rest.call('POST', '/submit', { function_name: 'f' })).status, 404);
 });
 
-test('routes that existed in the first release accept unknown request keys with a warning', async () => {
+test('only the original Fsched's routes accept unknown request keys with a warning', async () => {
   await using rest = await startRest();
   const { status, json, headers } = await rest.call('POST', '/submit?wate=1', { function_name: 'f', 色: 1 });
   assert.equal(status, 202);
@@ -252,9 +252,6 @@ test('routes that existed in the first release accept unknown request keys with 
     'ignored unknown key "色" in the body',
   ]);
   assert.match(String(headers['fsched-warning']), /"wate" in the query; .* in the body/);
-  for (const path of ['/runs', '/tasks']) {
-    const listed = await rest.call('GET', `${path}?_=1`);
-    assert.deepEqual([listed.status, listed.json.warnings], [200, ['ignored unknown key "_" in the query']]);
-    assert.equal((await rest.call('GET', path)).json.warnings, undefined);
-  }
+  assert.equal((await rest.call('GET', '/cluster/workers?_=1')).status, 200);
+  assert.equal((await rest.call('GET', '/runs?_=1')).status, 400);
 });
