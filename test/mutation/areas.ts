@@ -632,6 +632,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/cluster/membership/{stall,removal-check}.ts',
     ],
   },
+  levels: {
+    sources: ['node/master/cluster/feature-level.ts', 'node/cluster/membership/level-guard.ts'],
+    moreTests: ['node/master/cluster/feature-level'],
+  },
   clocks: {
     sources: ['node/base/lib/guarded-clock.ts', 'node/master/cluster/clock-repair.ts'],
   },

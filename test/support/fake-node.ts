@@ -50,7 +50,7 @@ export class FakeNode implements AsyncDisposable {
 /** The body of `GET /runs/{run_id}/output` for a run that printed `output`. */
 export const framed = (output: string): string =>
   [
-    { type: 'data', attempt: 1, offset: 0, base64: btoa(output) },
+    { type: 'data', attempt: 1, offset: 0, base64: Buffer.from(output).toString('base64') },
     { type: 'end', truncated: false },
   ]
     .map((frame) => `${JSON.stringify(frame)}\n`)

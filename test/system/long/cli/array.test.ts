@@ -24,6 +24,6 @@ test('a blank --after, such as the output of a failed command, is refused', () =
   assert.throws(() => schedulingFieldsOf({ after: ' ' }), /at least one run/);
   assert.deepEqual(
     [schedulingFieldsOf({ after: 'a' }).after, schedulingFieldsOf({ after: 'a,b\nc' }).after],
-    ['a', ['a', 'b', 'c']],
+    [['a'], ['a', 'b', 'c']],
   );
 });

@@ -3,7 +3,7 @@ import { after } from 'node:test';
 import { sharedDirectory } from '../../../support/builders/directories.ts';
 import { type FakeAnswer, FakeNode } from '../../../support/fake-node.ts';
 import { serveLocally } from '../../../support/local-server.ts';
-import { otherTask, task } from './fixtures.ts';
+import { otherTask, task, taskDetail } from './fixtures.ts';
 import { Bundle } from './run-cli.ts';
 
 /** One copy of the program, and one folder, for all test files of a process. */
@@ -12,7 +12,11 @@ after(() => bundle[Symbol.dispose]());
 export const folder = sharedDirectory();
 
 export const NO_MASTER: FakeAnswer = [503, { message: 'There is no master; try again.', code: 'NO_MASTER' }];
-export const tasks: FakeAnswer = [200, { tasks: [task, otherTask] }];
+/** What the CLI asks to find a task by its name or by a part of its id. */
+export const TASKS = {
+  'GET /tasks': [200, { tasks: [task, otherTask] }],
+  'GET /functions/sort': [200, taskDetail],
+} as const;
 
 export async function fsched(
   args: readonly string[],

@@ -5,29 +5,18 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { describe, test } from 'node:test';
-import { directoryWith } from '../../../support/builders/directories.ts';
 import { HANG_MS } from '../../../support/eventually.ts';
-import type { FakeAnswer } from '../../../support/fake-node.ts';
+import { type FakeAnswer, framed } from '../../../support/fake-node.ts';
 import { serveLocally } from '../../../support/local-server.ts';
-import { bundle, folder, fsched, serving, tasks } from './command-fixture.ts';
+import { bundle, folder, fsched, serving, TASKS } from './command-fixture.ts';
 import { cluster, joinToken, result, run, runEnded, task, taskDetail } from './fixtures.ts';
-
-test("if the node lacks GET /functions, the CLI still resolves a name only in the caller's tenant", async () => {
-  const all = ['red.web', 'red', 'default'].map((tenant) => ({ ...task, task_id: `id-${tenant}`, tenant }));
-  for (const tenant of [null, 'red']) {
-    const { seen } = await fsched(['task', 'delete', 'sort'], {
-      'GET /tasks': [200, { tasks: all }],
-      'GET /whoami': [200, { tenant }],
-    });
-    assert.equal(seen.at(-1)?.request, `DELETE /tasks/id-${tenant ?? 'default'}`);
-  }
-});
 
 test('NAME@VERSION selects one version among tasks with the same name', async () => {
   const older = { ...task, task_id: 'an-older-one', version: 1 };
   const answers = {
     'GET /tasks': [200, { tasks: [{ ...task, version: 2 }, older] }],
     [`GET /tasks/${older.task_id}`]: [200, { ...taskDetail, ...older }],
+    'GET /functions/sort%401': [200, { ...taskDetail, ...older }],
   } as const;
   assert.match((await fsched(['task', 'list'], answers)).stdout, / sort@2 .*\n.* sort@1 /);
   assert.match(
@@ -44,19 +33,19 @@ test('task delete names the deleted task, and cancels its runs only with --force
     { task_id: task.task_id, name: 'sort', cancelled_runs: runs },
   ];
   const plain = await fsched(['task', 'delete', 'sort'], {
-    'GET /tasks': tasks,
+    ...TASKS,
     [`DELETE ${path}`]: answer([]),
   });
   assert.equal(plain.stdout, `task ${task.task_id} (sort@${task.version}) deleted\n`);
   assert.equal(plain.seen.at(-1)?.request, `DELETE ${path}`);
   const forced = await fsched(['task', 'delete', 'sort', '--force'], {
-    'GET /tasks': tasks,
+    ...TASKS,
     [`DELETE ${path}`]: answer(['r1', 'r2']),
   });
   assert.match(forced.stdout, /deleted\nruns cancelled: 2\n$/);
   assert.equal(forced.seen.at(-1)?.request, `DELETE ${path}?force=true`);
   const refused = await fsched(['task', 'delete', 'sort'], {
-    'GET /tasks': tasks,
+    ...TASKS,
     [`DELETE ${path}`]: [409, { message: '1 runs of task x wait or run; wait', code: 'CONFLICT' }],
   });
   assert.deepEqual([refused.exitCode, refused.stdout], [5, '']);
@@ -67,7 +56,7 @@ test('task limit sets or removes the concurrency limit of a function', async () 
   const path = `/tasks/${task.task_id}/limits`;
   const limit = (runs: string, max_running: number | null) =>
     fsched(['task', 'limit', 'sort', runs], {
-      'GET /tasks': tasks,
+      ...TASKS,
       [`PUT ${path}`]: [200, { ...task, max_running }],
     });
   const limited = await limit('3', 3);
@@ -229,7 +218,7 @@ describe('other commands', () => {
 
   test('benchmark shows the profile', async () => {
     const { exitCode, stdout } = await fsched(['benchmark', 'sort', '1000'], {
-      'GET /tasks': tasks,
+      ...TASKS,
       'POST /controller/task/benchmark': [200, { message: 'Benchmarking was successful', exec_time: {} }],
       [`GET /tasks/${task.task_id}`]: [200, taskDetail],
     });
@@ -259,70 +248,6 @@ describe('other commands', () => {
     assert.equal((await fsched(['submit', 'sort', '{'], {})).exitCode, 2);
   });
 
-  test('if the node lacks arrays, --batch submits one run per line and waits if the queue is full', async (t) => {
-    const folder = directoryWith(t);
-    const file = join(folder, 'sizes.ndjson');
-    await writeFile(file, '{"input_size": 1}\n\n {"input_size": 2.0}\r\n');
-    let asked = 0;
-    const answer = () => {
-      asked += 1;
-      if (asked === 2) return [503, { code: 'NO_MASTER', message: 'none' }] as const;
-      const full = { code: 'QUEUE_FULL', message: 'full' };
-      return [
-        202,
-        {
-          runs: asked === 1 ? [{ run_id: 'r1', state: 'queued' }, full] : [{ run_id: 'r2', state: 'queued' }],
-        },
-      ] as const;
-    };
-    const noArrays = () => [404, { code: 'NOT_FOUND', message: 'there is nothing at /arrays' }] as const;
-    const {
-      exitCode,
-      stdout,
-      seen: [, ...seen],
-    } = await fsched(['submit', 'sort', '--batch', file], {
-      'POST /arrays': noArrays,
-      'POST /runs/batch': answer,
-    });
-    assert.deepEqual([exitCode, stdout], [0, 'r1\nr2\n']);
-    const [one, two] = ['{"input_size": 1}', '{"input_size": 2.0}'].map(
-      (parameters) => `{"function_name":"sort","parameters":${parameters}}`,
-    );
-    assert.deepEqual(
-      seen.map(({ body }) => body),
-      [`{"runs":[${one},${two}]}`, `{"runs":[${two}]}`, `{"runs":[${two}]}`],
-    );
-    const keys = seen.map(({ headers }) => headers['idempotency-key']);
-    assert.ok(keys[0] !== keys[1] && keys[1] === keys[2]);
-    await writeFile(file, '1\n\n2\n3\n4\n');
-    const submitWith = (...answers: string[][]) =>
-      fsched(['submit', 'sort', '--batch', file], {
-        'POST /arrays': noArrays,
-        'POST /runs/batch': () =>
-          [
-            202,
-            {
-              runs: answers
-                .shift()
-                ?.map((each) =>
-                  each.startsWith('r') ? { run_id: each } : { code: each, message: 'refused' },
-                ),
-            },
-          ] as const,
-      });
-    const gap = await submitWith(['r1', 'QUEUE_FULL', 'r3', 'r4'], ['r2']);
-    assert.equal(gap.stdout, 'r1\nr2\nr3\nr4\n');
-    assert.equal(gap.seen.at(-1)?.body, '{"runs":[{"function_name":"sort","parameters":{"input_size":2}}]}');
-    const refused = await submitWith(['r1', 'BAD_REQUEST', 'r3', 'r4']);
-    assert.deepEqual([refused.exitCode, refused.stdout], [1, 'r1\nr3\nr4\n']);
-    assert.match(refused.stderr, /line 3: refused; accepted 3 of 4: line 1, line 4 to line 5/);
-    await writeFile(file, '{}\n{\n');
-    const bad = await fsched(['submit', 'sort', '--batch', file], {});
-    assert.equal(bad.exitCode, 2);
-    assert.match(bad.stderr, /line 2 is not valid JSON/);
-    assert.equal((await fsched(['submit', 'sort', '1', '--batch', file], {})).exitCode, 2);
-  });
-
   test('binary output is passed on byte for byte, with a warning', async () => {
     const stdout_base64 = Buffer.from('the bytes').toString('base64');
     const binary = { ...run, result: { ...result, stdout: 'the text', stdout_base64 } };
@@ -331,7 +256,7 @@ describe('other commands', () => {
     assert.match(waited.stderr, /standard output .*binary/);
     const { stderr } = await fsched(['logs', 'run123'], {
       'GET /runs/run123': [200, binary],
-      'GET /runs/run123/output': [200, 'the bytes'],
+      'GET /runs/run123/output': [200, framed('the bytes')],
     });
     assert.match(stderr, /standard output .*binary/);
   });
@@ -339,7 +264,7 @@ describe('other commands', () => {
   test('logs passes the output through, and its exit code reflects the state of the run', async () => {
     const { exitCode, stdout, seen } = await fsched(['logs', '0123abcd', '--follow'], {
       'GET /runs/0123abcd': [200, { ...run, run_id: '0123abcd', state: 'failed' }],
-      'GET /runs/0123abcd/output': [200, 'line\n'],
+      'GET /runs/0123abcd/output': [200, framed('line\n')],
     });
     assert.deepEqual([exitCode, stdout], [1, 'line\n']);
     assert.equal(seen[1]?.request, 'GET /runs/0123abcd/output?stream=stdout&follow=true');
@@ -348,7 +273,7 @@ describe('other commands', () => {
   test('logs --follow gives up when --timeout expires, and not before', async () => {
     await using server = await serving(({ url }, response) => {
       if (url === '/runs/0123abcd') response.end(JSON.stringify(run));
-      else response.write('begun\n');
+      else response.write(framed('begun\n').replace(/\n.*/s, '\n'));
     });
     const args = ['logs', '0123abcd', '--follow', '--timeout', '300ms', '--api', server.url];
     const { exitCode, stdout, stderr } = await bundle.run(args);
@@ -407,7 +332,7 @@ describe('other commands', () => {
   test('an empty id is refused, even if only one object exists', async () => {
     const answers: Readonly<Record<string, FakeAnswer>> = {
       'GET /runs': [200, { runs: [run] }],
-      'GET /tasks': tasks,
+      ...TASKS,
       'GET /tokens': [200, { tokens: [joinToken] }],
       'GET /cluster/worker/list': [200, { a: cluster.members[0] }],
       'GET /cluster': [200, { ...cluster, members: cluster.members.slice(0, 1) }],
@@ -429,7 +354,7 @@ describe('other commands', () => {
     }
   });
 
-  test('cancel takes a run id, and workers remove resolves a node name', async () => {
+  test('cancel takes a run id, and node remove resolves a node name', async () => {
     const answers: Readonly<Record<string, FakeAnswer>> = {
       'GET /runs': [200, { runs: [run] }],
       'GET /runs/run123': [200, run],
@@ -438,7 +363,11 @@ describe('other commands', () => {
         200,
         Object.fromEntries(cluster.members.map((member) => [member.id, member])),
       ],
-      [`DELETE /cluster/workers/${cluster.members[1]?.id}`]: [200, { message: 'removed' }],
+      [`DELETE /cluster/workers/${cluster.members[1]?.id}`]: [
+        200,
+        { message: 'removed', revoked_tokens: [] },
+      ],
+      'GET /volumes': [200, { volumes: [] }],
     };
     assert.equal((await fsched(['cancel', 'run123'], answers)).stdout, 'run run123 is cancelled\n');
     assert.match(
@@ -515,7 +444,7 @@ describe('other commands', () => {
 test('the output of fsched benchmark ends with the recommended command', async () => {
   const recommendation = { message: 'Cache matters.', command: 'fsched deploy PATH', notes: ['Simulated.'] };
   const { stdout } = await fsched(['benchmark', 'sort', '1000'], {
-    'GET /tasks': tasks,
+    ...TASKS,
     'POST /controller/task/benchmark': [200, { message: 'done', exec_time: {} }],
     [`GET /tasks/${task.task_id}`]: [200, taskDetail],
     'GET /predictor/explain': [200, { recommendation }],

@@ -1,7 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { EXIT } from '../../../../cli/exit-codes.ts';
-import { FakeNode } from '../../../support/fake-node.ts';
 import { bundle, serving } from './command-fixture.ts';
 
 const at = '2025-01-31T12:00:00.000Z';
@@ -43,10 +41,4 @@ test("a call's logs that span several pages are read from the oldest page, with 
   assert.deepEqual(queries.at(-1), { request_id: 'abc', from: 'oldest', cursor: 'first' });
   assert.deepEqual(texts, ['first', 'second']);
   assert.match(stderr, /n7 .*4321/);
-});
-
-test('stats --since fails if the node is too old to support a time range', async () => {
-  await using node = await FakeNode.start({ 'GET /functions/f/stats': [200, { unreachable: [] }] });
-  const { exitCode, stdout } = await bundle.run(['stats', 'f', '--since', '1d', '--api', node.url]);
-  assert.deepEqual([exitCode, stdout], [EXIT.REFUSED, '']);
 });

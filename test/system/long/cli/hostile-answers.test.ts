@@ -8,6 +8,7 @@ import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { after, describe, test } from 'node:test';
 import { printable, printableJson, printableLines } from '../../../../protocols/schema/text.ts';
+import { framed } from '../../../support/fake-node.ts';
 import { bundle, serving } from './command-fixture.ts';
 import { cluster, explanation, health, model, result, run, runEnded, task, taskDetail } from './fixtures.ts';
 
@@ -84,7 +85,7 @@ class HostileServer implements AsyncDisposable {
     const url = new URL(request.url ?? '', 'http://x');
     if (this.refuses) {
       response.writeHead(409).end(JSON.stringify({ message: `no${ESCAPES}`, code: `CONFLICT${ESCAPES}` }));
-    } else if (url.pathname.endsWith('/output')) response.end(`out${ESCAPES}`);
+    } else if (url.pathname.endsWith('/output')) response.end(framed(`out${ESCAPES}`));
     else if (url.pathname === '/events' && request.headers['last-event-id'] === undefined) {
       response.writeHead(200, { 'content-type': 'text/event-stream' });
       const event = { ...Object(poison(runEnded, this.numbers)), type: runEnded.type };

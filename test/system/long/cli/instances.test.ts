@@ -17,7 +17,7 @@ const total = { calls: 10, errors: 0, rejected: 0, cold_starts: 1, p50_ms: 1, p9
 
 async function stats(answer: object): Promise<string> {
   await using node = await FakeNode.start({
-    'GET /functions/f/stats': [200, { total, unreachable: [], ...answer }],
+    'GET /functions/f/stats': [200, { total, unreachable: [], versions: [], ...answer }],
   });
   const { exitCode, stdout, stderr } = await bundle.run(['stats', 'f', '--api', node.url]);
   assert.equal(exitCode, 0, stderr);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import displayWidth from 'string-width';
 import type { FakeAnswer } from '../../../support/fake-node.ts';
-import { folder, fsched, NO_MASTER, tasks } from './command-fixture.ts';
+import { folder, fsched, NO_MASTER, TASKS } from './command-fixture.ts';
 import { audit, cluster, health, run, task, taskDetail } from './fixtures.ts';
 
 describe('status', () => {
@@ -64,14 +64,13 @@ describe('tables', () => {
       200,
       Object.fromEntries(cluster.members.map((member) => [member.id, member])),
     ],
-    'GET /tasks': tasks,
+    ...TASKS,
     [`GET /tasks/${task.task_id}`]: [200, taskDetail],
     'GET /runs': [200, { runs: [run] }],
     'GET /runs/run123': [200, run],
   };
   const COMMANDS = [
     ['peers'],
-    ['workers'],
     ['capacity'],
     ['task', 'list'],
     ['task', 'show', 'sort'],

@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import displayWidth from 'string-width';
 import type { FakeAnswer } from '../../../support/fake-node.ts';
-import { folder, fsched, tasks } from './command-fixture.ts';
+import { folder, fsched, TASKS } from './command-fixture.ts';
 import { explanation, model, task } from './fixtures.ts';
 
 describe('model', () => {
   const answers: Readonly<Record<string, FakeAnswer>> = {
-    'GET /tasks': tasks,
+    ...TASKS,
     'GET /predictor/model': [200, model],
     'GET /predictor/explain': [200, explanation],
     'POST /predictor/model/select': [200, { message: 'version 1 is the current one', current: 1 }],

@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { describe, test } from 'node:test';
 import { eventually } from '../../../support/eventually.ts';
-import { type FakeAnswer, FakeNode } from '../../../support/fake-node.ts';
-import { bundle, folder, fsched, tasks } from './command-fixture.ts';
+import { type FakeAnswer, FakeNode, framed } from '../../../support/fake-node.ts';
+import { bundle, folder, fsched, TASKS } from './command-fixture.ts';
 import { cluster, result, run, task } from './fixtures.ts';
 
 describe('Ctrl-C while waiting for a run', () => {
@@ -30,7 +30,7 @@ describe('Ctrl-C while waiting for a run', () => {
 
   test('after Ctrl-C, the CLI names the run that continues, and says how to cancel it', async () => {
     const answers = {
-      'GET /tasks': tasks,
+      ...TASKS,
       [asked]: 'silence',
       'GET /runs': [200, { runs: [waiting] }],
     } as const;
@@ -42,7 +42,7 @@ describe('Ctrl-C while waiting for a run', () => {
   test('after Ctrl-C, the CLI points to fsched runs if it cannot identify the interrupted run', async () => {
     const two = [waiting, { ...waiting, run_id: 'run124' }];
     for (const runs of [[200, { runs: two }], 'silence'] as const) {
-      const answers = { 'GET /tasks': tasks, [asked]: 'silence', 'GET /runs': runs } as const;
+      const answers = { ...TASKS, [asked]: 'silence', 'GET /runs': runs } as const;
       const { exitCode, stderr } = await interrupted(['run', 'sort', '1000'], answers, asked);
       assert.equal(exitCode, 130);
       assert.match(stderr, /interrupted; .*"fsched runs"/);
@@ -52,7 +52,7 @@ describe('Ctrl-C while waiting for a run', () => {
 
 describe('run', () => {
   const answering = (answer: unknown): Readonly<Record<string, FakeAnswer>> => ({
-    'GET /tasks': tasks,
+    ...TASKS,
     'POST /controller/task/run': [200, answer],
   });
 
@@ -106,10 +106,10 @@ describe('run', () => {
   test('fsched run follows a slow run, and reports it like a synchronous one', async () => {
     let asked = 0;
     const { exitCode, stdout, stderr, seen } = await fsched(['run', 'sort', '1000', '--unmeasured'], {
-      'GET /tasks': tasks,
+      ...TASKS,
       'GET /cluster': [200, cluster],
       'GET /runs/run123': [200, run],
-      'GET /runs/run123/output': [200, 'as it came\n'],
+      'GET /runs/run123/output': [200, framed('as it came\n')],
       'POST /controller/task/run': () => {
         asked += 1;
         return asked === 1 ? [202, { run_id: 'run123', state: 'queued' }] : [200, { result, mode: 'INOP' }];

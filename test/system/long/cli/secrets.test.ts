@@ -10,7 +10,6 @@ import { bundle } from './command-fixture.ts';
 import { run, task } from './fixtures.ts';
 
 const BINARY = Buffer.from([0, 255, 10, 13]);
-const TASKS = [200, { tasks: [task] }] as const;
 
 const folder = sharedDirectory({ secret: BINARY });
 const file = join(folder, 'secret');
@@ -20,7 +19,7 @@ describe('--secret', () => {
     const program = join(folder, 'sort.py');
     await writeFile(program, 'x');
     await using node = await FakeNode.start({
-      'GET /tasks': TASKS,
+      'GET /functions/sort': [200, task],
       'POST /controller/task/run': [200, { message: 'not run' }],
       'POST /submit': [202, { run_id: 'r', status_url: '/runs/r', state: 'queued' }],
       'POST /controller/task/new': [200, { task_id: 'new' }],
@@ -74,7 +73,7 @@ describe('--secret', () => {
   test('an error about --secret names the secret, and never prints its value', async () => {
     const large = join(folder, 'large');
     await writeFile(large, 'x'.repeat(64 * 1024 + 1));
-    await using node = await FakeNode.start({ 'GET /tasks': TASKS });
+    await using node = await FakeNode.start({ 'GET /functions/sort': [200, task] });
     for (const [args, expected] of [
       [['DB:hunter2'], /--secret: .*NAME=FILE/],
       [['=hunter2'], /--secret: a name is a letter/],
@@ -99,7 +98,7 @@ describe('--secret', () => {
 test('task show and runs list the names of secrets', async () => {
   const path = `/tasks/${task.task_id}`;
   await using node = await FakeNode.start({
-    'GET /tasks': TASKS,
+    'GET /functions/sort': [200, task],
     [`GET ${path}`]: [200, { ...task, secrets: ['A', 'B'], profiles: [], drift: null }],
     'GET /runs/run123': [200, { ...run, secrets: ['C'] }],
   });

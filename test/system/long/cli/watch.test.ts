@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { RunDetail } from '../../../../client/index.ts';
-import { type FakeAnswer, FakeNode } from '../../../support/fake-node.ts';
+import { type FakeAnswer, FakeNode, framed } from '../../../support/fake-node.ts';
 import { bundle } from './command-fixture.ts';
 import { cluster, result, run } from './fixtures.ts';
 
@@ -27,7 +27,7 @@ const inTurn = (...answers: readonly FakeAnswer[]): FakeAnswer => {
     return answer;
   };
 };
-const output: FakeAnswer = [200, 'written\n'];
+const output: FakeAnswer = [200, framed('written\n')];
 
 test('watch follows a run to its end, even through a period without a master', async () => {
   const failed = { ...run, state: 'failed', result: { ...result, state: 'failed', exit_status: 3 } };
@@ -81,7 +81,7 @@ test('watch reports why a run never started, and --json prints the whole run', a
   };
   await using node = await FakeNode.start({
     'GET /runs/run123': [200, cancelled],
-    'GET /runs/run123/output': [200, ''],
+    'GET /runs/run123/output': [200, framed('')],
   });
   const ended = await bundle.run(['watch', 'run123', '--json', '--api', node.url]);
   assert.equal(ended.exitCode, 1);

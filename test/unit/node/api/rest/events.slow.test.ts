@@ -66,7 +66,7 @@ describe('the event stream', () => {
     assert.deepEqual(await first.receives(1), ['r2']);
     assert.deepEqual(first.events[0], {
       type: 'run-queued',
-      id: 3,
+      id: 4,
       at: '1970-01-01T00:00:01.000Z',
       purpose: 'run',
       run_id: 'r2',
@@ -84,7 +84,7 @@ describe('the event stream', () => {
 
   test('the event stream waits until a lagging node reaches the requested event id', async () => {
     await using rest = await startRest();
-    const ahead = await EventClient.of(rest, '?after=3');
+    const ahead = await EventClient.of(rest, '?after=4');
     queue(rest.backend, 'r1', 'r2', 'r3');
     assert.deepEqual(await ahead.receives(1), ['r3']);
   });
@@ -95,7 +95,7 @@ describe('the event stream', () => {
     queue(rest.backend, ...ids);
     const late = await EventClient.of(rest, '?after=1&type=run-ended');
     await late.receives(1);
-    assert.deepEqual(late.events, [{ type: 'events-missed', id: 6, at: null, after: 1 }]);
+    assert.deepEqual(late.events, [{ type: 'events-missed', id: 7, at: null, after: 1 }]);
   });
 
   test('the event stream refuses invalid parameters', async () => {
@@ -168,7 +168,7 @@ test("an idle event stream gets heartbeats that move the client's resume positio
   queue(backend, 'r1');
   await settled();
   await clock.pass(HEARTBEAT_MS + 100);
-  assert.equal((await next).value, ':\nid: 2\n\n');
+  assert.equal((await next).value, ':\nid: 3\n\n');
   const last = stream.next();
   controller.abort();
   assert.equal((await last).done, true);
@@ -212,7 +212,7 @@ test('the event stream does not wait forever for an event id that comes from a d
   };
   assert.equal(await received(), ':\nid: 99\n\n');
   stale = 200;
-  assert.equal(await received(), 'id: 2\ndata: {"type":"events-missed","id":2,"at":null,"after":99}\n\n');
+  assert.equal(await received(), 'id: 3\ndata: {"type":"events-missed","id":3,"at":null,"after":99}\n\n');
   queue(backend, 'r2');
   assert.match(await received(), /"run_id":"r2"/);
 });

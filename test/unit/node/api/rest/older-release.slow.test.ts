@@ -8,8 +8,6 @@ import { duplexPair } from 'node:stream';
 import { test } from 'node:test';
 import { startFollower, startRest } from './harness.ts';
 
-const RELEASED_CLI = { accept: 'application/json, */*;q=0.5' };
-
 /** Starts a follower whose master refuses every request with this status and message. */
 async function followerOf(status: number, message: string) {
   const master = createServer((_request, response) => {
@@ -59,12 +57,11 @@ test('a request key that only an older master rejects gives 409, but a misspelt 
   }
 });
 
-test("a follower relays the master's 404 for a missing object, and for routes that the CLI uses to detect old masters", async () => {
+test("a follower relays the master's 404 for a missing object, but not for a route that an old master lacks", async () => {
   await using master = await startRest();
   await using follower = await startFollower(master);
   for (const path of ['/triggers/missing', '/from-the-future'])
     assert.equal((await follower.call('GET', path)).status, 404);
   await using ofOlder = await followerOf(404, 'there is nothing at GET /functions/f');
-  assert.equal((await ofOlder.call('GET', '/functions/f', undefined, RELEASED_CLI)).status, 404);
   assert.equal((await ofOlder.call('GET', '/functions/f')).status, 409);
 });
