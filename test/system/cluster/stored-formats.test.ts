@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import { copyFileSync, existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -105,6 +106,8 @@ for (const name of ['108c8d9', '529fe7c9-backup'])
     const restored = `${fixture.dataDir}-restored`;
     const backup = join(fixture.dataDir, 'backup');
     execFileSync(process.execPath, [BUNDLE, 'restore', backup, '--data-dir', restored]);
+    const key = join(fixture.dataDir, 'cluster-key');
+    if (existsSync(key)) copyFileSync(key, join(restored, 'cluster-key.saved'));
     await using node = await startAny(BUNDLE, restored, ['--listen', fixture.listen]);
     await assertServes(node, fixture);
   });

@@ -132,6 +132,7 @@ test('no call fails in a deploy, a rollback, a graceful stop, a drain or the los
   await underLoad(nodes, call, async () => {
     await api.ok('POST', `/cluster/workers/${drained.id}/drain`, { drained: true });
     await cluster.time.until('another host', async () => (await host()) !== drained);
+    await cluster.time.until('the end of the overlap', async () => (await instancesOf(api)).length === 1);
   });
   await api.ok('POST', `/cluster/workers/${drained.id}/drain`, { drained: false });
 

@@ -242,7 +242,7 @@ test('an invalid request to submit a run is refused', async () => {
   assert.equal((await rest.call('POST', '/submit', { function_name: 'f' })).status, 404);
 });
 
-test('only the original Fsched's routes accept unknown request keys with a warning', async () => {
+test("only the original Fsched's routes accept unknown request keys with a warning", async () => {
   await using rest = await startRest();
   const { status, json, headers } = await rest.call('POST', '/submit?wate=1', { function_name: 'f', 色: 1 });
   assert.equal(status, 202);
