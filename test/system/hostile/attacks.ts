@@ -134,11 +134,11 @@ function forgedOrders({ nodes, runId, taskId, attacker }: AttackTarget): Promise
   const fence = { runId, attempt: 1, term: 1 };
   const report = { ...fence, state: 'failed', result: null, error: 'a lie', atMs: 1 };
   const requests = [
-    { type: 'dispatch', dispatch },
-    { type: 'dispatch', dispatch: { ...dispatch, term: ABSURD } },
-    { type: 'cancel', runId, attempt: 1 },
-    { type: 'held' },
-    { type: 'output', runId, attempt: 1, stream: 'stdout', offset: 0 },
+    { type: 'dispatch', dispatch, masterTerm: 1 },
+    { type: 'dispatch', dispatch: { ...dispatch, term: ABSURD }, masterTerm: ABSURD },
+    { type: 'cancel', runId, attempt: 1, masterTerm: 1 },
+    { type: 'held', masterTerm: 1 },
+    { type: 'output', runId, attempt: 1, stream: 'stdout', offset: 0, masterTerm: 1 },
     { type: 'started', ...fence, atMs: 1 },
     { type: 'report', report },
   ];

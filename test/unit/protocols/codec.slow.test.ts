@@ -50,10 +50,10 @@ const MESSAGES: Readonly<Record<string, TSchema>> = {
 const MUTATIONS = IS_THOROUGH ? 10_000 : 1000;
 
 test('a message with too many values is refused, even under an unknown key', () => {
-  const message = { type: 'held', unknown: Array.from({ length: 250_000 }, () => ({})) };
+  const message = { type: 'held', masterTerm: 1, unknown: Array.from({ length: 250_000 }, () => ({})) };
   assert.throws(() => decode(ControlRequest, encodeCbor(message)), { code: 'MALFORMED' });
   const fewer = { ...message, unknown: message.unknown.slice(0, 1000) };
-  assert.deepEqual(decode(ControlRequest, encodeCbor(fewer)), { type: 'held' });
+  assert.deepEqual(decode(ControlRequest, encodeCbor(fewer)), { type: 'held', masterTerm: 1 });
 });
 
 for (const [name, schema] of Object.entries(MESSAGES)) {
