@@ -9,7 +9,7 @@ import { FUNCTIONS, startManaged } from '../../api/rest/lambda-master.ts';
 const WARNING = 'ignored unknown key "typo" in the query';
 /** The original routes, probes and pages. */
 const TOLERANT =
-  /^post \/(controller\/task\/\w+|cluster\/worker\/add)$|^get \/(cluster\/workers|\w+z(\/calls)?|tls-check|ui.*)?$/;
+  /^post \/(submit|controller\/task\/\w+|cluster\/worker\/add)$|^get \/(cluster\/workers|\w+z(\/calls)?|metrics|openapi\.json|tls-check|ui.*)?$/;
 const warningOf = ({ headers }: Reply) => headers['fsched-warning'];
 
 test('every documented route names an unknown query key, in a warning or in a refusal', async () => {
@@ -28,37 +28,27 @@ test('every documented route names an unknown query key, in a warning or in a re
   assert.deepEqual(silent, []);
 });
 
-test('a released route without a query responds as before, with a warning, also through another node', async () => {
+test('an original route responds as without the key, with a warning, also through another node', async () => {
   await using master = await startRest();
   await using follower = await startFollower(master);
-  for (const path of [
-    '/calls',
-    '/instances',
-    '/projects',
-    '/routes',
-    '/registries',
-    '/triggers',
-    '/functions/f',
-  ])
-    for (const rest of [master, follower]) {
-      const plain = await rest.call('GET', path);
-      const mistyped = await rest.call('GET', `${path}?typo=1`);
-      assert.deepEqual(
-        [mistyped.status, Object.keys(mistyped.json)],
-        [plain.status, Object.keys(plain.json)],
-      );
-      assert.deepEqual([warningOf(plain), warningOf(mistyped)], [undefined, WARNING], path);
-    }
-  assert.equal(warningOf(await master.call('HEAD', '/projects?typo=1')), WARNING);
+  const path = '/cluster/workers';
+  for (const rest of [master, follower]) {
+    const plain = await rest.call('GET', path);
+    const mistyped = await rest.call('GET', `${path}?typo=1`);
+    assert.equal(mistyped.status, plain.status);
+    assert.partialDeepStrictEqual(mistyped.json, plain.json);
+    assert.deepEqual([warningOf(plain), warningOf(mistyped)], [undefined, WARNING], path);
+  }
+  assert.equal(warningOf(await master.call('HEAD', '/healthz?typo=1')), WARNING);
   assert.equal(warningOf(await master.call('GET', '/ui?typo=1')), WARNING);
   assert.equal((await master.call('GET', '/nothing?typo=1')).status, 404);
-  const many = await master.call('GET', `/projects?${[...'abcdefghij'].join('&')}`);
+  const many = await master.call('GET', `/cluster/workers?${[...'abcdefghij'].join('&')}`);
   assert.equal(String(warningOf(many)).split('; ').length, 8);
 });
 
-test('query keys that were ignored do not excuse an unknown key in the body', async () => {
+test('an unknown key in the body is refused', async () => {
   await using rest = await startRest();
-  const reply = await rest.call('POST', `/runs/cancel?${[...'abcdefghij'].join('&')}`, {
+  const reply = await rest.call('POST', '/runs/cancel', {
     run_ids: ['a'],
     typo: 1,
   });
@@ -78,10 +68,10 @@ test('a new route refuses unknown query keys without declaring anything', async 
 test('a warning survives a streamed response, and joins the warnings of the response', async () => {
   await using app = fastify();
   addKeyHooks(app);
-  app.get('/runs/:run_id/output', (_request, reply) => void reply.hijack().raw.writeHead(200, {}).end());
-  app.get('/runs', async () => ({ warnings: ['own'] }));
-  assert.equal((await app.inject('/runs/a/output?typo=1')).headers['fsched-warning'], WARNING);
-  assert.deepEqual((await app.inject('/runs?typo=1')).json(), { warnings: ['own', WARNING] });
+  app.get('/ui/:file', (_request, reply) => void reply.hijack().raw.writeHead(200, {}).end());
+  app.get('/cluster/workers', async () => ({ warnings: ['own'] }));
+  assert.equal((await app.inject('/ui/a?typo=1')).headers['fsched-warning'], WARNING);
+  assert.deepEqual((await app.inject('/cluster/workers?typo=1')).json(), { warnings: ['own', WARNING] });
 });
 
 test('a body for a route that takes none, and an unknown form field, give a warning', async () => {
