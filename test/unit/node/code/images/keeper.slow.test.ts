@@ -229,6 +229,7 @@ test('a backup names the versions whose layers it lacks', async () => {
   bench.add('whole', whole);
   bench.add('partial', { ...image, stored: [OWN_ARCHITECTURE] });
   bench.add('archive', archive);
+  bench.apply({ type: 'tenant-put', tenant: { name: 'team', weight: 1, limits: NO_LIMITS, createdAtMs: 1 } });
   bench.add('unstored', image, 'team');
   const files = new Set([TASK, ...storedLayers(whole)].map(({ sha256 }) => sha256));
   assert.deepEqual(missingImages(stateStore.tasks(), files), {
