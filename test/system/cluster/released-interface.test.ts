@@ -24,6 +24,7 @@ const REMOVED = [
   /^fsched (members|workers)\b/,
   /--runtime-revision|(body|settings)\S*\.runtime_revision/,
   /^metric fsched_info\b/,
+  /\.state=releasing$|\.reason=not_stored$|^inspect\..*capacity\.keeps[A-Z]\w+$/,
   /^fsched (alias|routes|project) \w+ --yes$/,
 ];
 

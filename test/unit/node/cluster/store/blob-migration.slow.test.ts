@@ -33,16 +33,14 @@ test('blobs migrate to a bucket only once all voters are configured for that buc
   assert.deepEqual(copies(), [1, 1, 1, 1, 1, 1]);
 });
 
-test('blobs stay on the voters, with a warning, if a member is too old or the bucket is unusable', async (t) => {
-  for (const level of [3, 4]) {
-    const { master, options, remote, isSettledOn, until, store } = await setUp(t, level);
-    options.blobStore = URL;
-    remote.isDown = level === 4;
-    const service = master(1);
-    await until(() => service.healthWarning);
-    assert.match(service.healthWarning ?? '', level === 3 ? /level 4/ : /connection refused/);
-    assert.ok(isSettledOn(QUORUM) && (await service.persist(await store('new'))).ok);
-  }
+test('blobs stay on the voters, with a warning, if the bucket is unusable', async (t) => {
+  const { master, options, remote, isSettledOn, until, store } = await setUp(t);
+  options.blobStore = URL;
+  remote.isDown = true;
+  const service = master(1);
+  await until(() => service.healthWarning);
+  assert.match(service.healthWarning ?? '', /connection refused/);
+  assert.ok(isSettledOn(QUORUM) && (await service.persist(await store('new'))).ok);
 });
 
 test('a new master resumes a stalled migration without copying a blob twice', async (t) => {
