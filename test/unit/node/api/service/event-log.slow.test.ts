@@ -15,9 +15,9 @@ import {
   assignment,
   candidate,
   EXPIRE,
+  earliestState,
   finish,
   spec,
-  stateWithTask,
   TASK,
 } from '../../cluster/state/fixtures.ts';
 
@@ -36,7 +36,7 @@ function allOf(log: EventLog, after = 0, filter = ALL): ClusterEvent[] {
 }
 
 function setUp(options: ConstructorParameters<typeof EventLog>[0] = {}) {
-  const { stateStore, apply } = stateWithTask();
+  const { stateStore, apply } = earliestState();
   const log = new EventLog(options, { stateStore });
   const tell = (...commands: readonly Command[]): readonly ClusterEvent[] => {
     const { last } = log;

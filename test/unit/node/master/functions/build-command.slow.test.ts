@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { storedBytes } from '../../../../../node/master/access/storage-quota.ts';
 import { canRun } from '../../../../../node/master/scheduler/filters/platform.ts';
 import { secretVariable } from '../../../../../protocols/schema/secret.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { NO_RULES } from '../../../../support/no-rules.ts';
 import { setUpStages } from './stages-fixture.ts';
 
@@ -18,13 +19,14 @@ test('the built tree is the code of the version, which also retains its source',
   const { sha256, deployment } = live();
   assert.equal(stateStore.run(runs[0]?.id ?? '')?.result?.files?.[0]?.sha256, sha256);
   assert.deepEqual([runs[0]?.command, deployment?.handler?.file], [SERVER.build, 'server']);
-  assert.deepEqual([deployment?.built?.system, deployment?.revision, said()], ['x86_64-glibc2.36', 3, '']);
+  assert.deepEqual([deployment?.built?.system, deployment?.revision, said()], ['x86_64-glibc2.36', 4, '']);
   assert.deepEqual(stateStore.files.all(), []);
   assert.equal(storedBytes(stateStore, 'default') - before, 7 + 3);
 });
 
 test('only a change of the source, the command or the variables builds again', async (t) => {
-  const { deploy } = setUpStages(t);
+  const { deploy, apply } = setUpStages(t);
+  apply(putTenant('other'));
   await deploy(GO, SERVER);
   assert.deepEqual(await deploy(GO, SERVER), [1]);
   assert.deepEqual(await deploy({ ...GO, 'fsched.json': '{"cpus": 2}', Procfile: '' }, SERVER), [2]);
@@ -188,7 +190,8 @@ test('other resolved dependencies, or another platform, build again', async (t) 
 });
 
 test('a retained build serves only its tenant, and outlasts the deployment of another function', async (t) => {
-  const { deploy } = setUpStages(t);
+  const { deploy, apply } = setUpStages(t);
+  apply(putTenant('other'));
   const broken = { ...SERVER, ...BROKEN };
   assert.deepEqual(await deploy(GO, broken), ['UNPROCESSABLE', 'build']);
   assert.deepEqual(await deploy(GO, broken, { tenant: 'other' }), ['UNPROCESSABLE', 'build']);
@@ -226,7 +229,8 @@ test('code that one platform has built is not built again when a node of another
 });
 
 test("every stage runs as the function's tenant, and the default tenant is not stored", async (t) => {
-  const { deploy, script, runs, live } = setUpStages(t);
+  const { deploy, script, runs, live, apply } = setUpStages(t);
+  apply(putTenant('acme'));
   script.built = PYTHON;
   const tenants = () => runs.splice(0).map(({ tenant }) => tenant);
   await deploy(PYTHON, { build: 'x', release: 'r' }, { tenant: 'acme' });

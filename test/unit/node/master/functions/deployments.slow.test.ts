@@ -2,12 +2,14 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { NodeFitness } from '../../../../../node/master/scheduler/filters/platform.ts';
 import { profileOf } from '../../../../support/builders/entities.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { spec, TASK } from '../../cluster/state/fixtures.ts';
 import { setUp } from './deploy-fixture.ts';
 
 test('dependencies are installed once per tenant, lock file and platform', async (t) => {
-  const { complete, stateStore } = setUp(t);
+  const { complete, stateStore, apply } = setUp(t);
+  apply(putTenant('other'));
   assert.deepEqual(await complete('numpy'), ['1 installed', 'resolve', 'install']);
   assert.deepEqual(await complete('numpy'), ['2 reused']);
   assert.deepEqual(await complete('numpy>=1'), ['3 reused', 'resolve']);
@@ -40,10 +42,10 @@ test('warnings about a dependency declaration come with every deployment, even w
 test('a function whose only dependency is the AWS SDK deploys with a warning if the SDK build fails', async (t) => {
   const { deploy, build, answers } = setUp(t);
   const files = { 'lib.py': 'import boto3' };
-  assert.equal(await deploy('', { files }), '1 none');
   const failing = deploy('', { files });
   await build(null);
-  assert.equal(await failing, '2 none');
+  assert.equal(await failing, '1 none');
+  assert.equal(answers.length, 1);
   for (const { warnings } of answers) assert.match(warnings.join(), /AWS SDK/);
 });
 
@@ -88,19 +90,17 @@ test('a new platform gets dependencies from the same lock file, and runs wait on
   assert.deepEqual([[...fitness.unfitFor(step)], [...fitness.unfitFor(run)]], [['a'], []]);
 });
 
-test('a function URL needs feature level 3, a handler and a name that fits a host name', async (t) => {
+test('a function URL needs a handler and a name that fits a host name', async (t) => {
   const { deploy } = setUp(t);
   const withUrl = (more = {}) => deploy('', { config: { url: 'public', ...more } });
-  assert.equal(await withUrl(), 'CONFLICT');
   assert.equal(await withUrl({ name: 'a.b' }), 'BAD_REQUEST');
   assert.equal(await withUrl({ command: 'cat app.py' }), 'BAD_REQUEST');
   assert.equal(await withUrl(), '1 none');
 });
 
-test('a slowdown target needs feature level 4, and is stored with the version', async (t) => {
+test('a slowdown target is stored with the version', async (t) => {
   const { deploy, stateStore } = setUp(t);
   const config = { max_slowdown: 1.1 };
-  assert.equal(await deploy('', { config }), 'CONFLICT');
   assert.equal(await deploy('', { config }), '1 none');
   assert.equal(stateStore.taskNamed('f', 'default')?.settings?.maxSlowdown, 1.1);
 });
