@@ -1,3 +1,4 @@
+/** Static properties of each profiler, which the master can read without running the profiler. Pure. */
 import type { ProfilerName } from '../../protocols/schema/task.ts';
 
 interface Traits {

@@ -1,3 +1,8 @@
+/**
+ * Waits for a change to reach other nodes. Every node resolves names and tokens from its own copy of the state. A
+ * deploy, a deletion or a change of a token therefore responds only when the reachable members and their gateways have
+ * applied it, so that the client's next call sees it at any node.
+ */
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { Consensus } from '../../cluster/consensus/types.ts';

@@ -1,3 +1,7 @@
+/**
+ * The scaling and queueing rules of a function. The master and each node derive these rules from their own copy of the
+ * cluster state. Pure.
+ */
 import { DEFAULT_SCALING, type Scaling } from '../../../protocols/schema/function.ts';
 import type { Call } from '../../../protocols/schema/invocation.ts';
 import type { Task } from '../../../protocols/schema/task.ts';

@@ -1,3 +1,8 @@
+/**
+ * Rewinds the times in the state that only ever advance, once they lie in the future: how far a schedule is settled,
+ * the day of a usage account, and how far a block is charged. A master whose clock was ahead leaves such times behind,
+ * and they would stop the schedule, the daily quota and the charging until the clock had caught up.
+ */
 import { STEP_MS } from '../../base/lib/guarded-clock.ts';
 import { PeriodicService } from '../../base/lib/periodic.ts';
 import { type Clock, type Logger, systemMs } from '../../base/lib/ports.ts';

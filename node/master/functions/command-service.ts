@@ -1,3 +1,7 @@
+/**
+ * Runs release, one-off and scheduled commands. Each is a run that executes an argument vector in the environment of a
+ * version. Unlike other runs, it is never started twice: if its node fails, it ends as `lost`.
+ */
 import { MAX_COMMAND_BYTES } from '../../../protocols/schema/fields.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';

@@ -1,3 +1,12 @@
+/**
+ * Copies the layers of registry images into the blob store, which replicates them, backs them up and collects them. A
+ * deployment stores its layers before its version goes live. A periodic check stores the rest: versions from before
+ * layers were stored, versions that were deployed without verification, and the variant for an architecture that
+ * joined later.
+ *
+ * The blob store is shared by all tenants, and a manifest can name any digest. A variant is therefore marked as stored
+ * only if its owner has obtained every layer from a registry. That a blob exists proves nothing.
+ */
 import {
   type Image,
   type ImageVariant,

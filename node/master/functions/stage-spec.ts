@@ -1,3 +1,4 @@
+/** The fields that build steps, release commands and one-off commands have in common as runs. */
 import { placeholderSpec, type RunSpec } from '../../../protocols/schema/run.ts';
 import { MAX_PRIORITY } from '../../../protocols/schema/run-options.ts';
 import type { Task } from '../../../protocols/schema/task.ts';

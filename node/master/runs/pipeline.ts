@@ -1,3 +1,12 @@
+/**
+ * Pipelined dispatch. When a short run finds no free CPU, it is assigned to a lane: the reservation of another run
+ * with the same task and needs. The node passes that reservation from one run to the next without waiting for a
+ * commit. A lane holds its CPU, memory and ways once, from the proposal of its first run until the log shows that its
+ * last run has left the lane.
+ *
+ * Lanes are filled in queue order. A run that cannot join a lane closes every lane whose capacity it could use, so
+ * those lanes drain and the normal planner decides again. That preserves fair share and priorities.
+ */
 import { type Run, urgentByMs } from '../../../protocols/schema/run.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';

@@ -1,3 +1,7 @@
+/**
+ * Checks all volumes regularly, so that health knows their condition while nobody calls their functions. It commits
+ * the marks of volumes whose files have changed, and otherwise nothing.
+ */
 import type { Problem } from '../../../protocols/schema/problem.ts';
 import { MAX_CHECKED_VOLUMES, type Volume, type VolumeReport } from '../../../protocols/schema/volume.ts';
 import { PeriodicService } from '../../base/lib/periodic.ts';

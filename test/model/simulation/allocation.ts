@@ -47,8 +47,6 @@ const WORKERS: readonly Worker[] = [
     domains: [domainOf({ id: 3, cpus: cpus(8), ways: 20, freeWays: 16, wayBytes: 1, minWays: 2 })],
   },
 ];
-const MEMBERS_PER_WAY = 4;
-const POOL_MEMBERS = 16;
 const TASK = 'task';
 const MAX_ACTIVE = 40;
 /** The starvation threshold. In this workload, time is counted in commands and not in milliseconds. */
@@ -261,17 +259,13 @@ function checkAllocations(active: readonly Run[]): void {
           'no run beyond a domain',
           `${ways.join(' + ')} ways on ${where}, which lends ${minWays} to ${lendable}`,
         );
-      const sharing = here.filter(({ spec }) => spec.sensitive === false).length;
-      const own = here.reduce(
+      // Cache-insensitive runs own no ways: their pool yields to a run that needs them.
+      const owned = here.reduce(
         (sum, { spec, assignment }) => sum + (spec.sensitive === false ? 0 : (assignment?.ways ?? 0)),
         0,
       );
-      const allocated = own + (sharing === 0 ? 0 : Math.max(minWays, Math.ceil(sharing / MEMBERS_PER_WAY)));
-      if (allocated > lendable || sharing > POOL_MEMBERS)
-        throw new Violation(
-          'no way is lent twice',
-          `${allocated} of ${lendable} ways of ${where}, ${sharing} runs share`,
-        );
+      if (owned > lendable)
+        throw new Violation('no way is lent twice', `${owned} of ${lendable} ways of ${where}`);
       if (here.length > most)
         throw new Violation('no CPU is lent twice', `${here.length} of ${most} of ${where}`);
       if (here.length > 1 && here.some(({ spec }) => spec.measure != null))

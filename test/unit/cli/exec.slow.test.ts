@@ -15,11 +15,14 @@ const aRun = (state: string, more = {}) => ({
   ...more,
 });
 
+const framed = (text: string) =>
+  `${JSON.stringify({ type: 'data', attempt: 1, offset: 0, base64: btoa(text) })}\n{"type":"end"}\n`;
+
 async function exec(t: TestContext, run: () => object, flags = '', answers = {}) {
   const { exitCode, stdout, stderr, sent } = await runCommand(t, registerExec, `exec f ${flags}-- ls -l`, {
     'POST /functions/f/exec': [202, { run_id: 'r' }],
     'GET /runs/r': () => [200, run()],
-    'GET /runs/r/output': [200, 'out\n'],
+    'GET /runs/r/output': [200, framed('out\n')],
     ...answers,
   });
   return { exitCode, stdout, stderr, sent };
@@ -71,7 +74,7 @@ test('an interrupt cancels the command, and exec waits for what it prints in its
     };
     const { sent, ...ended } = await exec(t, poll, '', {
       'POST /runs/cancel': [200, {}],
-      'GET /runs/r/output': () => [200, polls < 3 ? 'out' : 'out, bye'],
+      'GET /runs/r/output': () => [200, framed(polls < 3 ? 'out' : 'out, bye')],
     });
     assert.deepEqual(ended, { exitCode, stdout: 'out, bye', stderr: 'out, bye' });
     assert.deepEqual(

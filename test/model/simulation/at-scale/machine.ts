@@ -136,7 +136,7 @@ export class Machine {
       atMs: this.nowMs(),
       cpus: CPUS,
       domains: [domainOf({ ...domain, wayBytes: WAY_BYTES })],
-      reclaimsAllWays: true,
+      enforcement: 'enforced',
       runs: lies ? [] : [...this.#attempts.values()].map(({ dispatch }) => share(dispatch)),
     });
   }

@@ -35,11 +35,9 @@ class Domain {
     },
   );
   readonly #cpus: number;
-  readonly #abilities: { readonly reclaimsAllWays?: true };
   readonly running = new Map<string, { readonly spec: RunSpec; readonly holder: Holder }>();
 
-  constructor(cpus = 8, { isOlder = false } = {}) {
-    this.#abilities = isOlder ? {} : { reclaimsAllWays: true };
+  constructor(cpus = 8) {
     this.#cpus = cpus;
   }
 
@@ -47,7 +45,7 @@ class Domain {
     const ids = Array.from({ length: this.#cpus }, (_, i) => i);
     const domains = [domainOf({ id: 0, ways: WAYS, freeWays: WAYS, cpus: ids })];
     const lent = new AllocatedWays([...this.running.values()].map(({ holder }) => holder));
-    return new Offers(offersOf([noticeOf('n1', { domains, ...this.#abilities })], [lent]));
+    return new Offers(offersOf([noticeOf('n1', { domains })], [lent]));
   }
 
   /** @returns the ways granted to each run that starts, by id */

@@ -61,6 +61,10 @@ function setUp(changes: Partial<Schedule> = {}, since = '2025-01-31T12:00:30Z') 
     return master;
   };
   const schedule = scheduleOf('nightly', { createdAtMs: clock.nowMs(), ...changes });
+  if (changes.tenant !== undefined) {
+    apply(putTenant(changes.tenant));
+    apply({ type: 'task-create', task: { ...TASK, id: changes.tenant, tenant: changes.tenant } });
+  }
   apply({ type: 'schedule-put', schedule });
   const now = () => stateStore.schedules.get(schedule.id);
   /** The hour and minute of each due time that has a run. */

@@ -57,10 +57,9 @@ test('a schedule reports its next due time, except while it is paused', async ()
   );
 });
 
-test('schedule run options need feature level 3, and a repeated request with other options conflicts', async () => {
+test('a schedule keeps its run options, and a repeated request with other options conflicts', async () => {
   const { create } = setUp();
   const withLabel = (label: string) => create({ options: { requires: [label] } });
-  assert.equal(refusal(await withLabel('gpu'))?.code, 'CONFLICT');
   assert.deepEqual(unwrap(await withLabel('gpu')).schedule.options, { requires: ['gpu'] });
   unwrap(await withLabel('gpu'));
   assert.equal(refusal(await withLabel('ssd'))?.code, 'CONFLICT');
@@ -111,24 +110,19 @@ test('the number of schedules is limited, and an unknown schedule is not found',
     assert.equal(refusal(answer)?.code, 'NOT_FOUND');
 });
 
-test('two tenants can use the same schedule name only from the tenantNames feature level on', async () => {
+test('two tenants can use the same schedule name', async () => {
   const { create, apply } = setUp();
+  apply(putTenant('red'));
   apply({ type: 'task-create', task: { ...TASK, id: 'red', tenant: 'red' } });
   const { schedule } = unwrap(await create({ tenant: 'red' }));
-  assert.equal(schedule.tenantScoped, undefined);
-  assert.match(refusal(await create())?.message ?? '', /nightly.*level 2\b/);
   assert.notEqual(unwrap(await create()).schedule.id, schedule.id);
   assert.equal(unwrap(await create({ tenant: 'red' })).schedule.id, schedule.id);
 });
 
-test("a schedule's time limit and rate expression need feature level 4, and 16 KiB of parameters fit", async () => {
+test('a schedule can have a time limit, a rate expression and 16 KiB of parameters', async () => {
   const { create } = setUp();
-  const requests = [
-    { name: 'a', timeLimitMs: 5000 },
-    { name: 'b', cron: 'rate(5 minutes)' },
-  ];
-  for (const request of requests) assert.equal(refusal(await create(request))?.code, 'CONFLICT');
-  for (const request of requests) assert.equal(unwrap(await create(request)).schedule.tenantScoped, true);
+  assert.equal(unwrap(await create({ name: 'a', timeLimitMs: 5000 })).schedule.timeLimitMs, 5000);
+  assert.equal(unwrap(await create({ name: 'b', cron: 'rate(5 minutes)' })).schedule.cron, 'rate(5 minutes)');
   unwrap(await create({ parameters: JSON.stringify('x'.repeat(16 * 1024 - 2)) }));
 });
 
