@@ -236,8 +236,8 @@ export class ProcessLoan implements Loan, ProcessBorrower {
       process.resident?.observed?.noteWork(this.#deps.domains.workload, inputSize, true);
   }
 
-  noteBusy(): void {
-    this.#options.process.noteBusy();
+  noteBusy(isBusy: boolean): void {
+    this.#options.process.noteBusy(isBusy);
   }
 
   kill(fault: Fault): void {

@@ -97,7 +97,7 @@ export interface Loan {
   wake(): void;
   readonly isParked: boolean;
   /** See `HandlerProcess.noteBusy`. */
-  noteBusy(): void;
+  noteBusy(isBusy: boolean): void;
   kill(fault: Fault): void;
   /**
    * Ends the loan. Call this once. An `unusable` process is retired.

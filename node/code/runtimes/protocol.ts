@@ -19,7 +19,8 @@
  *                             node kills it when its calls have ended.
  *     ID retire 0             The same, and the handler has not seen this call, so another instance takes it. A web
  *                             server's bridge sends it when a server that has taken a request no longer listens.
- *     - busy 0                The process has work outside any call. Fetch handlers repeat this for `waitUntil`.
+ *     - busy 0                The process has work outside any call, which Fetch handlers have passed to `waitUntil`.
+ *     - idle 0                That work has ended.
  *
  * A call with the variable FSCHED_STREAM may be answered by `head`, any number of `data` and `end`, before its `value`
  * or `exception`. After `head`, the runtime gets `ID ack BYTES 0` as the client takes data (protocols/stream/flow.ts),
@@ -53,6 +54,7 @@ const BODY_LIMITS = {
   ready: 0,
   retire: 0,
   busy: 0,
+  idle: 0,
   value: MAX_VALUE_BYTES,
   exception: 256 * 1024,
   stdout: 64 * 1024,

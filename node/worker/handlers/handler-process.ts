@@ -144,7 +144,7 @@ export class HandlerProcess {
         this.#settle();
       },
       onRetire: () => this.retire(),
-      onBusy: () => this.noteBusy(),
+      onBusy: (isBusy) => this.noteBusy(isBusy),
       onExecuting: (change) => this.#countExecuting(change),
       hasOtherWork: () => isServer(workload.process) && this.#uses.call > 1,
       onFault: (fault) => this.kill(fault),
@@ -325,9 +325,13 @@ export class HandlerProcess {
     };
   }
 
-  /** The process has said that it has background work. Meanwhile it is not frozen. */
-  noteBusy(): void {
-    this.#rest.noteBusy();
+  /** The process has said whether it has background work. While it has, it is not frozen. */
+  noteBusy(isBusy: boolean): void {
+    const wasBusy = this.isBusy;
+    this.#rest.noteBusy(isBusy);
+    if (!wasBusy || isBusy) return;
+    this.#rest.end();
+    this.#settle();
   }
 
   /** Freezes the process at once, and moves its memory to swap. Precondition: `mayPageOut`. See `Paging.pageOut`. */

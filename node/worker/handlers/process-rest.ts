@@ -5,9 +5,6 @@ import type { Frozen, ResidentProcess } from '../process/process-port.ts';
 import type { Workload } from '../workload.ts';
 import { AFTER_RESPONSE_MS, watchAfterResponse } from './after-response.ts';
 
-/** How long a report of background work counts. The process repeats it three times as often. */
-const BUSY_MS = 1500;
-
 /** See `HandlerProcess`. */
 interface Process {
   readonly workload: Workload;
@@ -30,7 +27,7 @@ export class ProcessRest {
   readonly #deps: RestDependencies;
   #endBackground: Cancel | undefined;
   #endFinishing: Cancel | undefined;
-  #busyAtMs = Number.NEGATIVE_INFINITY;
+  #isBusy = false;
 
   constructor(process: Process, dependencies: RestDependencies) {
     this.#process = process;
@@ -41,22 +38,24 @@ export class ProcessRest {
     const { process } = this.#process.workload;
     if (!isServer(process) || process.deployment?.handler?.site || this.#process.session.served === 0)
       return 0;
-    return (
-      Math.max(this.#process.usedAtMs, this.#busyAtMs) + AFTER_RESPONSE_MS - this.#deps.clock.monotonicMs()
-    );
+    return Math.max(this.#process.usedAtMs + AFTER_RESPONSE_MS - this.#deps.clock.monotonicMs(), this.busyMs);
   }
 
-  /** How much longer the process is known to have background work. It is not positive if it has none. */
+  /**
+   * How much longer the process may go on with background work. It is not positive if it has none. Its report is
+   * untrusted, so it counts only for the function's time limit after the last response.
+   */
   get busyMs(): number {
-    return this.#busyAtMs + BUSY_MS - this.#deps.clock.monotonicMs();
+    if (!this.#isBusy) return 0;
+    const { workload, usedAtMs, isUnused } = this.#process;
+    return workload.policy.timeLimitMs - (isUnused ? this.#deps.clock.monotonicMs() - usedAtMs : 0);
   }
 
-  /** The report is untrusted, so it counts only for the function's time limit after the last response. */
-  noteBusy(): void {
-    const { workload, usedAtMs, isUnused } = this.#process;
-    const nowMs = this.#deps.clock.monotonicMs();
-    const isInTime = !isUnused || nowMs < usedAtMs + workload.policy.timeLimitMs;
-    if (isInTime && workload.process.deployment?.handler?.fetch !== undefined) this.#busyAtMs = nowMs;
+  /**
+   * A report holds until the next one, because a process that computes or gets no CPU time could not repeat it.
+   */
+  noteBusy(isBusy: boolean): void {
+    this.#isBusy = isBusy && this.#process.workload.process.deployment?.handler?.fetch !== undefined;
   }
 
   /** A process that is not frozen has background work, which gives way to calls and counts for its tenant's share. */

@@ -40,7 +40,7 @@ export interface Exchange extends Call {
 interface SessionEvents {
   onReady(): void;
   onRetire(): void;
-  onBusy?(): void;
+  onBusy?(isBusy: boolean): void;
   /** Called when a call has been written to the process (1), or its response has arrived (-1). */
   onExecuting?(change: 1 | -1): void;
   /** Called on a fault for which the process must be killed. */
@@ -206,7 +206,7 @@ export class Session implements ProcessListener {
 
   #handle({ id, kind, body, response }: Frame): Outcome<void, string> {
     const call = this.#calls.get(id);
-    if (kind === 'busy') this.#events.onBusy?.();
+    if (kind === 'busy' || kind === 'idle') this.#events.onBusy?.(kind === 'busy');
     else if (kind === 'retire') {
       this.#events.onRetire();
       if (this.#offsets.delete(id)) this.#events.onExecuting?.(-1);

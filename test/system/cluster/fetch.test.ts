@@ -108,6 +108,8 @@ describe('Fetch handlers', { concurrency: 3 }, () => {
       'mail.js': `export default { fetch(request, env, context) {
         const ms = Number(new URL(request.url).pathname.slice(1));
         context.waitUntil(new Promise((go) => setTimeout(go, ms)).then(() => fetch(env.SINK + '/' + ms)));
+        // The process is silent for a while, as it is when it computes or gets no CPU time.
+        if (ms > 60_000) setTimeout(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 4000), 500);
         return new Response('queued');
       } }`,
     });

@@ -37,7 +37,7 @@ export class BorrowedProcess extends Borrowed implements CallProcess {
       {
         onReady: () => undefined,
         onRetire: () => this.retire(),
-        onBusy: () => send({ type: 'busy', loan: this.loan }),
+        onBusy: (isBusy) => send({ type: 'busy', loan: this.loan, isBusy }),
         onFault: (fault) => {
           send({ type: 'fault', loan: this.loan, fault });
           this.retire();

@@ -31,7 +31,7 @@ export class Lender {
     else if (open === undefined) return;
     else if (message.type === 'fault') open.loan.kill(message.fault);
     else if (message.type === 'parked') open.loan.park(message.unusedMs);
-    else if (message.type === 'busy') open.loan.noteBusy();
+    else if (message.type === 'busy') open.loan.noteBusy(message.isBusy);
     else if (message.type === 'woken') open.loan.wake();
     else if (message.type === 'report') {
       open.loan.report(message.use);

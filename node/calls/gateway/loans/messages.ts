@@ -42,7 +42,7 @@ export type ToLender = { readonly loan: number } & (
   | { readonly type: 'parked'; readonly unusedMs: number }
   | { readonly type: 'woken' }
   /** The process has said that it has work outside any call. */
-  | { readonly type: 'busy' }
+  | { readonly type: 'busy'; readonly isBusy: boolean }
   | { readonly type: 'report'; readonly use: LoanUse }
   | { readonly type: 'fault'; readonly fault: Fault }
   /** Asks whether the process has been stopped. The reply is `checked`. */

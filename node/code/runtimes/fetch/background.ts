@@ -1,25 +1,22 @@
-/** The work that handlers pass to `waitUntil`. The node keeps the process while it hears that there is some. */
-
-/** A third of `BUSY_MS` in node/worker/handlers/process-rest.ts. */
-const REPORT_MS = 500;
+/** The work that handlers pass to `waitUntil`. The node keeps the process while there is some. */
 
 interface BackgroundOptions {
   /** How long one piece of work may take. */
   readonly limitMs: number;
-  readonly report: () => void;
+  /** Called when the first piece of work begins, and when the last one has ended. */
+  readonly onChange: () => void;
 }
 
 export class Background {
   readonly #options: BackgroundOptions;
   readonly #pending = new Set<Promise<void>>();
-  #reporter: NodeJS.Timeout | undefined;
 
   constructor(options: BackgroundOptions) {
     this.#options = options;
   }
 
   readonly waitUntil = (work: unknown): void => {
-    const { limitMs, report } = this.#options;
+    const { limitMs, onChange } = this.#options;
     const { promise, resolve } = withResolver();
     const limit = setTimeout(() => {
       console.error(
@@ -30,18 +27,12 @@ export class Background {
     Promise.resolve(work)
       .catch((error) => console.error(error))
       .finally(resolve);
-    this.#pending.add(promise);
+    if (this.#pending.add(promise).size === 1) onChange();
     void promise.then(() => {
       clearTimeout(limit);
       this.#pending.delete(promise);
+      if (this.#pending.size === 0) onChange();
     });
-    if (this.#reporter !== undefined) return;
-    report();
-    this.#reporter = setInterval(() => {
-      if (this.#pending.size > 0) return report();
-      clearInterval(this.#reporter);
-      this.#reporter = undefined;
-    }, REPORT_MS);
   };
 
   /** Resolves when no work is left, including any that begins meanwhile. */

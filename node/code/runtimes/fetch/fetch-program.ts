@@ -9,6 +9,9 @@ import { Background } from './background.ts';
 import { defineGlobals } from './globals.ts';
 import { createFetchServer } from './listener.ts';
 
+/** It must match ../http/main.c. */
+const WORK_SIGNAL = 40;
+
 /** Returns the variables of the project's configuration, under the function's own variables and secrets. */
 function environmentOf({ plan, variables }: FetchSetup): Record<string, unknown> {
   const secrets = process.env.FSCHED_SECRETS_DIR;
@@ -30,7 +33,10 @@ async function main(): Promise<void> {
   delete process.env.FSCHED_FETCH;
   const { plan, timeLimitMs } = setup;
   const bridge = process.ppid;
-  const background = new Background({ limitMs: timeLimitMs, report: () => process.kill(bridge, 'SIGUSR1') });
+  const background = new Background({
+    limitMs: timeLimitMs,
+    onChange: () => process.kill(bridge, WORK_SIGNAL),
+  });
   const host = { platform: plan.platform, env: environmentOf(setup), waitUntil: background.waitUntil };
   const missing = plan.required.filter((name) => !Object.hasOwn(host.env, name));
   if (missing.length > 0) throw `the Worker requires ${missing.join(', ')}: pass each with --secret-env`;

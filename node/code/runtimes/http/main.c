@@ -2,7 +2,7 @@
  * Starts and stops the web server.
  * Usage: server-bridge CALLS RESPONSES MAX_VALUE_BYTES private|supervised|shared DECLARED_PORT PRIVATE_PORT GRACE_MS
  *        EVENT_PATH HEALTH_PATH|listening|worker PROGRAM...
- * The server of Fetch handlers sends the bridge SIGUSR1 while it has work outside its requests.
+ * The server of Fetch handlers sends the bridge WORK_SIGNAL when work outside its requests begins, and when it ends.
  * A worker has no port, and is ready as soon as it runs. Any call frame asks it to stop.
  */
 #include "server.h"
@@ -76,6 +76,9 @@ static void announce(void) {
   pthread_mutex_unlock(&lock);
 }
 
+/* A real-time signal, because those are queued. If two were merged, the reports would be the wrong way round. */
+#define WORK_SIGNAL 40
+
 static sem_t busy_signals;
 
 static void note_busy(int number) {
@@ -84,8 +87,8 @@ static void note_busy(int number) {
 }
 
 static void *report_busy(void *unused) {
-  for (;;)
-    if (sem_wait(&busy_signals) == 0) send_frame("-", "busy", (struct text){0});
+  for (unsigned count = 0;;)
+    if (sem_wait(&busy_signals) == 0) send_frame("-", count++ % 2 == 0 ? "busy" : "idle", (struct text){0});
   return unused;
 }
 
@@ -169,7 +172,7 @@ int main(int count, char **words) {
   signal(SIGTERM, survive);
   is_fetch = getenv("FSCHED_FETCH") != NULL;
   sem_init(&busy_signals, 0, 0);
-  if (is_fetch) signal(SIGUSR1, note_busy);
+  if (is_fetch) signal(WORK_SIGNAL, note_busy);
   // Adopt orphaned processes, because the check of the port's owner accepts only descendants of the bridge.
   prctl(PR_SET_CHILD_SUBREAPER, 1);
   int error = posix_spawnp(&child, words[10], NULL, NULL, words + 10, environ);

@@ -86,47 +86,49 @@ for (const [title, changes] of [
     assert.deepEqual([resident.terminations, resident.state], [[], 'ended']);
   });
 
-/** Returns a server that has just responded, and a function that reports background work for a time. */
+/** Returns a server that has just responded, and has reported background work. */
 async function responded(isFetch = true) {
   const { clock, process, resident } = await frozen({ isFetch });
   process.acquire('call');
   process.beginRequest()();
   resident.write('-', 'busy');
   process.release('call');
-  const work = async (ms: number) => {
-    for (let leftMs = ms; leftMs > 0; leftMs -= 500) {
-      await clock.pass(500);
-      resident.write('-', 'busy');
-    }
-  };
-  return { clock, process, resident, work, limitMs: process.workload.policy.timeLimitMs };
+  return { clock, process, resident, limitMs: process.workload.policy.timeLimitMs };
 }
 
-test('Fetch handlers with background work are neither idle nor frozen', async () => {
-  const { clock, process, resident, work } = await responded();
-  await work(AFTER_RESPONSE_MS + 5000);
+test('Fetch handlers are neither idle nor frozen until their background work ends, however silent they are', async () => {
+  const { clock, process, resident } = await responded();
+  await clock.pass(AFTER_RESPONSE_MS + 5000);
   assert.deepEqual({ state: resident.state, isIdle: process.isIdle }, { state: 'running', isIdle: false });
-  await clock.pass(AFTER_RESPONSE_MS);
+  resident.write('-', 'idle');
+  await clock.pass(0);
   assert.deepEqual({ state: resident.state, isIdle: process.isIdle }, { state: 'frozen', isIdle: true });
 });
 
 test('an eviction waits for background work, but only for the time limit', async () => {
-  const { process, resident, work, limitMs } = await responded();
+  const { clock, process, resident, limitMs } = await responded();
   process.stop(EVICTED);
-  await work(limitMs);
+  await clock.pass(limitMs - 1);
   assert.deepEqual(
     { signals: resident.terminations, takesWork: process.takesWork },
     { signals: [], takesWork: false },
   );
-  await work(1500);
+  await clock.pass(1);
+  assert.deepEqual(resident.terminations, ['running']);
+});
+
+test('an eviction goes ahead as soon as the background work ends', async () => {
+  const { process, resident } = await responded();
+  process.stop(EVICTED);
+  resident.write('-', 'idle');
   assert.deepEqual(resident.terminations, ['running']);
 });
 
 test('background work counts during a request that has outlasted the time limit', async () => {
-  const { process, work, limitMs } = await responded();
+  const { clock, process, limitMs } = await responded();
   process.acquire('call');
   process.beginRequest();
-  await work(limitMs + 5000);
+  await clock.pass(limitMs + 5000);
   assert.equal(process.isBusy, true);
 });
 

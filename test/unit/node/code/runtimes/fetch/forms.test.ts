@@ -171,11 +171,11 @@ test("only a schedule's event calls `scheduled`, which fails with its background
   assert.equal(await alone.get('/', {}, 'POST', '{}'), '404 Not Found');
 });
 
-test('background work is reported until it ends or reaches the time limit', async (t) => {
+test('background work is reported when it begins, and when it ends or reaches the time limit', async (t) => {
   t.mock.timers.enable();
   const logged = t.mock.method(console, 'error', () => {});
   const report = t.mock.fn();
-  const background = new Background({ limitMs: 1200, report });
+  const background = new Background({ limitMs: 1200, onChange: report });
   const reportsAfter = async (ms: number) => {
     t.mock.timers.tick(ms);
     await new Promise((resolve) => process.nextTick(resolve));
@@ -186,21 +186,22 @@ test('background work is reported until it ends or reaches the time limit', asyn
   const finished = t.mock.fn();
   void background.finished().then(finished);
   assert.equal(await reportsAfter(0), 1);
-  assert.equal(await reportsAfter(1000), 3);
+  assert.equal(await reportsAfter(1000), 1);
   assert.equal(finished.mock.callCount(), 0);
   await reportsAfter(200);
-  assert.equal(await reportsAfter(5000), 3);
+  assert.equal(await reportsAfter(5000), 2);
   background.waitUntil(null);
-  assert.equal(await reportsAfter(0), 4);
+  assert.equal(report.mock.callCount(), 3);
   t.mock.timers.reset();
   await settled();
+  assert.equal(report.mock.callCount(), 4);
   assert.equal(finished.mock.callCount(), 1);
   assert.match(logged.mock.calls.map((call) => call.arguments[0]).join(), /lost.*time limit of 1.2 s/);
 });
 
 test('background work is finished only after the work that it has begun', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] });
-  const background = new Background({ limitMs: 1000, report: () => {} });
+  const background = new Background({ limitMs: 1000, onChange: () => {} });
   const second = Promise.withResolvers<void>();
   background.waitUntil(Promise.resolve().then(() => background.waitUntil(second.promise)));
   const finished = t.mock.fn();
