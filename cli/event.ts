@@ -1,6 +1,6 @@
 /** Reads an event from the command line: JSON, `@FILE`, or `@-` for standard input. */
 import { createReadStream } from 'node:fs';
-import { jsonMistake, readJson } from '../protocols/input/text.ts';
+import { readJson } from '../protocols/input/text.ts';
 import { MAX_RUN_EVENT_BYTES } from '../protocols/schema/async-event.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 
@@ -13,10 +13,9 @@ export async function readEvent(
   const path = written.startsWith('@') ? written.slice(1) : null;
   const text = readJson(path === null ? Buffer.from(written) : await readBounded(label, path, maxBytes));
   if (text.ok) return text.value.text;
-  const hint = jsonMistake(written);
   const problem =
     path === null
-      ? `expected JSON such as '{"input_size": 1000}', or @FILE, not ${written}${hint === null ? '' : `; ${hint}`}`
+      ? `expected JSON such as '{"input_size": 1000}', or @FILE, not ${written}`
       : `${path} ${text.error}`;
   throw new CliError(EXIT.USAGE, `${label}: ${problem}`);
 }

@@ -109,11 +109,12 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   payloads: {
     sources: [
-      'node/base/lib/{bytes,json-parts,json-strings}.ts',
-      'node/code/runtimes/{event-size,json-syntax,protocol}.ts',
-      'node/code/runtimes/provided/error-document.ts',
+      'node/base/lib/{bytes,json}.ts',
+      'node/base/os/payload-thread.ts',
+      'node/calls/entries/urls/{event-body,response}.ts',
+      'node/code/runtimes/{event-size,exception,protocol}.ts',
     ],
-    moreTests: ['node/calls/entries/payload-steps'],
+    moreTests: ['node/calls/entries/large-payloads'],
   },
   paths: {
     sources: ['node/calls/entries/urls/{ambiguity,path-readings,router}.ts'],
@@ -237,10 +238,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     moreTests: ['node/cluster/store/blob-store.slow'],
   },
   pacing: {
-    sources: [
-      'node/api/rest/json-bodies.ts',
-      'node/base/lib/{json-reader,json-source,json-writer,pacer,read-whole}.ts',
-    ],
+    sources: ['node/api/rest/json-bodies.ts', 'node/base/lib/{json-source,json-writer,pacer,read-whole}.ts'],
   },
   locks: {
     sources: ['node/base/lib/mutex.ts'],

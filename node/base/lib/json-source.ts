@@ -8,22 +8,19 @@ const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const COMMA = 0x2c;
 const COLON = 0x3a;
-export const OPEN_ARRAY = 0x5b;
 const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
 /** The bit by which `[` differs from `{`, and `]` from `}`. Setting it lets one comparison match both kinds. */
 const CURLY = 0x20;
 
-export const opens = (code: number): boolean => (code | CURLY) === OPEN_OBJECT;
-export const closes = (code: number): boolean => (code | CURLY) === CLOSE_OBJECT;
-export const separates = (code: number): boolean => code <= 0x20 || code === COMMA || code === COLON;
+const opens = (code: number): boolean => (code | CURLY) === OPEN_OBJECT;
+const closes = (code: number): boolean => (code | CURLY) === CLOSE_OBJECT;
+const separates = (code: number): boolean => code <= 0x20 || code === COMMA || code === COLON;
 
-/** Finds the end of one value, in as many calls as that takes. */
-export class Scanner {
+/** A cursor over the keys and values of an array or an object. */
+class Scanner {
   at = 0;
   readonly #text: string;
-  #depth = 0;
-  #isInString = false;
 
   constructor(text: string) {
     this.#text = text;
@@ -35,34 +32,22 @@ export class Scanner {
     return this.at < this.#text.length && !closes(this.#text.charCodeAt(this.at));
   }
 
-  /** Advances to the end of the value at once, and returns that offset. */
+  /** Advances to the end of the value, and returns that offset. */
   endOfValue(): number {
-    this.skipValue(this.#text.length);
-    return this.at;
-  }
-
-  /** Advances to the end of the value and returns true, or advances to `limit` and returns false. */
-  skipValue(limit: number): boolean {
     const text = this.#text;
     let { at } = this;
-    let depth = this.#depth;
-    let isInString = this.#isInString;
-    let hasEnded = false;
-    while (!hasEnded && at < limit) {
-      const code: number = isInString ? QUOTE : text.charCodeAt(at++);
+    for (let depth = 0; at < text.length;) {
+      const code = text.charCodeAt(at++);
       if (code === QUOTE) {
-        while (at < limit && text.charCodeAt(at) !== QUOTE) at += text.charCodeAt(at) === BACKSLASH ? 2 : 1;
-        isInString = at >= limit;
-        if (!isInString) at++;
+        while (at < text.length && text.charCodeAt(at) !== QUOTE)
+          at += text.charCodeAt(at) === BACKSLASH ? 2 : 1;
+        at++;
       } else if (opens(code)) depth++;
       else if (closes(code)) depth--;
-      if (depth > 0 || isInString) continue;
-      hasEnded = at === text.length || separates(text.charCodeAt(at)) || closes(text.charCodeAt(at));
+      if (depth === 0 && (separates(text.charCodeAt(at)) || closes(text.charCodeAt(at)))) break;
     }
     this.at = at;
-    this.#depth = depth;
-    this.#isInString = isInString;
-    return hasEnded;
+    return at;
   }
 }
 
@@ -96,6 +81,12 @@ export function elementSources(array: string): readonly string[] {
   const scanner = enter(array, '[');
   while (scanner.findValue()) found.push(array.slice(scanner.at, scanner.endOfValue()));
   return found;
+}
+
+export function countElements(array: string): number {
+  let count = 0;
+  for (const scanner = enter(array, '['); scanner.findValue(); scanner.endOfValue()) count++;
+  return count;
 }
 
 /** Decodes a key, which may contain escapes. */

@@ -1,6 +1,5 @@
 /** Serializes a value like `JSON.stringify`, but in steps, and with parts that are produced only then. */
-import { concat } from './bytes.ts';
-import type { Steps } from './steps.ts';
+import type { Pausable } from './pacer.ts';
 
 /** The characters or bytes that one step escapes or encodes. It is a multiple of 3, as base64 needs. */
 export const PIECE_LENGTH = 12 * 1024;
@@ -112,8 +111,11 @@ function piecesOf(value: unknown, depth: number): Pieces {
     : objectPieces(value as object, depth);
 }
 
-/** @param value plain data, in which the results of this module's other functions may occur */
-export function* writeJson(value: unknown): Steps<string | Buffer> {
+/**
+ * Returns a short text whole, and a long one in parts.
+ * @param value plain data, in which the results of this module's other functions may occur
+ */
+export function* writeJson(value: unknown): Pausable<string | Uint8Array[]> {
   const parts: Uint8Array[] = [];
   let text = '';
   for (const piece of piecesOf(value, 0)) {
@@ -124,5 +126,5 @@ export function* writeJson(value: unknown): Steps<string | Buffer> {
     if (typeof piece !== 'string') parts.push(piece);
     yield;
   }
-  return parts.length === 0 ? text : yield* concat([...parts, Buffer.from(text)]);
+  return parts.length === 0 ? text : [...parts, Buffer.from(text)];
 }

@@ -3,7 +3,9 @@
 import { topTenantOf } from '../../../protocols/schema/tenant.ts';
 import { KeyedMutex } from './mutex.ts';
 import type { Clock } from './ports.ts';
-import type { Steps } from './steps.ts';
+
+/** Long work that yields about every 0.1 ms. Work on a small input ends without yielding. */
+export type Pausable<Result> = Generator<void, Result, void>;
 
 export const SLICE_MS = 0.4;
 /** The share of the event loop's time that a tenant gets once it has used up its burst. */
@@ -29,7 +31,7 @@ export class Pacer {
    * each turn of the event loop, and its jobs take turns.
    * @param tenant null for the cluster's operator, whose work is sliced but never paused
    */
-  async run<Result>(tenant: string | null, steps: Steps<Result>): Promise<Result> {
+  async run<Result>(tenant: string | null, steps: Pausable<Result>): Promise<Result> {
     let step = steps.next();
     while (!step.done) {
       await this.turn(tenant);

@@ -9,7 +9,6 @@
  */
 import type { Writable } from 'node:stream';
 import type { Clock } from './ports.ts';
-import type { Steps } from './steps.ts';
 import { NO_TENANT } from './tenant-shares.ts';
 
 export const TURN_MS = 0.15;
@@ -299,16 +298,5 @@ export class MeteredPace implements Pace {
   }
 }
 
-/** Runs the first step at once, and each further one as a job. */
-export function inTurns<Result>(steps: Steps<Result>, pace: Pace): Result | Promise<Result> {
-  const step = steps.next();
-  return step.done ? step.value : finishLater(steps, pace);
-}
-
-async function finishLater<Result>(steps: Steps<Result>, pace: Pace): Promise<Result> {
-  for (;;) {
-    await new Promise<void>((resolve) => pace.later(resolve));
-    const step = steps.next();
-    if (step.done) return step.value;
-  }
-}
+/** Resolves in the next turn of the work's account. */
+export const nextTurn = (pace: Pace): Promise<void> => new Promise((resolve) => pace.later(resolve));

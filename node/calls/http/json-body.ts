@@ -1,25 +1,15 @@
 /**
  * Checks and parses JSON request bodies. Form-encoded and untyped bodies also count as JSON, because `curl -d` labels
- * its body as form-encoded and some clients send no content type. Pure.
+ * its body as form-encoded and some clients send no content type.
  */
 import type { IncomingHttpHeaders } from 'node:http';
-import {
-  encodingOf,
-  jsonMistakeInSteps,
-  MAX_EXAMINED_CHARACTERS,
-  readTextInSteps,
-} from '../../../protocols/input/text.ts';
 import { printable } from '../../../protocols/schema/text.ts';
-import { concat } from '../../base/lib/bytes.ts';
-import { SLICE_BYTES, type Steps } from '../../base/lib/steps.ts';
-import { checkJson } from '../../code/runtimes/json-syntax.ts';
+import { isJson, jsonTextOf } from '../../base/lib/json.ts';
+import { runJob } from '../../base/os/payload-thread.ts';
 import { ApiError, notJson } from './errors.ts';
 import { hasBody } from './http-headers.ts';
 
 const JSON_TYPES = /^application\/(json|x-www-form-urlencoded)\s*(;|$)/i;
-/** The search for a hint is several times slower than the syntax check. */
-const HINT_SLICE_LENGTH = 2048;
-const UTF8_MARK = Buffer.from('\uFEFF');
 
 /** @throws ApiError */
 export function checkJsonType({ 'content-type': type }: IncomingHttpHeaders): void {
@@ -37,28 +27,13 @@ export function checkEncoding(message: { readonly headers: IncomingHttpHeaders }
   );
 }
 
-const unreadable = (problem: string): ApiError => new ApiError('BAD_REQUEST', `the body ${problem}`);
-const invalidJson = (hint: string | null): ApiError =>
-  unreadable(`is not valid JSON${hint === null ? '' : `: ${hint}`}`);
+export const unreadable = (problem: string): ApiError => new ApiError('BAD_REQUEST', `the body ${problem}`);
 
-/** Returns the body as valid JSON in UTF-8, or null for an empty body. @throws ApiError */
-export function* readJsonBody(body: Buffer): Steps<Buffer | null> {
+/** Returns the body as valid JSON in UTF-8, or null for a blank body. @throws ApiError */
+export async function readJsonBody(body: Buffer, tenant: string): Promise<Buffer | null> {
   if (body.length === 0) return null;
-  if (yield* checkJson(body)) return body;
-  const isUtf8 = encodingOf(body) === 'utf-8';
-  const pieces: Buffer[] = [];
-  let start = '';
-  let isBlank = true;
-  const problem = yield* readTextInSteps(body, SLICE_BYTES, (text) => {
-    if (!isUtf8) pieces.push(Buffer.from(text));
-    if (start.length < MAX_EXAMINED_CHARACTERS) start += text;
-    isBlank &&= text.trim() === '';
-  });
-  if (problem !== null) throw unreadable(problem);
-  if (isBlank) return null;
-  if (!isUtf8 || body.subarray(0, UTF8_MARK.length).equals(UTF8_MARK)) {
-    const json = isUtf8 ? body.subarray(UTF8_MARK.length) : yield* concat(pieces);
-    if (yield* checkJson(json)) return json;
-  }
-  throw invalidJson(yield* jsonMistakeInSteps(start, HINT_SLICE_LENGTH));
+  if (await runJob(tenant, isJson, body)) return body;
+  const text = await runJob(tenant, jsonTextOf, body);
+  if (!text.ok) throw unreadable(text.error);
+  return text.value === null ? null : Buffer.from(text.value);
 }

@@ -18,7 +18,6 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { Pacer } from '../../base/lib/pacer.ts';
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
-import { finish } from '../../base/lib/steps.ts';
 import { changesFunctions } from '../../cluster/state/references.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { keyOfFunction } from '../../cluster/state/task-versions.ts';
@@ -47,7 +46,6 @@ export interface HistoryDependencies {
 
 /** A read returns partial results after this time, which is safely below the requesting node's timeout. */
 const READ_MS = { logs: 750, stats: 5_000 };
-const AT_ONCE: ScanPace = { run: async (steps) => finish(steps), isOverdue: () => false };
 
 /** Returns how much of `text` goes into one entry: whole lines if one fits, and otherwise whole characters. */
 function entryLength(text: string): number {
@@ -165,14 +163,14 @@ export class FunctionHistory implements CallHistory {
   async logs(task: Task | undefined, selection: LogSelection): Promise<NodeLog> {
     const files = task && this.#catalog.find(task);
     if (files === undefined) return { entries: [], position: 0, gaps: [] };
-    return readLogs(files.logs, selection, this.#writer.sequence, this.#pace(files, READ_MS.logs));
+    return readLogs(files.logs, selection, this.#writer.sequence, this.#pace(files.tenant, READ_MS.logs));
   }
 
   async stats(task: Task | undefined, range: StatsRange, only?: readonly string[]): Promise<NodeStats> {
     const files = task && this.#catalog.find(task);
     if (files === undefined) return { intervals: [], gaps: [] };
     this.#saveStats();
-    return readStats(files.stats, range, only, this.#pace(files, READ_MS.stats));
+    return readStats(files.stats, range, only, this.#pace(files.tenant, READ_MS.stats));
   }
 
   async #load(path: string): Promise<void> {
@@ -184,7 +182,12 @@ export class FunctionHistory implements CallHistory {
     const untilMs = this.#deps.clock.nowMs() + 1;
     const records: StatsRecord[] = [];
     const range = { sinceMs: untilMs - KEPT_INTERVALS * INTERVAL_MS, untilMs };
-    await scanStats(files.stats, range, (record) => records.push(record), AT_ONCE);
+    await scanStats(
+      files.stats,
+      range,
+      (record) => records.push(record),
+      this.#pace(null, Number.POSITIVE_INFINITY),
+    );
     this.#loaded.set(files, records.reverse());
   }
 
@@ -203,7 +206,7 @@ export class FunctionHistory implements CallHistory {
     return task && stateStore.versionsOf(task.name, tenantOf(task)).find(({ id }) => id === taskId)?.version;
   }
 
-  #pace({ tenant }: FunctionFiles, withinMs: number): ScanPace {
+  #pace(tenant: string | null, withinMs: number): ScanPace {
     const { clock } = this.#deps;
     const endMs = clock.monotonicMs() + withinMs;
     return { run: (steps) => this.#pacer.run(tenant, steps), isOverdue: () => clock.monotonicMs() >= endMs };

@@ -1,6 +1,6 @@
 /** Reads the records of a series (an append-only sequence of records) in steps, and notes what is missing. */
 import { type LogGap, MAX_GAPS } from '../../../protocols/schema/function-activity.ts';
-import type { Steps } from '../../base/lib/steps.ts';
+import type { Pausable } from '../../base/lib/pacer.ts';
 import type { Block, Position, Series } from './series.ts';
 
 export interface ScanRange {
@@ -13,7 +13,7 @@ export interface ScanRange {
 
 /** How a scan gets its time. */
 export interface ScanPace {
-  readonly run: <Result>(steps: Steps<Result>) => Promise<Result>;
+  readonly run: <Result>(steps: Pausable<Result>) => Promise<Result>;
   readonly isOverdue: () => boolean;
 }
 
@@ -74,7 +74,7 @@ export async function scan<T>(series: Series, options: ScanOptions<T>): Promise<
     return null;
   };
 
-  function* visitAll(lines: Iterable<string>, block: Block): Steps<Position | null> {
+  function* visitAll(lines: Iterable<string>, block: Block): Pausable<Position | null> {
     let count = 0;
     for (const line of lines) {
       if (count++ % LINES_PER_STEP === 0 || line.length > LONG_LINE) yield;

@@ -2,9 +2,7 @@
 import { readNumber } from '../../../protocols/input/number.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { asBuffer } from '../../base/lib/bytes.ts';
-import { countElements, isArray, isObject, membersOf, trimJson } from '../../base/lib/json-parts.ts';
-import { isString, readString } from '../../base/lib/json-strings.ts';
-import { finish, SLICE_BYTES, type Steps } from '../../base/lib/steps.ts';
+import { countElements, memberSource } from '../../base/lib/json-source.ts';
 
 export type SizedTask = Pick<Task, 'settings' | 'deployment'>;
 
@@ -35,35 +33,8 @@ export function sizeOf(value: unknown): number | null {
     : null;
 }
 
-/** Returns undefined for a container, and for a value that is too long for one step. */
-const scalarOf = (json: Buffer): unknown =>
-  isObject(json) || isArray(json) || json.length > SLICE_BYTES ? undefined : JSON.parse(json.toString());
-
-/** Like `sizeOf`, but a text that is too long for one step never counts as a number. */
-function* measure(json: Buffer): Steps<number | null> {
-  if (isArray(json)) return yield* countElements(json);
-  if (!isString(json) || json.length <= SLICE_BYTES) return sizeOf(scalarOf(json));
-  let length = 0;
-  yield* readString(json, (slice) => {
-    length += slice.length;
-  });
-  return length;
-}
-
-/** Finds a field by its dotted path. It is `unreachable` if a value along the path is not an object. */
-function* findField(event: Buffer, path: string): Steps<Buffer | 'missing' | 'unreachable'> {
-  let json = event;
-  let scannedBytes = 0;
-  for (const key of path.split('.')) {
-    if (!isObject(json)) return 'unreachable';
-    if (scannedBytes > SLICE_BYTES) yield;
-    scannedBytes += json.length;
-    const member = (yield* membersOf(json, [key])).get(key);
-    if (member === undefined) return 'missing';
-    json = member;
-  }
-  return json;
-}
+/** Returns undefined for a container, because building one takes long. */
+const scalarOf = (json: string): unknown => (/^[[{]/.test(json) ? undefined : JSON.parse(json));
 
 /** A search for bytes is much faster than a scan of the JSON. */
 const mayStateSize = (json: Buffer): boolean => FIELD_MARKS.some((each) => json.includes(each));
@@ -72,33 +43,41 @@ const mayStateSize = (json: Buffer): boolean => FIELD_MARKS.some((each) => json.
 export const mayHaveSize = ({ settings }: SizedTask, event: Uint8Array): boolean =>
   settings?.sizeFrom !== undefined || (event.length <= MAX_SAMPLE_BYTES && mayStateSize(asBuffer(event)));
 
-/**
- * The input size of a direct call; null if it would be a guess, or if a run with this event would be refused.
- * @param event valid JSON
- */
-export function* sampleSizeInSteps(
-  { settings, deployment }: SizedTask,
-  event: Uint8Array,
-): Steps<number | null> {
-  const isLarge = event.length > MAX_SAMPLE_BYTES;
-  if (isLarge && settings?.sizeFrom === undefined) return null;
-  const json = yield* trimJson(asBuffer(event));
-  const isHandler = deployment?.handler != null;
-  const given = isLarge || mayStateSize(json) ? yield* findField(json, DEFAULT_FIELD) : 'missing';
-  const stated = typeof given === 'string' ? null : statedSizeOf(scalarOf(given));
-  if (!isHandler && typeof given !== 'string' && stated === null) return null;
+interface SizeRules {
+  readonly source: string | undefined;
+  readonly isHandler: boolean;
+  readonly isDeployed: boolean;
+}
 
-  const source = settings?.sizeFrom;
-  if (source === undefined) {
-    const isEmpty = isObject(json) && (yield* trimJson(json.subarray(1, -1))).length === 0;
-    return isEmpty && deployment !== undefined ? 0 : stated;
+/** The input size of a direct call; null if it would be a guess, or if a run with this event would be refused. */
+export function sizeIn(event: Buffer, { source, isHandler, isDeployed }: SizeRules): number | null {
+  const json = event.toString().trim();
+  const given = json.startsWith('{') && mayStateSize(event) ? memberSource(json, DEFAULT_FIELD) : null;
+  const stated = given === null ? null : statedSizeOf(scalarOf(given));
+  if (!isHandler && given !== null && stated === null) return null;
+  if (source === undefined) return isDeployed && /^\{\s*\}$/.test(json) ? 0 : stated;
+
+  let field = json;
+  for (const key of source.split('.')) {
+    if (!field.startsWith('{')) return source.startsWith(FILE_PREFIX) ? stated : null;
+    const member = memberSource(field, key);
+    if (member === null) return stated;
+    field = member;
   }
-  const field = yield* findField(json, source);
-  if (field === 'unreachable' && !source.startsWith(FILE_PREFIX)) return null;
-  if (typeof field === 'string' || scalarOf(field) === null) return stated;
-  const measured = yield* measure(field);
+  if (field === 'null') return stated;
+  const measured = field.startsWith('[') ? countElements(field) : sizeOf(scalarOf(field));
   return isHandler || stated === null || stated === measured ? measured : null;
 }
 
+export const rulesOf = ({ settings, deployment }: SizedTask): SizeRules => ({
+  source: settings?.sizeFrom,
+  isHandler: deployment?.handler != null,
+  isDeployed: deployment !== undefined,
+});
+
+export const isExamined = ({ settings }: SizedTask, event: Uint8Array): boolean =>
+  event.length <= MAX_SAMPLE_BYTES || settings?.sizeFrom !== undefined;
+
+/** @param event valid JSON */
 export const sampleSize = (task: SizedTask, event: Uint8Array): number | null =>
-  finish(sampleSizeInSteps(task, event));
+  isExamined(task, event) ? sizeIn(asBuffer(event), rulesOf(task)) : null;

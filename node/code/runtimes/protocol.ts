@@ -34,12 +34,7 @@ import { type HandlerException, MAX_VALUE_BYTES } from '../../../protocols/schem
 import type { Call as Invocation } from '../../../protocols/schema/invocation.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { MAX_CHUNK_BYTES } from '../../../protocols/stream/flow.ts';
-import { asBuffer } from '../../base/lib/bytes.ts';
-import { membersOf, trimJson } from '../../base/lib/json-parts.ts';
-import { isString, parseString } from '../../base/lib/json-strings.ts';
-import { BULK_BYTES, finish, SLICE_BYTES, type Steps } from '../../base/lib/steps.ts';
-import { JsonChecker } from './json-syntax.ts';
-import { readErrorDocument } from './provided/error-document.ts';
+import { asBuffer, BULK_BYTES } from '../../base/lib/bytes.ts';
 
 /** The descriptors of a resident process's pipes. They must match `launcher.h`. */
 export const CALLS_DESCRIPTOR = 5;
@@ -65,18 +60,14 @@ const BODY_LIMITS = {
 };
 const HEADER = new RegExp(`^([!-~]+) (${Object.keys(BODY_LIMITS).join('|')}) (\\d{1,15})$`);
 const NEWLINE = 10;
-/** Handling this many bytes takes about a turn: of one frame's JSON, of a few frames, and of frames that are tiny. */
-export const SLICES = { inFrame: 16 * 1024, fewFrames: 4096, tinyFrames: 512 };
+/** Handling this many bytes takes about a turn: of one frame, of a few frames, and of frames that are tiny. */
+export const SLICES = { inFrame: BULK_BYTES, fewFrames: 4096, tinyFrames: 512 };
 const FEW_FRAMES = 8;
-const EXCEPTION_FIELDS = ['type', 'message', 'stack'] as const;
-const MAX_EXCEPTION_LENGTHS = { type: 256, message: 4096, stack: 16_384 };
 
 export interface Frame {
   readonly id: string;
   readonly kind: keyof typeof BODY_LIMITS;
   readonly body: Buffer;
-  /** The decoded body of a `value` or an `exception`. */
-  readonly response?: Outcome<HandlerResponse, string>;
 }
 
 export type StreamFrameKind = 'head' | 'data' | 'end';
@@ -141,14 +132,11 @@ export function encodeCallParts(
 export const encodeCall = (call: Call, deadlineMs: number): Buffer =>
   Buffer.concat(encodeCallParts(call, deadlineMs));
 
-/** Splits a byte stream into frames, and checks the JSON of a response as it arrives. */
+/** Splits a byte stream into frames. */
 export class FrameReader {
   #header = '';
   #frame: Frame | null = null;
   #filled = 0;
-  /** Null unless the current frame is a response. */
-  #checker: JsonChecker | null = null;
-
   #recentFrames = 0;
 
   /** The most bytes that the next `read` should get. */
@@ -166,8 +154,8 @@ export class FrameReader {
   }
 
   /**
-   * Returns the frames that `chunk` completes, and keeps no reference to it. A value is checked as it arrives, so the
-   * work grows with the chunk and not with the frame. After a failure, the rest of the stream cannot be read.
+   * Returns the frames that `chunk` completes, and keeps no reference to it. After a failure, the rest of the
+   * stream cannot be read.
    */
   read(chunk: Buffer): Outcome<Frame[], string> {
     const frames: Frame[] = [];
@@ -182,25 +170,20 @@ export class FrameReader {
         this.#frame = opened.value;
         this.#header = '';
         this.#filled = 0;
-        this.#checker = isResponse(opened.value) ? new JsonChecker() : null;
         at = newline + 1;
       }
-      const { id, kind, body } = this.#frame;
+      const { body } = this.#frame;
       const copied = chunk.copy(body, this.#filled, at);
-      this.#checker?.write(copied === body.length ? body : chunk.subarray(at, at + copied));
       at += copied;
       this.#filled += copied;
       if (this.#filled < body.length) continue;
-      if (this.#checker === null) frames.push(this.#frame);
-      else frames.push({ id, kind, body, response: decodeBody(this.#frame, this.#checker.end()) });
+      frames.push(this.#frame);
       this.#frame = null;
     }
     this.#recentFrames = frames.length;
     return succeed(frames);
   }
 }
-
-const isResponse = ({ kind }: Frame): boolean => kind === 'value' || kind === 'exception';
 
 function openFrame(header: string): Outcome<Frame, string> {
   const [, id, name, digits] = HEADER.exec(header) ?? [];
@@ -210,34 +193,4 @@ function openFrame(header: string): Outcome<Frame, string> {
   if (length > BODY_LIMITS[kind])
     return invalid(`has ${length} bytes, over the limit of ${BODY_LIMITS[kind]}`);
   return succeed({ id, kind, body: Buffer.allocUnsafe(length) });
-}
-
-/**
- * Cuts out the middle of a long text. Both ends stay, because Python prints the innermost stack frame last and Node
- * prints it first.
- */
-function shorten(text: string, limit: number): string {
-  const half = limit / 2 - 1;
-  return (text.length <= limit ? text : `${text.slice(0, half)}…${text.slice(-half)}`).toWellFormed();
-}
-
-function* decodeException(body: Buffer): Steps<Outcome<HandlerResponse, string>> {
-  const members = yield* membersOf(yield* trimJson(body), [...EXCEPTION_FIELDS, 'document']);
-  const document = members.get('document');
-  const documented = isString(document) ? yield* readErrorDocument(document) : {};
-  const exception = { type: '', message: '', stack: '' };
-  for (const name of EXCEPTION_FIELDS) {
-    const source = members.get(name);
-    const text = documented[name] ?? (isString(source) ? yield* parseString(source) : null);
-    if (text === null) return invalid('has an exception without type, message or stack');
-    if (text.length > SLICE_BYTES) yield;
-    exception[name] = shorten(text, MAX_EXCEPTION_LENGTHS[name]);
-  }
-  return succeed({ exception });
-}
-
-/** A returned value is valid UTF-8 JSON, byte for byte as the runtime wrote it. */
-function decodeBody({ kind, body }: Frame, isJson: boolean): Outcome<HandlerResponse, string> {
-  if (!isJson) return invalid('is not valid JSON');
-  return kind === 'value' ? succeed({ value: body }) : finish(decodeException(body));
 }

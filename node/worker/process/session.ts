@@ -1,7 +1,10 @@
 /** Matches the frames and the output of one handler process to its calls. */
 import type { OutputStream } from '../../../protocols/schema/attempt.ts';
 import type { HandlerException } from '../../../protocols/schema/function.ts';
-import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { isJson } from '../../base/lib/json.ts';
+import { runJob } from '../../base/os/payload-thread.ts';
+import { readException } from '../../code/runtimes/exception.ts';
 import {
   type Call,
   encodeCallParts,
@@ -51,6 +54,7 @@ interface SessionEvents {
   onOutput(stream: OutputStream, bytes: Buffer): void;
 }
 
+type Decoded = Outcome<HandlerResponse, string>;
 type Connection = Pick<ResidentProcess, 'send' | 'drainOutput' | 'unreadBytes'>;
 
 const OK = succeed(undefined);
@@ -62,11 +66,26 @@ export const protocolError = (message: string): HandlerException => ({
   stack: '',
 });
 
+/** A returned value is valid UTF-8 JSON, byte for byte as the runtime wrote it. */
+function decode({ kind, body }: Frame, tenant: string): Decoded | Promise<Decoded> {
+  const decodeValue = (isValid: boolean): Decoded =>
+    isValid ? succeed({ value: body }) : invalid('is not valid JSON');
+  const decodeException = (read: Outcome<HandlerException, string>): Decoded =>
+    read.ok ? succeed({ exception: read.value }) : invalid(read.error);
+  if (kind === 'value') {
+    const isValid = runJob(tenant, isJson, body);
+    return isValid instanceof Promise ? isValid.then(decodeValue) : decodeValue(isValid);
+  }
+  const read = runJob(tenant, readException, body);
+  return read instanceof Promise ? read.then(decodeException) : decodeException(read);
+}
+
 export class Session implements ProcessListener {
   /** The number of calls that got a response. */
   served = 0;
   /** Whether V8 has said that its heap is full. V8 then aborts, before the process reaches its memory limit. */
   hasFullHeap = false;
+  readonly #tenant: string;
   readonly #events: SessionEvents;
   readonly #reader = new FrameReader();
   readonly #calls = new Map<string, Exchange>();
@@ -75,7 +94,8 @@ export class Session implements ProcessListener {
    * the data sent to the process.
    */
   readonly #offsets = new Map<string, number>();
-
+  /** The calls whose large response a thread is checking. The end of the process no longer concerns them. */
+  readonly #answered = new Map<Exchange, Promise<void>>();
   /**
    * For each pipe with an unfinished line: the call that got its start, or null if no call did. The rest goes to the
    * same log, even if other calls have begun or ended since.
@@ -87,7 +107,8 @@ export class Session implements ProcessListener {
   #sentBytes = 0;
 
   /** @param state `ready` for a process that has loaded its handler under another session */
-  constructor(events: SessionEvents, state: 'loading' | 'ready' = 'loading') {
+  constructor(tenant: string, events: SessionEvents, state: 'loading' | 'ready' = 'loading') {
+    this.#tenant = tenant;
     this.#events = events;
     this.#state = state;
   }
@@ -130,7 +151,12 @@ export class Session implements ProcessListener {
   }
 
   abandon(call: Exchange): void {
-    this.#calls.delete(call.id);
+    if (!this.#answered.delete(call)) this.#calls.delete(call.id);
+  }
+
+  /** Resolves when the responses so far have been passed on. */
+  async settled(): Promise<void> {
+    await Promise.all(this.#answered.values());
   }
 
   /** Called when the process has ended, or could not start. */
@@ -190,12 +216,13 @@ export class Session implements ProcessListener {
     return OK;
   }
 
-  #handleLoading({ id, kind, response }: Frame): Outcome<void, string> {
+  #handleLoading({ id, kind, body }: Frame): Outcome<void, string> {
     if (id !== PROCESS_ID || (kind !== 'ready' && kind !== 'exception'))
       return invalid('came before any call');
-    if (response !== undefined) {
-      if (!response.ok) return response;
-      if ('exception' in response.value) this.#break('init', response.value.exception);
+    if (kind === 'exception') {
+      const exception = readException(body);
+      if (!exception.ok) return invalid(exception.error);
+      this.#break('init', exception.value);
       return OK;
     }
     this.#state = 'ready';
@@ -204,7 +231,8 @@ export class Session implements ProcessListener {
     return OK;
   }
 
-  #handle({ id, kind, body, response }: Frame): Outcome<void, string> {
+  #handle(frame: Frame): Outcome<void, string> {
+    const { id, kind, body } = frame;
     const call = this.#calls.get(id);
     if (kind === 'busy' || kind === 'idle') this.#events.onBusy?.(kind === 'busy');
     else if (kind === 'retire') {
@@ -219,16 +247,27 @@ export class Session implements ProcessListener {
       const isExpected = this.#offsets.has(id) && (call === undefined || call.onStream?.(kind, body));
       if (!isExpected) return invalid('has an unexpected stream frame');
     } else {
-      if (response === undefined || !this.#offsets.has(id)) return invalid('belongs to no call in progress');
-      if (!response.ok) return response;
+      if (kind === 'ready' || !this.#offsets.has(id)) return invalid('belongs to no call in progress');
+      const response = decode(frame, this.#tenant);
+      if (!(response instanceof Promise || response.ok)) return response;
       this.#events.onExecuting?.(-1);
       // Output that the call wrote before its response may still be in the stdout and stderr pipes.
       this.#process?.drainOutput();
       this.#offsets.delete(id);
       this.served++;
-      if (this.#calls.delete(id)) call?.onResponse(response.value);
+      if (!this.#calls.delete(id) || call === undefined) return OK;
+      if (response instanceof Promise) this.#answered.set(call, this.#passOn(call, response));
+      else call.onResponse(response.value);
     }
     return OK;
+  }
+
+  async #passOn(call: Exchange, decoding: Promise<Decoded>): Promise<void> {
+    const response = await decoding.catch((error) => fail(`the response could not be checked: ${error}`));
+    if (!response.ok) this.#break('protocol', protocolError(response.error));
+    if (!this.#answered.delete(call)) return;
+    if (response.ok) call.onResponse(response.value);
+    else call.onResponse({ exception: protocolError(response.error) });
   }
 
   #break(failure: Fault['failure'], error: HandlerException): void {

@@ -9,6 +9,7 @@ import { INLINE_OUTPUT_BYTES } from '../../../protocols/schema/fields.ts';
 import { isServer, MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import { variableOf } from '../../../protocols/schema/secret.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { formatBytes } from '../../base/lib/format.ts';
 import { systemMs } from '../../base/lib/ports.ts';
 import { PRIVATE_PORT_ON_NODE } from '../../code/runtimes/http/runtime.ts';
@@ -124,7 +125,7 @@ export const callOf = (job: AttemptJob): Call => ({
 });
 
 async function readResponse(
-  { name, user, directory, kill }: RunContext,
+  { name, user, directory, kill, policy }: RunContext,
   { functions }: WorkspaceServices,
 ): Promise<Collected> {
   await using file = await UntrustedEntry.open(directory, RESPONSE_FILE, user.user.uid);
@@ -133,7 +134,7 @@ async function readResponse(
     return {
       problem: `the return value is larger than ${formatBytes(MAX_VALUE_BYTES)}; write it to an output file instead`,
     };
-  const response = await replayFrames(file.read(kill), headerField(name));
+  const response = await replayFrames(file.read(kill), headerField(name), tenantOf(policy));
   if (response === null) return EXITED_EARLY;
   return 'value' in response ? storeValue(response.value, { functions }) : response;
 }

@@ -19,10 +19,11 @@ const ignore = (): void => undefined;
 export async function replayFrames(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   id: string,
+  tenant: string,
 ): Promise<HandlerResponse | null> {
   const seen = { response: null as HandlerResponse | null, isBroken: false, otherFrames: 0 };
   const count = (): void => void seen.otherFrames++;
-  const session = new Session({
+  const session = new Session(tenant, {
     onReady: ignore,
     onRetire: count,
     onOutput: count,
@@ -48,6 +49,7 @@ export async function replayFrames(
     if (seen.isBroken) return seen.response;
     if (seen.otherFrames > MAX_OTHER_FRAMES) return refuse('comes with too many other frames');
   }
+  await session.settled();
   return seen.response !== null && session.isInsideFrame
     ? refuse('is followed by other data')
     : seen.response;

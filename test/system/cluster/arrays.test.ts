@@ -28,7 +28,7 @@ test('one node validates, runs and cancels arrays', async (t) => {
       await user.fails(1, 'submit', 'echo', '--batch', 'bad'),
       /line 5003: .*input_size.*nothing was submitted/,
     );
-    assert.match(await user.fails(2, 'submit', 'echo', '--batch', 'latin'), /line 2, perhaps Windows-1252/);
+    assert.match(await user.fails(2, 'submit', 'echo', '--batch', 'latin'), /not UTF-8 text \(line 2\)/);
     assert.deepEqual([(await node.get('/runs')).json.total, await newest()], [0, undefined]);
   });
 

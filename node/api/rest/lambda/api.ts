@@ -8,7 +8,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { MAX_RUN_EVENT_BYTES } from '../../../../protocols/schema/async-event.ts';
 import { printable } from '../../../../protocols/schema/text.ts';
 import { tokenRecipe } from '../../../base/lib/token-advice.ts';
-import { inTurns, unaccounted } from '../../../base/lib/turns.ts';
+import { unaccounted } from '../../../base/lib/turns.ts';
 import { LAMBDA_INVOKE, LAMBDA_STREAM } from '../../../calls/entries/lambda/entry.ts';
 import {
   type InvokeRequest,
@@ -95,8 +95,13 @@ export function lambdaRoutes(app: App, context: RouteContext): void {
         schema: { hide: true, querystring: queryWith('Qualifier') },
         handler: async ({ params, query, headers, principal }, reply) => {
           const body = await context.bodies.read(reply, principal);
-          const parsing = parseInvoke(params.name, query.Qualifier?.toString(), headers, body);
-          return submitEvent(context, await inTurns(parsing, unaccounted(context.clock)), reply);
+          const asked = await parseInvoke(
+            params.name,
+            query.Qualifier?.toString(),
+            { headers, principal },
+            body,
+          );
+          return submitEvent(context, asked, reply);
         },
       });
   });

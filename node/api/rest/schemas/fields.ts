@@ -3,7 +3,6 @@ import type { Readable } from 'node:stream';
 import Type, { type TProperties, type TSchema, type TSchemaOptions } from 'typebox';
 import { type Annotations, InputSize, MAX_INPUT_SIZE } from '../../../../protocols/schema/fields.ts';
 import { RUN_OPTIONS } from '../../../../protocols/schema/run-options.ts';
-import { VERBATIM } from '../../../base/lib/json-reader.ts';
 import { type ApiErrorCode, STATUS_OF } from '../../../calls/http/errors.ts';
 import { timestamp } from '../json.ts';
 
@@ -155,6 +154,9 @@ export const masterErrors = (...statuses: readonly number[]) => errors(...COMMON
 
 const errors = (...statuses: readonly number[]): Record<number, TSchema> =>
   Object.fromEntries(statuses.map((status) => [status, errorBody(status)]));
+
+/** The key that marks a `Verbatim` schema. */
+export const VERBATIM = Symbol('verbatim');
 
 /** Any JSON value in a request body. The route gets its text as it was written, and the value is never built. */
 export const Verbatim = (options: TSchemaOptions) => Type.Unsafe<string>({ ...options, [VERBATIM]: true });

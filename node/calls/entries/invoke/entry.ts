@@ -2,8 +2,6 @@
 
 import type { IncomingHttpHeaders } from 'node:http';
 import { type ExecutedCall, MAX_EVENT_BYTES } from '../../../../protocols/schema/invocation.ts';
-import type { Steps } from '../../../base/lib/steps.ts';
-import { inTurns } from '../../../base/lib/turns.ts';
 import { identify, needsToken } from '../../http/auth.ts';
 import { calleeOf } from '../../http/callees.ts';
 import { type ApiError, eventTooLarge, unwrap } from '../../http/errors.ts';
@@ -72,7 +70,7 @@ export class InvokeEntry implements Entry {
       const early = await lookUpCallee(this.#control, principal, callee);
       await this.#control.charge(this.#exchange, early.ok ? payerOf(early.value) : null);
     }
-    const event = await inTurns(eventOf(await this.#exchange.readBody()), this.#exchange.pace);
+    const event = await eventOf(await this.#exchange.readBody(), callee.tenant);
     this.#input = { event, wantsLogTail: Object.keys(query).length > 0 && wantsLogs(query) };
     const found = await lookUpCallee(this.#control, principal, callee);
     if (!found.ok) validated(InvokeParams, { name }, 'path');
@@ -116,8 +114,8 @@ function wantsLogs(query: Query): boolean {
 }
 
 /** The body is the event, unless it must be converted from another encoding. @throws ApiError */
-export function* eventOf(body: Buffer): Steps<Buffer> {
-  const event = (yield* readJsonBody(body)) ?? EMPTY_EVENT;
+export async function eventOf(body: Buffer, tenant: string): Promise<Buffer> {
+  const event = (await readJsonBody(body, tenant)) ?? EMPTY_EVENT;
   if (event.length > MAX_EVENT_BYTES) throw eventTooLarge();
   return event;
 }

@@ -6,8 +6,6 @@
 import type { ExecutedCall } from '../../../../protocols/schema/invocation.ts';
 import { executedVersionOf } from '../../../../protocols/schema/lambda.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
-import type { Steps } from '../../../base/lib/steps.ts';
-import { inTurns } from '../../../base/lib/turns.ts';
 import { calleeOf } from '../../http/callees.ts';
 import { holderOf } from '../../http/connection-shares.ts';
 import { ApiError, unwrap } from '../../http/errors.ts';
@@ -99,14 +97,17 @@ export class LambdaEntry implements Entry {
     const { head, client } = this.#exchange;
     const isStreamed = this.route === LAMBDA_STREAM;
     checkEncoding(head);
-    this.#asked ??= await inTurns(
-      parseInvoke(name, query.Qualifier?.toString(), head.headers, await this.#exchange.readBody()),
-      this.#exchange.pace,
+    const caller = { headers: head.headers, principal };
+    this.#asked ??= await parseInvoke(
+      name,
+      query.Qualifier?.toString(),
+      caller,
+      await this.#exchange.readBody(),
     );
     const { reference, type } = this.#asked;
     if (type === 'Event')
       throw new ApiError('BAD_REQUEST', 'InvocationType must be one of RequestResponse, DryRun');
-    const callee = calleeOf({ headers: head.headers, principal }, reference);
+    const callee = calleeOf(caller, reference);
     const task = unwrap(await lookUpCallee(this.#control, principal, callee));
     refuseUnpublished(task);
     if (type === 'DryRun') {
@@ -140,21 +141,17 @@ export class LambdaEntry implements Entry {
     if (this.#call.stream instanceof EventStream) this.#call.stream.facts = this.#factsOf(successor);
   }
 
-  respond(task: ResolvedTask, result: ExecutedCall): Promise<void> | void {
-    return inTurns(this.#respond(task, result), this.#exchange.pace);
-  }
-
-  *#respond(task: ResolvedTask, result: ExecutedCall): Steps<void> {
+  async respond(task: ResolvedTask, result: ExecutedCall): Promise<void> {
     const stream = this.#call?.stream;
     const response =
       stream instanceof CollectedStream
-        ? presentResult(yield* stream.resultOf(result), this.#factsOf(task))
+        ? presentResult(await stream.resultOf(result), this.#factsOf(task))
         : null;
     const type = this.#exchange.isClosed ? 'abandoned' : 'delivered';
     if (this.#claimed !== null) this.#control.retries.settle(this.#claimed, { type, response });
     [this.#claimed, this.#call] = [null, null];
     if (response !== null) this.#send(response);
-    else if (stream instanceof EventStream) yield* stream.complete(result);
+    else if (stream instanceof EventStream) await stream.complete(result);
   }
 
   refuse(error: ApiError): void {

@@ -1,12 +1,13 @@
-/** Validates the parameters of Lambda's Invoke operation. Pure. */
+/** Validates the parameters of Lambda's Invoke operation. */
 import { hash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { isUnpublished } from '../../../../protocols/schema/lambda.ts';
-import type { Steps } from '../../../base/lib/steps.ts';
-import { checkJson } from '../../../code/runtimes/json-syntax.ts';
+import { isJson } from '../../../base/lib/json.ts';
+import { runJob } from '../../../base/os/payload-thread.ts';
 import { ApiError } from '../../http/errors.ts';
 import { LambdaError } from '../../http/lambda/errors.ts';
 import type { Principal } from '../../http/principal.ts';
+import { tenantAccessOf } from '../../http/tenancy.ts';
 import type { ResolvedTask } from '../../routing/types.ts';
 
 const INVOCATION_TYPES = ['RequestResponse', 'Event', 'DryRun'] as const;
@@ -23,19 +24,19 @@ export interface InvokeRequest {
 }
 
 /** @throws ApiError */
-export function* parseInvoke(
+export async function parseInvoke(
   functionName: string,
   qualifier: string | undefined,
-  headers: IncomingHttpHeaders,
+  { headers, principal }: { readonly headers: IncomingHttpHeaders; readonly principal: Principal | null },
   body: Buffer,
-): Steps<InvokeRequest> {
+): Promise<InvokeRequest> {
   const type = choice('InvocationType', headers['x-amz-invocation-type'], INVOCATION_TYPES);
   const wantsLogTail = choice('LogType', headers['x-amz-log-type'], ['None', 'Tail']) === 'Tail';
   // Lambda itself ignores the client context of an asynchronous call.
   if (headers['x-amz-client-context'] && type !== 'Event')
     throw new ApiError('BAD_REQUEST', 'ClientContext is not supported; pass the data in the payload');
   const event = body.length === 0 ? Buffer.from('{}') : body;
-  if (!(yield* checkJson(event)))
+  if (!(await runJob(tenantAccessOf({ headers, principal }).own, isJson, event)))
     throw new LambdaError(
       'BAD_REQUEST',
       'InvalidRequestContentException',

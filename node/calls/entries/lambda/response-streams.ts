@@ -3,9 +3,10 @@ import type { Readable } from 'node:stream';
 import type { CallStream, StreamProducer } from '../../../../protocols/schema/call-stream.ts';
 import { MAX_VALUE_BYTES } from '../../../../protocols/schema/function.ts';
 import type { ExecutedCall } from '../../../../protocols/schema/invocation.ts';
-import { asBuffer, concat, slicesOf } from '../../../base/lib/bytes.ts';
+import { asBuffer, BULK_BYTES, slicesOf } from '../../../base/lib/bytes.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
-import { BULK_BYTES, type Steps } from '../../../base/lib/steps.ts';
+import { readWhole } from '../../../base/lib/read-whole.ts';
+import { nextTurn } from '../../../base/lib/turns.ts';
 import type { Exchange } from '../../http/exchange.ts';
 import type { encodeEvent } from './event-encoding.ts';
 import { type CallFacts, completionOf } from './invoke-result.ts';
@@ -80,13 +81,13 @@ export class CollectedStream extends HandlerOutput {
     this.#filled += chunk.length;
   }
 
-  *resultOf(call: ExecutedCall): Steps<ExecutedCall> {
+  async resultOf(call: ExecutedCall): Promise<ExecutedCall> {
     if (this.#bytes > MAX_VALUE_BYTES) {
       const message = `the response is over the limit of ${MAX_VALUE_BYTES} bytes; use InvokeWithResponseStream`;
       return failed(call, 'Function.ResponseSizeTooLarge', message);
     }
     if (call.type === 'error' || this.state !== 'ended') return this.checked(call);
-    return { ...call, value: yield* concat([...this.#fullBlocks, this.#block.subarray(0, this.#filled)]) };
+    return { ...call, value: await readWhole([...this.#fullBlocks, this.#block.subarray(0, this.#filled)]) };
   }
 }
 
@@ -125,12 +126,12 @@ export class EventStream extends HandlerOutput {
    * Ends the event stream. If the handler did not stream, its return value is sent first. No chunk of that value ends
    * inside a character, because a client may decode each chunk by itself.
    */
-  *complete(call: ExecutedCall): Steps<void> {
+  async complete(call: ExecutedCall): Promise<void> {
     const { encode } = this.#options;
     if (call.type === 'value' && this.state === 'new')
       for (const chunk of slicesOf(asBuffer(call.value), BULK_BYTES)) {
         this.write(chunk);
-        if (chunk.length < call.value.length) yield;
+        if (chunk.length < call.value.length) await nextTurn(this.#exchange.pace);
       }
     const completion = Buffer.from(JSON.stringify(completionOf(this.checked(call), this.facts)));
     this.#send(encode('InvokeComplete', 'application/json', completion));

@@ -10,8 +10,8 @@ import {
   type StreamProducer,
 } from '../../../../protocols/schema/call-stream.ts';
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
+import { isJson } from '../../../base/lib/json.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
-import { isJson } from '../../../code/runtimes/json-syntax.ts';
 import type { Exchange } from '../../http/exchange.ts';
 import { withCookieDomains } from './cookies.ts';
 import {
@@ -197,7 +197,7 @@ export class PreludeReader {
     if (end < 0) return null;
     const json = this.#bytes.subarray(0, end);
     if (!isJson(json)) return fail('the status and headers at the start of the stream are not JSON');
-    const head = decodeStreamHead(json.toString());
+    const head = decodeStreamHead(JSON.parse(json.toString()));
     return head.ok ? succeed({ ...head.value, body: this.#bytes.subarray(end + DELIMITER.length) }) : head;
   }
 }

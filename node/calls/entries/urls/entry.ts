@@ -9,8 +9,8 @@ import {
   MAX_EVENT_BYTES,
 } from '../../../../protocols/schema/invocation.ts';
 import { isWithin } from '../../../../protocols/schema/tenant.ts';
-import type { Steps } from '../../../base/lib/steps.ts';
-import { inTurns } from '../../../base/lib/turns.ts';
+import { asBuffer } from '../../../base/lib/bytes.ts';
+import { runJob } from '../../../base/os/payload-thread.ts';
 import { authenticateBearer } from '../../http/auth.ts';
 import { checkListed } from '../../http/callees.ts';
 import { ApiError, eventTooLarge, failureToError, unwrap } from '../../http/errors.ts';
@@ -172,16 +172,12 @@ class UrlEntry implements Entry {
     watchAccess(this.#exchange, admission, this.#control);
   }
 
-  respond(task: ResolvedTask, result: ExecutedCall): Promise<void> | void {
-    return inTurns(this.#respond(task, result), this.#exchange.pace);
-  }
-
-  *#respond(task: ResolvedTask, result: ExecutedCall): Steps<void> {
+  async respond(task: ResolvedTask, result: ExecutedCall): Promise<void> {
     const stream = this.#stream as ClientStream;
     if (stream.beganAtMs !== undefined) stream.close();
     else if (stream.problem !== null) this.#send(this.#invalidResponse(stream.problem));
     else {
-      const response = yield* this.#responseTo(task, result);
+      const response = await this.#responseTo(task, result);
       this.#send({ ...response, headers: [...response.headers, ...Object.entries(cacheHeader(result))] });
     }
     if (result.type === 'value' && (this.#exchange.status ?? 0) < 400) return;
@@ -262,9 +258,10 @@ class UrlEntry implements Entry {
     return endpoint.type === 'route' ? endpoint.match.route.payload : (settings?.urlPayload ?? '2.0');
   }
 
-  async #eventOf(task: ResolvedTask): Promise<Buffer> {
+  async #eventOf(task: ResolvedTask): Promise<Uint8Array> {
     const endpoint = this.#endpoint;
-    const encoding = encodeEvent(describeRequest(this.#exchange, this.#principal, this.#target), {
+    const request = describeRequest(this.#exchange, this.#principal, this.#target);
+    const facts = {
       urlId: endpoint.urlId,
       domain: endpoint.domain?.name,
       match: endpoint.type === 'route' ? endpoint.match : null,
@@ -273,23 +270,21 @@ class UrlEntry implements Entry {
       grant: this.#grant,
       body: await this.#exchange.readBody(),
       nowMs: this.#control.clock.nowMs(),
-    });
-    const event = await inTurns(encoding, this.#exchange.pace);
+    };
+    const event = await encodeEvent(request, facts, endpoint.tenant);
     if (event.length > MAX_EVENT_BYTES) throw eventTooLarge();
     return event;
   }
 
-  *#responseTo(task: ResolvedTask, result: ExecutedCall): Steps<HttpResponse> {
+  async #responseTo(task: ResolvedTask, result: ExecutedCall): Promise<HttpResponse> {
     if (result.type === 'error') {
       // Callers may be anonymous, so the response does not reveal the function's exception.
       const message = `the function ${describeFailure(result, this.#requestId)}`;
       return errorResponse(502, 'FUNCTION_FAILED', message);
     }
-    const response = yield* decodeHttpResponse(
-      result.value,
-      this.#payloadOf(task),
-      this.#endpoint.type === 'route',
-    );
+    const { tenant, type } = this.#endpoint;
+    const value = asBuffer(result.value);
+    const response = await runJob(tenant, decodeHttpResponse, value, this.#payloadOf(task), type === 'route');
     return response.ok ? response.value : this.#invalidResponse(response.error);
   }
 

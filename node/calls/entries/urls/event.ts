@@ -1,17 +1,15 @@
 /**
  * Maps an HTTP request to an event. Format 1.0 is that of API Gateway's REST APIs, and 2.0 that of its HTTP APIs and
- * of Lambda's function URLs. Pure.
+ * of Lambda's function URLs.
  */
-import { isUtf8 } from 'node:buffer';
 import type { PayloadFormat } from '../../../../protocols/schema/function-url.ts';
 import { DEFAULT_ROUTE, routeKeyOf } from '../../../../protocols/schema/route-set.ts';
-import { checkUtf8, encodeBase64 } from '../../../base/lib/bytes.ts';
-import { escapeString } from '../../../base/lib/json-strings.ts';
-import { SLICE_BYTES, type Steps } from '../../../base/lib/steps.ts';
+import { runJob } from '../../../base/os/payload-thread.ts';
 import type { Principal } from '../../http/principal.ts';
 import { authorizerContextOf, type Grant } from '../authorizers/grant.ts';
 import { matchesIgnoringCase } from './cors.ts';
 import type { RouteEndpoint } from './destination.ts';
+import { withBody } from './event-body.ts';
 import type { HttpRequest } from './request.ts';
 
 export const ACCOUNT = '000000000000';
@@ -36,24 +34,17 @@ interface EventFacts {
 export const eventOf = (request: HttpRequest, facts: Omit<EventFacts, 'body'>): Record<string, unknown> =>
   facts.payload === '1.0' ? eventV1(request, facts) : eventV2(request, facts);
 
-export function* encodeEvent(request: HttpRequest, facts: EventFacts): Steps<Buffer> {
-  const { body, payload } = facts;
-  const isLarge = body.length > SLICE_BYTES;
-  const isBase64Encoded =
-    body.length > 0 && !(mayBeText(request, facts) && (isLarge ? yield* checkUtf8(body) : isUtf8(body)));
+export function encodeEvent(
+  request: HttpRequest,
+  facts: EventFacts,
+  tenant: string,
+): Uint8Array | Promise<Uint8Array> {
   const event = eventOf(request, facts);
-  if (body.length > 0) event.body = isLarge ? '' : body.toString(isBase64Encoded ? 'base64' : 'utf8');
-  else if (payload === '1.0') event.body = null;
-  event.isBase64Encoded = isBase64Encoded;
-  const json = Buffer.from(JSON.stringify(event));
-  if (!isLarge) return json;
-  // Insert the body between the quotes of the last empty string.
-  const at = json.lastIndexOf('""') + 1;
-  return yield* (isBase64Encoded ? encodeBase64 : escapeString)(
-    json.subarray(0, at),
-    body,
-    json.subarray(at),
-  );
+  if (facts.body.length > 0)
+    return runJob(tenant, withBody, facts.body, JSON.stringify(event), mayBeText(request, facts));
+  if (facts.payload === '1.0') event.body = null;
+  event.isBase64Encoded = false;
+  return Buffer.from(JSON.stringify(event));
 }
 
 function mayBeText({ headers }: HttpRequest, { payload, match }: EventFacts): boolean {

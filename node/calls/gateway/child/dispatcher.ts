@@ -8,10 +8,9 @@ import type { Answer } from '../../../../protocols/schema/outcome.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
-import { inTurns } from '../../../base/lib/turns.ts';
 import type { Tracing } from '../../../base/tracing/tracing.ts';
 import { tracedCall } from '../../../base/tracing/tracing.ts';
-import { mayHaveSize, sampleSizeInSteps } from '../../../code/runtimes/event-size.ts';
+import { mayHaveSize } from '../../../code/runtimes/event-size.ts';
 import { withWait } from '../../queue/call-queue.ts';
 import { callFor } from '../../routing/policy.ts';
 import { type OnFollow, successorOf } from '../../routing/successor.ts';
@@ -20,6 +19,7 @@ import type { SocketExchange } from '../clients/socket-exchange.ts';
 import type { Borrower } from '../loans/borrower.ts';
 import type { WaitingCalls } from '../loans/waiting-calls.ts';
 import type { PeerRouter } from '../peers/peer-router.ts';
+import { sampleSizeAside } from '../sample-size.ts';
 import { WAIT_MS } from '../short-queue.ts';
 import type { Reports } from './reports.ts';
 import type { TrafficPauses } from './traffic-pauses.ts';
@@ -79,7 +79,7 @@ export class Dispatcher {
     tally.count(-1, clock.monotonicMs());
     if (result === null) return this.#queue(task, call, caller, sinceMs, onFollow);
     if (mayHaveSize(task, call.event)) {
-      const inputSize = await inTurns(sampleSizeInSteps(task, call.event), caller.pace);
+      const inputSize = await sampleSizeAside(task, call.event);
       reports.of(task.id).addSize(inputSize);
     }
     reports.addPath(local === null ? 'sent' : 'borrowed');
@@ -96,7 +96,7 @@ export class Dispatcher {
     sinceMs: number,
     onFollow?: OnFollow,
   ): Promise<Answer<ExecutedCall>> {
-    const inputSize = await inTurns(sampleSizeInSteps(task, call.event), caller.pace);
+    const inputSize = await sampleSizeAside(task, call.event);
     // The daemon could start the call before it learns that the client has gone.
     if (caller.isClosed) return fail({ code: 'UNAVAILABLE', message: 'the client has disconnected' });
     // A shorter time is no wait for a slot, but the gateway's own work.

@@ -6,8 +6,7 @@ import type { SecureContext } from 'node:tls';
 import { tenantOfCaller } from '../../../../protocols/schema/callers.ts';
 import { topTenantOf } from '../../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
-import type { Steps } from '../../../base/lib/steps.ts';
-import { inTurns } from '../../../base/lib/turns.ts';
+import { nextTurn } from '../../../base/lib/turns.ts';
 import { acceptFrom } from '../../../base/net/accept.ts';
 import { type Handshake, secured } from '../../../base/net/paced-tls.ts';
 import type { FirstContexts } from '../../../base/net/session-tickets.ts';
@@ -152,7 +151,7 @@ export class Listener {
       this.#slowClients.start();
       this.#cancelSweeps = clock.every(Math.min(SWEEP_MS, options.headersTimeoutMs), () => {
         if (this.#connections.size === 0) this.#stopTimers();
-        else void inTurns(this.#sweep(), this.#deps.newPace());
+        else void this.#sweep();
       });
     }
     socket.on('close', () => {
@@ -169,12 +168,13 @@ export class Listener {
     connection.fail(error, REFUSAL_MS);
   }
 
-  *#sweep(): Steps<void> {
+  async #sweep(): Promise<void> {
+    const pace = this.#deps.newPace();
     const nowMs = this.#deps.clock.monotonicMs();
     let count = 0;
     for (const connection of this.#connections) {
       connection.checkTimeouts(nowMs);
-      if (++count % SWEPT_PER_STEP === 0) yield;
+      if (++count % SWEPT_PER_STEP === 0) await nextTurn(pace);
     }
   }
 

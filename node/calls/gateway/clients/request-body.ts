@@ -3,7 +3,7 @@
 import { Readable } from 'node:stream';
 import { MAX_EVENT_BYTES } from '../../../../protocols/schema/invocation.ts';
 import { chunksOf } from '../../../../protocols/stream/flow.ts';
-import type { Pace } from '../../../base/lib/turns.ts';
+import { nextTurn, type Pace } from '../../../base/lib/turns.ts';
 import { ApiError, eventTooLarge } from '../../http/errors.ts';
 import { overBudget } from './buffer-budget.ts';
 
@@ -138,6 +138,6 @@ export class RequestBody {
 async function* inChunks(whole: Promise<Buffer>, pace: Pace): AsyncGenerator<Uint8Array> {
   for (const chunk of chunksOf(await whole)) {
     yield chunk;
-    await new Promise<void>((resolve) => pace.later(resolve));
+    await nextTurn(pace);
   }
 }

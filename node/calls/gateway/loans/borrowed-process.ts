@@ -34,6 +34,7 @@ export class BorrowedProcess extends Borrowed implements CallProcess {
     const { send, ports, clock } = dependencies;
     this.#pace = dependencies.newPace();
     this.session = new Session(
+      tenantOf(dependencies.task),
       {
         onReady: () => undefined,
         onRetire: () => this.retire(),

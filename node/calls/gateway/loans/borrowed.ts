@@ -20,8 +20,7 @@ import { Deadlines } from '../../../base/lib/deadlines.ts';
 import { PausedTime } from '../../../base/lib/paused-time.ts';
 import { type Cancel, type Clock, systemMs } from '../../../base/lib/ports.ts';
 import type { MeteredPace } from '../../../base/lib/turns.ts';
-import { inTurns } from '../../../base/lib/turns.ts';
-import { mayHaveSize, sampleSizeInSteps } from '../../../code/runtimes/event-size.ts';
+import { mayHaveSize } from '../../../code/runtimes/event-size.ts';
 import { isSameCache, least, withSharers } from '../../../llc/classes/member.ts';
 import { instanceIdOf, residentName } from '../../../worker/process/instance-apis.ts';
 import type { Frozen } from '../../../worker/process/process-port.ts';
@@ -32,6 +31,7 @@ import type { ProcessReading } from '../../host/sampling/measurement.ts';
 import { Measurement } from '../../host/sampling/measurement.ts';
 import type { HeldResult, LoanEnd, LoanTerms, LogChunk } from '../../host/types.ts';
 import type { Origins } from '../instances/origins.ts';
+import { sampleSizeAside } from '../sample-size.ts';
 import { LoanTally } from './loan-tally.ts';
 import type { LoanEvent, Order, ToLender } from './messages.ts';
 import type { LoanPorts } from './ports.ts';
@@ -194,7 +194,7 @@ export abstract class Borrowed {
     const onHead = measurement ? () => measurement.noteHead() : undefined;
     const running = this.#run(call, { timeLimitMs, limitsInactivity, onHead, initOutput: NO_OUTPUT });
     const endSize = mayHaveSize(this.deps.task, call.event)
-      ? this.tally.addSize((await this.#sizeOf(call.event)) ?? 0)
+      ? this.tally.addSize((await sampleSizeAside(this.deps.task, call.event)) ?? 0)
       : null;
     const { result, handlerMs } = await running;
     endSize?.();
@@ -380,12 +380,8 @@ export abstract class Borrowed {
     });
   }
 
-  #sizeOf(event: Uint8Array): number | null | Promise<number | null> {
-    return inTurns(sampleSizeInSteps(this.deps.task, event), this.deps.newPace());
-  }
-
   async #addSample(event: Uint8Array, cpuMs: number, cache: FinishedCache): Promise<void> {
-    const inputSize = await this.#sizeOf(event);
+    const inputSize = await sampleSizeAside(this.deps.task, event);
     this.tally.sample = { inputSize, cpuMs, cache };
   }
 

@@ -11,11 +11,9 @@ import { memoized } from '../../../base/lib/memoized.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
 import { NO_TENANT } from '../../../base/lib/tenant-shares.ts';
 import type { MeteredPace } from '../../../base/lib/turns.ts';
-import { inTurns } from '../../../base/lib/turns.ts';
 import { pacedDuplex } from '../../../base/net/paced-duplex.ts';
 import type { Tracing } from '../../../base/tracing/tracing.ts';
 import { tracedCall } from '../../../base/tracing/tracing.ts';
-import { sampleSizeInSteps } from '../../../code/runtimes/event-size.ts';
 import { payerOf } from '../../entries/control.ts';
 import type { Hosted } from '../../routing/gateway-calls.ts';
 import { answerProbe, PROBE_TASK } from '../../routing/link-watch.ts';
@@ -28,6 +26,7 @@ import type { Reports } from '../child/reports.ts';
 import type { TrafficPauses } from '../child/traffic-pauses.ts';
 import type { Borrower } from '../loans/borrower.ts';
 import type { WaitingCalls } from '../loans/waiting-calls.ts';
+import { sampleSizeAside } from '../sample-size.ts';
 import type { IssuedPass } from './link-passes.ts';
 
 /** The refusal after which the calling side closes the link. The host would lose the calls that are on their way. */
@@ -134,7 +133,7 @@ export class PeerHost {
       borrower.invoke(task, child, true),
     );
     if (result !== null) return { ...result, ...this.#loadOf(task.id, known) };
-    const inputSize = await inTurns(sampleSizeInSteps(task, call.event), pace);
+    const inputSize = await sampleSizeAside(task, call.event);
     const answer = await waiting.queue(task, call, { isFromClient: false, inputSize }).answer;
     return answer.ok ? answer.value : notStarted(answer.error.message);
   }

@@ -2,7 +2,6 @@
 
 import { type Clock, systemMs } from '../../../base/lib/ports.ts';
 import { tokenRecipe } from '../../../base/lib/token-advice.ts';
-import { inTurns } from '../../../base/lib/turns.ts';
 import type { Authenticator } from '../auth.ts';
 import { failureToError } from '../errors.ts';
 import type { Exchange } from '../exchange.ts';
@@ -60,7 +59,7 @@ export async function identifySigner(
   // Do not verify a forwarded request again, because forwarding changes headers. The forwarding member has verified
   // the signature, and could derive the signing secret anyway.
   if (request.client.member !== null) return principal;
-  const bodySha256 = await inTurns(sha256(await request.readBody(principal)), request.pace);
+  const bodySha256 = await sha256(await request.readBody(principal), request.pace);
   if (isSignedBy(secret, signature, { method, url, headers, bodySha256 })) return principal;
   throw invalidSignature(
     'the signature does not match the request; check the secret access key, and that no proxy changes the Host header or the path',

@@ -3,7 +3,7 @@ import { createHash, createHmac, createSecretKey, hash, type KeyObject, timingSa
 import type { IncomingMessage } from 'node:http';
 import { posix } from 'node:path';
 import { LRUCache } from 'lru-cache';
-import { SLICE_BYTES, type Steps } from '../../../base/lib/steps.ts';
+import { nextTurn, type Pace } from '../../../base/lib/turns.ts';
 import { TENANT_HEADER } from '../tenancy.ts';
 import { LambdaError } from './errors.ts';
 
@@ -16,7 +16,7 @@ const SIGNIFICANT = ['host', 'x-amz-invocation-type', 'x-amz-log-type', TENANT_H
 /** By secret and scope. Deriving a key takes longer than the rest of a call. */
 const signingKeys = new LRUCache<string, KeyObject>({ max: 1024 });
 /** CPUs without SHA instructions hash about 0.4 GB a second. */
-const HASHED_PER_STEP = 2 * SLICE_BYTES;
+const HASHED_PER_STEP = 16 * 1024;
 
 type Headers = IncomingMessage['headersDistinct'];
 
@@ -76,12 +76,12 @@ export function parseSignature(headers: Headers, nowMs: number, wanted: Service 
  * Returns the hash of a body in hexadecimal.
  * @public
  */
-export function* sha256(body: Uint8Array): Steps<string> {
+export async function sha256(body: Uint8Array, pace: Pace): Promise<string> {
   if (body.length <= HASHED_PER_STEP) return hash('sha256', body);
   const hasher = createHash('sha256');
   for (let at = 0; at < body.length; at += HASHED_PER_STEP) {
     hasher.update(body.subarray(at, at + HASHED_PER_STEP));
-    yield;
+    await nextTurn(pace);
   }
   return hasher.digest('hex');
 }

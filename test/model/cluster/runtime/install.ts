@@ -12,9 +12,11 @@ import os from 'node:os';
 import { Duplex } from 'node:stream';
 import threads from 'node:worker_threads';
 import zlib from 'node:zlib';
+import type { JobRequest } from '../../../../node/base/os/payload-thread.ts';
 import type { HashRequest } from '../../../../node/cluster/store/blobs/hash-pool.ts';
 import { type ExtractRequest, extract } from '../../../../node/code/bundle/extract.ts';
 import { archiveFaultOf } from '../../../../node/code/bundle/member.ts';
+import { perform } from '../../../../node/daemon/payload-jobs.ts';
 import { type Prng, prng } from '../../simulation/prng.ts';
 import { installFiles } from './files.ts';
 import { installSockets } from './sockets.ts';
@@ -73,12 +75,12 @@ function installCompression(): void {
   });
 }
 
-/** Does the work of the threads that unpack bundles and hash files. */
+/** Does the work of the threads that unpack bundles, hash files and parse payloads. */
 class InlineWorker extends EventEmitter {
   constructor(_file: URL, { name, workerData }: { name: string; workerData: ExtractRequest }) {
     super();
     if (name === 'unpack') void this.#unpack(workerData);
-    else if (name !== 'hash') throw new Error(`the thread "${name}" is not simulated`);
+    else if (name !== 'hash' && name !== 'payload') throw new Error(`the thread "${name}" is not simulated`);
   }
 
   async #unpack(request: ExtractRequest): Promise<void> {
@@ -95,7 +97,10 @@ class InlineWorker extends EventEmitter {
     }
   }
 
-  postMessage({ id, path }: HashRequest): void {
+  postMessage(request: HashRequest | JobRequest): void {
+    if ('bytes' in request)
+      return void process.nextTick(() => this.emit('message', structuredClone(perform(request))));
+    const { id, path } = request;
     const reply = (fields: object) => process.nextTick(() => this.emit('message', { id, ...fields }));
     try {
       const content = readFileSync(path);

@@ -287,7 +287,7 @@ test('a mistake in a JSON file is explained as JSON', () => {
   for (const file of ['fsched.json', 'template.json'])
     assert.throws(
       () => planOf('{\n  // the API\n  "functions": {}\n}', { file }),
-      refusal(/is not valid JSON.*remove the comments/s),
+      refusal(/is not valid JSON/),
     );
 });
 

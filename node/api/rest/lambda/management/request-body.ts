@@ -3,11 +3,10 @@
  * JSON.parse, so its text is cut out first and decoded in pieces.
  */
 import { setImmediate } from 'node:timers/promises';
-import { readJson } from '../../../../base/lib/json-reader.ts';
-import type { Steps } from '../../../../base/lib/steps.ts';
+import { parseRequest } from '../../../../base/lib/json.ts';
+import { runJob } from '../../../../base/os/payload-thread.ts';
 import { ApiError } from '../../../../calls/http/errors.ts';
 import { LambdaError } from '../../../../calls/http/lambda/errors.ts';
-import { checkJson } from '../../../../code/runtimes/json-syntax.ts';
 import type { BodyLimit } from '../raw-body.ts';
 
 /** Lambda's limit, which allows a ZipFile of 50 MiB. */
@@ -19,7 +18,6 @@ export const MAX_JSON_BYTES = 256 * 1024;
  */
 const MIN_CUT_BYTES = 64 * 1024;
 const PIECE_BYTES = 256 * 1024;
-const SEARCH_BYTES = 1024 * 1024;
 const MAX_ESCAPE_BYTES = '\\u0000'.length;
 const FIELD = '"ZipFile"';
 const MAX_CANDIDATES = 8;
@@ -42,32 +40,27 @@ export const bodyLimitOf = (maxBytes: number): BodyLimit => ({
 });
 
 /** @throws ApiError */
-export function* parseBody(bytes: Buffer): Steps<ParsedBody> {
-  const [start, end] = (yield* findLargeZip(bytes)) ?? [0, 0];
+export async function parseBody(bytes: Buffer, tenant: string): Promise<ParsedBody> {
+  const [start, end] = findLargeZip(bytes) ?? [0, 0];
   if (bytes.length - (end - start) > MAX_JSON_BYTES) throw requestTooLarge(MAX_JSON_BYTES);
-  const text = (bytes.toString('utf8', 0, start) + bytes.toString('utf8', end)).trim() || '{}';
-  if (!text.startsWith('{') || !(yield* checkJson(Buffer.from(text))))
+  const json = Buffer.concat([bytes.subarray(0, start), bytes.subarray(end)]);
+  const parsed = await runJob(tenant, parseRequest, json, undefined);
+  const text = parsed.ok ? (parsed.value?.text.trim() ?? '{}') : '';
+  if (!text.startsWith('{'))
     throw new LambdaError('BAD_REQUEST', 'InvalidRequestContentException', 'the body must be a JSON object');
   // AWS treats a null field as an absent one.
-  const body = yield* readJson(text, {}, { omitsNull: true });
-  return { body: body as ParsedBody['body'], zipText: end > 0 ? bytes.subarray(start, end) : null };
+  const body = JSON.parse(text, (_key, value) => value ?? undefined);
+  return { body, zipText: end > 0 ? bytes.subarray(start, end) : null };
 }
 
-function* findLargeZip(bytes: Buffer): Steps<readonly [start: number, end: number] | null> {
+function findLargeZip(bytes: Buffer): readonly [start: number, end: number] | null {
   const head = bytes.subarray(0, MAX_JSON_BYTES);
   let at = head.indexOf(FIELD);
   for (let tried = 0; at >= 0 && tried < MAX_CANDIDATES; tried++) {
     const afterName = at + FIELD.length;
     const colon = /^\s*:\s*"/.exec(bytes.toString('latin1', afterName, afterName + 64));
     const start = afterName + (colon?.[0].length ?? 0);
-    let from = start;
-    for (
-      ;
-      colon && from < bytes.length && !bytes.subarray(from, from + SEARCH_BYTES).includes('"');
-      from += SEARCH_BYTES
-    )
-      yield;
-    const end = colon ? bytes.indexOf('"', from) : start;
+    const end = colon ? bytes.indexOf('"', start) : start;
     if (end - start > MIN_CUT_BYTES) return [start, end];
     at = head.indexOf(FIELD, afterName);
   }

@@ -3,6 +3,7 @@
 import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { NO_TENANT } from '../../../../base/lib/tenant-shares.ts';
 import { noMaster, unwrap } from '../../../../calls/http/errors.ts';
 import { isRead } from '../../../../calls/http/http-headers.ts';
 import { tenantAccessOf } from '../../../../calls/http/tenancy.ts';
@@ -58,7 +59,7 @@ export function managementRoutes(app: App, context: RouteContext): void {
       preValidation: async (request, reply) => {
         const bytes = await context.bodies.read(reply, request.principal, signedBody);
         if (await isAnsweredElsewhere(context, reply, bytes)) return reply;
-        request.body = await request.paced(parseBody(bytes));
+        request.body = await parseBody(bytes, request.principal?.tenant ?? NO_TENANT);
       },
       handler: async (request, reply) => {
         const response = unwrap(

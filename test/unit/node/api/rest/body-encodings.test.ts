@@ -10,8 +10,8 @@ test('a body may have a byte order mark or be UTF-16, and a legacy code page is 
     (await fetch(`${rest.url}/submit`, { method: 'POST', body: Buffer.from(text, encoding) })).text();
   await post(`\uFEFF${json}`, 'utf8');
   await post(`\uFEFF${json}\r\n`, 'utf16le');
-  assert.match(await post(json, 'latin1'), /not valid UTF-8 .*Windows-1252/);
-  assert.match(await post(`${json}\n${json}\n`, 'utf8'), /one JSON value, not one per line/);
+  assert.match(await post(json, 'latin1'), /not UTF-8 text \(line 1\)/);
+  assert.match(await post(`${json}\n${json}\n`, 'utf8'), /not valid JSON \(line 2 column 1\)/);
   assert.deepEqual(
     mock.calls.map((call) => call.arguments[0]?.parameters),
     ['"Müller"', '"Müller"'],

@@ -7,15 +7,13 @@ import { FakeBackend } from './fake-backend.ts';
 import { aRun } from './fixtures.ts';
 import { nobodyTrusted, startRest } from './harness.ts';
 
-test('a large event reaches the backend as it was written, and is read in slices', async (t) => {
+test('a large event reaches the backend as it was written', async (t) => {
   await using rest = await startRest();
   const submit = t.mock.method(rest.backend, 'submit').mock;
-  const run = t.mock.method(Pacer.prototype, 'run').mock;
   const event = `[ ${'{"n":1.0,"s":"ä"},'.repeat(20_000)}null ]`;
   const body = `{"parameters": ${event} ,"function_name":"f"}`;
   await (await fetch(`${rest.url}/submit`, { method: 'POST', body: Buffer.from(body) })).text();
   assert.ok(submit.calls[0]?.arguments[0]?.parameters === event);
-  assert.equal(run.callCount(), 2, 'the request and the response');
 });
 
 test('a large result has its output, its unchanged value and its length', async () => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
-import { elementSources, memberSource } from '../../../../../node/base/lib/json-source.ts';
+import { countElements, elementSources, memberSource } from '../../../../../node/base/lib/json-source.ts';
 
 /** Arbitrary JSON text with optional white space. */
 const json = fc
@@ -28,6 +28,7 @@ test('an array is split into the source text of its elements', async () => {
     fc.property(fc.array(json, { maxLength: 6 }), space, (values, gap) => {
       const text = `${gap}[${gap}${values.join(`${gap},${gap}`)}${gap}]${gap}`;
       assert.deepEqual(elementSources(text), values);
+      assert.equal(countElements(text), values.length);
     }),
   );
 });

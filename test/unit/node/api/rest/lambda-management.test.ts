@@ -15,7 +15,6 @@ import { type Call, parse, targetOf } from '../../../../../node/api/rest/lambda/
 import { pageOf } from '../../../../../node/api/rest/lambda/management/pages.ts';
 import { PERMISSION_OPERATIONS } from '../../../../../node/api/rest/lambda/management/permissions.ts';
 import { decodeZip, parseBody } from '../../../../../node/api/rest/lambda/management/request-body.ts';
-import { finish } from '../../../../../node/base/lib/steps.ts';
 import type { ApiError } from '../../../../../node/calls/http/errors.ts';
 import { aTask } from './fixtures.ts';
 
@@ -26,7 +25,7 @@ const refusal =
   (error: ApiError) =>
     error.headers['x-amzn-errortype'] === type && error.statusCode < 500 && error.message.includes(field);
 
-const parsed = (bytes: Buffer) => finish(parseBody(bytes));
+const parsed = (bytes: Buffer) => parseBody(bytes, 'default');
 
 test('an unsupported Lambda field is refused by name, unless its value would not change behaviour', () => {
   for (const [field, refused, neutral] of [
@@ -122,17 +121,17 @@ test('a large ZipFile is decoded separately, even with escaped slashes or a vari
     1,
   );
   for (const text of [json, json.replaceAll('/', '\\/')]) {
-    const { body, zipText } = parsed(Buffer.from(text));
+    const { body, zipText } = await parsed(Buffer.from(text));
     assert.deepEqual(body, { Environment, Code: { ZipFile: '' } });
     assert.ok(zip.equals(await buffer(decodeZip(zipText ?? assert.fail()))));
   }
   assert.throws(() => decodeZip(Buffer.from('aGVsbG8=')), refusal(undefined, 'ZipFile'));
-  assert.throws(
-    () => parsed(Buffer.from(json.replaceAll('ZipFile', 'Other'))),
+  await assert.rejects(
+    parsed(Buffer.from(json.replaceAll('ZipFile', 'Other'))),
     refusal('RequestEntityTooLargeException'),
   );
   for (const text of ['[]', '{"a', 'null'])
-    assert.throws(() => parsed(Buffer.from(text)), refusal('InvalidRequestContentException'));
+    await assert.rejects(parsed(Buffer.from(text)), refusal('InvalidRequestContentException'));
 });
 
 test('a ZipFile may have any JSON escape and line breaks, also where it is split into pieces', async () => {
@@ -156,13 +155,13 @@ test('decoding a ZipFile lets the event loop turn between its pieces', async (t)
   assert.equal(turn.mock.callCount(), 1);
 });
 
-test('only a ZipFile above 64 KiB is cut out, and it does not count against the limit of the JSON', () => {
+test('only a ZipFile above 64 KiB is cut out, and it does not count against the limit of the JSON', async () => {
   const json = (zipBytes: number, restBytes = 0) =>
     Buffer.from(`{"ZipFile":"${'A'.repeat(zipBytes)}"}`.padEnd(zipBytes + restBytes));
-  assert.equal(parsed(json(65_536)).zipText, null);
-  assert.equal(parsed(json(65_537, 262_144)).zipText?.length, 65_537);
-  assert.throws(() => parsed(json(65_537, 262_145)), refusal('RequestEntityTooLargeException'));
-  assert.deepEqual(parsed(Buffer.from(' \n')).body, {});
+  assert.equal((await parsed(json(65_536))).zipText, null);
+  assert.equal((await parsed(json(65_537, 262_144))).zipText?.length, 65_537);
+  await assert.rejects(parsed(json(65_537, 262_145)), refusal('RequestEntityTooLargeException'));
+  assert.deepEqual((await parsed(Buffer.from(' \n'))).body, {});
 });
 
 test('a field of the wrong type is reported as such, and an unknown one by its path, cut short', () => {
@@ -172,11 +171,4 @@ test('a field of the wrong type is reported as such, and an unknown one by its p
     message: /^Code\.x{123} is not supported/,
   });
   assert.throws(() => create({ VpcConfig: { SubnetIds: [], SecurityGroupIds: ['g'] } }), /VpcConfig/);
-});
-
-test('a large ZipFile is searched in steps, and other large JSON is built in steps', () => {
-  const zip = Buffer.from(`{"ZipFile":"${'A'.repeat(3 * 1024 ** 2 + 5)}"}`);
-  assert.equal(parsed(zip).zipText?.length, 3 * 1024 ** 2 + 5);
-  for (const bytes of [zip, Buffer.from(`{"a":[${'{},'.repeat(5000)}0]}`)])
-    assert.ok([...parseBody(bytes)].length >= 3);
 });

@@ -8,9 +8,13 @@ import {
   rawJson,
   writeJson,
 } from '../../../../../node/base/lib/json-writer.ts';
-import { BULK_BYTES, finish } from '../../../../../node/base/lib/steps.ts';
 
-const written = (value: unknown): string => finish(writeJson(value)).toString();
+function written(value: unknown): string {
+  const steps = writeJson(value);
+  let step = steps.next();
+  while (!step.done) step = steps.next();
+  return typeof step.value === 'string' ? step.value : Buffer.concat(step.value).toString();
+}
 const stepsOf = (value: unknown): number => [...writeJson(value)].length;
 const long = `a${'😀'.repeat(6 * PIECE_LENGTH)}\n\ud800`;
 
@@ -24,8 +28,7 @@ test('the text is that of JSON.stringify', async () => {
   );
   const deep = JSON.parse('['.repeat(3000) + JSON.stringify(long) + ']'.repeat(3000));
   assert.equal(written(deep), JSON.stringify(deep));
-  const copyingSteps = Math.ceil(Buffer.byteLength(JSON.stringify(deep)) / BULK_BYTES);
-  assert.ok(stepsOf(deep) <= 1 + copyingSteps, 'deep values are serialized whole');
+  assert.ok(stepsOf(deep) <= 1, 'deep values are serialized whole');
 });
 
 test('a large value takes many steps, and a small one none', () => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Pausable } from '../../../../../node/base/lib/pacer.ts';
 import { MAX_CHARGE_MS, Pacer, SHARE, SLICE_MS } from '../../../../../node/base/lib/pacer.ts';
-import type { Steps } from '../../../../../node/base/lib/steps.ts';
 
 /** A clock on which work takes time, and a pause passes at once. */
 function setUp(burstMs: number) {
@@ -15,7 +15,7 @@ function setUp(burstMs: number) {
     soon(task);
     return () => {};
   };
-  function* work(name: string, count: number, stepMs = 1): Steps<string> {
+  function* work(name: string, count: number, stepMs = 1): Pausable<string> {
     for (let step = 0; step < count; step++) {
       if (step > 0) yield;
       nowMs += stepMs;
@@ -68,7 +68,7 @@ test('after its burst a tenant gets its share, which delays neither small work n
 
 test('a slice that fails is charged, and a very long one only up to a limit', async () => {
   const { pacer, work, pauses, idle } = setUp(0);
-  function* failing(): Steps<void> {
+  function* failing(): Pausable<void> {
     yield;
     idle(2 * MAX_CHARGE_MS);
     throw new RangeError('failed');

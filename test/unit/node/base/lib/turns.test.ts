@@ -1,11 +1,9 @@
 import assert from 'node:assert/strict';
 import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
-import type { Steps } from '../../../../../node/base/lib/steps.ts';
 import {
   Account,
   CREDIT_MS,
-  inTurns,
   LONG_TURN,
   MAX_HURRIED_TURNS,
   MeteredPace,
@@ -188,28 +186,6 @@ test('an event has waited for the events before it, and for half of the previous
     pace.mayRun();
     assert.equal(pace.waitedMs, expected);
   }
-});
-
-test('work in steps runs its first step at once, and each further one in a turn', async () => {
-  const { account, paceOf, work, run } = newLoop();
-  const pace = paceOf(account());
-  let done = 0;
-  function* steps(count: number, error?: Error): Steps<number> {
-    for (done = 1; done < count; done++) yield work(1);
-    if (error) throw error;
-    return done;
-  }
-  assert.equal(inTurns(steps(1), pace), 1);
-  const result = inTurns(steps(3), pace);
-  for (const expected of [1, 2, 3]) {
-    assert.equal(done, expected);
-    await run();
-  }
-  assert.equal(await result, 3);
-  await Promise.all([
-    assert.rejects(async () => inTurns(steps(2, new RangeError()), pace), RangeError),
-    run(),
-  ]);
 });
 
 test('a long turn runs jobs in batches before their callbacks', async () => {

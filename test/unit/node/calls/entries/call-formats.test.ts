@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { configuredHost, resolveAliasHost } from '../../../../../node/api/rest/control/hosts.ts';
-import { finish } from '../../../../../node/base/lib/steps.ts';
 import { withCors } from '../../../../../node/calls/entries/urls/cors.ts';
 import { destinationOf } from '../../../../../node/calls/entries/urls/destination.ts';
 import { encodeEvent } from '../../../../../node/calls/entries/urls/event.ts';
@@ -34,18 +33,22 @@ function requestOf(
 
 const event = (payload: '1.0' | '2.0', request: ReturnType<typeof requestOf>, facts: object = {}) =>
   JSON.parse(
-    finish(
-      encodeEvent(request, {
-        urlId: 'f',
-        payload,
-        match: null,
-        requestId: 'r',
-        nowMs: 0,
-        body: Buffer.alloc(0),
-        grant: null,
-        ...facts,
-      }),
-    ).toString(),
+    String(
+      encodeEvent(
+        request,
+        {
+          urlId: 'f',
+          payload,
+          match: null,
+          requestId: 'r',
+          nowMs: 0,
+          body: Buffer.alloc(0),
+          grant: null,
+          ...facts,
+        },
+        'default',
+      ),
+    ),
   );
 
 test('only a proxy may say where a request came from, and the port follows the host or the scheme', () => {
@@ -151,7 +154,7 @@ test('an event of format 1.0 without a route has a catch-all resource, the last 
 test('a return value gives its headers once each, or is refused with the field at fault', () => {
   const decode = (fields: object) => {
     const value = Buffer.from(JSON.stringify({ statusCode: 204, ...fields }));
-    const response = finish(decodeHttpResponse(value, '1.0', false));
+    const response = decodeHttpResponse(value, '1.0', false);
     return response.ok ? [...response.value.headers, response.value.body].join(' ').trim() : response.error;
   };
   for (const [fields, expected] of [
@@ -175,7 +178,7 @@ test('a return value gives its headers once each, or is refused with the field a
 
 test("a stream's head gets a default type only if it has a body and no type, and loses forbidden headers", () => {
   const headersOf = (json: string) => {
-    const head = decodeStreamHead(json);
+    const head = decodeStreamHead(JSON.parse(json));
     return head.ok && head.value.headers.join(' ');
   };
   assert.deepEqual(
@@ -276,7 +279,7 @@ test('a host label finds its alias at any double dash, and in another case only 
 
 test("a return value's own content type is not followed by a default one", () => {
   const value = Buffer.from('{"statusCode":200,"headers":{"a":"1","Content-Type":"t"}}');
-  const response = finish(decodeHttpResponse(value, '2.0', false));
+  const response = decodeHttpResponse(value, '2.0', false);
   assert.equal(response.ok && response.value.headers.join(' '), 'a,1 content-type,t');
 });
 

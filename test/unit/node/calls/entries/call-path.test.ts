@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { finish } from '../../../../../node/base/lib/steps.ts';
 import { apiEntry } from '../../../../../node/calls/entries/api-entries.ts';
 import { Authorizers } from '../../../../../node/calls/entries/authorizers/authorizers.ts';
 import { cacheHeader } from '../../../../../node/calls/entries/cache-header.ts';
@@ -313,16 +312,16 @@ test('the cache header has a mask and sharers only if the call had them', () => 
   );
 });
 
-test('a body is refused for its encoding only if it exists, and the parser does not quote it', () => {
+test('a body is refused for its encoding only if it exists, and the parser does not quote it', async () => {
   checkJsonType({ 'content-type': 'application/x-www-form-urlencoded' });
   checkEncoding({ headers: { 'content-encoding': 'gzip' } });
   checkEncoding({ headers: { 'content-encoding': 'Identity', 'content-length': '1' } });
   const headers = { 'content-encoding': 'x'.repeat(200), 'content-length': '1' };
   assert.throws(() => checkEncoding({ headers }), /: x{100};/);
-  assert.throws(() => finish(readJsonBody(Buffer.from('[secret'))), {
+  await assert.rejects(readJsonBody(Buffer.from('[secret'), 'a'), {
     message: /^the body is not valid JSON(?!.*(secret|null))/,
   });
-  assert.throws(() => finish(readJsonBody(Buffer.from("{'a': 1}"))), /not valid JSON: ./);
+  await assert.rejects(readJsonBody(Buffer.from("{'a': 1}"), 'a'), /not valid JSON \(line 1 column 2\)/);
 });
 
 test('a window grants a hundredth of its limit at a time, and starts anew after five seconds', () => {

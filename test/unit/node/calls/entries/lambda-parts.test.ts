@@ -4,7 +4,6 @@ import { IncomingMessage, ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import { test } from 'node:test';
 import { RawBodies } from '../../../../../node/api/rest/lambda/raw-body.ts';
-import { finish } from '../../../../../node/base/lib/steps.ts';
 import { parseInvoke, retryKeyOf } from '../../../../../node/calls/entries/lambda/invoke-request.ts';
 import { presentResult } from '../../../../../node/calls/entries/lambda/invoke-result.ts';
 import { CollectedStream, EventStream } from '../../../../../node/calls/entries/lambda/response-streams.ts';
@@ -21,19 +20,21 @@ const MIB = 1024 ** 2;
 const RETURNED = { type: 'value', value: Buffer.from('1'), durationMs: 1.5 } as const;
 const FACTS = { requestId: 'r', version: '2', wantsLogTail: false };
 
-test('Invoke takes the version or alias from the function name or the query, and refuses unsupported parameters', () => {
+test('Invoke takes the version or alias from the function name or the query, and refuses unsupported parameters', async () => {
   const parse = (name: string, qualifier?: string, headers = {}, body = '') =>
-    finish(parseInvoke(name, qualifier, headers, Buffer.from(body)));
+    parseInvoke(name, qualifier, { headers, principal: null }, Buffer.from(body));
   const event = Buffer.from('{}');
-  assert.deepEqual(parse('f'), { reference: 'f', type: 'RequestResponse', wantsLogTail: false, event });
+  assert.deepEqual(await parse('f'), { reference: 'f', type: 'RequestResponse', wantsLogTail: false, event });
   const headers = {
     'x-amz-invocation-type': 'Event',
     'x-amz-log-type': 'Tail',
     'x-amz-client-context': 'e30=',
   };
-  assert.partialDeepStrictEqual(parse('f', '', headers), { type: 'Event', wantsLogTail: true });
+  assert.partialDeepStrictEqual(await parse('f', '', headers), { type: 'Event', wantsLogTail: true });
   assert.deepEqual(
-    [parse('f:1'), parse('f', '2'), parse('f:3', '3'), parse('f:$LATEST')].map(({ reference }) => reference),
+    (await Promise.all([parse('f:1'), parse('f', '2'), parse('f:3', '3'), parse('f:$LATEST')])).map(
+      ({ reference }) => reference,
+    ),
     ['f@1', 'f@2', 'f@3', 'f'],
   );
   for (const refused of [
@@ -43,7 +44,7 @@ test('Invoke takes the version or alias from the function name or the query, and
     () => parse('f', '', { 'x-amz-client-context': 'e30=' }),
     () => parse('f', '', {}, '{'),
   ])
-    assert.throws(refused, { code: 'BAD_REQUEST' });
+    await assert.rejects(refused, { code: 'BAD_REQUEST' });
 });
 
 test("a failed call returns Lambda's error type, and a log tail in Lambda's format that splits no character", () => {
@@ -101,15 +102,15 @@ test('request bodies have a size limit and count against a memory budget until t
   assert.deepEqual([await unfinished[0]?.outcome, await send(4 * MIB)], ['BAD_REQUEST', 4 * MIB]);
 });
 
-test('when Invoke buffers a streamed response, it cancels the handler once, at the first byte over the size limit', () => {
+test('when Invoke buffers a streamed response, it cancels the handler once, at the first byte over the size limit', async () => {
   const stream = new CollectedStream();
   let cancels = 0;
   stream.attach({ onCancel: () => void cancels++, onDrain: () => undefined });
   assert.equal(stream.write(Buffer.alloc(MAX_VALUE_BYTES)), true);
   stream.end();
-  assert.deepEqual([finish(stream.resultOf(RETURNED)).type, cancels], ['value', 0]);
+  assert.deepEqual([(await stream.resultOf(RETURNED)).type, cancels], ['value', 0]);
   assert.deepEqual([stream.write(Buffer.of(1)), stream.write(Buffer.of(1)), cancels], [true, true, 1]);
-  assert.partialDeepStrictEqual(finish(stream.resultOf(RETURNED)), {
+  assert.partialDeepStrictEqual(await stream.resultOf(RETURNED), {
     error: { type: 'Function.ResponseSizeTooLarge' },
   });
 });

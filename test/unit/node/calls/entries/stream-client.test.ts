@@ -1,7 +1,6 @@
 /** What a client gets for each way in which a function's stream can begin, go on and end. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { finish } from '../../../../../node/base/lib/steps.ts';
 import { EventStream } from '../../../../../node/calls/entries/lambda/response-streams.ts';
 import { ClientStream, PRELUDE_TYPE } from '../../../../../node/calls/entries/urls/client-stream.ts';
 import type { Header, RequestHead } from '../../../../../protocols/schema/call-stream.ts';
@@ -113,7 +112,7 @@ test('only the latest producer learns that the client has room or has left, also
   assert.deepEqual(late.client.steps, ['cancel']);
 });
 
-test('InvokeWithResponseStream sends a return value as a chunk, but nothing for a failure, and its head once', () => {
+test('InvokeWithResponseStream sends a return value as a chunk, but nothing for a failure, and its head once', async () => {
   const error = { type: 'Error', message: 'no', stack: '' };
   for (const [result, events] of [
     [{ type: 'value', value: Buffer.from('7'), durationMs: 1 }, ['write PayloadChunk']],
@@ -126,7 +125,7 @@ test('InvokeWithResponseStream sends a return value as a chunk, but nothing for 
       facts: { requestId: 'r', version: '1', wantsLogTail: false },
       encode: (type) => Buffer.from(type),
     });
-    finish(stream.complete(result));
+    await stream.complete(result);
     assert.deepEqual(
       [client.steps, stream.beganAtMs],
       [['begin 200', ...events, 'write InvokeComplete', 'end'], 7],

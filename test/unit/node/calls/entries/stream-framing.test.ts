@@ -1,7 +1,6 @@
 /** The prelude and framing of streamed responses, and which calls may stream. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { finish } from '../../../../../node/base/lib/steps.ts';
 import { CollectedStream } from '../../../../../node/calls/entries/lambda/response-streams.ts';
 import { PreludeReader } from '../../../../../node/calls/entries/urls/client-stream.ts';
 import { frameStream } from '../../../../../node/calls/entries/urls/response.ts';
@@ -41,13 +40,13 @@ test('a streamed response has a body and a Content-Length only where HTTP allows
   assert.deepEqual(framingOf(204, 'GET', '5'), [false, null]);
 });
 
-test("Invoke returns the bytes of a handler's stream only if the stream has ended", () => {
+test("Invoke returns the bytes of a handler's stream only if the stream has ended", async () => {
   const returned = { type: 'value', value: Buffer.from('null'), durationMs: 1 } as const;
   const stream = new CollectedStream();
-  assert.equal(finish(stream.resultOf(returned)), returned);
+  assert.equal(await stream.resultOf(returned), returned);
   stream.begin();
   for (const byte of [255, 0, 1]) stream.write(Uint8Array.of(byte));
-  assert.equal(finish(stream.resultOf(returned)).type, 'error');
+  assert.equal((await stream.resultOf(returned)).type, 'error');
   stream.end();
-  assert.deepEqual(finish(stream.resultOf(returned)), { ...returned, value: Buffer.of(255, 0, 1) });
+  assert.deepEqual(await stream.resultOf(returned), { ...returned, value: Buffer.of(255, 0, 1) });
 });

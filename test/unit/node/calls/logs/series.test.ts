@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Steps } from '../../../../../node/base/lib/steps.ts';
+import type { Pausable } from '../../../../../node/base/lib/pacer.ts';
 import { scan } from '../../../../../node/calls/logs/scan.ts';
 import { lineOf, Series } from '../../../../../node/calls/logs/series.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
@@ -9,7 +9,7 @@ import { directoryWith } from '../../../../support/builders/directories.ts';
 async function scanned(series: Series, isForward: boolean) {
   const seen: number[] = [];
   let mostInStep = 0;
-  async function run<Result>(steps: Steps<Result>): Promise<Result> {
+  async function run<Result>(steps: Pausable<Result>): Promise<Result> {
     for (;;) {
       const before = seen.length;
       const step = steps.next();

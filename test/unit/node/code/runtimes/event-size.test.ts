@@ -1,18 +1,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
-import { finish, SLICE_BYTES } from '../../../../../node/base/lib/steps.ts';
+import { sampleSizeAside } from '../../../../../node/calls/gateway/sample-size.ts';
 import {
   mayHaveSize,
   type SizedTask,
   sampleSize,
-  sampleSizeInSteps,
   sizeOf,
   statedSizeOf,
 } from '../../../../../node/code/runtimes/event-size.ts';
 import { sizeCall } from '../../../../../node/master/inputs/input-size.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
-import { assertYields, LARGE_BYTES, large, SLICE_PASS, seeded, yieldsOf } from '../../../../support/steps.ts';
+import { LARGE_BYTES, large, seeded } from '../../../../support/payloads.ts';
 
 const { deployment } = handlerTask('f');
 assert.ok(deployment);
@@ -40,21 +39,18 @@ test('a direct call has the size that a run with its event would have', async ()
       const parameters = JSON.stringify(value, null, 1);
       const run = sizeCall(task, { inputSize: null, parameters, files: [] });
       const expected = run.ok && run.value.sizeGuess === undefined ? run.value.inputSize : null;
-      assert.equal(finish(sampleSizeInSteps(task, Buffer.from(` ${parameters}\n`))), expected);
+      assert.equal(sampleSize(task, Buffer.from(` ${parameters}\n`)), expected);
     }),
     seeded(6000),
   );
 });
 
-test('a large size field is measured in steps', () => {
-  const sample = (json: string) =>
-    sampleSizeInSteps({ settings: { sizeFrom: 'n' } }, Buffer.from(`{"n":${json}}`));
+test('a gateway measures a large size field in a thread', async () => {
   for (const json of [`"${large('\\n')}"`, `[${large('1,').slice(0, -1)}]`]) {
-    assert.equal(finish(sample(json)), LARGE_BYTES / 2);
-    assertYields(sample(json), 2 * SLICE_PASS);
+    const size = sampleSizeAside({ settings: { sizeFrom: 'n' } }, Buffer.from(`{"n":${json}}`));
+    assert.ok(size instanceof Promise);
+    assert.equal(await size, LARGE_BYTES / 2);
   }
-  assert.equal(yieldsOf(sample('[1]')), 0);
-  assert.equal(finish(sample(`"${large('x').repeat(2)}"`)), 2 * LARGE_BYTES);
 });
 
 test('a stated size is a safe integer that is not negative, or its digits', () => {
@@ -71,20 +67,11 @@ test('a size field gives its rounded number, or else its length', () => {
   for (const value of [-1, 2 ** 53, true, null, {}]) assert.equal(sizeOf(value), null, JSON.stringify(value));
 });
 
-test('an event is examined up to 256 KiB unless it has a size field, and a number up to one slice', () => {
+test('an event is examined up to 256 KiB unless it has a size field', () => {
   const size = (json: string) => sampleSize({ settings: { sizeFrom: 'n' } }, Buffer.from(json));
   const padded = (bytes: number) => sampleSize({}, Buffer.from('{"input_size":7}'.padEnd(bytes)));
   assert.equal(size(JSON.stringify({ n: 'x'.repeat(300_000) })), 300_000);
-  const precise = (bytes: number) => size(`{"n":${'7.'.padEnd(bytes, '0')}}`);
   assert.deepEqual([padded(256 * 1024), padded(256 * 1024 + 1)], [7, null]);
-  assert.deepEqual([precise(SLICE_BYTES), precise(SLICE_BYTES + 1)], [7, null]);
-});
-
-test('a long path takes several steps, even if each of its objects fits one', () => {
-  const json = `${'{"n":'.repeat(6)}"${'x'.repeat(SLICE_BYTES / 2)}"${'}'.repeat(6)}`;
-  const sample = () => sampleSizeInSteps({ settings: { sizeFrom: 'n.n.n.n.n.n' } }, Buffer.from(json));
-  assert.equal(finish(sample()), SLICE_BYTES / 2);
-  assertYields(sample(), 3);
 });
 
 test('only an event that may state a size needs a scan, unless the function names a field', () => {

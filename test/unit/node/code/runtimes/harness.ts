@@ -53,7 +53,7 @@ const DEADLINE_MS = Date.now() + 600_000;
 function converse(child: ChildProcess, calls: Call[], concurrency: number): HandlerResponse[] {
   const input = (child.stdio.at(CALLS_DESCRIPTOR) as Duplex).on('error', () => {}).resume();
   const responses: HandlerResponse[] = [];
-  const session = new Session({
+  const session = new Session('default', {
     onReady() {},
     onOutput() {},
     onRetire: () => void calls.splice(0),
@@ -141,7 +141,7 @@ export async function run(
       once(child, 'close'),
     ]);
     if (responsePath !== null)
-      responses.push(await replayFrames([readFileSync(responsePath)], callId ?? 'call-0'));
+      responses.push(await replayFrames([readFileSync(responsePath)], callId ?? 'call-0', 'default'));
     return {
       stdout,
       stderr,

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import * as fc from 'fast-check';
 import {
   callVariables,
   encodeCall,
@@ -10,21 +9,35 @@ import {
 } from '../../../../../node/code/runtimes/protocol.ts';
 import { Session } from '../../../../../node/worker/process/session.ts';
 import { replayFrames } from '../../../../../node/worker/workspace/replay-frames.ts';
-import { escapedText, large, nearBorder, seeded } from '../../../../support/steps.ts';
+import { large } from '../../../../support/payloads.ts';
 
 const READY = '- ready 0\n';
-const replay = (frames: string) => replayFrames([Buffer.from(frames, 'latin1')], 'a');
+const replay = (frames: string) => replayFrames([Buffer.from(frames, 'latin1')], 'a', 'default');
 const frameOf = (kind: string, json: string) => Buffer.from(`a ${kind} ${Buffer.byteLength(json)}\n${json}`);
-const documentOf = (body: Buffer) =>
-  frameOf('exception', JSON.stringify({ type: 'Header', document: body.toString('latin1') }));
+const LARGE_VALUE = `"${large('x')}"`;
 
-function responseOf(...chunks: Buffer[]) {
-  const reader = new FrameReader();
-  const [frame] = chunks.flatMap((chunk) => {
-    const read = reader.read(chunk);
-    return read.ok ? read.value : assert.fail(read.error);
-  });
-  return frame?.response?.ok ? frame.response.value : null;
+/** Returns a session with one call, and what the session has told its owner and the call. */
+function withCall() {
+  const unused = () => undefined;
+  const events: unknown[] = [];
+  const note = (event: unknown) => void events.push(event);
+  const onFault = ({ failure }: { failure: string }) => note(failure);
+  const session = new Session(
+    'default',
+    { onReady: unused, onRetire: unused, onFault, onOutput: unused },
+    'ready',
+  );
+  session.connect({ send: unused, drainOutput: unused, unreadBytes: () => 0 });
+  const call = {
+    id: 'a',
+    event: Buffer.from('1'),
+    onSend: () => 5,
+    onOutput: unused,
+    onResponse: note,
+    onLost: note,
+  };
+  session.submit(call);
+  return { session, call, events };
 }
 
 describe('runtime protocol', () => {
@@ -75,6 +88,7 @@ describe('runtime protocol', () => {
     const events: unknown[] = [];
     const note = (event: unknown) => void events.push(event);
     const session = new Session(
+      'default',
       {
         onReady: unused,
         onRetire: () => note('retired'),
@@ -102,6 +116,7 @@ describe('runtime protocol', () => {
   test('a large event is written after its header, without a copy', () => {
     const unused = () => undefined;
     const session = new Session(
+      'default',
       { onReady: unused, onRetire: unused, onFault: unused, onOutput: unused },
       'ready',
     );
@@ -125,33 +140,29 @@ describe('runtime protocol', () => {
     assert.deepEqual(lost, ['read', 'unread']);
   });
 
-  test('a value is checked as it arrives, wherever a chunk ends', async () => {
-    await fc.assert(
-      fc.property(nearBorder(), escapedText, fc.boolean(), fc.nat(30), (padding, text, isValid, rest) => {
-        const json = `["${'x'.repeat(padding)}${text}"${isValid ? ']' : '}'}`;
-        const frame = frameOf('value', json);
-        const response = responseOf(frame.subarray(0, -rest), frame.subarray(-rest));
-        assert.deepEqual(response, isValid ? { value: Buffer.from(json) } : null);
-      }),
-      seeded(600),
-    );
+  test('a large value is delivered after its check, even if the process has ended meanwhile', async () => {
+    const { session, events } = withCall();
+    session.onResponse(frameOf('value', LARGE_VALUE));
+    session.close();
+    assert.deepEqual(events, []);
+    await session.settled();
+    assert.deepEqual(events, [{ value: Buffer.from(LARGE_VALUE) }]);
   });
 
-  test('an error document is read wherever a slice ends, even if it is not JSON or not UTF-8', async () => {
-    await fc.assert(
-      fc.property(nearBorder(), escapedText, (padding, text) => {
-        const trace = '["a \\n", {"path": "p", "line": 1, "more": {}}, null]';
-        const document = `${' '.repeat(padding)}{"errorMessage":"${text}","errorType":"T","trace":${trace}}`;
-        const message = JSON.parse(`"${text}"`).toWellFormed();
-        assert.deepEqual(responseOf(documentOf(Buffer.from(document))), {
-          exception: { type: 'T', message, stack: 'a\np:1\n' },
-        });
-      }),
-      seeded(400),
-    );
-    assert.deepEqual(responseOf(documentOf(Buffer.of(0x61, 0xc3))), {
-      exception: { type: 'Header', message: 'a\ufffd', stack: '' },
-    });
+  test('a large value that is not JSON fails its call and its process', async () => {
+    const { session, events } = withCall();
+    session.onResponse(frameOf('value', `${LARGE_VALUE}]`));
+    await session.settled();
+    assert.partialDeepStrictEqual(events, ['protocol', { exception: { type: 'Runtime.ProtocolError' } }]);
+  });
+
+  test('a call that is abandoned during the check of its value gets no response', async () => {
+    const { session, call, events } = withCall();
+    session.onResponse(frameOf('value', LARGE_VALUE));
+    const settled = session.settled();
+    session.abandon(call);
+    await settled;
+    assert.deepEqual(events, []);
   });
 });
 
@@ -202,13 +213,4 @@ test('a reader is inside a frame from its first byte until its last', () => {
     return reader.isInsideFrame;
   });
   assert.deepEqual(states, [false, true, true, true, true, false]);
-});
-
-test("an exception's text stays whole up to its limit, and then keeps both ends", () => {
-  const exception = { type: 'a'.repeat(128) + 'z'.repeat(128), message: '', stack: '' };
-  const read = (type: string) => responseOf(frameOf('exception', JSON.stringify({ ...exception, type })));
-  assert.deepEqual(read(exception.type), { exception });
-  assert.deepEqual(read(`${exception.type}z`), {
-    exception: { ...exception, type: `${'a'.repeat(127)}…${'z'.repeat(127)}` },
-  });
 });

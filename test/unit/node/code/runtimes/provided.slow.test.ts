@@ -52,7 +52,7 @@ function start(script: string, isNetworkShared = false) {
     api: async (): Promise<string> => String(await once(child.stdout, 'data')).trim(),
     async result() {
       await exited;
-      const response = await replayFrames([readFileSync(responsePath)], 'c1');
+      const response = await replayFrames([readFileSync(responsePath)], 'c1', 'default');
       assert.ok(response !== null);
       return 'value' in response ? JSON.parse(Buffer.from(response.value).toString()) : response.exception;
     },

@@ -94,7 +94,7 @@ export function start(source = SERVER, program = process.execPath, env = {}, opt
   const retired = Promise.withResolvers<void>();
   let isRetired = false;
   const faults: string[] = [];
-  const session = new Session({
+  const session = new Session('default', {
     onReady: () => started.resolve(null),
     onFault({ error }) {
       faults.push(error.type);

@@ -32,7 +32,6 @@ test('text in another encoding, or ASCII that declares one, is not labelled', as
     Shift_JIS: [Buffer.from('93fa967b8cea', 'hex')],
     'ISO-2022-JP': [utf8('\x1b$BF|K\\\x1b(B')],
     'UTF-16': [Buffer.from('\ufeffa', 'utf16le')],
-    'UTF-16 without a byte order mark': [Buffer.from('a', 'utf16le')],
     'declared, and partly valid by chance': [latin1(`${LEGACY}Ã©Ã© é`)],
     meta: [utf8(LEGACY)],
     'http-equiv': [utf8(`<META HTTP-EQUIV="Content-Type"\r\nCONTENT='text/html; CHARSET = ISO-8859-2'>`)],

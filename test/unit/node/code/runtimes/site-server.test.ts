@@ -155,7 +155,7 @@ test('a file with a common name is hidden only if it configures a host', async (
     ['middleware.js', 'import { next } from "@vercel/edge"', 'export const log = 1'],
     ['middleware.ts', 'export default () => new Response("", { status: 401 })', 'export default a'],
   ] as const) {
-    const host = await serve(t, { [name]: Buffer.from(config, 'utf16le'), [`${name}.gz`]: 'x' });
+    const host = await serve(t, { [name]: Buffer.from(`\ufeff${config}`, 'utf16le'), [`${name}.gz`]: 'x' });
     const site = await serve(t, { [name]: content, [`${name}.gz`]: 'x' });
     for (const path of [`/${name}`, `/${name}.gz`]) {
       assert.equal((await host.get(path)).status, 404, path);

@@ -21,14 +21,15 @@ const examine = (content: string | Buffer): Promise<ExaminedConfig> =>
     examineConfig({ flags: { config }, environment: {}, workingDirectory: '/', host: readHost() }),
   );
 
-const encodings = (text: string): Buffer[] =>
-  [text, `\uFEFF${text}`].flatMap((each) => [
-    Buffer.from(each),
-    Buffer.from(each, 'utf16le'),
-    Buffer.from(each, 'utf16le').swap16(),
-  ]);
+const utf16 = (text: string): Buffer => Buffer.from(`\uFEFF${text}`, 'utf16le');
+const encodings = (text: string): Buffer[] => [
+  Buffer.from(text),
+  Buffer.from(`\uFEFF${text}`),
+  utf16(text),
+  utf16(text).swap16(),
+];
 
-test('configuration and token files may be UTF-8 or UTF-16, with or without a byte order mark', async () => {
+test('configuration and token files may be UTF-8, or UTF-16 with a byte order mark', async () => {
   for (const bytes of encodings('{"name": "Müller"}\r\n'))
     assert.equal((await examine(bytes)).config.name, 'Müller');
   const token = 'abcdefghijklmnopqrstuvwxyz';
@@ -41,10 +42,11 @@ test('configuration and token files may be UTF-8 or UTF-16, with or without a by
 
 test('the error for a malformed configuration names the cause', async () => {
   for (const [content, cause] of [
-    [Buffer.from('{\n"name": "Müller"}', 'latin1'), /line 2, perhaps Windows-1252/],
-    ['{"name": "http://a",}', /remove the comma/],
-    ['{"name": "a" // ours\n}', /remove the comments/],
-    ["{'name': 'a'}", /double quotes/],
+    [Buffer.from('{\n"name": "Müller"}', 'latin1'), /not UTF-8 text \(line 2\)/],
+    ['{"name": "http://a",}', /not valid JSON.*line 1 column 21/],
+    ['{"name": "a" // ours\n}', /not valid JSON.*line 1 column 14/],
+    ["{'name': 'a'}", /not valid JSON.*line 1 column 2/],
+    [Buffer.from('{}', 'utf16le'), /not UTF-8 text/],
     ['{"keepRunsFor": "6M"}', /could delete data: 6M means 6 minutes/],
     ['{"keepRunsFor": 86400}', /could delete data: 86400 means 1.44 minutes/],
     ['{"keepRuns": "5.000"}', /could delete data: 5.000 means 5;/],

@@ -7,8 +7,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import * as fc from 'fast-check';
 import { hasSeedMarker } from '../../../../../node/worker/volumes/seed-marker.ts';
 import { ARCHIVE, MIRRORED } from '../../../../../node/worker/volumes/tool-scripts.ts';
+import { seeded } from '../../../../support/payloads.ts';
 import { NO_SERVER_SANDBOX } from '../../../../support/server-sandbox.ts';
-import { seeded } from '../../../../support/steps.ts';
 import {
   anEntry,
   anyTree,
