@@ -4,7 +4,7 @@ import { type FunctionConfig, settingsIn } from '../../../../protocols/schema/fu
 import type { Task } from '../../../../protocols/schema/task.ts';
 import type { Project } from '../../../code/plans/project.ts';
 import { doubtAboutFiles } from '../../../code/plans/site.ts';
-import { definesHandler } from '../../../code/runtimes/detect.ts';
+import { definesHandler, definesOnlyHandler } from '../../../code/runtimes/detect.ts';
 import { weighHandler } from '../../../code/runtimes/handler-evidence.ts';
 import { siteConflictOf } from '../../../code/runtimes/static/detect.ts';
 import { prefixOf } from '../../../code/runtimes/static/public-paths.ts';
@@ -160,6 +160,10 @@ async function findPrevious(
   const stored = patchConfig(task, {});
   const kind = task.deployment?.image ? undefined : kindOf(stored);
   if (kind === undefined || isRuledOut(kind, subject, stored, task)) return undefined;
+  // An upload starts any file as a plain program, even one that then does nothing.
+  const entry = task.entry ?? task.fileName;
+  if (task.deployment === undefined && definesOnlyHandler(entry, await subject.project.text(entry)))
+    return undefined;
   const hasSameBuild = (each: Candidate): boolean => buildCommandOf(each) === (stored.build ?? '');
   // The programs of a Go module differ only in their builds.
   const sameIn = (list: readonly Candidate[]): Candidate | undefined => {

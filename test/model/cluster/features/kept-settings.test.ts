@@ -138,3 +138,11 @@ test("only an operator changes a function's concurrency limit, and that is audit
   const [entry] = (await api.ok('GET', '/audit')).entries;
   assert.equal(entry.subject, 'web: change max_running of web from 2 to 50');
 });
+
+test('a handler that was uploaded as a plain program becomes a handler when it is deployed', async () => {
+  using world = await setUp();
+  const { api } = world;
+  await api.upload('web', GUARDED);
+  await api.deploy('web', GUARDED, {});
+  assert.deepEqual(await api.ok('POST', '/functions/web/invoke', { headers: {} }), { statusCode: 200 });
+});

@@ -174,7 +174,7 @@ export class SimulatedExecutor implements NodeExecutor {
     const bundle = await this.#functions().bundles.acquire({ ...process, tenant: policy.tenant?.name }, kill);
     if (!bundle.ok)
       return notStarted(`the code of the function could not be loaded: ${bundle.error.message}`);
-    const { file = '', command = process.command } = process.deployment?.handler ?? {};
+    const { file = process.entry ?? '', command = process.command } = process.deployment?.handler ?? {};
     const words = job.kind === 'command' ? job.argv.join(' ') : command;
     const paths = [...words.split(' '), file].map((name) => join(bundle.value.directory, name));
     const path = paths.find((each) => /\.(c?js|py)$/.test(each) && existsSync(each));
