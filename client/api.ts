@@ -2978,7 +2978,7 @@ export type Result = {
     /** Whether the run had an exclusive user id. Not reported by older versions. */
     own_user?: boolean | undefined;
     limits: "cgroup" | "prlimit" | "none";
-    /** Sandbox implementation: the node's launcher, or bubblewrap. */
+    /** What built the sandbox. Only runs of releases up to 0.7.1 have `bubblewrap`. */
     sandbox: "launcher" | "bubblewrap" | "none";
     /** Whether a seccomp filter restricted system calls. Not reported by older versions. */
     seccomp?: boolean | undefined;

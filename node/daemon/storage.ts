@@ -18,6 +18,7 @@ import { NEEDS_SANDBOX } from '../code/environments/proxy/build-network.ts';
 import { EphemeralTracker } from '../worker/exec/ephemeral/tracker.ts';
 import type { ProcessExecutorOptions } from '../worker/exec/process-executor.ts';
 import { chooseRunAs } from '../worker/isolation/run-user.ts';
+import { IsolationError } from '../worker/isolation/types.ts';
 import { openWorkDirectory } from '../worker/isolation/work-directory.ts';
 import type { Observer } from '../worker/observation/observer.ts';
 import type { AcquireVolume } from '../worker/process/volumes.ts';
@@ -46,11 +47,8 @@ export async function openStorage(
 
   const disk = await openDisk(config, { clock, onChange, logger: log('disk') });
   const { reserve, ballast } = disk;
-  const native = await system.openLauncher({ folder: join(config.dataDir, 'launcher') }, log('launcher'));
-  const slowness = native.ok
-    ? null
-    : `programs take longer to start without the native launcher: ${native.error}`;
-  if (slowness !== null) log('launcher').warn({}, slowness);
+  const launcher = await system.openLauncher({ folder: join(config.dataDir, 'launcher') }, log('launcher'));
+  if (!launcher.ok) throw new IsolationError('LAUNCHER', `the node cannot start programs: ${launcher.error}`);
   // The partitions and the observer are opened by a later stage, which replaces these.
   const cache = { isPartitioned: (): boolean => false, observer: null as Observer | null };
   const ephemeral = new EphemeralTracker({ clock });
@@ -67,7 +65,7 @@ export async function openStorage(
       observe: (program) => cache.observer?.watch(program),
       shortage: () => reserve.shortage,
       functions: () => functions.services,
-      native: native.ok ? stack.use(native.value) : null,
+      launcher: stack.use(launcher.value),
     },
   );
   const makeRoom = async (): Promise<boolean> => (await ballast.release()) || executor.sweep();
@@ -97,7 +95,6 @@ export async function openStorage(
   health.add('disk-low', () => reserve.shortage);
   health.add('clock-step', () => stepWarning(clock));
   health.add('blob-damaged', () => blobStore.healthWarning);
-  health.add('launcher-missing', () => slowness);
   health.add('sandbox-impaired', () => executor.healthWarning);
   health.add('builds-unconfined', () =>
     config.builds && config.buildNetwork === 'proxy' && !executor.sandboxed ? NEEDS_SANDBOX : null,

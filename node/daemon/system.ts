@@ -4,7 +4,6 @@
  */
 import { NeuralModel } from '../../predictor/model/neural-model.ts';
 import type { ModelHost } from '../../predictor/model-host.ts';
-import type { Outcome } from '../../protocols/schema/outcome.ts';
 import type { Clock } from '../base/lib/ports.ts';
 import type { Authority } from '../base/net/authority.ts';
 import type { Broker, ConnectBroker } from '../base/net/broker.ts';
@@ -23,12 +22,10 @@ import { RuntimeFinder } from '../code/runtimes/installed.ts';
 import type { SearchPlaces } from '../code/runtimes/types.ts';
 import { discoverTopology } from '../llc/topology.ts';
 import { ProcessExecutor } from '../worker/exec/process-executor.ts';
-import type { LauncherClient } from '../worker/launcher/launcher-client.ts';
 import { openLauncher } from '../worker/launcher/open-launcher.ts';
 import { freezeWith } from '../worker/volumes/freeze.ts';
 
 export type NodeExecutor = Pick<ProcessExecutor, keyof ProcessExecutor>;
-type Launcher = Outcome<LauncherClient | null, string>;
 export type System = typeof REAL_SYSTEM;
 
 export const REAL_SYSTEM = {
@@ -39,7 +36,7 @@ export const REAL_SYSTEM = {
   discoverTopology,
   openLogStore: openLevelLogStore,
 
-  openLauncher: openLauncher as (...words: Parameters<typeof openLauncher>) => Promise<Launcher>,
+  openLauncher,
   createExecutor: (...words: ConstructorParameters<typeof ProcessExecutor>): NodeExecutor =>
     new ProcessExecutor(...words),
   findRuntimes: (places: SearchPlaces): Pick<RuntimeFinder, 'scan'> => new RuntimeFinder(places),

@@ -45,7 +45,7 @@ export function openVolumes(context: Context, parts: StorageParts & ClusterParts
     named: (name) => stateStore.volumes.named(name),
     standingOf,
     runTool,
-    whileFrozen: context.system.freezeWith(() => executor.launcherPath),
+    whileFrozen: context.system.freezeWith(executor.launcherPath),
     clock,
   });
   const jobs = new VolumeJobs({

@@ -115,7 +115,6 @@ export const PROBLEMS = {
   'bucket-failing': node('The S3 bucket fails, or has damaged objects'),
   'blob-setting': node("The node's `--blob-store` differs from the cluster's"),
   'key-missing': node('The node lacks the key of some secrets'),
-  'launcher-missing': node('Programs start slowly without the native launcher'),
   'sandbox-impaired': node('The sandbox cannot start programs, enforce a limit or clean up'),
   'resctrl-crowded': node("Other programs' resctrl groups leave no CLOSID or no ways for a partition"),
   'builds-unconfined': node('Builds are refused, because `--build-network proxy` needs a sandbox'),

@@ -86,7 +86,7 @@ export const Isolation = Type.Object(
     ),
     limits: oneOf(['cgroup', 'prlimit', 'none']),
     sandbox: oneOf(['launcher', 'bubblewrap', 'none'], {
-      description: "Sandbox implementation: the node's launcher, or bubblewrap.",
+      description: 'What built the sandbox. Only runs of releases up to 0.7.1 have `bubblewrap`.',
     }),
     seccomp: Type.Optional(
       Type.Boolean({

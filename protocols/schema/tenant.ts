@@ -94,8 +94,7 @@ export const TenantAccount = Type.Object({
 });
 export type TenantAccount = Value<typeof TenantAccount>;
 
-export const tenantOf = ({ tenant = DEFAULT_TENANT }: { readonly tenant?: string | undefined }): string =>
-  tenant;
+export const tenantOf = ({ tenant = DEFAULT_TENANT }: { readonly tenant?: string }): string => tenant;
 
 /** The tenants whose limits apply to `name`: for `acme.web`, these are `acme` and `acme.web`. */
 export function lineageOf(name: string): readonly string[] {

@@ -1,5 +1,5 @@
 /**
- * Measures the latency that each layer of the worker adds to a program, with and without the native launcher. It
+ * Measures the latency that each layer of the worker adds to a program. It
  * compares a bare spawn with the time from dispatch to report: without isolation, pinned, in a partition, with limits,
  * as another user, and in the sandbox. The partition is emulated and responds at once, so that variant measures only
  * the cost of pausing the program until it is in its partition. The variants are interleaved, so that noise affects
@@ -87,7 +87,7 @@ function bare(): Promise<void> {
 async function open(
   { pinned, latched, isolation }: Layer,
   number: number,
-  native: LauncherClient | null,
+  launcher: LauncherClient,
 ): Promise<OpenLayer> {
   let report: PromiseWithResolvers<AttemptReport> = Promise.withResolvers();
   const domains = topology.domains.slice(0, 1).map((domain) => (pinned ? domain : { ...domain, cpus: [] }));
@@ -106,7 +106,7 @@ async function open(
           searchPath: process.env.PATH ?? '',
           isolation: { ...PLAIN, ...isolation },
         },
-        { ...ports, native },
+        { ...ports, launcher },
       ),
       instrument: () => fail('It measures nothing.'),
       shortage: () => null,
@@ -160,11 +160,11 @@ interface Opened {
   readonly own: number[];
 }
 
-async function openAll(first: number, native: LauncherClient | null): Promise<readonly Opened[]> {
+async function openAll(launcher: LauncherClient): Promise<readonly Opened[]> {
   const all: Opened[] = [];
   for (const [number, layer] of LAYERS.entries()) {
     try {
-      all.push({ name: layer.name, layer: await open(layer, first + number, native), wall: [], own: [] });
+      all.push({ name: layer.name, layer: await open(layer, number, launcher), wall: [], own: [] });
     } catch (error) {
       console.log(`${layer.name}: not measured: ${error instanceof Error ? error.message : error}`);
     }
@@ -172,14 +172,9 @@ async function openAll(first: number, native: LauncherClient | null): Promise<re
   return all;
 }
 
-const nativeOutcome = await openLauncher({ folder: directory }, silentLogger);
-if (!nativeOutcome.ok) console.log(`the launcher is not measured: ${nativeOutcome.error}`);
-const native = nativeOutcome.ok ? nativeOutcome.value : null;
-const ways = [
-  { title: "by the node's launcher", opened: native === null ? [] : await openAll(0, native) },
-  { title: 'from the daemon, without it', opened: await openAll(LAYERS.length, null) },
-];
-const opened = ways.flatMap((way) => way.opened);
+const launcher = await openLauncher({ folder: directory }, silentLogger);
+if (!launcher.ok) throw new Error(launcher.error);
+const opened = await openAll(launcher.value);
 const bareMs: number[] = [];
 for (let round = -5; round < rounds; round++) {
   const ms = await timed(bare);
@@ -197,20 +192,17 @@ for (let round = -5; round < rounds; round++) {
   }
 }
 for (const { layer } of opened) await layer[Symbol.asyncDispose]();
-await native?.[Symbol.asyncDispose]();
+await launcher.value[Symbol.asyncDispose]();
 await rm(directory, { recursive: true });
 
 const median = (sample: readonly number[]) => summarize(sample).median;
 console.log(`\`sh FILE 1\`, from the dispatch to the report, ms; added: to the median of the row above`);
 printHead();
 printRow('bare start', 'ms', bareMs, 2);
-for (const { title, opened } of ways) {
-  console.log(`${title}:`);
-  let before = median(bareMs);
-  for (const { name, wall, own } of opened) {
-    printRow(name, 'ms', wall, 2);
-    const added = (median(wall) - before).toFixed(2);
-    console.log(`  added ${added} ms; told as the program's own time: ${median(own).toFixed(2)} ms`);
-    before = median(wall);
-  }
+let before = median(bareMs);
+for (const { name, wall, own } of opened) {
+  printRow(name, 'ms', wall, 2);
+  const added = (median(wall) - before).toFixed(2);
+  console.log(`  added ${added} ms; told as the program's own time: ${median(own).toFixed(2)} ms`);
+  before = median(wall);
 }

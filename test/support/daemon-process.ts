@@ -21,7 +21,9 @@ export const BUNDLE = join(import.meta.dirname, '../../dist/fsched.js');
  * that executable. Without a sandbox, a daemon started by root must run programs as root.
  */
 export const RUN_AS: readonly string[] =
-  process.getuid?.() === 0 && spawnSync('bwrap', ['--version']).status !== 0 ? ['--run-as', 'root'] : [];
+  process.getuid?.() === 0 && spawnSync('unshare', ['--mount', '--pid', '--fork', 'true']).status !== 0
+    ? ['--run-as', 'root']
+    : [];
 /** Gives tests the same cache geometry on every machine. */
 const GEOMETRY: readonly string[] = ['--llc-geometry', '16x1MiB'];
 /** A leader steps down if its disk stalls for an election timeout, so loaded test machines need a longer one. */

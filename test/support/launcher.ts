@@ -1,11 +1,13 @@
 /**
  * The launcher with which tests start programs. To use another launcher, set TEST_LAUNCHER before loading the tests.
- * Its value is either `none`, or a shell command in which `$native` is the native launcher.
+ * Its value is a shell command in which `$native` is the native launcher.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { TestContext } from 'node:test';
+import { LauncherClient } from '../../node/worker/launcher/launcher-client.ts';
 import { openLauncher } from '../../node/worker/launcher/open-launcher.ts';
 import { silentLogger } from './silent-logger.ts';
 
@@ -14,8 +16,17 @@ const { TEST_LAUNCHER: command } = process.env;
 /** Whether the launcher runs under qemu-user(1), which does not pass every system call on to the kernel. */
 export const IS_EMULATED = command?.startsWith('qemu-') === true;
 
-/** The launcher's path, or null if programs are spawned directly from this process. */
-export const LAUNCHER_PATH = command === 'none' ? null : await pathOf(command);
+export const LAUNCHER_PATH = await pathOf(command);
+
+/** Returns a launcher that ends with the test. */
+export function launcherFor(t: Pick<TestContext, 'after'>): LauncherClient {
+  const launcher = new LauncherClient(LAUNCHER_PATH, silentLogger);
+  t.after(() => launcher[Symbol.asyncDispose]());
+  return launcher;
+}
+
+/** A launcher for tests that change no thread's priority or affinity. */
+export const IDLE_LAUNCHER = { setAttributes: () => undefined, setAffinity: () => undefined };
 
 async function pathOf(command: string | undefined): Promise<string> {
   const opened = await openLauncher({ folder: join(tmpdir(), 'fsched-launcher') }, silentLogger);

@@ -2,7 +2,6 @@
 import { readFileSync, statfsSync } from 'node:fs';
 import { release, tmpdir } from 'node:os';
 import { orNull } from '../../node/base/lib/or-null.ts';
-import { LAUNCHER_PATH } from './launcher.ts';
 
 /** ext4, XFS and Btrfs (statfs(2)). */
 const FILE_SYSTEMS = [0xef53, 0x5846_5342, 0x9123_683e];
@@ -13,7 +12,6 @@ const [major = 0, minor = 0] = release().split('.').map(Number);
 const bounding = BigInt(`0x0${/^CapBnd:\s*(\w+)/m.exec(read('/proc/self/status'))?.[1] ?? ''}`);
 
 export const NO_SERVER_SANDBOX =
-  (LAUNCHER_PATH === null && 'there is no launcher') ||
   (major * 100 + minor < 519 && 'the kernel is older than 5.19') ||
   (!FILE_SYSTEMS.includes(statfsSync(tmpdir()).type) && 'the temporary directory cannot hold an overlay') ||
   (Number(read('/proc/sys/kernel/yama/ptrace_scope')) === 3 && 'ptrace is turned off') ||

@@ -1,6 +1,6 @@
 /** File descriptors of this process. */
 
-import { closeSync, constants, openSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs';
+import { closeSync, openSync, readFileSync } from 'node:fs';
 import { orNull } from '../lib/or-null.ts';
 
 /** Pins an inode without opening it, so FIFOs and devices see nothing (open(2)). Node has no constant for it. */
@@ -25,16 +25,5 @@ export function lacksDescriptors(count = 1): boolean {
     return false;
   } catch (error) {
     return isOutOfDescriptors(error);
-  }
-}
-
-/** Returns a read-only descriptor of an unlinked file with this content. */
-export function openUnnamed(path: string, content: string | Uint8Array): number {
-  try {
-    writeFileSync(path, content, { mode: 0o600 });
-    return openSync(path, constants.O_RDONLY);
-  } finally {
-    // On a full disk the file may exist although the write failed.
-    orNull(() => unlinkSync(path));
   }
 }

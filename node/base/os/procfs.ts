@@ -31,19 +31,11 @@ export interface ProcessList {
 const AT_A_TIME = 64;
 
 /**
- * Lists every other process that started at `sinceTicks` or later. Null if `/proc` cannot be listed, because
- * descriptors have run out or this is not Linux.
- */
-export async function listProcesses(sinceTicks: number): Promise<ProcessList | null> {
-  const list = await scanProcesses();
-  return list && { ...list, entries: list.entries.filter(({ startTicks }) => startTicks >= sinceTicks) };
-}
-
-/**
+ * Lists every other process. Null if `/proc` cannot be listed, because descriptors have run out or this is not Linux.
  * Concurrent callers share a scan. Hundreds of processes may be frozen or killed at once, and a separate scan for each
  * process would take quadratic time.
  */
-const scanProcesses = shareCalls(readProcesses);
+export const listProcesses = shareCalls(readProcesses);
 
 async function readProcesses(): Promise<ProcessList | null> {
   const pids = listPids();

@@ -8,12 +8,10 @@ import { TRUSTED_ONLY } from '../../../protocols/schema/trust.ts';
 import { orNull, succeeds } from '../../base/lib/or-null.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { formatUidRange } from '../../base/os/uid-range.ts';
-import { resolveProgram } from '../../worker/command.ts';
 import { openMachine, tryTable } from '../../worker/firewall/requirements.ts';
 import { openIsolation, UNFILTERED } from '../../worker/isolation/open-isolation.ts';
 import { chooseRunAs, resolveIdentity, warningOf } from '../../worker/isolation/run-user.ts';
 import { IsolationError, type IsolationOptions, UNLIMITED } from '../../worker/isolation/types.ts';
-import { explainUserNamespaces } from '../../worker/isolation/user-namespaces.ts';
 import type { LauncherClient } from '../../worker/launcher/launcher-client.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { type Finding, finding } from './finding.ts';
@@ -32,7 +30,7 @@ export async function checkIsolation(
   config: NodeConfig,
   searchPath: string,
   clock: Clock,
-  native: LauncherClient | null,
+  launcher: LauncherClient,
 ): Promise<Finding[]> {
   const runAs = chooseRunAs(config);
   // If the --run-as user does not exist, test the sandbox as the current user, so that the sandbox check does not fail
@@ -40,7 +38,7 @@ export async function checkIsolation(
   const exists = await succeeds(resolveIdentity(runAs));
   const [sandbox, ...features] = await checkSandbox(config, exists ? runAs : null, searchPath, {
     clock,
-    native,
+    launcher,
   });
   return [await checkUser(runAs, config.sandbox !== 'off' && sandbox.state === 'ok'), sandbox, ...features];
 }
@@ -96,9 +94,8 @@ async function checkSandbox(
   config: NodeConfig,
   runAs: IsolationOptions['runAs'],
   searchPath: string,
-  own: { readonly clock: Clock; readonly native: LauncherClient | null },
+  own: { readonly clock: Clock; readonly launcher: LauncherClient },
 ): Promise<[sandbox: Finding, ...features: Finding[]]> {
-  const bubblewrap = await resolveProgram('bwrap', searchPath, '/');
   const scratch = await mkdtemp(join(scratchParentOf(config), 'fsched-doctor-'));
   try {
     await chmod(scratch, 0o711);
@@ -114,26 +111,18 @@ async function checkSandbox(
       },
       { ...own, logger: SILENT },
     );
-    const { seccomp, sandbox } = isolator.describe(null);
+    const { seccomp } = isolator.describe(null);
     await isolator[Symbol.asyncDispose]();
     const machine = await openMachine(isolator, searchPath, own.clock);
     const networkRules = machine.ok ? await tryTable(machine.value) : machine.error;
     const lacks = { ...isolator.lacks, ...(networkRules !== null && { networkRules }) };
     const found = seccomp
-      ? finding(
-          'sandbox',
-          'ok',
-          sandbox === 'launcher' || !bubblewrap.ok ? 'provided by the launcher' : bubblewrap.value,
-        )
+      ? finding('sandbox', 'ok', 'provided by the launcher')
       : finding('sandbox', 'missing', UNFILTERED);
     return [found, ...describeLacks(config.sandbox === 'off' ? lacksAll('--sandbox is off') : lacks)];
   } catch (error) {
     if (!(error instanceof IsolationError)) throw error;
-    const refused = typeof error.cause === 'string' ? `${error.cause}: ` : '';
-    const allow =
-      explainUserNamespaces(own.native?.path ?? null) ??
-      'enable user namespaces, or in a container grant SYS_ADMIN and NET_ADMIN';
-    const why = bubblewrap.ok || refused !== '' ? `${refused}${allow}` : 'install bubblewrap';
+    const why = typeof error.cause === 'string' ? error.cause : error.message;
     const state = config.sandbox === 'on' ? 'failed' : 'missing';
     const reach =
       config.sandbox === 'off'

@@ -73,7 +73,7 @@ const PRIORITIES: Record<NonNullable<LimitStatus['priority']>, string> = {
   cgroup: 'yield the CPU to calls through cgroups',
   'sched-idle': 'yield the CPU to calls through SCHED_IDLE',
   'sched-idle-permanent': 'yield the CPU to calls through SCHED_IDLE, permanently without CAP_SYS_NICE',
-  none: 'do not yield the CPU to calls: install chrt (util-linux)',
+  none: 'do not yield the CPU to calls: upgrade the node',
 };
 
 function describe(subject: string, status: LimitStatus): Finding {
@@ -91,7 +91,7 @@ function describe(subject: string, status: LimitStatus): Finding {
 
 /** Predicts the status of a node that starts in this cgroup, without changing the cgroup. */
 export async function predictLimits(group: string | null): Promise<LimitStatus> {
-  const without = (reason: string) => statusWithoutCgroups(reason, { hasRlimits: true, runsAsRoot: false });
+  const without = (reason: string) => statusWithoutCgroups(reason, { runsAsRoot: false });
   if (group === null) return without(NO_CGROUP_V2);
   const unusable = (problem: string) =>
     without(

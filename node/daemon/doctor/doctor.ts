@@ -15,7 +15,6 @@ import { describeCrowding, describeUnusedWays } from '../../llc/partitions/lefto
 import { detectResctrl } from '../../llc/resctrl/detect.ts';
 import { RealResctrl } from '../../llc/resctrl/real.ts';
 import { resolveProgram } from '../../worker/command.ts';
-import { detectExecChain } from '../../worker/isolation/exec-chain.ts';
 import type { LauncherClient } from '../../worker/launcher/launcher-client.ts';
 import { openLauncher } from '../../worker/launcher/open-launcher.ts';
 import { findValgrind } from '../../worker/profilers/valgrind.ts';
@@ -42,7 +41,7 @@ const OLDEST_NODE = 26;
 
 /**
  * Runs all checks and returns their findings.
- * @param open opens the native launcher. By default it is opened as a node would, but in a temporary folder.
+ * @param open opens the launcher. By default it is opened as a node would, but in a temporary folder.
  */
 export async function examine(
   config: NodeConfig,
@@ -64,8 +63,7 @@ export async function examine(
 }
 
 function checkLauncher(opened: Outcome<LauncherClient, string>): Finding {
-  if (!opened.ok)
-    return finding('launcher', 'missing', `unavailable, so programs start more slowly: ${opened.error}`);
+  if (!opened.ok) return finding('launcher', 'failed', opened.error);
   const { path, slowness } = opened.value;
   return finding('launcher', 'ok', slowness === null ? path : `${path}; ${slowness}`);
 }
@@ -80,9 +78,9 @@ async function examineWith(
   const found = await Promise.all([
     checkNode(),
     checkInterpreters(searchPath),
-    checkTools(searchPath, launcher !== null),
+    checkFlock(searchPath),
     checkLimits(config, own?.view.limits),
-    checkIsolation(config, searchPath, clock, launcher),
+    launcher === null ? [] : checkIsolation(config, searchPath, clock, launcher),
     checkValgrind(searchPath),
     checkTraining(),
     checkResctrl(config),
@@ -132,26 +130,13 @@ export function checkBytecode(found: readonly Installation[]): Finding[] {
   return [finding('bytecode', 'missing', `${problem}: as its owner, run ${commands.join('; ')}`)];
 }
 
-/** The consequence of each tool being missing. */
-const TOOLS = {
-  taskset: 'programs are not pinned to the CPUs of their domain',
-  setpriv: 'programs may gain privileges, and outlive a node that crashes',
-  prlimit: 'only cgroups can enforce limits',
-  flock: 'resctrl changes are not locked against other programs',
-} as const;
-
-/** Checks the external tools. The native launcher makes all of them unnecessary except flock. */
-async function checkTools(searchPath: string, hasLauncher: boolean): Promise<Finding[]> {
-  const [chain, flock] = await Promise.all([
-    detectExecChain(searchPath),
-    resolveProgram('flock', searchPath, '/'),
-  ]);
-  const paths = { ...chain, flock: flock.ok ? flock.value : null };
-  const needed = hasLauncher ? (['flock'] as const) : (['taskset', 'setpriv', 'prlimit', 'flock'] as const);
-  return needed.map((what) =>
-    paths[what] === null
-      ? finding(what, 'missing', `${TOOLS[what]}: install util-linux`)
-      : finding(what, 'ok', paths[what]),
+async function checkFlock(searchPath: string): Promise<Finding> {
+  const flock = await resolveProgram('flock', searchPath, '/');
+  if (flock.ok) return finding('flock', 'ok', flock.value);
+  return finding(
+    'flock',
+    'missing',
+    'resctrl changes are not locked against other programs: install util-linux',
   );
 }
 

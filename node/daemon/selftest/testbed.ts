@@ -16,6 +16,7 @@ import type { LlcDomain } from '../../llc/types.ts';
 import { Allocation } from '../../worker/allocation.ts';
 import { ProcessExecutor } from '../../worker/exec/process-executor.ts';
 import type { UidLease } from '../../worker/isolation/types.ts';
+import { IsolationError } from '../../worker/isolation/types.ts';
 import { openLauncher } from '../../worker/launcher/open-launcher.ts';
 import { MAX_NEIGHBOURS, startNeighbour } from '../../worker/profilers/trials/neighbour.ts';
 import { attemptWorkload, type WorkloadPolicy } from '../../worker/workload.ts';
@@ -60,10 +61,11 @@ export async function openTestbed(options: TestbedOptions, stack: AsyncDisposabl
   const chosen = await openPartitions(options, folder);
   const partitions = stack.use(chosen.partitions);
   await partitions.start();
-  const native = await openLauncher({ folder: join(folder, 'launcher') }, SILENT);
+  const launcher = await openLauncher({ folder: join(folder, 'launcher') }, SILENT);
+  if (!launcher.ok) throw new IsolationError('LAUNCHER', launcher.error);
   const executor = new ProcessExecutor(
     { directory: join(folder, 'work'), searchPath: `${dirname(process.execPath)}:${options.searchPath}` },
-    { clock: systemClock, logger: SILENT, native: native.ok ? stack.use(native.value) : null },
+    { clock: systemClock, logger: SILENT, launcher: stack.use(launcher.value) },
   );
   await executor.start();
   stack.defer(() => executor.stop());

@@ -112,7 +112,7 @@ export async function threadsOf(pid: number): Promise<readonly number[]> {
  * or session. Zombies are omitted, because they no longer run and are never moved.
  */
 export async function listFamilies(): Promise<(pid: number) => readonly number[]> {
-  const processes = (await listProcesses(0))?.entries ?? [];
+  const processes = (await listProcesses())?.entries ?? [];
   const zombies = new Set(processes.filter(({ alive }) => !alive).map(({ pid }) => pid));
   return (root) => {
     const family = new Set([root]);

@@ -74,9 +74,7 @@ export async function findImage(
   const nodes = deps.nodes();
   const offered = [...new Set(nodes.flatMap(({ imageArchitecture }) => imageArchitecture ?? []))];
   if (nodes.length > 0 && offered.length === 0)
-    return unprocessable(
-      'an image needs the sandbox of the native launcher, which no node has; "fsched doctor" on a node shows why',
-    );
+    return unprocessable('an image needs a sandbox, which no node has; "fsched doctor" on a node shows why');
   const wanted = [...new Set([...USUAL_ARCHITECTURES, ...offered])].slice(0, 8);
   const read = await (namesArchive(setting)
     ? inspectUpload(tenant, setting, code, wanted, deps)

@@ -28,13 +28,9 @@ export async function execute(
   driver: Driver,
   services: ExecutionServices,
 ): Promise<Launch> {
-  const { process, job, kill } = request;
+  const { process, kill } = request;
   if (!isValid(FileName, process.fileName))
     return invalidRun('the name of the file is not usable as a file name');
-  if ((process.graceMs ?? 0) > 0 && job.kind !== 'build' && !driver.capabilities.has('terminate'))
-    return notStarted(
-      'a grace period needs the native launcher, which this node cannot use; run "fsched doctor" there, or remove the grace period',
-    );
   let workspace: Workspace | null = null;
   let launch: Launch;
   try {

@@ -34,10 +34,7 @@ export function nativeDriver(
   launcher: LauncherClient,
   dependencies: Omit<SupervisorDependencies, 'kill'>,
 ): Driver {
-  return {
-    capabilities: new Set(['copy-file', 'counts-file', 'direct-exec', 'terminate', 'warm']),
-    start: (spec, kill) => startNatively(launcher, spec, { ...dependencies, kill }),
-  };
+  return { start: (spec, kill) => startNatively(launcher, spec, { ...dependencies, kill }) };
 }
 
 /** Starts a program through the launcher. A failure leaves nothing running. Throws if the cgroup cannot be created. */
@@ -185,7 +182,7 @@ async function supervise(
   state.isRunning = false;
   const { terminated } = state;
   const isNoExec = !begun.ok && (await isOnNoExecMount(directory));
-  if (ending?.isContained !== true) await supervisor.sweep(null);
+  if (ending?.isContained !== true) await supervisor.sweep();
   const { outOfMemoryAtBytes, overDisk } = supervisor;
   const wasStopped = killed || terminated || ending === null;
   const isRemoved = await supervisor.end(

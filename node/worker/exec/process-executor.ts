@@ -26,7 +26,6 @@ import { type IsolationOptions, PLAIN, type UidLease } from '../isolation/types.
 import { CLAIMS_DIRECTORY, UidClaims } from '../isolation/uid-claims.ts';
 import { killSurvivors } from '../isolation/user-sweep.ts';
 import { tagOf, workDirectoryOf } from '../isolation/work-directory.ts';
-import type { LauncherClient } from '../launcher/launcher-client.ts';
 import type { Driver } from '../process/driver.ts';
 import { type Executor, NO_USERS, type UserFailure } from '../process/executor.ts';
 import { InstanceApis } from '../process/instance-apis.ts';
@@ -46,9 +45,6 @@ import { type NativeProcess, nativeDriver } from './native-driver.ts';
 import { PreviousRuns } from './previous-runs.ts';
 import { launchResident } from './resident/launch-resident.ts';
 import { PageTools } from './resident/page-tools.ts';
-import { PipePool } from './spawn/pipe-pool.ts';
-import { spawnDriver } from './spawn/spawn-driver.ts';
-import { findLatchShell } from './spawn/start-latch.ts';
 import type { SupervisorDependencies } from './supervisor.ts';
 import { UsageMeter } from './usage-meter.ts';
 import { WarmPool } from './warm-pool.ts';
@@ -75,8 +71,6 @@ export interface ProcessExecutorOptions {
 }
 
 export interface ProcessExecutorDependencies extends IsolationDependencies {
-  /** The native launcher. @default null: the daemon spawns programs itself */
-  readonly native?: LauncherClient | null;
   /** Enforces the disk limits of runs. @default null: disk use is not watched */
   readonly disk?: DiskWatch | null;
   /** Looks a task up in the node's copy of the cluster state. */
@@ -104,7 +98,7 @@ interface Ready extends ExecutionServices {
   readonly driver: Driver;
   readonly firewall: Firewall;
   readonly resolverFiles: ResolverFiles;
-  readonly pageTools: PageTools | null;
+  readonly pageTools: PageTools;
 }
 
 const NO_RULES: NetworkPolicy = { rulesOf: () => [], machines: { hosts: () => [], apis: () => [] } };
@@ -117,14 +111,12 @@ export class ProcessExecutor implements Executor {
   readonly #options: ProcessExecutorOptions;
   readonly #searchPath: string;
   readonly #deps: ProcessExecutorDependencies;
-  readonly #pipes: PipePool;
   readonly #loopDelay: LoopDelay;
   readonly #leftovers: CleanupRetry;
   readonly #compiler: Compiler;
   /** Caches search path lookups by name. */
   readonly #lookups: TtlCache<Promise<Outcome<string, CommandFailure>>>;
-  /** The pool of pre-warmed processes. Null without the native launcher, which the pool needs. */
-  readonly #warm: WarmPool | null = null;
+  readonly #warm: WarmPool;
   #warmed = 0;
   readonly #starts = { cold: 0, warm: 0 };
   readonly #previous: PreviousRuns;
@@ -137,7 +129,6 @@ export class ProcessExecutor implements Executor {
     this.#searchPath = options.searchPath;
     this.#deps = dependencies;
     this.usage = new UsageMeter(dependencies);
-    this.#pipes = new PipePool(join(options.directory, '.pipes'));
     this.#loopDelay = new LoopDelay(dependencies.clock);
     this.#leftovers = new CleanupRetry(dependencies);
     this.#previous = new PreviousRuns([options.directory, options.openDirectory ?? options.directory], {
@@ -153,18 +144,16 @@ export class ProcessExecutor implements Executor {
       launch: this.#launch.bind(this),
       readMemory: this.readMemory,
     });
-    if (dependencies.native == null) return;
     const start = this.#warmUp.bind(this);
     this.#warm = new WarmPool({}, { ...dependencies, start, variablesOf, readMemoryBytes });
   }
 
   /** A health warning about run directories that cannot be removed or programs that cannot start, or null. */
   get healthWarning(): string | null {
-    const { isolator = null } = this.#ready ?? {};
     const warnings = [
       this.#leftovers.healthWarning,
-      isolator?.healthWarning,
-      isolator?.launcher?.healthWarning,
+      this.#ready?.isolator.healthWarning,
+      this.#deps.launcher.healthWarning,
     ];
     return warnings.filter((healthWarning) => healthWarning != null).join('; ') || null;
   }
@@ -210,8 +199,8 @@ export class ProcessExecutor implements Executor {
     this.#ready?.isolator.priority.moveToBackground(pid);
   }
 
-  get launcherPath(): string | undefined {
-    return this.#ready?.isolator.launcher?.path;
+  get launcherPath(): string {
+    return this.#deps.launcher.path;
   }
 
   get sandboxed(): boolean {
@@ -243,10 +232,6 @@ export class ProcessExecutor implements Executor {
     void this.#ready?.firewall.review();
   }
 
-  get runsImages(): boolean {
-    return this.#ready?.isolator.runsImages ?? false;
-  }
-
   /**
    * The parent of the run directories if runs are unsandboxed and use other users, who cannot reach the data
    * directory. Otherwise null.
@@ -258,27 +243,22 @@ export class ProcessExecutor implements Executor {
   /** @throws IsolationError if the requested isolation is unavailable */
   async start(): Promise<void> {
     const { directory, openDirectory = directory, hidden = [], isolation = PLAIN } = this.#options;
-    const { clock, logger, native = null } = this.#deps;
+    const { clock, logger, launcher } = this.#deps;
     await this.#endPrevious((uid) => mayProbeAs(uid, isolation.runAs));
     const searchPath = this.#searchPath;
     const place = { searchPath, directory, openDirectory, hidden, tag: tagOf(directory) };
     const { claimsDirectory = CLAIMS_DIRECTORY } = this.#options;
-    const isolator = await openIsolation(isolation, { ...place, claimsDirectory }, { clock, logger, native });
+    const isolator = await openIsolation(isolation, { ...place, claimsDirectory }, this.#deps);
     // The cleanup of a user removes its directory too, and would kill another helper that does so as that user.
     void isolator.recoverUsers().then(() => this.#previous.remove());
-    const [shell] = await Promise.all([findLatchShell(searchPath), this.#pipes.start()]);
-    const supervisorDeps = {
+    const driver = nativeDriver(launcher, {
       isolator,
       disk: this.#deps.disk ?? null,
       observe: this.#deps.observe,
       usage: this.usage,
       clock,
       logger,
-    };
-    const driver =
-      isolator.launcher === null
-        ? spawnDriver({ ...supervisorDeps, pipes: this.#pipes, shell })
-        : nativeDriver(isolator.launcher, supervisorDeps);
+    });
     const machine = await openMachine(isolator, searchPath, clock);
     const resolverFiles = new ResolverFiles(
       { directory: join(directory, '.resolver') },
@@ -288,14 +268,13 @@ export class ProcessExecutor implements Executor {
     this.#ready = {
       isolator,
       resolverFiles,
-      pageTools: isolator.launcher && new PageTools(isolator.launcher.path, logger),
+      pageTools: new PageTools(launcher.path, logger),
       firewall: new Firewall({ policy, machine, resolverFiles, clock, logger }),
       instanceApis: this.instanceApis,
       driver,
       searchPath,
       clock,
       logger,
-      capabilities: driver.capabilities,
       lang: this.#options.lang ?? 'C.UTF-8',
       accounts: await readAccounts(),
       diskLimitBytes: isolation.limits.fileBytes,
@@ -329,13 +308,12 @@ export class ProcessExecutor implements Executor {
   async stop(): Promise<void> {
     this.#stopped.abort();
     await this.#compiler.stop();
-    await this.#warm?.stop();
-    await this.#ready?.pageTools?.stop();
+    await this.#warm.stop();
+    await this.#ready?.pageTools.stop();
     await this.#ready?.firewall[Symbol.asyncDispose]();
     await this.#ready?.resolverFiles[Symbol.asyncDispose]();
     this.#leftovers.stop();
     this.#loopDelay.stop();
-    await this.#pipes.stop();
     if (this.#ready !== null) await clearSecrets(this.#ready.isolator.root);
     await this.#ready?.isolator[Symbol.asyncDispose]();
     const { directory, openDirectory = directory } = this.#options;
@@ -345,7 +323,7 @@ export class ProcessExecutor implements Executor {
 
   /** Stops the pre-warmed processes of a deleted task. */
   forgetTask(taskId: string): void {
-    this.#warm?.forget(taskId);
+    this.#warm.forget(taskId);
   }
 
   readLoopDelayMs(keepsMeasuring: boolean): number {
@@ -360,7 +338,7 @@ export class ProcessExecutor implements Executor {
     const allocated = await this.#allocateUser(runId, attempt);
     if (allocated.ok) return allocated;
     // A run takes precedence over idle pre-warmed processes and the compiler, so free their uids.
-    await Promise.all([this.#warm?.evictIdle(), this.#compiler.interrupt()]);
+    await Promise.all([this.#warm.evictIdle(), this.#compiler.interrupt()]);
     return this.#allocateUser(runId, attempt);
   }
 
@@ -381,7 +359,7 @@ export class ProcessExecutor implements Executor {
   ): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
     const refusal = this.#refusalOf(launch);
     if (refusal !== null) return refusal;
-    const pool = mayBeWarm(launch) && this.#ready?.capabilities.has('warm') ? this.#warm : null;
+    const pool = mayBeWarm(launch) ? this.#warm : null;
     const launched = (await pool?.launch(launch, kill)) ?? (await this.#launch(launch, kill));
     if (!launched.ok) return launched;
     this.#starts[launched.value.isWarm ? 'warm' : 'cold'] += 1;

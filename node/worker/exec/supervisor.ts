@@ -1,4 +1,4 @@
-/** Supervises a program for either driver: sets its CPU priority, enforces memory and disk limits, and cleans up. */
+/** Supervises a program: sets its CPU priority, enforces memory and disk limits, and cleans up. */
 
 import { addAbortListener } from 'node:events';
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
@@ -8,7 +8,7 @@ import type { Isolator } from '../isolation/isolator.ts';
 import { layersOf } from '../isolation/layer-view.ts';
 import { type ManagedProcess, workOf } from '../isolation/priority/managed-process.ts';
 import type { PrioritizedProgram } from '../isolation/priority/node-priority.ts';
-import { type AttemptMarks, killAttempt } from '../isolation/reaper.ts';
+import { killAttempt } from '../isolation/reaper.ts';
 import type { RunCgroup } from '../isolation/run-cgroup.ts';
 import type { Program, WatchedProgram } from '../observation/observer.ts';
 import type { ProcessExit, ProcessSpec } from '../process/driver.ts';
@@ -69,7 +69,7 @@ export class ProcessSupervisor {
     this.priority = this.#prioritized.priority;
     // Resident and pre-warmed processes have no run or call yet. Their work is registered when it arrives.
     const isOneRun = launch.resident === undefined && !program.isWarm;
-    const root = (): number => rootOf(pid, isolator.launcher !== null).pid;
+    const root = (): number => rootOf(pid).pid;
     this.sample = () => sampleTree(root());
     this.observed = dependencies.observe?.({ root, priority: this.priority, isOneRun });
     if (isOneRun) {
@@ -143,10 +143,9 @@ export class ProcessSupervisor {
   }
 
   /**
-   * Finds and kills the program's remaining processes. Never rejects, because an early sweep is not awaited until the
-   * program exits. The final sweep retries whatever an earlier one failed to kill.
+   * Finds and kills the program's remaining processes. Never rejects.
    */
-  async sweep(root: AttemptMarks['root']): Promise<void> {
+  async sweep(): Promise<void> {
     const { launch, directory, group } = this.#program;
     const { name: runId, attempt } = launch;
     const { clock, logger } = this.#deps;
@@ -154,7 +153,7 @@ export class ProcessSupervisor {
     try {
       await group?.kill();
       // Scan even after killing the cgroup, because a program that runs as the daemon's user can leave its cgroup.
-      await killAttempt({ runId, attempt, directory, root, user }, { clock, logger });
+      await killAttempt({ runId, attempt, directory, user }, { clock, logger });
     } catch (error) {
       logger.error({ err: error, runId }, 'processes of a run could not be listed or killed');
     }

@@ -14,8 +14,7 @@ export async function openMachine(
   const { ownUser, sandbox, seccomp } = isolator.describe(null);
   const { launcher, lacks } = isolator;
   if (!ownUser) return fail('functions share one user; start the node as root, without --run-as');
-  if (sandbox !== 'launcher' || launcher === null)
-    return fail('the node lacks the sandbox of the native launcher');
+  if (sandbox === 'none') return fail('the node has no sandbox');
   if (!seccomp) return fail('seccomp does not work on the node');
   if (lacks.privatePort !== undefined) return fail(lacks.privatePort);
   const machine = await findMachine(searchPath, launcher.path, clock);

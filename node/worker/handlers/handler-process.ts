@@ -8,7 +8,7 @@ import type { OutputStream } from '../../../protocols/schema/attempt.ts';
 import { DEFAULT_GRACE_MS, isServer } from '../../../protocols/schema/function.ts';
 import { messageOf, type Outcome } from '../../../protocols/schema/outcome.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
-import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { encodeCall } from '../../code/runtimes/protocol.ts';
 import type { ManagedOptions } from '../isolation/priority/managed-process.ts';
@@ -134,7 +134,7 @@ export class HandlerProcess {
     this.#onUse = dependencies.onUse;
     this.#rest = new ProcessRest(this, dependencies);
     this.#usedAtMs = createdAtMs;
-    this.session = new Session(tenantOf(workload.policy), {
+    this.session = new Session(workload.policy.tenant?.name ?? DEFAULT_TENANT, {
       onReady: () => {
         this.#usedAtMs = clock.monotonicMs();
         this.#apply({ type: 'ready', startupMs: clock.monotonicMs() - createdAtMs });

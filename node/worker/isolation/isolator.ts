@@ -1,6 +1,4 @@
-/**
- * Builds the command line, sandbox and cgroup that isolate each program, from the mechanisms that this machine has.
- */
+/** Builds the sandbox, limits and cgroup that isolate each program, from the mechanisms that this machine has. */
 
 import { mkdir } from 'node:fs/promises';
 import { relative } from 'node:path';
@@ -15,11 +13,9 @@ import { readOpenFilesLimit } from '../../base/os/open-files.ts';
 import { countTasks } from '../../base/os/procfs.ts';
 import type { Swap } from '../../base/os/swap.ts';
 import { formatUidRange } from '../../base/os/uid-range.ts';
-import { formatCpuList } from '../../llc/cpu-list.ts';
 import type { ProgramSpec } from '../launcher/frames.ts';
 import type { LauncherClient } from '../launcher/launcher-client.ts';
 import type { CgroupTree } from './cgroup-tree.ts';
-import type { ExecChain } from './exec-chain.ts';
 import { SHOWN_SECRETS } from './image-view.ts';
 import { NO_CGROUPS_TO_PAGE, pagingStatus, statusWithCgroups, statusWithoutCgroups } from './limit-status.ts';
 import type { MemoryWatch } from './memory-watch.ts';
@@ -33,9 +29,7 @@ import { type IsolationOptions, type RunAccess, type RunUser, type UidLease, UNL
 import { giveTo } from './work-directory.ts';
 
 export interface IsolationParts {
-  /** The native launcher. If it is null, a chain of util-linux tools isolates programs. */
-  readonly launcher: LauncherClient | null;
-  readonly chain: ExecChain;
+  readonly launcher: LauncherClient;
   readonly identity: Identity;
   readonly users: RunUsers;
   readonly sandbox: Sandbox | null;
@@ -46,7 +40,7 @@ export interface IsolationParts {
   readonly clock: Clock;
 }
 
-/** The processes that bubblewrap itself adds inside its user namespace. */
+/** The processes that the launcher adds inside a sandbox's user namespace. */
 const SANDBOX_TASKS = 2;
 /**
  * Extra room in the process limit when programs share a user. The threads of later programs count against each earlier
@@ -77,11 +71,10 @@ export class Isolator implements AsyncDisposable {
     this.#options = options;
     this.#parts = parts;
     this.root = own.root;
-    const { launcher, chain, cgroups, clock } = parts;
+    const { launcher, cgroups, clock } = parts;
     this.priority = new NodePriority(
       {
         launcher,
-        chrt: chain.chrt,
         cgroups: cgroups?.limitsCpu ? cgroups : null,
         isSandboxed: this.sandboxed,
         sharesCacheInTime: options.sharesCacheInTime ?? (() => false),
@@ -143,14 +136,6 @@ export class Isolator implements AsyncDisposable {
     return !this.sandboxed && this.#options.sandbox !== 'off';
   }
 
-  /**
-   * Whether container images can run. They need the launcher's sandbox: with bubblewrap, the helpers that drop
-   * privileges start inside the sandbox, and an image does not contain them.
-   */
-  get runsImages(): boolean {
-    return this.launcher !== null && this.#parts.sandbox?.program === null;
-  }
-
   /** Whether a run with this user and directory may start this program by its absolute path. */
   allows(lease: UidLease, program: string, directory: string): boolean {
     const { sandbox } = this.#parts;
@@ -164,11 +149,7 @@ export class Isolator implements AsyncDisposable {
     return this.#parts.sandbox?.nodePaths(needed) ?? null;
   }
 
-  get pins(): boolean {
-    return this.launcher !== null || this.#parts.chain.taskset !== null;
-  }
-
-  get launcher(): LauncherClient | null {
+  get launcher(): LauncherClient {
     return this.#parts.launcher;
   }
 
@@ -215,43 +196,6 @@ export class Isolator implements AsyncDisposable {
     };
   }
 
-  /** Builds the complete command line for a node without the launcher. The program must have an absolute path. */
-  async wrap(
-    lease: UidLease,
-    cpus: readonly number[],
-    directory: string,
-    program: readonly [string, ...string[]],
-    access: RunAccess = {},
-  ): Promise<readonly [string, ...string[]]> {
-    const { chain, sandbox } = this.#parts;
-    const view = await this.#view(lease, directory, program[0], access);
-    const by = (tool: string | null, args: readonly string[]) =>
-      tool === null || args.length === 0 ? [] : [tool, ...args];
-    // The order matters. Limits are set inside the sandbox, because its user namespace counts only its own processes.
-    // They are set before the user changes, because only root can raise them. The parent-death signal is set last,
-    // because a change of user clears it.
-    const words: string[] = [
-      ...by(chain.taskset, cpus.length === 0 ? [] : ['-c', formatCpuList(cpus)]),
-      ...(view === null || sandbox?.program == null
-        ? []
-        : [sandbox.program, ...view.shared, ...view.own, '--']),
-      ...by(
-        chain.prlimit,
-        [...(await this.#limits(lease, access))].map(([name, value]) => `--${name}=${value}:${value}`),
-      ),
-      ...by(chain.setpriv, this.#privileges(lease)),
-      ...program,
-    ];
-    return words as [string, ...string[]];
-  }
-
-  /**
-   * Opens the seccomp filter, to be passed as FILTER_DESCRIPTOR and then closed. Returns null if there is no filter.
-   */
-  openFilter(): number | null {
-    return this.#parts.sandbox?.openFilter() ?? null;
-  }
-
   /**
    * Creates the cgroup of a run, or returns null if cgroups are unavailable. Throws if the cgroup cannot be created.
    */
@@ -277,9 +221,7 @@ export class Isolator implements AsyncDisposable {
 
   /** Reads the swap to which idle instances can be paged out, or says why there is none. */
   readSwap(): Outcome<Swap, string> {
-    const { cgroups, launcher } = this.#parts;
-    if (cgroups === null) return fail(NO_CGROUPS_TO_PAGE);
-    return launcher === null ? fail('paging needs the native launcher') : cgroups.readSwap();
+    return this.#parts.cgroups?.readSwap() ?? fail(NO_CGROUPS_TO_PAGE);
   }
 
   /** Limits the memory of runs that have no cgroup, or that have been paged out. */
@@ -288,12 +230,11 @@ export class Isolator implements AsyncDisposable {
   }
 
   get limitStatus(): LimitStatus {
-    const { cgroups, cgroupFailure, launcher, chain, identity } = this.#parts;
+    const { cgroups, cgroupFailure, identity } = this.#parts;
     const status =
       cgroupFailure === null
         ? statusWithCgroups(cgroups?.limitsCpu === true)
         : statusWithoutCgroups(cgroupFailure, {
-            hasRlimits: (launcher ?? chain.prlimit) !== null,
             runsAsRoot: identity.kind !== 'own' && identity.user.uid === 0,
           });
     return { ...status, ...this.priority.status, ...pagingStatus(this.readSwap()) };
@@ -316,16 +257,15 @@ export class Isolator implements AsyncDisposable {
 
   /** Describes the isolation of one run or, if `lease` is null, of runs in general. */
   describe(lease: UidLease | null, access: RunAccess = {}): Omit<Isolation, 'pinned'> {
-    const { identity, sandbox, cgroups, chain, launcher } = this.#parts;
+    const { identity, sandbox, cgroups } = this.#parts;
     const { limits } = this.#options;
     const limited = Object.values(limits).some((limit) => limit !== null);
-    const byTool = limited && (launcher ?? chain.prlimit) !== null ? 'prlimit' : 'none';
     return {
       user:
         lease?.user.name ?? (identity.kind === 'own' ? formatUidRange(identity.range) : identity.user.name),
       ownUser: identity.kind === 'own',
-      limits: cgroups?.limits === true ? 'cgroup' : byTool,
-      sandbox: sandbox === null ? 'none' : sandbox.program === null ? 'launcher' : 'bubblewrap',
+      limits: cgroups?.limits === true ? 'cgroup' : limited ? 'prlimit' : 'none',
+      sandbox: sandbox === null ? 'none' : 'launcher',
       seccomp: sandbox !== null && sandbox.filter !== null,
       network: this.sharesNetwork(access),
     };
@@ -341,7 +281,6 @@ export class Isolator implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.priority.stop();
     this.#parts.users.stop();
-    this.#parts.sandbox?.close();
     await this.#parts.cgroups?.close();
   }
 
@@ -359,16 +298,6 @@ export class Isolator implements AsyncDisposable {
       await giveTo(this.ownerOf(lease), parent);
     }
     return view;
-  }
-
-  /** The arguments for `setpriv`. Empty if nothing needs to change. */
-  #privileges({ user }: UidLease): string[] {
-    // Bubblewrap already sets no_new_privs and dies with the daemon.
-    if (!this.#changesUser)
-      return this.#parts.sandbox === null ? ['--no-new-privs', '--pdeathsig', 'KILL', '--'] : [];
-    const become = ['--reuid', String(user.uid), '--regid', String(user.gid), '--clear-groups'];
-    const drop = ['--inh-caps=-all', '--bounding-set=-all', '--no-new-privs'];
-    return [...become, ...drop, '--pdeathsig', 'KILL', '--'];
   }
 
   #maxFileBytes(access: RunAccess): number | null {

@@ -14,15 +14,14 @@ export function statusWithCgroups(hasCpuController: boolean): LimitStatus {
 
 export function statusWithoutCgroups(
   reason: string,
-  { hasRlimits, runsAsRoot }: { readonly hasRlimits: boolean; readonly runsAsRoot: boolean },
+  { runsAsRoot }: { readonly runsAsRoot: boolean },
 ): LimitStatus {
   const gaps = [NO_CPU_LIMIT, 'memory is sampled, so a run can briefly exceed its limit'];
-  if (!hasRlimits) gaps.push('--process-limit and --open-file-limit need prlimit (util-linux)');
-  else if (runsAsRoot) gaps.push('--process-limit does not apply to root');
+  if (runsAsRoot) gaps.push('--process-limit does not apply to root');
   return {
     memory: 'sampled',
     cpus: 'none',
-    processes: hasRlimits && !runsAsRoot ? 'prlimit' : 'none',
+    processes: runsAsRoot ? 'none' : 'prlimit',
     warning: `runs are not limited by cgroups (${gaps.join('; ')}): ${reason}`,
   };
 }

@@ -1,17 +1,13 @@
 /** Detects at startup which isolation this machine supports, by running test programs. */
-import { execFile } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { chmod, lstat, mkdir, realpath, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { promisify } from 'node:util';
 import { fail, messageOf, type Outcome } from '../../../protocols/schema/outcome.ts';
 import { TRUSTED_ONLY } from '../../../protocols/schema/trust.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { formatUidRange } from '../../base/os/uid-range.ts';
-import { resolveProgram } from '../command.ts';
 import type { LauncherClient } from '../launcher/launcher-client.ts';
 import { CgroupTree } from './cgroup-tree.ts';
-import { detectExecChain } from './exec-chain.ts';
 import { type IsolationParts, Isolator } from './isolator.ts';
 import { MemoryWatch } from './memory-watch.ts';
 import { probeIsolation, probeLacks } from './probe.ts';
@@ -20,15 +16,12 @@ import { resolveIdentity, warningOf } from './run-user.ts';
 import { oneUser, PerRunUsers, type RunUsers } from './run-users.ts';
 import { Sandbox } from './sandbox.ts';
 import { filterFor } from './seccomp/filter.ts';
-import { FilterFile } from './seccomp/filter-file.ts';
 import { IsolationError, type IsolationOptions, UNLIMITED } from './types.ts';
 import { explainUserNamespaces } from './user-namespaces.ts';
 
 /** The warning for a sandbox without a seccomp filter. */
 export const UNFILTERED =
   'system calls of programs are not filtered: seccomp does not work here, or not on this architecture';
-
-const run = promisify(execFile);
 
 export interface IsolationPaths {
   /** The search path for programs and tools, in the format of PATH. */
@@ -48,8 +41,7 @@ export interface IsolationPaths {
 export interface IsolationDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The native launcher, which is preferred if it works. @default null */
-  readonly native?: LauncherClient | null;
+  readonly launcher: LauncherClient;
 }
 
 /**
@@ -61,29 +53,18 @@ export async function openIsolation(
   place: IsolationPaths,
   dependencies: IsolationDependencies,
 ): Promise<Isolator> {
-  const [chain, identity] = await Promise.all([
-    detectExecChain(place.searchPath),
-    resolveIdentity(options.runAs),
-  ]);
-  const notes: string[] = [];
-  const { native = null } = dependencies;
-  if (native === null && chain.taskset === null) {
-    notes.push(
-      'programs are not pinned to the CPUs of their domain: taskset (util-linux) does not work here',
-    );
-  }
-  const { clock } = dependencies;
+  const identity = await resolveIdentity(options.runAs);
+  const { launcher, clock } = dependencies;
   const open = async (cgroups: CgroupTree | null, cgroupFailure: string | null) => {
     const parts = {
-      launcher: native,
-      chain,
+      launcher,
       identity,
       cgroups,
       cgroupFailure,
       memoryWatch: new MemoryWatch(clock),
       clock,
     };
-    const trial: Trial = { options, place, parts, dependencies, notes: [...notes] };
+    const trial: Trial = { options, place, parts, dependencies, notes: [] };
     const isolator = (await openSandboxed(trial)) ?? (await openPlain(trial));
     isolator.lacks = await probeLacks(isolator, trial);
     return { trial, isolator };
@@ -133,39 +114,21 @@ interface Trial {
 async function openSandboxed(trial: Trial): Promise<Isolator | null> {
   const { options, place, notes } = trial;
   if (options.sandbox === 'off') return null;
-  const { launcher } = trial.parts;
-  const bubblewrap = await resolveProgram('bwrap', place.searchPath, '/');
-  const builders = [
-    ...(launcher === null ? [] : [{ launcher, program: null }]),
-    ...(bubblewrap.ok ? [{ launcher: null, program: bubblewrap.value }] : []),
-  ];
+  const root = await makeRoot(place.directory, 0o700);
   let refused: string | null = null;
-  if (builders.length > 0) {
-    const root = await makeRoot(place.directory, 0o700);
-    const program = filterFor(process.arch);
-    for (const filtered of program === null ? [null] : [program, null]) {
-      const filter = filtered && new FilterFile(root, filtered);
-      for (const builder of builders) {
-        const isolator = await sandboxedIsolator(builder, trial, root, filter);
-        const tried = await probeIsolation(isolator, trial);
-        if (tried.ok) return isolator;
-        refused ??= tried.error;
-      }
-      filter?.close();
-    }
+  for (const filter of new Set([filterFor(process.arch), null])) {
+    const isolator = await sandboxedIsolator(trial, root, filter);
+    const tried = await probeIsolation(isolator, trial);
+    if (tried.ok) return isolator;
+    refused ??= tried.error;
   }
-  const without =
-    explainUserNamespaces(launcher?.path ?? null) ??
-    (bubblewrap.ok
-      ? 'bubblewrap does not work here (the kernel, or the container, may forbid namespaces)'
-      : 'bubblewrap is not installed');
-  const why =
-    refused === null
-      ? without
-      : `a test program failed to start in the launcher's sandbox: ${refused}; ${without}`;
+  const remedy =
+    explainUserNamespaces(trial.parts.launcher.path) ??
+    'enable user namespaces, or in a container grant SYS_ADMIN and NET_ADMIN';
+  const why = `a test program failed to start in one${refused === null ? '' : `, because ${refused}`}; ${remedy}`;
   if (options.sandbox === 'on') {
-    const message = `--sandbox on: ${why}; fix that, or use --sandbox auto or off.`;
-    throw new IsolationError('SANDBOX', message, { cause: refused });
+    const message = `--sandbox on needs a sandbox, but ${why}; or use --sandbox auto or off`;
+    throw new IsolationError('SANDBOX', message, { cause: why });
   }
   notes.push(`programs run without a sandbox: ${why}; ${TRUSTED_ONLY}`);
   return null;
@@ -182,40 +145,24 @@ async function openPlain(trial: Trial): Promise<Isolator> {
   const user = identity.kind === 'own' ? formatUidRange(identity.range) : `"${identity.user.name}"`;
   throw new IsolationError(
     'WORK_DIRECTORY',
-    `programs can't be run as ${user} in ${root}: install setpriv (util-linux), set --work-dir to a directory that other users can access, or use --run-as root`,
+    `programs can't be run as ${user} in ${root}: set --work-dir to a directory that other users can access, or use --run-as root`,
   );
 }
 
-/** Creates an isolator whose sandbox is built by the launcher, or by bubblewrap as part of the exec chain. */
-async function sandboxedIsolator(
-  { launcher, program }: { readonly launcher: LauncherClient | null; readonly program: string | null },
-  trial: Trial,
-  root: string,
-  filter: FilterFile | null,
-): Promise<Isolator> {
+async function sandboxedIsolator(trial: Trial, root: string, filter: Uint8Array | null): Promise<Isolator> {
   const { options, place, parts } = trial;
   const { searchPath, directory, hidden } = place;
   const privileged = process.geteuid?.() === 0;
   const sandbox = new Sandbox({
-    program,
     network: options.sandboxNetwork,
     filter,
-    disablesUserNamespaces: program === null || (await readHelp(program)).includes('--disable-userns'),
     privileged,
     dropCapabilities: privileged && parts.identity.kind === 'daemon',
     searchPath,
     hidden: [...hidden, directory],
     root,
   });
-  return isolatorOf({ ...trial, parts: { ...parts, launcher } }, sandbox, root);
-}
-
-/** The help text is the only way to learn which options this version supports. */
-async function readHelp(program: string): Promise<string> {
-  return run(program, ['--help']).then(
-    ({ stdout, stderr }) => stdout + stderr,
-    () => '',
-  );
+  return isolatorOf(trial, sandbox, root);
 }
 
 async function isolatorOf(trial: Trial, sandbox: Sandbox | null, root: string): Promise<Isolator> {

@@ -10,7 +10,6 @@ import { removeTree } from '../../base/os/remove-tree.ts';
 import { NARROW_RUN_UIDS } from '../../base/os/uid-range.ts';
 import { resolveProgram } from '../command.ts';
 import { describeStartFailure } from '../launcher/start-failure.ts';
-import { succeeds } from './exec-chain.ts';
 import type { IsolationParts, Isolator } from './isolator.ts';
 import { layersOf } from './layer-view.ts';
 import type { Identity } from './run-user.ts';
@@ -19,7 +18,7 @@ import { makeDirectory } from './work-directory.ts';
 
 export interface ProbeContext {
   readonly place: { readonly searchPath: string };
-  readonly parts: Pick<IsolationParts, 'identity' | 'chain'>;
+  readonly parts: Pick<IsolationParts, 'identity'>;
   readonly dependencies: { readonly logger: Logger };
 }
 
@@ -40,23 +39,12 @@ async function tryProgram(
   { directory, script, groupFile = null, access }: TestProgram,
 ): Promise<Probed> {
   const lease = probeUser(parts.identity);
-  const { launcher } = isolator;
-  if (isolator.ownerOf(lease) !== null && launcher === null && parts.chain.setpriv === null)
-    return fail(null);
   const shell = await resolveProgram('sh', searchPath, '/');
   if (!shell.ok) return fail(null);
   const program = [shell.value, '-c', ...script] as const;
-  const environment = { PATH: searchPath };
-  if (launcher !== null) {
-    const spec = await isolator.launcherSpec(lease, [], directory, program, access);
-    const tried = await launcher.probe(spec, environment, groupFile);
-    return tried.ok ? tried : fail(tried.error && describeStartFailure(tried.error));
-  }
-  const words = await isolator.wrap(lease, [], directory, program);
-  const enter = groupFile === null ? [] : [shell.value, '-c', 'echo $$ > "$0" && exec "$@"', groupFile];
-  return (await succeeds([...enter, ...words], environment, directory, isolator.openFilter()))
-    ? succeed(undefined)
-    : fail(null);
+  const spec = await isolator.launcherSpec(lease, [], directory, program, access);
+  const tried = await isolator.launcher.probe(spec, { PATH: searchPath }, groupFile);
+  return tried.ok ? tried : fail(tried.error && describeStartFailure(tried.error));
 }
 
 /** Calls `use` with a new run directory, and removes that afterwards. Throws if the disk is full. */
@@ -109,14 +97,9 @@ export async function probeIsolation(
 
 /** Finds what the sandbox cannot give servers and images. On a full disk, layers are assumed to work. */
 export async function probeLacks(isolator: Isolator, context: ProbeContext): Promise<SandboxLacks> {
-  if (!isolator.runsImages) {
-    const cause = 'the node lacks the sandbox of the native launcher';
-    return {
-      writableLayer: cause,
-      privatePort: cause,
-      calls: cause,
-      ...(!isolator.sandboxed && { opt: 'the node has no sandbox' }),
-    };
+  if (!isolator.sandboxed) {
+    const cause = 'the node has no sandbox';
+    return { writableLayer: cause, privatePort: cause, calls: cause, opt: cause };
   }
   const owner = isolator.ownerOf(probeUser(context.parts.identity));
   const port = await tryProgram(isolator, context, {

@@ -1,7 +1,7 @@
 /**
- * Kills all processes of an attempt, repeating until none is left: its process group, its session, processes with its
- * run id and attempt in their environment, processes inside its directory, and all their descendants. To escape, a
- * process would have to clear its environment, leave the directory and the session, and lose its parent.
+ * Kills all processes of an attempt, repeating until none is left, in case its init process could not: those with its
+ * run id and attempt in their environment, those inside its directory, and all their descendants. To escape, a process
+ * would have to clear its environment, leave the directory, and lose its parent.
  *
  * A run with a dedicated user cannot escape at all: every process of that user belongs to the attempt, and one kill(2)
  * reaches them all.
@@ -27,8 +27,6 @@ export interface AttemptMarks {
   readonly attempt: number;
   /** Absolute path without symbolic links. */
   readonly directory: string;
-  /** The process that was started, which leads its process group and session. Null if unknown. */
-  readonly root: { readonly pid: number; readonly startTicks: number } | null;
   /** The attempt's dedicated user, or null if the user is shared. */
   readonly user: Ids | null;
 }
@@ -56,15 +54,13 @@ export async function killAttempt(marks: AttemptMarks, dependencies: ReaperDepen
   const known = new Map<number, ProcessEntry>();
   const killAll = marks.user === null ? null : userKiller(marks.user);
   for (let clean = false; ;) {
-    const root = findRoot(marks);
-    const list = await listProcesses(marks.root?.startTicks ?? 0);
+    const list = await listProcesses();
     if (list === null) {
-      if (root !== null) signal(-root);
-      logger.warn(names, 'only the process group of a run could be killed');
+      logger.warn(names, 'the processes of a run could not be listed');
       return false;
     }
     const { entries } = list;
-    const { members, hasGone } = await findMembers(entries, { marks, root, known });
+    const { members, hasGone } = await findMembers(entries, { marks, known });
     const living = members.filter((entry) => entry.alive);
     // A process that keeps forking and exiting can slip through a scan, so one empty scan suffices only if no process
     // came or went. A zombie of the run's dedicated user is a sign of such a process.
@@ -76,7 +72,8 @@ export async function killAttempt(marks: AttemptMarks, dependencies: ReaperDepen
       logger.warn({ ...names, pids }, 'processes of a run cannot be killed');
       return living.length === 0;
     }
-    killMembers(living, root, known);
+    for (const entry of living) known.set(entry.pid, entry);
+    for (const entry of living) killProcess(entry);
     // If the user-wide kill failed, a process that keeps forking may evade the next scan too.
     if (killAll !== null && !(await killAll())) clean = false;
     await pause(clock, ROUND_MS);
@@ -92,7 +89,7 @@ export async function withProcesses(attempts: readonly AttemptMarks[]): Promise<
   /** The run ids in environments, and the components of working directories. */
   const names = new Set<string>();
   for (let scan = 0; scan < 2; scan++) {
-    const list = await listProcesses(0);
+    const list = await listProcesses();
     if (list === null) return attempts;
     for (const { pid } of list.entries) {
       await breathe();
@@ -101,44 +98,14 @@ export async function withProcesses(attempts: readonly AttemptMarks[]): Promise<
       for (const name of readWorkingDirectory(pid)?.split('/') ?? []) names.add(name);
     }
   }
-  return attempts.filter(
-    ({ root, runId, directory }) => root !== null || names.has(runId) || names.has(basename(directory)),
-  );
-}
-
-/**
- * Kills the processes that a scan found. Scan first: once the root process is dead, its descendants can no longer be
- * found through their parent.
- */
-function killMembers(
-  living: readonly ProcessEntry[],
-  root: number | null,
-  known: Map<number, ProcessEntry>,
-): void {
-  for (const entry of living) known.set(entry.pid, entry);
-  // One signal reaches the whole process group, including processes that are being forked.
-  if (root !== null && living.some((entry) => entry.group === root)) signal(-root);
-  for (const entry of living) if (entry.group !== root) killProcess(entry);
-}
-
-/**
- * Returns the id of the attempt's process group and session, or null if another process now has that pid. The kernel
- * does not reuse the id while the group has members, so it stays valid after the leader exits.
- */
-function findRoot(marks: AttemptMarks): number | null {
-  if (marks.root === null) return null;
-  const leader = readProcess(marks.root.pid);
-  return leader === null || leader.startTicks === marks.root.startTicks ? marks.root.pid : null;
+  return attempts.filter(({ runId, directory }) => names.has(runId) || names.has(basename(directory)));
 }
 
 /** Kills a process after checking its start time, because the pid may have been reused. */
 function killProcess(entry: ProcessEntry): void {
-  if (readProcess(entry.pid)?.startTicks === entry.startTicks) signal(entry.pid);
-}
-
-function signal(pid: number): void {
+  if (readProcess(entry.pid)?.startTicks !== entry.startTicks) return;
   try {
-    process.kill(pid, 'SIGKILL');
+    process.kill(entry.pid, 'SIGKILL');
   } catch {
     // The process is already gone, or we may not kill it. The next round will show which.
   }
@@ -150,7 +117,7 @@ export async function killUser(user: Ids, { clock, logger }: ReaperDependencies)
   const killAll = userKiller(user);
   for (;;) {
     const reached = await killAll();
-    const list = await listProcesses(0);
+    const list = await listProcesses();
     const living = list?.entries.filter(({ alive, pid }) => alive && readOwner(pid) === user.uid);
     if (reached && living?.length === 0) return true;
     if (clock.monotonicMs() > deadline) {
@@ -167,7 +134,6 @@ export async function killUser(user: Ids, { clock, logger }: ReaperDependencies)
 
 interface Search {
   readonly marks: AttemptMarks;
-  readonly root: number | null;
   readonly known: ReadonlyMap<number, ProcessEntry>;
 }
 
@@ -177,11 +143,10 @@ interface Search {
  */
 async function findMembers(
   processes: readonly ProcessEntry[],
-  { marks, root, known }: Search,
+  { marks, known }: Search,
 ): Promise<{ readonly members: ProcessEntry[]; readonly hasGone: boolean }> {
   const members = new Set<number>();
   let hasGone = false;
-  if (root !== null) members.add(root);
   let left = BYTES_AT_A_TIME;
   const onRead = (bytes: number): void => {
     left -= bytes;
@@ -193,7 +158,7 @@ async function findMembers(
       left = BYTES_AT_A_TIME;
     }
     const isKnown = known.get(entry.pid)?.startTicks === entry.startTicks;
-    const isMember = isKnown || isMarked(entry, { marks, root, onRead });
+    const isMember = isKnown || isMarked(entry, marks, onRead);
     if (isMember) members.add(entry.pid);
     else if (marks.user !== null && readOwner(entry.pid) === null) hasGone = true;
   }
@@ -206,11 +171,7 @@ async function findMembers(
 }
 
 /** Whether a process belongs to the attempt. The callback receives the number of bytes read from /proc. */
-function isMarked(
-  entry: ProcessEntry,
-  { marks, root, onRead }: Pick<Search, 'marks' | 'root'> & { readonly onRead: (bytes: number) => void },
-): boolean {
-  if (entry.pid === root || entry.group === root || entry.session === root) return true;
+function isMarked(entry: ProcessEntry, marks: AttemptMarks, onRead: (bytes: number) => void): boolean {
   // With a dedicated user only the uid counts, because another run could imitate this run's environment.
   if (marks.user !== null) return readOwner(entry.pid) === marks.user.uid;
   const directory = readWorkingDirectory(entry.pid);

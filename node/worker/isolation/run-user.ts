@@ -67,7 +67,7 @@ export function warningOf(identity: Identity, sandboxed: boolean): string | null
   if (sandboxed) return null;
   const rights =
     uid === 0 ? 'have full control of this machine' : 'can read its token and keys and act in its place';
-  return `programs run as the user of the node (${name}) without a sandbox and ${rights}: install bubblewrap, or start the node as root without --run-as`;
+  return `programs run as the user of the node (${name}) without a sandbox and ${rights}: enable user namespaces, or start the node as root without --run-as`;
 }
 
 async function checkRange(wanted: UidRange): Promise<UidRange> {

@@ -1,5 +1,5 @@
 /**
- * Defines the sandbox as bubblewrap options. A program sees the system read-only, its own directory, and nothing else
+ * Defines the sandbox as options for the launcher. A program sees the system read-only, its own directory, and nothing else
  * of the machine. It has its own processes, no network by default, and cannot create namespaces.
  *
  * Everything writable, including /tmp, /var/tmp and /dev/shm, is inside the run directory, so that it counts as disk
@@ -20,18 +20,13 @@ import { SHOWN_SECRETS, showImage } from './image-view.ts';
 import { hideLayers, showFiles } from './layer-view.ts';
 import type { OptMount } from './opt-view.ts';
 import { ANYBODY, parentsOf, reach } from './reach.ts';
-import { FILTER_DESCRIPTOR, filterFor } from './seccomp/filter.ts';
-import type { FilterFile } from './seccomp/filter-file.ts';
+import { filterFor } from './seccomp/filter.ts';
 import { type BundleKind, IsolationError, MOUNT_POINTS, type RunAccess } from './types.ts';
 
 export interface SandboxOptions {
-  /** The path of `bwrap`, or null if the launcher builds the sandbox. */
-  readonly program: string | null;
   readonly network: boolean;
   /** The seccomp filter, or null if seccomp does not work here. */
-  readonly filter: FilterFile | null;
-  /** Whether this bubblewrap can forbid user namespaces. */
-  readonly disablesUserNamespaces: boolean;
+  readonly filter: Uint8Array | null;
   /** Whether the daemon is root, and therefore needs no user namespace. */
   readonly privileged: boolean;
   /** Whether programs run as root at the operator's request. They then lose all capabilities. */
@@ -88,20 +83,19 @@ export interface SandboxView extends View {
 }
 
 export class Sandbox {
-  readonly program: string | null;
+  /** The seccomp filter, or null. */
+  readonly filter: Uint8Array | null;
   readonly #root: string;
   readonly #options: SandboxOptions;
   readonly #sharedViews = new LRUCache<string, readonly string[]>({ max: MAX_SHARED_VIEWS });
   #settingsVersion = '';
-  readonly #filter: FilterFile | null;
   readonly #shown: readonly string[];
   /** The directories of the search path. Any program in them may be run. */
   readonly #programs: ReadonlySet<string>;
   readonly #places: PrivatePaths;
 
   constructor(options: SandboxOptions) {
-    this.program = options.program;
-    this.#filter = options.filter;
+    this.filter = options.filter;
     this.#places = { homes: findHomes(), hidden: options.hidden };
     const entries = options.searchPath.split(delimiter).filter(isAbsolute);
     this.#programs = new Set(entries.map((entry) => resolve(entry)));
@@ -110,25 +104,11 @@ export class Sandbox {
     this.#options = options;
   }
 
-  /** Opens the filter, to be passed as FILTER_DESCRIPTOR. Returns null if there is no filter. */
-  openFilter(): number | null {
-    return this.#filter?.open() ?? null;
-  }
-
-  /** The seccomp filter, or null. */
-  get filter(): Uint8Array | null {
-    return this.#filter?.bytes ?? null;
-  }
-
   /** The filter of one program. In a writable image it lets entrypoints believe that they change owners and users. */
   filterOf({ image, layers }: RunAccess, maxAllocationBytes: number | null = null): Uint8Array | null {
     const ignoresOwnership = image !== undefined && layers !== undefined;
-    if (this.#filter === null || (!ignoresOwnership && maxAllocationBytes === null)) return this.filter;
+    if (this.filter === null || (!ignoresOwnership && maxAllocationBytes === null)) return this.filter;
     return filterFor(process.arch, { ignoresOwnership, maxAllocationBytes });
-  }
-
-  close(): void {
-    this.#filter?.close();
   }
 
   /**
@@ -321,15 +301,12 @@ export class Sandbox {
 }
 
 function namespaces(options: SandboxOptions): string[] {
-  const { network, privileged, dropCapabilities, filter, disablesUserNamespaces } = options;
+  const { network, privileged, dropCapabilities } = options;
   return [
     ...['--unshare-pid', '--unshare-ipc', '--unshare-uts', '--unshare-cgroup-try'],
     ...(network ? [] : ['--unshare-net']),
     ...(privileged ? [] : ['--unshare-user']),
-    ...(!privileged && disablesUserNamespaces ? ['--disable-userns'] : []),
-    ...(filter === null ? [] : ['--seccomp', String(FILTER_DESCRIPTOR)]),
     ...(dropCapabilities ? ['--cap-drop', 'ALL'] : []),
-    ...['--die-with-parent', '--new-session'],
   ];
 }
 

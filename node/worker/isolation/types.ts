@@ -73,7 +73,7 @@ export interface RunAccess {
   scratch?: Readonly<Record<string, string>>;
   /** Maps paths in the sandbox to files that replace the node's. */
   replaced?: Readonly<Record<string, string>>;
-  /** The layout of the run directory, if the native launcher has to create it. */
+  /** The layout of the run directory, if the launcher has to create it. */
   pending?: readonly DirectoryEntry[];
   /** Unpacked bundles, mounted read-only at MOUNT_POINTS. */
   bundles?: Partial<Record<BundleKind, string>>;
@@ -109,7 +109,7 @@ export interface RunAccess {
   isResident?: boolean;
 }
 
-export type IsolationErrorCode = 'USER' | 'SANDBOX' | 'WORK_DIRECTORY';
+export type IsolationErrorCode = 'LAUNCHER' | 'USER' | 'SANDBOX' | 'WORK_DIRECTORY';
 
 /** The isolation that the operator requested is unavailable. `message` includes the remedy. */
 export class IsolationError extends CodedError<IsolationErrorCode> {

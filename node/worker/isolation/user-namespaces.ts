@@ -7,7 +7,7 @@ const readSysctl = (name: string): string | null =>
 
 /** Returns the cause and its remedy, or null if no known setting applies. */
 export function explainUserNamespaces(
-  launcherPath: string | null,
+  launcherPath: string,
   uid: number | undefined = process.geteuid?.(),
   read: (name: string) => string | null = readSysctl,
 ): string | null {
@@ -17,5 +17,5 @@ export function explainUserNamespaces(
       return `unprivileged user namespaces are disabled (${name}=0); raise that sysctl, or run the node as root`;
   const name = 'kernel.apparmor_restrict_unprivileged_userns';
   if (read(name) !== '1') return null;
-  return `AppArmor restricts unprivileged user namespaces (${name}=1, the default since Ubuntu 24.04); run the node as root, or give ${launcherPath ?? 'bwrap'} an AppArmor profile with the rule "userns," (see docs/secure/sandbox.md)`;
+  return `AppArmor restricts unprivileged user namespaces (${name}=1, the default since Ubuntu 24.04); run the node as root, or give ${launcherPath} an AppArmor profile with the rule "userns," (see docs/secure/sandbox.md)`;
 }

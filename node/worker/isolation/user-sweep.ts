@@ -43,7 +43,7 @@ export async function killSurvivors(
   isUrgent: (uid: number) => boolean,
   dependencies: UserSweepDependencies,
 ): Promise<void> {
-  const owners = new Set((await listProcesses(0))?.entries.map(({ pid }) => readOwner(pid)));
+  const owners = new Set((await listProcesses())?.entries.map(({ pid }) => readOwner(pid)));
   const kill = async (orphans: readonly Orphan[]): Promise<Orphan[]> => {
     await pMap(orphans, ({ uid }) => killUser({ uid, gid: uid }, dependencies), { concurrency: AT_A_TIME });
     return [];

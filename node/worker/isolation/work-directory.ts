@@ -1,11 +1,7 @@
-/**
- * Run directories are named `ROOT/<run>-<attempt>`. A `.pid` file beside each directory identifies the run's process.
- */
+/** Run directories are named `ROOT/<run>-<attempt>`. */
 import { createHash } from 'node:crypto';
-import { constants } from 'node:fs';
-import { chmod, chown, copyFile, mkdir, readdir, readFile, realpath, writeFile } from 'node:fs/promises';
+import { chown, mkdir, readdir, realpath } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { readBootId, readProcess } from '../../base/os/procfs.ts';
 import { removeTree } from '../../base/os/remove-tree.ts';
 import type { AttemptMarks } from './reaper.ts';
 
@@ -47,22 +43,8 @@ export async function makeWorkDirectory(root: string, runId: string, attempt: nu
   return directory;
 }
 
-/** Copies the task's file (sharing its blocks where the file system can) and makes it executable. */
-export async function placeTaskFile(source: string, path: string, owner: Owner): Promise<void> {
-  await copyFile(source, path, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
-  await chmod(path, 0o700);
-  if (owner !== null) await chown(path, owner.uid, owner.gid);
-}
-
 export async function giveTo(owner: Owner, directory: string): Promise<void> {
   if (owner !== null) await chown(directory, owner.uid, owner.gid);
-}
-
-export async function recordRoot(
-  directory: string,
-  root: { pid: number; startTicks: number },
-): Promise<void> {
-  await writeFile(`${directory}.pid`, JSON.stringify({ ...root, bootId: readBootId() }), { mode: 0o600 });
 }
 
 /** The file for a profiler's counts. It is beside the run directory, where the program cannot open it. */
@@ -74,40 +56,16 @@ export const dialerPathOf = (directory: string): string => `${directory}.sock`;
 /** The Unix socket at which the daemon fetches the listener for a function's calls. */
 export const apiPathOf = (directory: string): string => `${directory}.api`;
 
-/** Lists the attempts whose directories or records the previous daemon process left in `root`. */
+/** Lists the attempts whose directories or files the previous daemon process left in `root`. */
 export async function findLeftovers(root: string): Promise<AttemptMarks[]> {
   const base = await realpath(root);
-  const names = new Set(
-    (await readdir(base)).map((name) => name.replace(/\.(?:pid|in|counts|sock|api)$/, '')),
-  );
-  const found = [...names].flatMap((name) => {
-    const match = /^(.+)-(\d+)$/.exec(name);
-    return match === null ? [] : [{ name, runId: match[1] as string, attempt: Number(match[2]) }];
+  const names = new Set((await readdir(base)).map((name) => name.replace(/\.(?:counts|sock|api)$/, '')));
+  return [...names].flatMap((name) => {
+    const [, runId, attempt] = /^(.+)-(\d+)$/.exec(name) ?? [];
+    return runId === undefined
+      ? []
+      : { runId, attempt: Number(attempt), directory: join(base, name), user: null };
   });
-  return Promise.all(
-    found.map(async ({ name, runId, attempt }) => {
-      const directory = join(base, name);
-      return { runId, attempt, directory, root: await readRoot(directory), user: null };
-    }),
-  );
-}
-
-/**
- * Reads the main process of a run from its `.pid` file. Returns null if the file is missing or unreadable, or if the
- * process is gone. The pid of a dead process may have been reused, so a process group with that id need not belong to
- * the run.
- */
-async function readRoot(directory: string): Promise<AttemptMarks['root']> {
-  try {
-    const record: unknown = JSON.parse(await readFile(`${directory}.pid`, 'utf8'));
-    if (typeof record !== 'object' || record === null) return null;
-    const { pid, startTicks, bootId } = record as Record<string, unknown>;
-    if (typeof pid !== 'number' || pid <= 1 || typeof startTicks !== 'number') return null;
-    const same = bootId === readBootId() && readProcess(pid)?.startTicks === startTicks;
-    return same ? { pid, startTicks } : null;
-  } catch {
-    return null;
-  }
 }
 
 export async function makeDirectory(path: string, owner: Owner): Promise<void> {

@@ -6,7 +6,7 @@
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
 
 /**
- * A sandbox's mounts and namespaces as bubblewrap options, and a few of the launcher's own (mounts.c).
+ * A sandbox's mounts and namespaces as options in bubblewrap's syntax, with a few more (mounts.c).
  * `shared` is applied before `own`.
  */
 export interface View {

@@ -1,21 +1,9 @@
-/** A driver starts and supervises one process in a prepared workspace. The node chooses its driver at startup. */
+/** A driver starts and supervises one process in a prepared workspace. */
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { RunAccess } from '../isolation/types.ts';
 import type { DiskUsage } from '../quota/disk-usage.ts';
 import type { LaunchedProcess, LaunchFailure, LaunchSpec } from './launch.ts';
 import type { ProcessControl } from './process-control.ts';
-
-export type Capability =
-  /** The driver copies `ProcessSpec.file`, and then transfers the run directory to the run's user. */
-  | 'copy-file'
-  /** The driver opens a profiler's counts file as descriptor 4. */
-  | 'counts-file'
-  /** The driver executes the program without helper programs, which would inherit its environment. */
-  | 'direct-exec'
-  /** The driver sends SIGTERM on request. */
-  | 'terminate'
-  /** The driver starts processes for the warm pool. */
-  | 'warm';
 
 /** An absolute path and its arguments. */
 export type Argv = readonly [string, ...string[]];
@@ -54,7 +42,6 @@ export interface ProcessSpec {
 }
 
 export interface Driver {
-  readonly capabilities: ReadonlySet<Capability>;
   /**
    * Starts the process. A failure leaves nothing running. Throws when the machine is out of descriptors, processes or
    * memory.

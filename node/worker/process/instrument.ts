@@ -12,17 +12,15 @@ import type { Owner } from '../isolation/work-directory.ts';
 /** Measures one execution. Its methods are called in the order in which they are declared. */
 export interface Instrument {
   /**
-   * Returns the argument vector that runs `command` under measurement.
+   * Returns the argument vector that runs `command` under measurement. Its descriptor 4 is `countsFileOf(directory)`.
    * @param command an absolute path and its arguments
    * @param directory the run directory, in which the instrument may store files
    * @param owner must own those files, so that the cleanup finds them wherever the program moves them
-   * @param hasCountsFile whether the program's descriptor 4 will be `countsFileOf(directory)`; false by default
    */
   wrap(
     command: readonly [string, ...string[]],
     directory: string,
     owner: Owner,
-    hasCountsFile?: boolean,
   ): Promise<readonly [string, ...string[]]>;
   /**
    * Reads the instrument's files. Called when no process is left, before the working directory is removed. Never

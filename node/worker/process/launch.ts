@@ -161,7 +161,7 @@ export interface LaunchedProcess {
   sample?(): CpuSample | null;
   /** Returns the output captured so far, from byte `offset` on. */
   output(stream: 'stdout' | 'stderr', offset: number): Uint8Array;
-  /** Sends SIGTERM. Returns false if the program has already exited. Absent if the driver cannot send it. */
+  /** Sends SIGTERM. Returns false if the program has already exited. */
   terminate?(): boolean;
   /** Resolves when the program's processes are gone, before its outputs are collected. @default `ended` */
   readonly exited?: Promise<unknown>;

@@ -52,9 +52,8 @@ export class OnePassInstrument implements Instrument {
     command: readonly [string, ...string[]],
     directory: string,
     owner: Owner,
-    hasCountsFile = false,
   ): Promise<readonly [string, ...string[]]> {
-    const tool = hasCountsFile ? await this.#deps.tool() : fail('counting is not supported there');
+    const tool = await this.#deps.tool();
     if (!tool.ok) {
       this.#isReplaced = true;
       return this.#deps.substitute.wrap(command, directory, owner);

@@ -21,7 +21,7 @@ const LISTS_CHILDREN = existsSync('/proc/thread-self/children');
  * processes. Null means that only the process table shows them.
  */
 export function subreaperOf(pid: number): number | null {
-  const root = rootOf(pid, LISTS_CHILDREN);
+  const root = LISTS_CHILDREN ? rootOf(pid) : { pid, isMember: true };
   return root.isMember ? null : root.pid;
 }
 
@@ -52,7 +52,7 @@ export const membersOf = async (pid: number, uid: number | null): Promise<readon
  * all processes of its user.
  */
 export async function scanMembers(runs: readonly Program[]): Promise<ReadonlyMap<string, readonly number[]>> {
-  const processes = (await listProcesses(0))?.entries ?? [];
+  const processes = (await listProcesses())?.entries ?? [];
   const nameOf = new Map(runs.map(({ pid, name }) => [pid, name]));
   const userOf = new Map(runs.flatMap(({ uid, name }) => (uid === null ? [] : [[uid, name] as const])));
   for (const [index, { pid }] of userOf.size === 0 ? [] : processes.entries()) {

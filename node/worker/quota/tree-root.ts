@@ -13,8 +13,8 @@ export interface TreeRoot {
 const parentOf = (child: number): number => readProcess(child)?.parent ?? 0;
 
 /** The launcher's init process adopts orphans. If it was killed, the new parent also has children from other runs. */
-export function rootOf(pid: number, hasLauncher: boolean): TreeRoot {
-  const init = hasLauncher ? parentOf(pid) : 0;
+export function rootOf(pid: number): TreeRoot {
+  const init = parentOf(pid);
   const isAlive = init !== 0 && parentOf(parentOf(init)) === process.pid;
   return isAlive ? { pid: init, isMember: false } : { pid, isMember: true };
 }

@@ -12,17 +12,15 @@ import { rootOf } from '../quota/tree-root.ts';
 export type WhileFrozen = (pids: readonly number[], work: () => Promise<void>) => Promise<void>;
 
 export const freezeWith =
-  (launcherPath: () => string | undefined): WhileFrozen =>
+  (launcherPath: string): WhileFrozen =>
   async (pids, work) => {
     if (pids.length === 0) return work();
     const words = pids.flatMap((pid) => {
-      const init = rootOf(pid, true);
+      const init = rootOf(pid);
       if (init.isMember) throw new Error('a process of the function was ending');
       return [`${init.pid}`, `${pid}`];
     });
-    const started = await startProcess(() =>
-      spawn(launcherPath() ?? '', ['--freeze', ...words], { env: {} }),
-    );
+    const started = await startProcess(() => spawn(launcherPath, ['--freeze', ...words], { env: {} }));
     if (!started.ok) throw started.error;
     const helper = started.value;
     helper.stdin.on('error', () => undefined);

@@ -15,7 +15,7 @@ export const maxArchiveBytes = ({ sizeBytes }: Pick<Volume, 'sizeBytes'>): numbe
   Math.ceil(1.5 * sizeBytes);
 
 export interface ToolDependencies {
-  readonly executor: Pick<Executor, 'allocateUser' | 'launch'> & { readonly runsImages: boolean };
+  readonly executor: Pick<Executor, 'allocateUser' | 'launch'> & { readonly sandboxed: boolean };
   readonly topology: Pick<Topology, 'domains'>;
   readonly weightsOf: (tenant: string) => readonly number[];
   readonly random: Random;
@@ -37,8 +37,7 @@ export type RunTool = (tool: keyof typeof SCRIPTS, order: ToolOrder) => Promise<
 export const sandboxedTools =
   ({ executor, topology, weightsOf, random }: ToolDependencies): RunTool =>
   async (tool, { volume, from, to, kill, argument = '', isBackground = false }) => {
-    if (!executor.runsImages)
-      throw new Error('the node lacks the sandbox of the native launcher; run "fsched doctor" on it');
+    if (!executor.sandboxed) throw new Error('the node has no sandbox; run "fsched doctor" on it');
     const runId = random.id();
     const { id: domain = 0, cpus = [] } = topology.domains[0] ?? {};
     const user = await executor.allocateUser(runId, 1);

@@ -48,7 +48,6 @@ export class CleanupRetry {
     const isAside = liesAside(directory);
     const [tree] = await Promise.allSettled([
       isAside ? this.#removeAside(directory) : this.#deps.remove(directory, signal),
-      rm(`${directory}.pid`, { force: true }),
       rm(countsFileOf(directory), { force: true }),
       rm(dialerPathOf(directory), { force: true }),
     ]);

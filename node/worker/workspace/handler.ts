@@ -9,7 +9,7 @@ import { INLINE_OUTPUT_BYTES } from '../../../protocols/schema/fields.ts';
 import { isServer, MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import { variableOf } from '../../../protocols/schema/secret.ts';
-import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import { formatBytes } from '../../base/lib/format.ts';
 import { systemMs } from '../../base/lib/ports.ts';
 import { PRIVATE_PORT_ON_NODE } from '../../code/runtimes/http/runtime.ts';
@@ -134,7 +134,11 @@ async function readResponse(
     return {
       problem: `the return value is larger than ${formatBytes(MAX_VALUE_BYTES)}; write it to an output file instead`,
     };
-  const response = await replayFrames(file.read(kill), headerField(name), tenantOf(policy));
+  const response = await replayFrames(
+    file.read(kill),
+    headerField(name),
+    policy.tenant?.name ?? DEFAULT_TENANT,
+  );
   if (response === null) return EXITED_EARLY;
   return 'value' in response ? storeValue(response.value, { functions }) : response;
 }

@@ -38,10 +38,8 @@ export const imageStep: StepFactory = (run, services) => {
   let root: BundleLease | undefined;
   return {
     async prepare(plan) {
-      if (!isolator.runsImages)
-        return notStarted(
-          'an image needs the sandbox of the native launcher, which this node lacks; run "fsched doctor" on it',
-        );
+      if (!isolator.sandboxed)
+        return notStarted('an image needs a sandbox, which this node lacks; run "fsched doctor" on it');
       const variant = image.variants.find(({ architecture }) => architecture === OWN_ARCHITECTURE);
       if (variant === undefined)
         return notStarted(`the image is not built for ${OWN_ARCHITECTURE}, the architecture of this node`);

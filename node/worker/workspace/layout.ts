@@ -50,7 +50,7 @@ export const layoutStep: StepFactory = (run, services) => ({
       : [];
     const directories = [cwd, ...Object.values(scratch)].map((path) => [basename(path), null] as const);
     const entries = [...directories, ...files];
-    if (isFilledByDriver(run, services) || addsOnlyEntries(run, services)) plan.access.pending = [];
+    if (isFilledByDriver(run, services) || addsOnlyEntries(run)) plan.access.pending = [];
     await addEntries(entries, plan, run);
     plan.access.scratch = scratch;
     const own = Object.fromEntries(files.map(([name]) => [`/etc/${name}`, join(directory, name)]));
@@ -65,16 +65,15 @@ export const layoutStep: StepFactory = (run, services) => ({
  */
 export function isFilledByDriver(
   { filePath, process: { entry, inputs, outputs } }: LaunchSpec,
-  { capabilities, accounts }: WorkspaceServices,
+  { accounts }: WorkspaceServices,
 ): boolean {
-  if (!capabilities.has('copy-file') || filePath === null || entry !== undefined) return false;
+  if (filePath === null || entry !== undefined) return false;
   const isSmall = Object.values(accounts).every((text) => text.length <= MAX_PENDING_LENGTH);
   return isSmall && inputs.length + outputs.length === 0;
 }
 
 /** Whether no step needs the directories of this layout before the launcher has created them. */
-const addsOnlyEntries = ({ resident, process }: LaunchSpec, { capabilities }: WorkspaceServices): boolean =>
+const addsOnlyEntries = ({ resident, process }: LaunchSpec): boolean =>
   resident !== undefined &&
-  capabilities.has('copy-file') &&
   process.volumes === undefined &&
   process.inputs.length + process.outputs.length === 0;

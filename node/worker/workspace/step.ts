@@ -18,7 +18,7 @@ import type { AccountFiles } from '../isolation/accounts.ts';
 import type { Isolator } from '../isolation/isolator.ts';
 import type { RunAccess } from '../isolation/types.ts';
 import type { Owner } from '../isolation/work-directory.ts';
-import type { Argv, Capability, ProcessSpec } from '../process/driver.ts';
+import type { Argv, ProcessSpec } from '../process/driver.ts';
 import type { InstanceApis } from '../process/instance-apis.ts';
 import type { Collected, LaunchFailure, LaunchSpec } from '../process/launch.ts';
 import type { ProcessControl } from '../process/process-control.ts';
@@ -58,7 +58,6 @@ export interface WorkspaceServices {
   readonly firewall: Pick<Firewall, 'hasRules' | 'admit'>;
   readonly resolverFiles: Pick<ResolverFiles, 'pathOf'>;
   readonly instanceApis: Pick<InstanceApis, 'add'>;
-  readonly capabilities: ReadonlySet<Capability>;
   readonly searchPath: string;
   readonly lang: string;
   readonly accounts: AccountFiles;

@@ -3,7 +3,6 @@ import { statSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import { unpack } from '../archive.ts';
-import { placeTaskFile } from '../isolation/work-directory.ts';
 import { invalidRun } from '../process/launch.ts';
 import { checkSpace, PREPARED, type StepFactory } from './step.ts';
 
@@ -24,10 +23,7 @@ export const taskFileStep: StepFactory = (run, services) => {
       if (entry === undefined) {
         // The inode is cached, so a synchronous call is faster than the thread pool.
         plan.bytes += statSync(path).size;
-        const target = join(cwd, fileName);
-        if (services.capabilities.has('copy-file'))
-          plan.file = { source: path, name: relative(directory, target) };
-        else await placeTaskFile(path, target, owner);
+        plan.file = { source: path, name: relative(directory, join(cwd, fileName)) };
         return PREPARED;
       }
       const check = (): void => checkSpace(services);

@@ -6,7 +6,7 @@ import { variableOf } from '../../../protocols/schema/secret.ts';
 import { fitsSockets, shortPathTo } from '../../base/os/short-path.ts';
 import { withLayerPaths } from '../../code/runtimes/layers.ts';
 import { loginName } from '../isolation/accounts.ts';
-import { type LaunchSpec, notStarted } from '../process/launch.ts';
+import { type LaunchSpec } from '../process/launch.ts';
 import type { AttemptJob, Workload } from '../workload.ts';
 import { makeLink } from './directories.ts';
 import { homeOf, temporaryDirectoryOf } from './layout.ts';
@@ -27,10 +27,7 @@ const LISTS = new Map([
   ['GUNICORN_CMD_ARGS', ' '],
 ]);
 
-export const variablesStep: StepFactory = (
-  run,
-  { searchPath, lang, capabilities, findProgram, isolator },
-) => {
+export const variablesStep: StepFactory = (run, { searchPath, lang, isolator }) => {
   const links = new AsyncDisposableStack();
   return {
     cleanup: () => links.disposeAsync(),
@@ -56,7 +53,6 @@ export const variablesStep: StepFactory = (
       const untrusted = plan.image
         ? { ...ofRuntime, ...plan.image.variables, ...ofTask }
         : merge(ofRuntime, { ...('PATH' in ofRuntime && { PATH: searchPath }), ...ofTask });
-      const isDirect = capabilities.has('direct-exec');
       plan.environment = {
         PATH: searchPath,
         HOME: homeOf(run, plan),
@@ -64,21 +60,12 @@ export const variablesStep: StepFactory = (
         LANG: lang,
         USER: user,
         LOGNAME: user,
-        ...(isDirect && untrusted),
+        ...untrusted,
         ...plan.environment,
         ...(run.resident || !('runId' in run.job)
           ? residentVariables(run)
           : variablesOf({ ...run, job: run.job })),
       };
-      const assignments = Object.entries(untrusted).map(([name, value]) => `${name}=${value}`);
-      if (isDirect || assignments.length === 0) return PREPARED;
-      // Without the launcher, variables are passed on a command line, which every user of the machine can read.
-      if (secret.length > 0)
-        return notStarted('secret variables need the native launcher, which this node lacks');
-      // Privileged helpers start the program. Variables such as LD_PRELOAD must not reach them.
-      const env = await findProgram('env');
-      if (!env.ok) return notStarted(env.error.message);
-      plan.program = [env.value, ...assignments, ...plan.program];
       return PREPARED;
     },
   };

@@ -43,12 +43,12 @@ import { variablesStep } from './variables.ts';
 import { virtualEnvironmentStep } from './virtual-environment.ts';
 import { volumesStep } from './volumes.ts';
 
-const instrumentStep: StepFactory = ({ instrument, directory, owner }, { capabilities }) => {
+const instrumentStep: StepFactory = ({ instrument, directory, owner }) => {
   if (instrument == null) return null;
   return {
     async prepare(plan) {
       const { program } = plan;
-      plan.program = await instrument.wrap(program, directory, owner, capabilities.has('counts-file'));
+      plan.program = await instrument.wrap(program, directory, owner);
       replaceEnvProgram(plan, program);
       return PREPARED;
     },

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { AS_SHIPPED, type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { submitterTo } from '../submitter.ts';
 import { type Measure, measureOf, PROGRAM, type System } from './system.ts';
-import { findProgram } from './tools.ts';
 
 const PATH = '/submit?wait=30';
 const REQUEST = { function_name: 'trivial', parameters: { input_size: 1 } };
@@ -24,8 +23,7 @@ function fsched(size: number, sandbox: 'on' | 'off'): Fsched {
   };
   return {
     name: `fsched, ${size} node${size === 1 ? '' : 's'}${sandbox === 'on' ? ', sandbox' : ''}`,
-    missing: () =>
-      sandbox === 'off' || findProgram('bwrap') ? null : 'Install bubblewrap (apt-get install bubblewrap).',
+    missing: () => null,
     startNodes,
     start: async (stack) => (await startNodes(stack)).measure,
   };

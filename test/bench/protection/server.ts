@@ -80,7 +80,7 @@ export function modelServer({ hasCgroups, hasResctrl }: ServerOptions, costMs: C
   };
   const cgroups = hasCgroups ? { setDaemonPriority() {}, moveToBackground() {} } : null;
   const node = new NodePriority(
-    { launcher, chrt: null, cgroups, isSandboxed: true, sharesCacheInTime: () => !hasResctrl },
+    { launcher, cgroups, isSandboxed: true, sharesCacheInTime: () => !hasResctrl },
     { clock },
   );
   const traffic = new TrafficLimit(

@@ -46,7 +46,7 @@ export interface Memory {
 }
 
 export async function readMemory(daemons: readonly number[]): Promise<Memory> {
-  const children = Map.groupBy((await listProcesses(0))?.entries ?? [], ({ parent }) => parent);
+  const children = Map.groupBy((await listProcesses())?.entries ?? [], ({ parent }) => parent);
   const descendantsOf = (parent: number): number[] =>
     (children.get(parent) ?? []).flatMap(({ pid }) => [pid, ...descendantsOf(pid)]);
   return {

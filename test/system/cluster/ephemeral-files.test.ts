@@ -10,14 +10,16 @@ import { BUNDLE, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { LEDGER_FILES } from '../../support/ledger-app.ts';
+import { NO_SANDBOX } from '../../unit/node/worker/isolation/machine.ts';
 
 const SHELL = 'import subprocess\ndef handler(event):\n    return subprocess.getoutput(event["sh"])\n';
 const PORTS = `require('net').createServer().listen(2022);
 require('net').createServer().listen(2023, '127.0.0.1');
 require('dgram').createSocket('udp4').bind(3478);
 require('http').createServer((_, response) => response.end()).listen(process.env.PORT);`;
-// Without a private network, that server would open its ports on the machine.
-const WITH_SANDBOX = { skip: spawnSync('bwrap', ['--version']).status !== 0 && 'needs bubblewrap' };
+// Without a private network, that server would open its ports on the machine.import { NO_SANDBOX } from '../../unit/node/worker/isolation/machine.ts';
+
+const WITH_SANDBOX = { skip: NO_SANDBOX };
 
 const warningsIn = (text: string) => text.split('\n').filter((line) => line.includes('outside a volume'));
 const commandIn = (text: string) => /run: fsched (.*)/.exec(text)?.[1]?.split(' ') ?? assert.fail(text);

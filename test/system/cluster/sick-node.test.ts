@@ -1,12 +1,13 @@
 /** Nodes that lack an interpreter or the launcher. */
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import { chmodSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import type { Worker } from '../../../client/index.ts';
 import { scratch } from '../../support/builders/directories.ts';
 import { BUNDLE, TestCluster } from '../../support/daemon-process.ts';
-import { eventually } from '../../support/eventually.ts';
+import { eventually, HANG_MS } from '../../support/eventually.ts';
 import { HAS_NAMESPACES, NEEDS_ROOT } from '../../unit/node/worker/isolation/machine.ts';
 
 test('a node that lacks an interpreter', async (t) => {
@@ -56,20 +57,18 @@ test('a node that lacks an interpreter', async (t) => {
   });
 });
 
-test('a node without the native launcher still runs programs, and health gives the cause', {
+test('a node on which no launcher runs does not start, and gives the cause', {
   skip: NEEDS_ROOT || (!HAS_NAMESPACES && 'without a view of its own it finds the launcher'),
 }, async () => {
   using root = scratch();
   writeFileSync(root.at('cc'), '#!/bin/sh\necho "no such machine" >&2\nexit 1\n', { mode: 0o755 });
   const shipped = join(dirname(BUNDLE), `launcher-${process.arch}`);
   const script = `mount --bind /dev/null '${shipped}' && PATH="${root.at()}:$PATH" exec "$@"`;
-  await using cluster = await TestCluster.create();
-  const node = await cluster.add([], undefined, ['unshare', '--mount', 'sh', '-c', script, 'sh']);
-  await node.upload('greet.sh', 'echo hello', { command: 'sh' });
-  const { json } = await node.post('/submit?wait=30', { function_name: 'greet' });
-  assert.deepEqual([json.state, json.result?.stdout], ['succeeded', 'hello\n'], JSON.stringify(json));
-  assert.notEqual(json.result.isolation.sandbox, 'launcher');
-  const { status, troubles } = (await node.get('/healthz')).json;
-  assert.equal(status, 'ok');
-  assert.match(troubles.join('\n'), /native launcher: .*: no such machine$/m);
+  const words = ['--mount', 'sh', '-c', script, 'sh', process.execPath, BUNDLE, 'start'];
+  const ended = spawnSync('unshare', [...words, '--data-dir', root.at('data')], {
+    encoding: 'utf8',
+    timeout: HANG_MS,
+  });
+  assert.equal(ended.status, 1);
+  assert.match(ended.stderr, /cannot start programs: .*: no such machine$/m);
 });

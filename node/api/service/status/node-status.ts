@@ -55,7 +55,6 @@ export interface NodeStatusReporterDependencies extends ClusterViewDependencies 
   readonly executor: {
     readonly allowsNetwork: boolean;
     readonly sandboxed: boolean;
-    readonly runsImages?: boolean;
     readonly sandboxNotice?: Pick<CapacityNotice, 'sharesNetwork' | 'sandboxLacks' | 'trustedOnly'>;
     readonly limitStatus: LimitStatus | null;
   };
@@ -116,7 +115,7 @@ export class NodeStatusReporter {
       allowsNetwork: this.#deps.executor.allowsNetwork,
       ...(this.#deps.executor.sandboxed && { sharedWith: [...this.#deps.functions.sharedWith] }),
       ...this.#deps.executor.sandboxNotice,
-      ...(this.#deps.executor.runsImages && { imageArchitecture: OWN_ARCHITECTURE }),
+      ...(this.#deps.executor.sandboxed && { imageArchitecture: OWN_ARCHITECTURE }),
       ...(blobStore && { blobStore }),
       ...(this.#deps.observes?.() && { observes: true }),
       cpuModel: topology.cpuModel,

@@ -31,8 +31,7 @@ interface Connection {
 export interface ResidentServices extends ExecutionServices {
   readonly driver: Driver;
   readonly starts: Record<'cold' | 'warm', number>;
-  /** Null without the native launcher. */
-  readonly pageTools: PageTools | null;
+  readonly pageTools: PageTools;
 }
 
 export async function launchResident(
@@ -42,7 +41,6 @@ export async function launchResident(
   services: ResidentServices,
 ): Promise<Outcome<ResidentProcess, LaunchFailure>> {
   const { clock, driver, isolator } = services;
-  const isNative = isolator.launcher !== null;
   const state: Connection = {
     pipes: null,
     problem: '',
@@ -98,18 +96,16 @@ export async function launchResident(
   void exited?.then(() => {
     state.pid = null;
   });
-  const { pageTools: tools } = services;
-  const pager =
-    state.group && tools
-      ? new Pager({
-          tenant: launch.policy.tenant?.name ?? DEFAULT_TENANT,
-          memory: state.group.memory,
-          tools,
-          onSwap: state.watchMemory,
-          onWaking: (isWaking) => launched.value.priority?.recordWaking(isWaking),
-          clock,
-        })
-      : undefined;
+  const pager = state.group
+    ? new Pager({
+        tenant: launch.policy.tenant?.name ?? DEFAULT_TENANT,
+        memory: state.group.memory,
+        tools: services.pageTools,
+        onSwap: state.watchMemory,
+        onWaking: (isWaking) => launched.value.priority?.recordWaking(isWaking),
+        clock,
+      })
+    : undefined;
   return succeed({
     ...launched.value,
     server: dialerPath,
@@ -131,7 +127,7 @@ export async function launchResident(
     },
     paging: pager,
     memoryBytes: () => pager?.residentBytes ?? freezer.memoryBytes,
-    usage: () => (isNative && state.pid !== null ? readUsage(pid) : null),
+    usage: () => (state.pid === null ? null : readUsage(pid)),
     sample: () => (state.pid === null ? null : sampleTree(pid)),
     countRun: (isWarm) => void services.starts[isWarm ? 'warm' : 'cold']++,
     storeValue: (value) =>

@@ -42,14 +42,14 @@ export class DaemonPriority {
   }
 
   get canRaise(): boolean {
-    return this.#cgroups !== null || (this.#autogroupNice !== null && this.#tools.launcher !== null);
+    return this.#cgroups !== null || this.#autogroupNice !== null;
   }
 
   set(priority: KernelPriority): void {
     const { pid } = process;
     const { launcher, isPrivileged, startNice } = this.#tools;
     const isSame = isSamePriority(priority, this.#applied.priority);
-    if (isSame && (launcher === null || isSamePriority(priority, NORMAL))) return;
+    if (isSame && isSamePriority(priority, NORMAL)) return;
     const gateways = listGateways();
     if (isSame && gateways.join() === this.#applied.gateways) return;
     this.#applied = { priority, gateways: gateways.join() };
@@ -59,7 +59,7 @@ export class DaemonPriority {
     const nice = isPrivileged ? raise(startNice) : startNice;
     // Only the event loops are raised. Training, scans and new programs must not inherit that.
     const attributes = { ...attributesOf({ ...priority, nice }), isInherited: false };
-    launcher?.setAttributes([pid, ...gateways], attributes, null);
+    launcher.setAttributes([pid, ...gateways], attributes, null);
   }
 }
 

@@ -85,7 +85,7 @@ export class KernelControl implements PriorityControl {
     this.#affinity = new Affinity(cpus, {
       listThreads: async () =>
         this.#cgroup?.listThreads() ?? (await readThreads(this.#root)).map(({ tid }) => tid),
-      setAffinity: (tids, to) => launcher?.setAffinity(tids, to, isPrivileged ? null : (owner?.uid ?? null)),
+      setAffinity: (tids, to) => launcher.setAffinity(tids, to, isPrivileged ? null : (owner?.uid ?? null)),
       clock,
     });
   }
@@ -186,7 +186,7 @@ export class KernelControl implements PriorityControl {
    * killed, the program's new parent cannot be the root, because other runs are also below it.
    */
   get #root(): TreeRoot {
-    this.#foundRoot ??= rootOf(this.#program.pid, this.#deps.launcher !== null);
+    this.#foundRoot ??= rootOf(this.#program.pid);
     return this.#foundRoot;
   }
 }

@@ -23,7 +23,7 @@ export const TARGET_TRAFFIC_MS = 10 * 60_000;
 /** Domains share a reading of /proc/stat, which lists all CPUs. This must be shorter than a tick. */
 const STAT_VALID_MS = 100;
 
-export interface NodePriorityOptions extends Pick<ThreadTools, 'launcher' | 'chrt'> {
+export interface NodePriorityOptions extends Pick<ThreadTools, 'launcher'> {
   /** Null unless each program has a cgroup with the cpu controller. */
   readonly cgroups: Pick<CgroupTree, 'setDaemonPriority' | 'moveToBackground'> | null;
   readonly isSandboxed: boolean;
@@ -55,7 +55,7 @@ export class NodePriority {
   #passesTargets: Cancel | null = null;
 
   constructor(options: NodePriorityOptions, { clock }: { readonly clock: Clock }) {
-    const { launcher, chrt, cgroups, isSandboxed } = options;
+    const { launcher, cgroups, isSandboxed } = options;
     const hasCgroups = cgroups !== null;
     this.#options = options;
     this.#clock = clock;
@@ -63,7 +63,6 @@ export class NodePriority {
     this.#guard = isSandboxed ? null : new ResumeGuard();
     this.#tools = {
       launcher,
-      chrt,
       hasCgroups,
       isPrivileged: canRaisePriority(),
       startNice: getPriority(),
@@ -74,10 +73,10 @@ export class NodePriority {
   }
 
   get status(): Pick<LimitStatus, 'priority' | 'shares' | 'cache_time_sharing'> {
-    const { launcher, chrt, hasCgroups, isPrivileged } = this.#tools;
+    const { hasCgroups, isPrivileged } = this.#tools;
     const byThread = isPrivileged ? 'sched-idle' : 'sched-idle-permanent';
     return {
-      priority: hasCgroups ? 'cgroup' : launcher === null && chrt === null ? 'none' : byThread,
+      priority: hasCgroups ? 'cgroup' : byThread,
       shares: this.#shares,
       cache_time_sharing: this.#options.sharesCacheInTime(),
     };
@@ -152,7 +151,7 @@ export class NodePriority {
     const hasSiblings = cores.length < cpus.length;
     const options = {
       isOneCore: hasSiblings && cores.length === 1,
-      ...(hasSiblings && cores.length > 1 && this.#tools.launcher !== null && { cores }),
+      ...(hasSiblings && cores.length > 1 && { cores }),
       cpus: Math.max(1, cpus.length),
       canRaise: this.#shares !== 'pause',
       canRaiseDaemon: this.#daemon.canRaise,

@@ -1,8 +1,6 @@
 /** Sets the scheduling attributes of threads and autogroups (sched(7), sched_setattr(2)). */
 import { writeFileSync } from 'node:fs';
-import { setPriority } from 'node:os';
-import { orNull } from '../../../base/lib/or-null.ts';
-import { actAs, type Ids } from '../../../base/os/act-as.ts';
+import { type Ids } from '../../../base/os/act-as.ts';
 import { readSmallFile } from '../../../base/os/procfs.ts';
 import type { ThreadAttributes } from '../../launcher/frames.ts';
 import type { LauncherClient } from '../../launcher/launcher-client.ts';
@@ -17,7 +15,6 @@ export const SCHED_IDLE = 5;
  */
 const URGENT_SLICE_NS = 100_000;
 const CAP_SYS_NICE = 23n;
-const CHRT_TIMEOUT_MS = 5000;
 
 /** Raising a priority needs CAP_SYS_NICE in the initial user namespace, because programs have an RLIMIT_NICE of 0. */
 export function canRaisePriority(): boolean {
@@ -28,9 +25,7 @@ export function canRaisePriority(): boolean {
 }
 
 export interface ThreadTools {
-  readonly launcher: Pick<LauncherClient, 'setAttributes' | 'setAffinity'> | null;
-  /** Path of chrt(1), which is used if there is no launcher. */
-  readonly chrt: string | null;
+  readonly launcher: Pick<LauncherClient, 'setAttributes' | 'setAffinity'>;
   /** The result of `canRaisePriority`. */
   readonly isPrivileged: boolean;
   /** The nice value with which the daemon was started, and which programs inherit. */
@@ -48,26 +43,16 @@ export const attributesOf = ({ nice, policy }: KernelPriority): ThreadAttributes
  * Failures are not reported. The next check detects them and tries again.
  * @param owner the user of the threads, if that is not the daemon's
  */
-export async function setThreads(
+export function setThreads(
   threads: readonly Thread[],
   attributes: ThreadAttributes,
   owner: Ids | null,
-  { launcher, chrt, isPrivileged }: ThreadTools,
-): Promise<void> {
+  { launcher, isPrivileged }: ThreadTools,
+): void {
   // Without CAP_SYS_NICE, even root can change only the threads of its own effective user.
   const user = isPrivileged ? null : owner;
   const tids = threads.map(({ tid }) => tid);
-  if (tids.length === 0) return;
-  if (launcher !== null) return launcher.setAttributes(tids, attributes, user?.uid ?? null);
-  for (const tid of tids) orNull(() => setPriority(tid, attributes.nice));
-  const pids = new Set(
-    threads.filter(({ policy }) => policy !== attributes.policy).map(({ pid }) => `${pid}`),
-  );
-  if (chrt === null || pids.size === 0) return;
-  const flag = attributes.policy === SCHED_IDLE ? '--idle' : '--other';
-  const script = `for pid; do "$0" --all-tasks ${flag} --pid 0 "$pid"; done`;
-  const options = { cwd: '/', timeoutMs: CHRT_TIMEOUT_MS };
-  await actAs(user, ['sh', '-c', script, chrt, ...pids], options).catch(() => null);
+  if (tids.length > 0) launcher.setAttributes(tids, attributes, user?.uid ?? null);
 }
 
 /** Returns null if the kernel has no autogroups, or the process is gone. */

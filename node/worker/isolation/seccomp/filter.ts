@@ -12,12 +12,6 @@ import {
   REFUSED_CALLS,
 } from './calls.ts';
 
-/**
- * The descriptor from which bubblewrap reads the filter. Descriptor 3 belongs to the shell that delays the program's
- * start (`start-latch.ts`).
- */
-export const FILTER_DESCRIPTOR = 4;
-
 /** Offsets in `struct seccomp_data` (linux/seccomp.h). Only the lower half of the first argument is read. */
 const NUMBER = 0;
 const ARCHITECTURE = 4;

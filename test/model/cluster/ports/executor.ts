@@ -58,12 +58,11 @@ export class SimulatedExecutor implements NodeExecutor {
   readonly limitStatus = { memory: 'cgroup', cpus: 'cgroup', processes: 'cgroup' } as const;
   readonly root = null;
   readonly openRoot = null;
-  readonly launcherPath = undefined;
+  readonly launcherPath = '';
   readonly connectsAsDaemon = false;
   readonly sandboxed = true;
   readonly sandboxNotice: NodeExecutor['sandboxNotice'];
   readonly allowsNetwork = true;
-  readonly runsImages = true;
   /** The processes that have not ended, by pid. */
   readonly processes = new Map<number, SimulatedProcess>();
   readonly #node: Host;

@@ -1,4 +1,5 @@
 /** The ports of one simulated daemon process. */
+
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
@@ -7,6 +8,7 @@ import { gatewayInDaemon } from '../../../../node/calls/gateway/spawn-gateway.ts
 import { loadKey } from '../../../../node/cluster/mesh/key-file.ts';
 import type { System } from '../../../../node/daemon/system.ts';
 import type { Topology } from '../../../../node/llc/types.ts';
+import type { LauncherClient } from '../../../../node/worker/launcher/launcher-client.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { CurveFitHost } from '../../../support/curve-fit-host.ts';
 import { MemoryDisk, MemoryLogStore } from '../../../support/memory-log-store.ts';
@@ -105,7 +107,7 @@ export function simulatedSystem(machine: Machine, surroundings: Surroundings): S
     }),
     discoverTopology: async () => topologyOf(machine),
     openLogStore: logOpener(surroundings, clock),
-    openLauncher: async () => succeed(null),
+    openLauncher: async () => succeed({ [Symbol.asyncDispose]: async () => undefined } as LauncherClient),
     createExecutor(_options, dependencies) {
       executor = new SimulatedExecutor(
         { ...machine, onExecution: (each) => surroundings.onExecution(each) },

@@ -67,7 +67,7 @@ const cases: Record<string, () => Promise<void>> = {
   async processes() {
     // The scan lists /proc at once, and continues in a later turn if there are many processes.
     const children = Array.from({ length: 64 }, () => spawn('sleep', ['1000'], { stdio: 'ignore' }));
-    const listed = listProcesses(0);
+    const listed = listProcesses();
     setImmediate(exhaust);
     const list = await listed;
     for (const child of children) child.kill();

@@ -3,7 +3,6 @@ import { randomUUID } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { eventually } from '../../../support/eventually.ts';
-import { LAUNCHER_PATH } from '../../../support/launcher.ts';
 import { sandboxed } from './function-bench.ts';
 import { NO_SANDBOX } from './isolation/machine.ts';
 import { isAlive } from './launch-bench.ts';
@@ -44,8 +43,7 @@ describe('durable runs on resident processes', () => {
       '[n, os.getenv("FSCHED_RUN_ID"), os.getenv("FSCHED_INPUT_SIZE")]',
     );
     assert.deepEqual([last.value, last.stdout, last.result?.warm], [[4, last.runId, '7'], '', true]);
-    if (LAUNCHER_PATH !== null)
-      assert.ok((last.result?.usage?.minorFaults ?? 1e9) < (first.result?.usage?.minorFaults ?? 0));
+    assert.ok((last.result?.usage?.minorFaults ?? 1e9) < (first.result?.usage?.minorFaults ?? 0));
     assert.equal((await run(order, 'os._exit(3)')).result?.exitStatus, 3);
     assert.equal((await run(order, 'n')).value, 1);
   });
@@ -92,9 +90,7 @@ describe('durable runs on resident processes', () => {
     assert.deepEqual([state, isAlive(result?.pid ?? process.pid)], ['timed_out', false]);
   });
 
-  test('a cancelled run on a resident process gets its grace period', {
-    skip: LAUNCHER_PATH === null,
-  }, async () => {
+  test('a cancelled run on a resident process gets its grace period', {}, async () => {
     const order = await node.define('node', { graceMs: 300_000 });
     const code =
       'process.on("SIGTERM", () => { n = 0; console.log("bye") }); console.log("up"); until(() => !n)';

@@ -1,4 +1,6 @@
 /** `crash.slow.test.ts` starts and kills this process: a worker in the given directory, whose program outlives it. */
+
+import { writeSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemClock, systemRandom } from '../../../../node/base/os/adapters.ts';
@@ -6,14 +8,16 @@ import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced
 import { AttemptService } from '../../../../node/worker/attempt-service.ts';
 import { ProcessExecutor } from '../../../../node/worker/exec/process-executor.ts';
 import { PLAIN } from '../../../../node/worker/isolation/types.ts';
+import { LauncherClient } from '../../../../node/worker/launcher/launcher-client.ts';
 import { fail } from '../../../../protocols/schema/outcome.ts';
 import { dispatchOf } from '../../../support/builders/entities.ts';
+import { LAUNCHER_PATH } from '../../../support/launcher.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 
 /** The optional `range` is a range of uids, which gives each run its own user. */
 const [, , directory = '', , range] = process.argv;
 const source = join(directory, 'source');
-await writeFile(source, 'setsid sh -c "trap \'\' TERM; echo \\$\\$; sleep 1000" & sleep 1000');
+await writeFile(source, 'setsid sh -c "trap \'\' TERM; echo $PPID \\$\\$; sleep 1000" & sleep 1000');
 const topology = {
   domains: [{ id: 0, cpus: [], ways: 4, wayBytes: 1 }],
   source: 'assumed',
@@ -32,7 +36,7 @@ const worker = new AttemptService(
         searchPath: process.env.PATH ?? '',
         ...(range !== undefined && { isolation: { ...PLAIN, runAs: JSON.parse(range) } }),
       },
-      ports,
+      { ...ports, launcher: new LauncherClient(LAUNCHER_PATH, silentLogger) },
     ),
     instrument: () => fail('It measures nothing.'),
     shortage: () => null,
@@ -49,5 +53,10 @@ const poll = setInterval(() => {
   const output = Buffer.from(worker.output(process.argv[3] as string, 1, 'stdout', 0)?.bytes ?? []);
   if (!output.includes('\n')) return;
   clearInterval(poll);
-  process.stdout.write(`${output}`);
+  // The program's init process would kill it when the daemon dies, so it dies with the daemon. The daemon must not
+  // notice that.
+  const [init, survivor] = String(output).split(' ');
+  process.kill(Number(init), 'SIGKILL');
+  writeSync(1, `${survivor}`);
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
 }, 5);

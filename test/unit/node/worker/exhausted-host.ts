@@ -2,20 +2,19 @@
  * `exhausted.slow.test.ts` starts this script with a low descriptor limit. It uses up all descriptors, performs one
  * operation and prints the result. An unhandled rejection ends it, as it would end a daemon.
  */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate as breathe } from 'node:timers/promises';
 import { DirectoryFlock } from '../../../../node/base/os/flock.ts';
-import { PipePool } from '../../../../node/worker/exec/spawn/pipe-pool.ts';
-import { succeeds } from '../../../../node/worker/isolation/exec-chain.ts';
 import { measureTree } from '../../../../node/worker/quota/disk-usage.ts';
 import { RunUsageMeter } from '../../../../node/worker/quota/run-usage.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'fsched-exhausted-'));
 await mkdir(join(directory, 'run'));
-const pool = new PipePool(join(directory, 'pipes'));
 const run = { name: 'run', pid: process.pid, uid: 1, reachesShared: true, readWrittenBytes: () => 0 };
 const shared = { of: () => ({ bytes: 0, files: 0 }) };
 const meter = new RunUsageMeter({ files: null }, { shared });
@@ -31,9 +30,7 @@ async function countRun(): Promise<unknown> {
 const operations: Record<string, () => Promise<unknown>> = {
   usage: () => measureTree(directory, 'run', { files: null, ms: 10_000 }),
   census: countRun,
-  pipes: () => pool.take(),
   lock: () => new DirectoryFlock({ directory }).acquire(),
-  tool: () => succeeds(['/bin/true'], {}),
 };
 
 /** Returns the result of an operation, or its error message. */
@@ -45,7 +42,7 @@ const [, , name = ''] = process.argv;
 const operation = operations[name];
 if (operation === undefined) throw new Error(`there is no operation ${name}`);
 // Start one process first, because Node loads more code at the first spawn.
-await succeeds(['/bin/true'], {});
+await once(spawn('/bin/true'), 'close');
 const taken: number[] = [];
 try {
   for (;;) taken.push(openSync('/dev/null', 'r'));

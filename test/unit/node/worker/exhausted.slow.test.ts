@@ -13,9 +13,7 @@ describe('when descriptors have run out', () => {
   const cases: [string, string, RegExp][] = [
     ['measuring a directory returns null', 'usage', /^null$/],
     ['measuring a run returns null', 'census', /^null$/],
-    ['creating a pipe fails', 'pipes', /^null$|EMFILE/],
     ['locking a directory fails', 'lock', /flock.*EMFILE/],
-    ['running a tool fails', 'tool', /^false$/],
   ];
   for (const [name, operation, expected] of cases) {
     test(`when descriptors have run out, ${name}, and the process keeps running`, () => {

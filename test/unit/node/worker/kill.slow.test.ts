@@ -6,6 +6,7 @@ import { systemClock } from '../../../../node/base/os/adapters.ts';
 import { ProcessExecutor } from '../../../../node/worker/exec/process-executor.ts';
 import { directoryWith } from '../../../support/builders/directories.ts';
 import { aLaunch } from '../../../support/builders/workloads.ts';
+import { launcherFor } from '../../../support/launcher.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 import { isAlive, LaunchBench, livingOf } from './launch-bench.ts';
 
@@ -137,7 +138,7 @@ test('a run is killed and its directory removed even if the kill helper cannot b
   const directory = directoryWith(t);
   const executor = new ProcessExecutor(
     { directory: join(directory, 'work'), searchPath: process.env.PATH ?? '' },
-    { clock: systemClock, logger: silentLogger },
+    { clock: systemClock, logger: silentLogger, launcher: launcherFor(t) },
   );
   try {
     await executor.start();

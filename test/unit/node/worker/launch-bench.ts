@@ -30,8 +30,6 @@ import { dispatchOf } from '../../../support/builders/entities.ts';
 import { LAUNCHER_PATH } from '../../../support/launcher.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 
-export const HAS_LAUNCHER = LAUNCHER_PATH !== null;
-
 export interface LaunchBenchOptions {
   readonly outputLimitBytes?: number;
   readonly searchPath?: string;
@@ -56,7 +54,7 @@ export class LaunchBench implements AsyncDisposable {
   readonly worker: AttemptService;
   readonly sites: SiteSet;
   readonly executor: ProcessExecutor;
-  readonly native = LAUNCHER_PATH === null ? null : new LauncherClient(LAUNCHER_PATH, silentLogger);
+  readonly launcher = new LauncherClient(LAUNCHER_PATH, silentLogger);
   readonly #reports = new Map<string, PromiseWithResolvers<AttemptReport>>();
   readonly #started = new Map<string, PromiseWithResolvers<StartedNotice>>();
   #source = '';
@@ -88,7 +86,7 @@ export class LaunchBench implements AsyncDisposable {
     this.executor = new ProcessExecutor(launch, {
       ...ports,
       disk: disk ? watchOf(disk) : null,
-      native: this.native,
+      launcher: this.launcher,
       observe,
       ...(functions && { functions }),
     });
@@ -189,7 +187,7 @@ export class LaunchBench implements AsyncDisposable {
   /** Stops the worker and cleans up. It may be called more than once. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.worker.stop();
-    await this.native?.[Symbol.asyncDispose]();
+    await this.launcher[Symbol.asyncDispose]();
     await rm(this.directory, { recursive: true, force: true });
   }
 }
@@ -202,7 +200,7 @@ function watchOf(limits: DiskLimits): DiskWatch {
 
 /** The live processes that have the run's id in their environment. */
 export async function livingOf(runId: string): Promise<number[]> {
-  const entries = (await listProcesses(0))?.entries ?? [];
+  const entries = (await listProcesses())?.entries ?? [];
   return entries
     .filter((process) => process.alive)
     .filter((process) => readEnvironment(process.pid)?.includes(`FSCHED_RUN_ID=${runId}\0`))

@@ -20,7 +20,6 @@ import { unexpected } from '../../../support/builders/calls.ts';
 import { dispatchOf } from '../../../support/builders/entities.ts';
 import { functionBench, sandboxed } from './function-bench.ts';
 import { NEEDS_ROOT, NO_SANDBOX } from './isolation/machine.ts';
-import { HAS_LAUNCHER } from './launch-bench.ts';
 import { openSite } from './resident-bench.ts';
 
 const FILE = join(import.meta.dirname, 'launch-plans.txt');
@@ -63,7 +62,7 @@ function* linesOf(value: unknown, path: string): Generator<string> {
     yield `${path.slice(1)} = ${JSON.stringify(value)}`;
 }
 
-const skip = NEEDS_ROOT || NO_SANDBOX || !HAS_LAUNCHER;
+const skip = NEEDS_ROOT || NO_SANDBOX;
 
 test('each kind of workload gets its recorded launch plan in each runtime revision', { skip }, async (t) => {
   const runtimes: Installation[] = [];

@@ -8,7 +8,7 @@ import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { searchPathOf } from '../../../../node/base/os/search-path.ts';
 import { parseCpuList } from '../../../../node/llc/cpu-list.ts';
-import { HAS_LAUNCHER, LaunchBench } from './launch-bench.ts';
+import { LaunchBench } from './launch-bench.ts';
 
 /** A program that prints what it was given. */
 const INTROSPECT = `
@@ -209,11 +209,11 @@ describe('launching a program', () => {
     assert.equal(report.stdout, '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin\n');
   });
 
-  test('the executor works without util-linux, and then needs the native launcher to pin programs', async () => {
+  test('the executor works without util-linux', async () => {
     await using bench = await LaunchBench.create({ searchPath: '/nowhere' });
     const report = await bench.run('console.log(1)');
     assert.equal(report.state, 'succeeded', report.error ?? '');
-    assert.deepEqual(report.result?.cpus, HAS_LAUNCHER ? bench.domain.cpus : []);
+    assert.deepEqual(report.result?.cpus, bench.domain.cpus);
     assert.equal(report.stdout, '1\n');
   });
 

@@ -11,7 +11,7 @@ import { eventually } from '../../../support/eventually.ts';
 import { IS_EMULATED, LAUNCHER_PATH } from '../../../support/launcher.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 
-const skip = (LAUNCHER_PATH === null || IS_EMULATED) && 'it needs the native launcher';
+const skip = IS_EMULATED && 'qemu does not pass these system calls on';
 const TMPFS = 0x01021994;
 const NEVER = new AbortController().signal;
 /** It uses two pages of a file that lie far apart, and reserves a terabyte. A line drops them, or asks for them. */
@@ -34,7 +34,7 @@ for line in sys.stdin:
 
 function toolsFor(t: TestContext) {
   const warnings: unknown[] = [];
-  const tools = new PageTools(LAUNCHER_PATH ?? '', {
+  const tools = new PageTools(LAUNCHER_PATH, {
     ...silentLogger,
     warn: (fields) => void warnings.push(fields),
   });

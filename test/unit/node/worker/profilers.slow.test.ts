@@ -156,7 +156,7 @@ describe('the one-pass curve tool', { skip: missingTools() }, () => {
       const measure = { profiler: 'cachegrind', ways: 3, wayBytes: 131_072, wantsCurve: true } as const;
       const place = join(directory, name);
       await mkdir(place);
-      const words = await profiler.instrument(measure).wrap(['true'], place, null, true);
+      const words = await profiler.instrument(measure).wrap(['true'], place, null);
       return words.find((word) => word.startsWith('--tool='));
     };
     assert.equal(await toolFor('first'), '--tool=cachegrind');

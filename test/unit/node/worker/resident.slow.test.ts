@@ -8,13 +8,12 @@ import { after, before, describe, test } from 'node:test';
 import { listProcesses, readEnvironment } from '../../../../node/base/os/procfs.ts';
 import { instanceWorkload } from '../../../../node/worker/workload.ts';
 import { eventually } from '../../../support/eventually.ts';
-import { LAUNCHER_PATH } from '../../../support/launcher.ts';
 import { sandboxed } from './function-bench.ts';
 import { NO_SANDBOX } from './isolation/machine.ts';
 import { residentBench, scaled } from './resident-bench.ts';
 
 async function processesOf(taskId: string): Promise<number[]> {
-  const { entries = [] } = (await listProcesses(0)) ?? {};
+  const { entries = [] } = (await listProcesses()) ?? {};
   return entries
     .map(({ pid }) => pid)
     .filter((pid) => readEnvironment(pid)?.includes(`FSCHED_TASK_ID=${taskId}`));
@@ -156,9 +155,7 @@ describe('resident processes', () => {
     assert.equal(await instance.failure('1'), 'not-started');
   });
 
-  test('a frozen process and its children do not survive a crash of the daemon', {
-    skip: LAUNCHER_PATH === null && NO_SANDBOX,
-  }, async () => {
+  test('a frozen process and its children do not survive a crash of the daemon', {}, async () => {
     const taskId = randomUUID();
     const words = [join(import.meta.dirname, 'resident-host.ts'), node.bench.directory, taskId];
     using host = spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'inherit'] });

@@ -9,7 +9,6 @@ import { SocketOwners } from '../../../../node/base/os/socket-owners.ts';
 import { listenOnFreePort } from '../../../support/local-server.ts';
 import { functionBench, sandboxed } from './function-bench.ts';
 import { NO_SANDBOX } from './isolation/machine.ts';
-import { HAS_LAUNCHER } from './launch-bench.ts';
 
 test("a run's args replace the file name and the input size on the command line", async () => {
   await using node = await functionBench();
@@ -20,7 +19,7 @@ test("a run's args replace the file name and the input size on the command line"
   assert.match((await node.sh('', { args: Array(50).fill('a'.repeat(100_000)) })).error ?? '', /1 MiB/);
 });
 
-test('a run with args does not take a pre-warmed process', { skip: !HAS_LAUNCHER }, async () => {
+test('a run with args does not take a pre-warmed process', async () => {
   await using node = await functionBench();
   const task = { warm: 1, fileName: 'task.js' };
   const { stdout, error } = await node.run({ ...task, args: ['-p', '6 * 7'] });
@@ -80,7 +79,7 @@ for (const [where, isolation, skip] of [
   ['without', {}, false],
 ] as const) {
   test(`a run with a grace period gets SIGTERM and then SIGKILL, ${where} a sandbox`, {
-    skip: skip || !HAS_LAUNCHER,
+    skip,
   }, async () => {
     await using node = await functionBench({ isolation });
     const { bench } = node;
@@ -103,19 +102,12 @@ for (const [where, isolation, skip] of [
   });
 }
 
-test('the spawn driver refuses a grace period', { skip: HAS_LAUNCHER }, async () => {
-  await using node = await functionBench();
-  const { error, elsewhere } = await node.sh(':', { graceMs: 1000 });
-  assert.match(error ?? '', /native launcher/);
-  assert.equal(elsewhere, true);
-});
-
 test('only deployed functions have a default grace period, and only where the driver supports one', async () => {
   await using node = await functionBench();
   const script = 'exec sleep 1000';
   const deployed = await node.deploy({ 'main.sh': script });
   for (const [changes, signal] of [
-    [deployed, HAS_LAUNCHER ? 'SIGTERM' : 'SIGKILL'],
+    [deployed, 'SIGTERM'],
     [{ ...deployed, graceMs: 0 }, 'SIGKILL'],
     [{}, 'SIGKILL'],
   ] as const) {

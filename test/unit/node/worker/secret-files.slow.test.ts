@@ -1,4 +1,5 @@
 /** A real program can read its secret files, and no other run can. */
+
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -14,6 +15,7 @@ import { clearSecrets, placeSecrets, removeSecrets } from '../../../../node/work
 import { type IsolationOptions, UNLIMITED } from '../../../../node/worker/isolation/types.ts';
 import { tagOf } from '../../../../node/worker/isolation/work-directory.ts';
 import { directoryWith } from '../../../support/builders/directories.ts';
+import { launcherFor } from '../../../support/launcher.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 import { NEEDS_ROOT, NO_SANDBOX, rangeOf } from './isolation/machine.ts';
 import { LaunchBench } from './launch-bench.ts';
@@ -120,7 +122,7 @@ describe('the secrets of a run', () => {
       assert.ok(existsSync(join(memory, 'crashed-1', 'SECRET')));
       const executor = new ProcessExecutor(
         { directory: join(directory, 'work'), searchPath: process.env.PATH ?? '' },
-        { clock: systemClock, logger: silentLogger },
+        { clock: systemClock, logger: silentLogger, launcher: launcherFor(t) },
       );
       await executor.start();
       assert.equal(existsSync(memory), false);

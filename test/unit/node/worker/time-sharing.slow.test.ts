@@ -1,4 +1,5 @@
 /** Priorities and pauses of real processes beside a call with a target. */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -10,6 +11,7 @@ import { readProcess } from '../../../../node/base/os/procfs.ts';
 import { KernelControl } from '../../../../node/worker/isolation/priority/kernel-control.ts';
 import { canRaisePriority } from '../../../../node/worker/isolation/priority/thread-priority.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { IDLE_LAUNCHER } from '../../../support/launcher.ts';
 import { residentBench } from './resident-bench.ts';
 
 const SENSITIVE = { maxSlowdown: 1.1, sensitivity: 100 };
@@ -108,7 +110,7 @@ async function controlled(t: TestContext, source: string) {
   t.after(() => program.kill('SIGKILL'));
   const printed = Number(String(await once(program.stdout, 'data')));
   assert.ok(program.pid);
-  const tools = { launcher: null, chrt: null, isPrivileged: false, startNice: 0, hasCgroups: false };
+  const tools = { launcher: IDLE_LAUNCHER, isPrivileged: false, startNice: 0, hasCgroups: false };
   const control = new KernelControl(
     { pid: program.pid, group: null, owner: null },
     { ...tools, guard: null, clock: { monotonicMs: () => 0 } },

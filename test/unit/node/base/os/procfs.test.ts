@@ -16,7 +16,7 @@ test('a scan of many processes yields to the event loop', {
   try {
     await once(child.stdout, 'data');
     const uid = process.geteuid?.() ?? 0;
-    for (const read of [() => countTasks(uid), async () => (await listProcesses(0))?.entries.length ?? 0]) {
+    for (const read of [() => countTasks(uid), async () => (await listProcesses())?.entries.length ?? 0]) {
       let turns = 0;
       let done = false;
       const turn = (): void => {

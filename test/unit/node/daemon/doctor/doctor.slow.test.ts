@@ -50,12 +50,10 @@ describe('the doctor', () => {
   });
 
   test('doctor names each missing tool, the consequence and the remedy', async () => {
-    const find = await examined({}, '/nowhere', NONE);
+    const find = await examined({}, '/nowhere');
     for (const [what, advice] of [
-      ['launcher', /more slowly: there is no C compiler/],
-      ['taskset', /not pinned.*install util-linux/],
-      ['prlimit', /install util-linux/],
-      ['sandbox', /without a sandbox: install bubblewrap/],
+      ['flock', /not locked.*install util-linux/],
+      ['sandbox', /without a sandbox: a test program failed to start/],
       ['layers', /read-only: there is no sandbox/],
       ['ports', /can reach servers.*there is no sandbox/],
       ['valgrind', /install valgrind/],
@@ -63,6 +61,15 @@ describe('the doctor', () => {
       assert.equal(find(what).state, 'missing', what);
       assert.match(find(what).message, advice);
     }
+  });
+
+  test('doctor fails a machine on which the launcher does not run', async () => {
+    const find = await withoutTools();
+    assert.deepEqual(find('launcher'), {
+      what: 'launcher',
+      state: 'failed',
+      message: 'there is no C compiler',
+    });
   });
 
   test('doctor checks that the node is reachable, and that the work directory allows execution', async () => {

@@ -6,7 +6,6 @@ import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { USUAL_PATH } from '../../../../../node/base/os/search-path.ts';
 import { CgroupMemory } from '../../../../../node/worker/isolation/cgroup-memory.ts';
 import { CgroupTree } from '../../../../../node/worker/isolation/cgroup-tree.ts';
-import { detectExecChain } from '../../../../../node/worker/isolation/exec-chain.ts';
 import { Isolator } from '../../../../../node/worker/isolation/isolator.ts';
 import { MemoryWatch } from '../../../../../node/worker/isolation/memory-watch.ts';
 import { openIsolation } from '../../../../../node/worker/isolation/open-isolation.ts';
@@ -19,11 +18,7 @@ import { LAUNCHER_PATH } from '../../../../support/launcher.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { NO_SANDBOX } from './machine.ts';
 
-const skip = LAUNCHER_PATH === null && 'needs the native launcher';
-
-test('a node whose programs cannot join a cgroup keeps its sandbox and reports which limits it enforces', {
-  skip,
-}, async (t) => {
+test('a node whose programs cannot join a cgroup keeps its sandbox and reports which limits it enforces', async (t) => {
   const own = directoryWith(t);
   const tag = 'unjoinable';
   // Subdirectories of a plain directory can pose as cgroups, but no process can join them, because they have no
@@ -32,7 +27,7 @@ test('a node whose programs cannot join a cgroup keeps its sandbox and reports w
   const { open } = CgroupTree;
   const redirect: typeof open = (options, clock) => open(options.tag === tag ? { tag, own } : options, clock);
   t.mock.method(CgroupTree, 'open', redirect);
-  await using native = new LauncherClient(LAUNCHER_PATH ?? '', silentLogger);
+  await using native = new LauncherClient(LAUNCHER_PATH, silentLogger);
   const directory = join(own, 'work');
   await using isolator = await openIsolation(
     { ...PLAIN, sandbox: 'auto', limits: { ...UNLIMITED, cpus: 1 } },
@@ -44,7 +39,7 @@ test('a node whose programs cannot join a cgroup keeps its sandbox and reports w
       tag,
       claimsDirectory: join(own, 'uids'),
     },
-    { clock: systemClock, logger: silentLogger, native },
+    { clock: systemClock, logger: silentLogger, launcher: native },
   );
   const { memory, cpus, warning = '' } = isolator.limitStatus;
   assert.deepEqual([memory, cpus, isolator.sandboxed], ['sampled', 'none', !NO_SANDBOX]);
@@ -59,8 +54,7 @@ test('the cgroup of a process with secrets may not swap, even without a memory l
   const forbidden = t.mock.method(CgroupMemory.prototype, 'forbidSwap');
   const identity = await resolveIdentity(null);
   const parts = {
-    launcher: null,
-    chain: await detectExecChain('/nowhere'),
+    launcher: new LauncherClient(LAUNCHER_PATH, silentLogger),
     identity,
     users: oneUser({ name: 'a', uid: 1, gid: 1 }),
     sandbox: null,

@@ -1,4 +1,5 @@
 /** Tests cgroups in two ways: the written settings on plain files, and real cgroups with the available controllers. */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -15,6 +16,7 @@ import { RunCgroup } from '../../../../../node/worker/isolation/run-cgroup.ts';
 import { UNLIMITED } from '../../../../../node/worker/isolation/types.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
 import { eventually } from '../../../../support/eventually.ts';
+import { IDLE_LAUNCHER } from '../../../../support/launcher.ts';
 
 const tag = () => `test${randomBytes(4).toString('hex')}`;
 
@@ -133,7 +135,7 @@ threading.Thread(target=exec, args=("while True: pass",)).start()`;
     const pid = child.pid as number;
     group.enter(pid);
     await once(child.stdout, 'data');
-    const tools = { launcher: null, chrt: null, isPrivileged: false, startNice: 0, hasCgroups: true };
+    const tools = { launcher: IDLE_LAUNCHER, isPrivileged: false, startNice: 0, hasCgroups: true };
     const control = new KernelControl(
       { pid, group, owner: null },
       { ...tools, guard: null, clock: systemClock },

@@ -17,7 +17,7 @@ import { LAUNCHER_PATH, scriptOf } from '../../../../support/launcher.ts';
 import { listenOnFreePort } from '../../../../support/local-server.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { NO_SMALL_DISK, SmallDisk } from '../../../../support/small-disk.ts';
-import { HAS_LAUNCHER, LaunchBench, type LaunchBenchOptions } from '../launch-bench.ts';
+import { LaunchBench, type LaunchBenchOptions } from '../launch-bench.ts';
 import { NEEDS_ROOT, NO_SANDBOX, OWN_USER, rangeOf } from './machine.ts';
 
 const IS_ROOT = process.geteuid?.() === 0;
@@ -208,7 +208,7 @@ test('a node warns if its programs are not isolated from the node or from each o
     const options = { runAs, sandbox, sandboxNetwork: false, limits: UNLIMITED };
     try {
       await chmod(directory, 0o711);
-      const ports = { clock: systemClock, logger: silentLogger, native: worker.native };
+      const ports = { clock: systemClock, logger: silentLogger, launcher: worker.launcher };
       await using isolator = await openIsolation(options, { ...place, ...more }, ports);
       return isolator.notes.join('; ');
     } finally {
@@ -217,7 +217,7 @@ test('a node warns if its programs are not isolated from the node or from each o
   };
   const shared = IS_ROOT
     ? /have full control of this machine/
-    : /can read its token and keys.*install bubblewrap/;
+    : /can read its token and keys.*enable user namespaces/;
   assert.match(await warningsOf(null, 'off'), shared);
   if (!NO_SANDBOX) assert.doesNotMatch(await warningsOf(null, 'on'), shared);
   if (!IS_ROOT) return;
@@ -243,7 +243,8 @@ for (const [what, files] of [
     };
     const options = { runAs: rangeOf(2), sandboxNetwork: false, limits: UNLIMITED };
     const described = async (sandbox: IsolationOptions['sandbox']) => {
-      const ports = { clock: systemClock, logger: silentLogger };
+      await using launcher = new LauncherClient(LAUNCHER_PATH, silentLogger);
+      const ports = { clock: systemClock, logger: silentLogger, launcher };
       await using isolator = await openIsolation({ ...options, sandbox }, place, ports);
       return { ...isolator.describe(null), notes: isolator.notes };
     };
@@ -257,7 +258,7 @@ describe('the sandbox', () => {
   test('the node fails to start if the sandbox is required but does not work', async () => {
     await assert.rejects(
       bench({ sandbox: 'on' }, { searchPath: '/nowhere' }),
-      /--sandbox on: bubblewrap is not/,
+      /--sandbox on needs a sandbox, but a test program failed/,
     );
     await using without = await bench({ sandbox: 'auto' }, { searchPath: '/nowhere' });
     const report = await without.run('console.log(1)');
@@ -276,7 +277,7 @@ describe('the sandbox', () => {
   });
 
   test('the sandbox error names the step that failed if a container lacks a needed capability', {
-    skip: NEEDS_ROOT || !HAS_LAUNCHER,
+    skip: NEEDS_ROOT,
   }, async (t) => {
     const directory = directoryWith(t);
     const under = `exec setpriv --bounding-set -net_admin '${LAUNCHER_PATH}'`;
@@ -292,8 +293,8 @@ describe('the sandbox', () => {
     };
     const options = { runAs: null, sandbox: 'on', sandboxNetwork: false, limits: UNLIMITED } as const;
     await assert.rejects(
-      openIsolation(options, place, { clock: systemClock, logger: silentLogger, native }),
-      /it could not be given namespaces \(operation not permitted\); bubblewrap is not installed/,
+      openIsolation(options, place, { clock: systemClock, logger: silentLogger, launcher: native }),
+      /it could not be given namespaces \(operation not permitted\); enable user namespaces, or in a container/,
     );
   });
 
@@ -333,7 +334,7 @@ describe('the sandbox', () => {
         assert.ok(lines.includes('NoNewPrivs:\t1'));
         assert.deepEqual(lines.slice(-4), [directory, 'f', 'mine', ''], report.stderr);
         assert.match(report.stderr, /'\/usr\/x': (Read-only|Permission)/);
-        assert.equal(report.result?.isolation?.sandbox, HAS_LAUNCHER ? 'launcher' : 'bubblewrap');
+        assert.equal(report.result?.isolation?.sandbox, 'launcher');
       });
 
       test('the sandbox starts programs outside the system directories', async () => {

@@ -1,4 +1,5 @@
 /** What `KernelControl` learns about a modelled program, and from which files. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { LAG_MS } from '../../../../../node/worker/isolation/priority/activity-probe.ts';
@@ -6,6 +7,7 @@ import { KernelControl } from '../../../../../node/worker/isolation/priority/ker
 import { NodePriority } from '../../../../../node/worker/isolation/priority/node-priority.ts';
 import { IDLE, type Waits } from '../../../../../node/worker/isolation/priority/types.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
+import { IDLE_LAUNCHER } from '../../../../support/launcher.ts';
 import { modelFiles } from './model-files.ts';
 
 function controlled(threads: number, hasCgroups = true) {
@@ -15,7 +17,7 @@ function controlled(threads: number, hasCgroups = true) {
   const program = files.add(threads);
   const control = new KernelControl(
     { pid: program.pid, group: hasCgroups ? program.group : null, owner: null },
-    { launcher: null, chrt: null, isPrivileged: false, startNice: 0, hasCgroups, guard: null, clock },
+    { launcher: IDLE_LAUNCHER, isPrivileged: false, startNice: 0, hasCgroups, guard: null, clock },
   );
   function pass(ms: number, cpuMs: number): void {
     clock.advance(ms);
@@ -100,7 +102,7 @@ test('the threads of a sleeping cgroup are read again only when it has run or wa
 function nodeOf(clock: FakeClock): NodePriority {
   const cgroups = { setDaemonPriority() {}, moveToBackground() {} };
   return new NodePriority(
-    { launcher: null, chrt: null, cgroups, isSandboxed: true, sharesCacheInTime: () => true },
+    { launcher: IDLE_LAUNCHER, cgroups, isSandboxed: true, sharesCacheInTime: () => true },
     { clock },
   );
 }

@@ -1,7 +1,4 @@
-/**
- * Tests the start latch, a shell that holds a program back until it is in its cache partition. No such shell may be
- * left waiting.
- */
+/** The launcher holds a program back until it is in its cache partition. No process may be left waiting. */
 
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -15,9 +12,11 @@ import { fileURLToPath } from 'node:url';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { readProcess } from '../../../../../node/base/os/procfs.ts';
 import { ProcessExecutor } from '../../../../../node/worker/exec/process-executor.ts';
+import { LauncherClient } from '../../../../../node/worker/launcher/launcher-client.ts';
 import type { LaunchSpec } from '../../../../../node/worker/process/launch.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
 import { aLaunch } from '../../../../support/builders/workloads.ts';
+import { LAUNCHER_PATH } from '../../../../support/launcher.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { isAlive } from '../launch-bench.ts';
 
@@ -34,9 +33,10 @@ async function withExecutor(
   ) => Promise<void>,
 ): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), 'fsched-latch-'));
+  await using launcher = new LauncherClient(LAUNCHER_PATH, silentLogger);
   const executor = new ProcessExecutor(
     { directory: join(directory, 'work'), searchPath: process.env.PATH ?? '' },
-    { clock: systemClock, logger: silentLogger },
+    { clock: systemClock, logger: silentLogger, launcher },
   );
   await executor.start();
   try {
@@ -56,7 +56,7 @@ async function withExecutor(
         kill,
       );
     }, directory);
-    assert.deepEqual(await readdir(join(directory, 'work')), ['.pipes']);
+    assert.deepEqual(await readdir(join(directory, 'work')), []);
   } finally {
     await executor.stop();
     await rm(directory, { recursive: true });
@@ -106,7 +106,7 @@ describe('the latch', () => {
       );
     }));
 
-  test('a program never starts, and no waiting shell remains, if it cannot enter its cache partition', () =>
+  test('a program never starts, and no process remains, if it cannot enter its cache partition', () =>
     withExecutor(async (launch, directory) => {
       const mark = join(directory, 'mark');
       let entered = 0;
@@ -131,7 +131,7 @@ describe('the latch', () => {
       assert.equal(existsSync(mark), false);
     }));
 
-  test("the shell that delays a program's start exits without starting the program when the daemon dies", async (t) => {
+  test('a program that waits to enter its cache partition ends without starting when the daemon dies', async (t) => {
     const directory = directoryWith(t);
     const host = spawn(process.execPath, [HOST, directory], { stdio: ['ignore', 'pipe', 'inherit'] });
     try {
@@ -141,7 +141,7 @@ describe('the latch', () => {
       host.kill('SIGKILL');
       await once(host, 'exit');
       for (let poll = 0; isAlive(pid); poll++) {
-        assert.ok(poll < 1000, 'the shell still waits');
+        assert.ok(poll < 1000, 'the process still waits');
         await new Promise<void>((resolve) => systemClock.after(2, resolve));
       }
       assert.equal(existsSync(join(directory, 'mark')), false);

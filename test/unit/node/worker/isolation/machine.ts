@@ -5,7 +5,6 @@ import { userInfo } from 'node:os';
 import { orNull } from '../../../../../node/base/lib/or-null.ts';
 import type { UidRange } from '../../../../../node/base/os/uid-range.ts';
 import type { IsolationOptions } from '../../../../../node/worker/isolation/types.ts';
-import { LAUNCHER_PATH } from '../../../../support/launcher.ts';
 
 const isRoot = process.geteuid?.() === 0;
 
@@ -19,16 +18,7 @@ export const HAS_NAMESPACES =
   spawnSync('unshare', [...(isRoot ? ['--mount', '--pid', '--fork'] : ['--user', '--mount']), 'true'])
     .status === 0;
 
-export const NO_SANDBOX = sandboxFault();
-
-function sandboxFault(): string | false {
-  // The launcher builds the sandbox itself if namespaces are allowed.
-  if (LAUNCHER_PATH !== null && HAS_NAMESPACES) return false;
-  const args = ['--unshare-pid', '--unshare-net', ...(isRoot ? [] : ['--unshare-user'])];
-  const tried = spawnSync('bwrap', [...args, '--ro-bind', '/', '/', '--', '/bin/true'], { encoding: 'utf8' });
-  if (tried.error !== undefined) return 'bubblewrap is not installed';
-  return tried.status === 0 ? false : `bubblewrap does not work here: ${tried.stderr.trim()}`;
-}
+export const NO_SANDBOX = !HAS_NAMESPACES && 'this user cannot create namespaces';
 
 /** Returns a random range of uids, so that tests do not collide. */
 export function rangeOf(count: number): UidRange {

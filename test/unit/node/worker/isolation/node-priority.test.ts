@@ -6,14 +6,14 @@ import {
 } from '../../../../../node/worker/isolation/priority/node-priority.ts';
 import { unexpected } from '../../../../support/builders/calls.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
+import { IDLE_LAUNCHER } from '../../../../support/launcher.ts';
 
 test('a node is urgent for a while after it has passed on a call with a target', () => {
   const clock = new FakeClock();
   const policies: string[] = [];
   const priority = new NodePriority(
     {
-      launcher: null,
-      chrt: null,
+      launcher: IDLE_LAUNCHER,
       cgroups: {
         setDaemonPriority: ({ policy }) => void policies.push(policy),
         moveToBackground: unexpected,

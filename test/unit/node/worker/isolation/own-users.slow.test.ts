@@ -1,4 +1,5 @@
 /** Runs attack each other on one machine without a sandbox, so only their different users isolate them. */
+
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -21,6 +22,7 @@ import { CachegrindProfiler } from '../../../../../node/worker/profilers/cachegr
 import { fail } from '../../../../../protocols/schema/outcome.ts';
 import { dispatchOf } from '../../../../support/builders/entities.ts';
 import { eventually } from '../../../../support/eventually.ts';
+import { launcherFor } from '../../../../support/launcher.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { isAlive, LaunchBench, type LaunchBenchOptions } from '../launch-bench.ts';
 import { NEEDS_ROOT, rangeOf } from './machine.ts';
@@ -124,7 +126,7 @@ while not os.path.exists('/tmp/${name}/runs'): time.sleep(0.001)`;
     const report = await worker.run(source, python);
     assert.equal(report.state, 'succeeded', report.stderr);
     await eventually('its user is released', () => !readdirSync(CLAIMS_DIRECTORY).includes(`${range.first}`));
-    const { entries = [] } = (await listProcesses(0)) ?? {};
+    const { entries = [] } = (await listProcesses()) ?? {};
     assert.deepEqual(
       entries.filter(({ alive, pid }) => alive && readOwner(pid) === range.first),
       [],
@@ -228,7 +230,7 @@ ${after}`;
     for (const run of [a, b]) run?.worker.worker.cancel(run.runId, 1);
   });
 
-  test('the per-run users of a killed daemon are cleaned up when any daemon starts', async () => {
+  test('the per-run users of a killed daemon are cleaned up when any daemon starts', async (t) => {
     const range = rangeOf(1);
     const directory = await mkdtemp(join(tmpdir(), 'fsched-crash-'));
     const elsewhere = await mkdtemp(join(tmpdir(), 'fsched-crash-'));
@@ -255,7 +257,7 @@ ${after}`;
           searchPath: process.env.PATH ?? '',
           isolation: { runAs: range, sandbox: 'off', sandboxNetwork: false, limits: UNLIMITED },
         },
-        { clock: systemClock, logger: silentLogger },
+        { clock: systemClock, logger: silentLogger, launcher: launcherFor(t) },
       );
       await executor.start();
       assert.equal(isAlive(survivor), false);

@@ -15,7 +15,7 @@ import { canRaisePriority } from '../../../../../node/worker/isolation/priority/
 import type { IsolationOptions } from '../../../../../node/worker/isolation/types.ts';
 import { aLaunch } from '../../../../support/builders/workloads.ts';
 import { eventually } from '../../../../support/eventually.ts';
-import { HAS_LAUNCHER, LaunchBench, livingOf } from '../launch-bench.ts';
+import { LaunchBench, livingOf } from '../launch-bench.ts';
 import { NEEDS_ROOT, NO_SANDBOX, rangeOf } from './machine.ts';
 
 const CAN_RAISE = canRaisePriority();
@@ -124,9 +124,7 @@ time.sleep(600)`;
     await expectPriority(runId, LOW);
   });
 
-  test('a best-effort run in a pre-warmed process gets low CPU priority', {
-    skip: !HAS_LAUNCHER,
-  }, async () => {
+  test('a best-effort run in a pre-warmed process gets low CPU priority', {}, async () => {
     await using bench = await LaunchBench.create();
     await using _ = await beginCall(bench);
     const source = 'import os, time\nprint(os.getpid(), "up", flush=True)\ntime.sleep(600)';
@@ -141,7 +139,7 @@ time.sleep(600)`;
     await eventually('it is low', () => isDeepStrictEqual(priorityOf([pid]), LOW));
   });
 
-  test('a run gets normal CPU priority again during its grace period', { skip: !HAS_LAUNCHER }, async () => {
+  test('a run gets normal CPU priority again during its grace period', async () => {
     await using bench = await LaunchBench.create();
     await using _ = await beginCall(bench);
     const source = `import signal\nsignal.signal(signal.SIGTERM, signal.SIG_IGN)\n${FAMILY}time.sleep(600)`;

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdirSync, statSync } from 'node:fs';
 import { describe, type TestContext, test } from 'node:test';
 import { NARROW_RUN_UIDS } from '../../../../../node/base/os/uid-range.ts';
 import type { Isolator } from '../../../../../node/worker/isolation/isolator.ts';
@@ -28,10 +28,8 @@ function machine(t: TestContext, answers: unknown[], changes = {}, { parts = {},
   const error = t.mock.fn();
   const isolator = {
     root: path,
-    runsImages: true,
+    sandboxed: true,
     ownerOf: () => OWNER,
-    openFilter: () => null,
-    wrap: (_lease: UidLease, _cpus: number[], _directory: string, program: string[]) => program,
     launcherSpec: (
       { user, own }: UidLease,
       _cpus: number[],
@@ -115,20 +113,6 @@ describe('the isolation probe', () => {
     assert.partialDeepStrictEqual(started[1], { directory: path, script: ':', access: { cwd: '/' } });
     await assert.rejects(probe(), { code: 'EIO' });
   });
-
-  test('enters the cgroup through a shell if there is no launcher, and needs setpriv to change the user', async (t) => {
-    const { probe, at } = machine(t, [], { launcher: null, ownerOf: () => null });
-    assert.deepEqual(
-      [await probe(), await probe(at('procs')), await probe(at('gone/procs'))],
-      [WORKS, WORKS, fail(null)],
-    );
-    assert.match(readFileSync(at('procs'), 'utf8'), /^\d+\n$/);
-    for (const setpriv of [null, '/usr/bin/setpriv'])
-      assert.equal(
-        (await machine(t, [], { launcher: null }, { parts: { chain: { setpriv } } }).probe()).ok,
-        setpriv !== null,
-      );
-  });
 });
 
 describe('the probe for what the sandbox lacks', () => {
@@ -159,11 +143,9 @@ describe('the probe for what the sandbox lacks', () => {
     await assert.rejects(lacks(), { code: 'EIO' });
   });
 
-  test("lists all without the launcher's sandbox, and /opt too without any", async (t) => {
-    const listed = async (sandboxed: boolean) =>
-      Object.keys(await machine(t, [], { runsImages: false, sandboxed }).lacks());
-    assert.deepEqual(await listed(true), ['writableLayer', 'privatePort', 'calls']);
-    assert.deepEqual(await listed(false), ['writableLayer', 'privatePort', 'calls', 'opt']);
+  test('lists all without a sandbox', async (t) => {
+    const lacks = await machine(t, [], { sandboxed: false }).lacks();
+    assert.deepEqual(Object.keys(lacks), ['writableLayer', 'privatePort', 'calls', 'opt']);
   });
 });
 

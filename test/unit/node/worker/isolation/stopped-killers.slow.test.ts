@@ -1,4 +1,5 @@
 /** Programs that send SIGSTOP to the helpers that kill them or remove their files, and keep changing their pid. */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -12,6 +13,7 @@ import { killAttempt, killUser } from '../../../../../node/worker/isolation/reap
 import { PLAIN } from '../../../../../node/worker/isolation/types.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
 import { eventually, HANG_MS } from '../../../../support/eventually.ts';
+import { launcherFor } from '../../../../support/launcher.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { NEEDS_ROOT, rangeOf } from './machine.ts';
 
@@ -32,7 +34,7 @@ while time.monotonic() < end:
 `;
 
 const livingOf = async (uid: number): Promise<number[]> =>
-  ((await listProcesses(0))?.entries ?? []).flatMap(({ alive, pid }) =>
+  ((await listProcesses())?.entries ?? []).flatMap(({ alive, pid }) =>
     alive && readOwner(pid) === uid ? [pid] : [],
   );
 
@@ -108,11 +110,14 @@ describe('programs that send SIGSTOP to the helper that kills them', {
       await symlink(`1:1:another-boot:${directory}`, join(claimsDirectory, String(uid)));
       const isolation = { ...PLAIN, runAs: { first: uid, last: uid } };
       const options = { directory: join(root, 'work'), searchPath: process.env.PATH ?? '', isolation };
-      const executor = new ProcessExecutor({ ...options, claimsDirectory }, ports);
+      const executor = new ProcessExecutor(
+        { ...options, claimsDirectory },
+        { ...ports, launcher: launcherFor(t) },
+      );
       await executor.start();
       await eventually('the release of the uid', async () => (await readdir(claimsDirectory)).length === 0);
       assert.equal(executor.healthWarning, null);
-      assert.deepEqual((await readdir(join(root, 'work'))).sort(), ['.pipes']);
+      assert.deepEqual((await readdir(join(root, 'work'))).sort(), []);
       assert.deepEqual(await livingOf(uid), []);
       await executor.stop();
     });

@@ -1,7 +1,7 @@
-/** Tests what programs see in a sandbox built by the launcher or by bubblewrap, and how the builder is reported. */
+/** Tests what programs see in a sandbox. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { HAS_LAUNCHER, LaunchBench, type LaunchBenchOptions } from '../launch-bench.ts';
+import { LaunchBench, type LaunchBenchOptions } from '../launch-bench.ts';
 import { NO_SANDBOX, sandboxUsers } from './machine.ts';
 
 const python = { command: '/usr/bin/python3' };
@@ -48,9 +48,9 @@ print(before, sent() != '0')`;
     test("a run's result names its sandbox tool, and the launcher reports an unusable mount template", async () => {
       await using worker = await bench();
       const { result } = await worker.run('true', { command: 'sh' });
-      assert.equal(result?.isolation?.sandbox, HAS_LAUNCHER ? 'launcher' : 'bubblewrap');
-      const slowness = worker.native?.slowness ?? null;
-      if (HAS_MOUNT_TEMPLATE || !HAS_LAUNCHER) assert.equal(slowness, null);
+      assert.equal(result?.isolation?.sandbox, 'launcher');
+      const slowness = worker.launcher.slowness;
+      if (HAS_MOUNT_TEMPLATE) assert.equal(slowness, null);
       else assert.match(slowness ?? '', /mount template.*operation not permitted/);
     });
   });

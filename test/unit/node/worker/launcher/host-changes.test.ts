@@ -35,13 +35,11 @@ function createHost({ privileged = true, hasOwnEtc = false } = {}) {
   for (const name of ['etc', 'work', 'work/run']) mkdirSync(at(name));
   const path = hasOwnEtc
     ? scriptOf(`exec unshare --mount sh -c 'mount -n --bind "${at('etc')}" /etc && exec "${LAUNCHER_PATH}"'`)
-    : (LAUNCHER_PATH ?? '');
+    : LAUNCHER_PATH;
   const launcher = stack.use(new LauncherClient(path, silentLogger));
   const sandbox = new Sandbox({
-    program: null,
     network: false,
     filter: null,
-    disablesUserNamespaces: false,
     privileged,
     dropCapabilities: false,
     searchPath: '',

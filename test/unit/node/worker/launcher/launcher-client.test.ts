@@ -16,7 +16,6 @@ import { silentLogger } from '../../../../support/silent-logger.ts';
 import { HAS_NAMESPACES, NEEDS_ROOT } from '../isolation/machine.ts';
 import { MINIMAL_SPEC } from './spec.ts';
 
-assert.ok(LAUNCHER_PATH !== null);
 const path = LAUNCHER_PATH;
 
 /** Only root can create a mount namespace without a user namespace. */

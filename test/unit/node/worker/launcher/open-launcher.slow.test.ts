@@ -37,7 +37,7 @@ async function failureOf(given: LauncherPaths): Promise<string> {
 describe('the launcher of a node', () => {
   test('a node uses the packaged launcher if that binary runs', async () => {
     await using given = await places();
-    await copyFile(LAUNCHER_PATH ?? '', join(given.shipped, NAME));
+    await copyFile(LAUNCHER_PATH, join(given.shipped, NAME));
     const opened = await openLauncher(given, silentLogger);
     assert.ok(opened.ok);
     await using launcher = opened.value;
@@ -46,7 +46,7 @@ describe('the launcher of a node', () => {
 
   test('the launcher moves a thread to other CPUs, and back', async () => {
     await using given = await places();
-    await copyFile(LAUNCHER_PATH ?? '', join(given.shipped, NAME));
+    await copyFile(LAUNCHER_PATH, join(given.shipped, NAME));
     const opened = await openLauncher(given, silentLogger);
     assert.ok(opened.ok);
     await using launcher = opened.value;
@@ -96,7 +96,7 @@ describe('the launcher of a node', () => {
   test('a node raises a health warning while its launcher cannot be restarted', async () => {
     await using given = await places();
     const path = join(given.shipped, NAME);
-    await copyFile(LAUNCHER_PATH ?? '', path);
+    await copyFile(LAUNCHER_PATH, path);
     const opened = await openLauncher(given, silentLogger);
     assert.ok(opened.ok);
     await using launcher = opened.value;

@@ -55,12 +55,12 @@ export async function toolBench({ isRestricted = false } = {}) {
   const stack = new AsyncDisposableStack();
   const root = stack.adopt(mkdtempSync(join(tmpdir(), 'fsched-tools-')), removeTree);
   const ports = { clock: systemClock, random: systemRandom, logger: silentLogger };
-  const launcher = isRestricted ? restrictedLauncher() : (LAUNCHER_PATH ?? '');
+  const launcher = isRestricted ? restrictedLauncher() : LAUNCHER_PATH;
   const native = stack.use(new LauncherClient(launcher, silentLogger));
   const isolation = { ...PLAIN, ...sandboxed(), limits: { ...UNLIMITED, fileBytes: 2 ** 30 } };
   const executor = new ProcessExecutor(
     { directory: join(root, 'work'), searchPath: USUAL_PATH, isolation },
-    { ...ports, native },
+    { ...ports, launcher: native },
   );
   stack.defer(() => executor.stop());
   await executor.start();
