@@ -1,7 +1,4 @@
-/**
- * Valgrind's cache simulation: the simulated caches, a parser for the output (see "Cachegrind Output File Format" in
- * the manual) and the cost of a miss. Both the nodes' profiler and the data set use it. Pure.
- */
+/** The caches that Valgrind simulates, and the cost of a miss. The nodes' profiler and the data set use them. Pure. */
 import type { ProcessCensus } from '../protocols/schema/run.ts';
 import { printable } from '../protocols/schema/text.ts';
 
@@ -13,9 +10,6 @@ export const LINE_BYTES = 64;
 
 /** Cachegrind's total counts for one process. */
 export interface CachegrindSummary {
-  /** The last-level cache that valgrind actually simulated. */
-  readonly llBytes: number;
-  readonly llWays: number;
   /** The process's command line. */
   readonly command: string;
   readonly iRefs: number;
@@ -31,28 +25,6 @@ export const CYCLES_PER_SECOND = 1e9;
 
 /** The command is truncated to this length for display. */
 const MAX_COMMAND_CHARACTERS = 120;
-
-/**
- * Parses a cachegrind output file, written with --cache-sim=yes and without --branch-sim. Returns null if the file is
- * truncated or comes from another tool.
- */
-export function parseSummary(file: {
-  readonly head: string;
-  readonly tail: string;
-}): CachegrindSummary | null {
-  const cache = /^desc: LL cache:\s+(\d+) B, 64 B, (?:(\d+)-way associative|direct-mapped)/m.exec(file.head);
-  const totals = /^summary: (\d+(?: \d+){8})\s*$/m.exec(file.tail)?.[1]?.split(' ').map(Number);
-  if (cache === null || totals === undefined) return null;
-  const [iRefs = 0, i1 = 0, iLl = 0, , d1Read = 0, dLlRead = 0, , d1Write = 0, dLlWrite = 0] = totals;
-  return {
-    llBytes: Number(cache[1]),
-    llWays: Number(cache[2] ?? 1),
-    command: /^cmd: (.*)$/m.exec(file.head)?.[1] ?? 'unknown',
-    iRefs,
-    l1Misses: i1 + d1Read + d1Write,
-    llMisses: iLl + dLlRead + dLlWrite,
-  };
-}
 
 /** The cost formula as text, for the data set's sidecar file. */
 export const FORMULA = `exec_time = (I refs + ${L1_MISS_CYCLES} * L1 misses + ${LL_MISS_CYCLES} * LL misses) / 1e9; misses are those of instructions, reads and writes`;

@@ -52,7 +52,7 @@ export const CONNECTORS: Readonly<Record<string, readonly string[]>> = {
     'node/worker/firewall/{machine,table}.ts',
     'node/worker/isolation/{run-user,priority/resume-guard}.ts',
     'node/worker/launcher/{compile,launcher-client}.ts',
-    'node/worker/profilers/{cachegrind,trials/neighbour}.ts',
+    'node/worker/profilers/trials/neighbour.ts',
     'node/worker/quota/disk-usage.ts',
     'node/worker/volumes/{disk-image,freeze}.ts',
     'predictor/onepass/{execute,tool}.ts',

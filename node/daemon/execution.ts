@@ -12,7 +12,7 @@ import { TRAFFIC_ROUND_MS, TrafficLimit } from '../llc/traffic-limit.ts';
 import { COMMON_INTERPRETERS } from '../master/inputs/submission.ts';
 import { AttemptService } from '../worker/attempt-service.ts';
 import { Interpreters } from '../worker/interpreters.ts';
-import { CachegrindProfiler } from '../worker/profilers/cachegrind.ts';
+import { cachegrindProfiler } from '../worker/profilers/one-pass.ts';
 import { ProfilerSet, resctrlProfiler, wallclockProfiler } from '../worker/profilers/profiler-set.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
@@ -44,10 +44,7 @@ export async function openExecution(
   const profilers = new ProfilerSet(
     [
       resctrlProfiler({ enforces: () => enforcementOf(llc) === 'enforced' }),
-      new CachegrindProfiler({
-        searchPath: options.searchPath,
-        toolFolder: join(config.dataDir, 'valgrind'),
-      }),
+      cachegrindProfiler(options.searchPath, join(config.dataDir, 'valgrind')),
       wallclockProfiler,
     ],
     { logger: log('profilers') },

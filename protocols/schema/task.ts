@@ -155,7 +155,7 @@ export const Measure = Type.Object(
     trials: Type.Optional(TrialCount),
     wantsCurve: Type.Optional(
       Type.Literal(true, {
-        description: 'Also measure all smaller way counts, if one execution can do so.',
+        description: 'Also measure all smaller way counts. Nodes after 0.7.1 always do, if they simulate.',
       }),
     ),
   },

@@ -147,14 +147,13 @@ async function checkFind(): Promise<Finding> {
 
 async function checkValgrind(searchPath: string): Promise<Finding> {
   const valgrind = await findValgrind(searchPath);
-  if (valgrind !== null) {
-    const obstacle = await whyNoOnePass(valgrind);
-    if (obstacle === null)
-      return finding('valgrind', 'ok', `${valgrind}; one execution measures a whole curve`);
-    return finding('valgrind', 'ok', `${valgrind}; to measure a whole curve in one execution: ${obstacle}`);
-  }
-  const message = 'without cache partitions, benchmarks cannot measure cache needs: install valgrind';
-  return finding('valgrind', 'missing', message);
+  const obstacle = valgrind === null ? 'install valgrind' : await whyNoOnePass(valgrind);
+  if (obstacle === null) return finding('valgrind', 'ok', `${valgrind}`);
+  return finding(
+    'valgrind',
+    'missing',
+    `without cache partitions, benchmarks cannot measure cache needs: ${obstacle}`,
+  );
 }
 
 function checkTraining(): Finding {

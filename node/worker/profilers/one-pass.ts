@@ -1,7 +1,7 @@
 /**
  * Measures Cachegrind's results for every number of cache ways in one execution, with our own Valgrind tool
- * (`predictor/onepass/`). That takes as long as one Cachegrind execution. Cachegrind is the fallback if the tool is
- * unavailable.
+ * (`predictor/onepass/`). It is deterministic and needs no cache allocation hardware, but runs 30 to 100 times slower
+ * than the program alone. Child processes are measured too, each with its own simulated cache.
  */
 
 import { constants, copyFile, lchown, mkdir, open, rm, symlink } from 'node:fs/promises';
@@ -15,15 +15,22 @@ import {
   readCounts,
   simulatedWayCounts,
 } from '../../../predictor/onepass/counts.ts';
-import { type OnePassTool, onePassArgs, verbatim } from '../../../predictor/onepass/tool.ts';
+import {
+  findOnePass,
+  type OnePassTool,
+  onePassArgs,
+  verbatim,
+  whyNoOnePass,
+} from '../../../predictor/onepass/tool.ts';
 import { isValid } from '../../../protocols/schema/check.ts';
 import { MAX_WAYS } from '../../../protocols/schema/fields.ts';
 import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { Measurement } from '../../../protocols/schema/run.ts';
 import type { Measure } from '../../../protocols/schema/task.ts';
 import { countsFileOf, type Owner } from '../isolation/work-directory.ts';
-import type { Instrument } from '../process/instrument.ts';
+import type { Instrument, Profiler } from '../process/instrument.ts';
 import { ENV } from '../process/instrument.ts';
+import { findValgrind } from './valgrind.ts';
 import { repeatVariable, withoutBackgroundJit } from './warm-calls.ts';
 
 /** The tool is copied here, inside the run directory, because the program cannot access the node's directory. */
@@ -31,21 +38,38 @@ const FOLDER = '.fsched-onepass';
 /** The descriptor at which the launcher passes the counts file. */
 const COUNTS_FD = 4;
 
-export interface OnePassDependencies {
-  readonly tool: () => Promise<Outcome<OnePassTool, string>>;
-  /** The fallback instrument, which measures only one number of cache ways per execution. */
-  readonly substitute: Instrument;
+type FindTool = () => Promise<Outcome<OnePassTool, string>>;
+
+/** @param toolFolder where the tool is built on first use, which takes a second */
+export function cachegrindProfiler(searchPath: string, toolFolder: string): Profiler {
+  let valgrind = '';
+  let tool: ReturnType<FindTool> | null = null;
+  const findTool: FindTool = async () => {
+    tool ??= findOnePass(valgrind, toolFolder);
+    const found = await tool;
+    // Missing packages may be installed later.
+    if (!found.ok) tool = null;
+    return found;
+  };
+  return {
+    name: 'cachegrind',
+    async available() {
+      valgrind = (await findValgrind(searchPath)) ?? '';
+      const obstacle = valgrind === '' ? 'install the package valgrind' : await whyNoOnePass(valgrind);
+      return obstacle === null ? succeed(undefined) : fail(`${obstacle}, and start the node again`);
+    },
+    instrument: (measure) => new OnePassInstrument(measure, findTool),
+  };
 }
 
-export class OnePassInstrument implements Instrument {
+class OnePassInstrument implements Instrument {
   readonly #measure: Measure;
-  readonly #deps: OnePassDependencies;
+  readonly #findTool: FindTool;
   #counts: Outcome<readonly ProcessCounts[], string> | null = null;
-  #isReplaced = false;
 
-  constructor(measure: Measure, dependencies: OnePassDependencies) {
+  constructor(measure: Measure, findTool: FindTool) {
     this.#measure = measure;
-    this.#deps = dependencies;
+    this.#findTool = findTool;
   }
 
   async wrap(
@@ -53,11 +77,8 @@ export class OnePassInstrument implements Instrument {
     directory: string,
     owner: Owner,
   ): Promise<readonly [string, ...string[]]> {
-    const tool = await this.#deps.tool();
-    if (!tool.ok) {
-      this.#isReplaced = true;
-      return this.#deps.substitute.wrap(command, directory, owner);
-    }
+    const tool = await this.#findTool();
+    if (!tool.ok) throw new Error(`the profiler's valgrind tool is missing: ${tool.error}`);
     const folder = join(directory, FOLDER);
     await mkdir(folder, { mode: 0o700 });
     const { valgrind, program, others } = tool.value;
@@ -82,7 +103,6 @@ export class OnePassInstrument implements Instrument {
   }
 
   async collect(directory: string): Promise<void> {
-    if (this.#isReplaced) return this.#deps.substitute.collect(directory);
     const path = countsFileOf(directory);
     try {
       await using file = await open(path);
@@ -93,8 +113,7 @@ export class OnePassInstrument implements Instrument {
     await rm(path, { force: true });
   }
 
-  reading(executionTimeNs: number): Outcome<Measurement, string> {
-    if (this.#isReplaced) return this.#deps.substitute.reading(executionTimeNs);
+  reading(): Outcome<Measurement, string> {
     const counts = this.#counts ?? fail('valgrind left no counts');
     if (!counts.ok) return counts;
     const { records, calls } = measuredPart(counts.value);
@@ -117,7 +136,7 @@ export class OnePassInstrument implements Instrument {
     return isValid(Measurement, measurement) ? succeed(measurement) : fail('its counts are invalid');
   }
 
-  /** Estimates cycles without a cache hierarchy, for a cluster whose feature level does not support hierarchies. */
+  /** Estimates cycles as Cachegrind would, for a measure that names no cache hierarchy. */
   #flatEstimate(all: readonly ProcessCounts[], ways: number): CycleEstimate {
     return estimate(all.map((counts) => this.#summaryOf([counts], ways)));
   }

@@ -3,12 +3,12 @@
  * repeat the call, mark each call for the Valgrind tool, and write each call's duration in seconds to that file.
  */
 
+import { constants, open } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { typicalCall } from '../../../predictor/onepass/calls.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import type { Instrument } from '../process/instrument.ts';
 import { ENV } from '../process/instrument.ts';
-import { readEnds } from './read-ends.ts';
 
 const DURATIONS_FILE = '.fsched-calls';
 
@@ -31,8 +31,8 @@ export function callStopwatch(): Instrument {
   return {
     wrap: async (command, directory) => [ENV, repeatVariable(directory), ...command],
     async collect(directory) {
-      const file = await readEnds(join(directory, DURATIONS_FILE)).catch(() => null);
-      durations = file?.head.split(' ').map(Number) ?? [];
+      const text = await readStart(join(directory, DURATIONS_FILE)).catch(() => null);
+      durations = text?.split(' ').map(Number) ?? [];
     },
     reading(executionTimeNs) {
       const whole = { seconds: executionTimeNs / 1e9, counts: null, processes: null };
@@ -42,4 +42,13 @@ export function callStopwatch(): Instrument {
       return succeed(seconds === undefined ? whole : { ...whole, seconds, calls: durations.length });
     },
   };
+}
+
+/** The program may have replaced the file, so symbolic links, hard links and FIFOs are refused. */
+async function readStart(path: string): Promise<string | null> {
+  await using file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  const found = await file.stat();
+  if (!found.isFile() || found.nlink !== 1) return null;
+  const { buffer, bytesRead } = await file.read(Buffer.alloc(1024));
+  return buffer.toString('latin1', 0, bytesRead);
 }

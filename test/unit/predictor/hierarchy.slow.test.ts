@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { chooseWays } from '../../../predictor/choose-ways.ts';
 import { evidenceOf } from '../../../predictor/evidence.ts';
-import { cachegrindCache } from '../../../predictor/hierarchy/fallback.ts';
 import { COSTS, scatteredCycles } from '../../../predictor/hierarchy/miss-cost.ts';
 import { binOf, MissOdds } from '../../../predictor/hierarchy/miss-odds.ts';
 import { projected, Simulation } from '../../../predictor/hierarchy/simulation.ts';
@@ -130,12 +129,6 @@ describe('the cache hierarchy', () => {
     const both = [old, profileOf(loop(MIB), 100)];
     assert.deepEqual((await predict(both, 10, cache)).slowdown, [2, 1.5, 1.25, 1]);
     assert.deepEqual(await predict(both, 20, cache), await predict([old], 20, cache));
-  });
-
-  test('cachegrindCache matches the real cache capacity with a set count that is a power of two', () => {
-    assert.deepEqual(cachegrindCache({ ways: 3, wayBytes: MIB }), { bytes: 3 * MIB, ways: 3 });
-    assert.deepEqual(cachegrindCache({ ways: 1, wayBytes: 7 * MIB }), { bytes: 7 * MIB, ways: 7 });
-    assert.deepEqual(cachegrindCache({ ...ZEN, ways: 1 }), { bytes: 2.5 * MIB, ways: 5 });
   });
 });
 

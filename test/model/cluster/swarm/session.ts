@@ -1,6 +1,6 @@
 import { includes } from '../../../../node/calls/http/principal.ts';
 import { decodeRows, type Row } from '../../../../node/cluster/state/snapshot.ts';
-import { isWithin } from '../../../../protocols/schema/tenant.ts';
+import { isWithin, lineageOf } from '../../../../protocols/schema/tenant.ts';
 import type { Scope } from '../../../../protocols/schema/token.ts';
 import { SCOPE_OF } from '../../../unit/node/api/rest/routes.ts';
 import { Violation } from '../../simulation/checker.ts';
@@ -56,6 +56,8 @@ export class Session {
   readonly #tokens = new Map<string, string>();
   /** How often each tenant was deleted. */
   readonly #generations = new Map<string, number>();
+  /** The marks of each tenant's deleted sub-tenants, whose finished runs it may still read. */
+  readonly #formerMarks = new Map<string, string[]>();
   #seen: { readonly at: string; readonly rows: readonly Row[]; readonly settings: Settings } | null = null;
   #tenant = '';
   #error: LogLine | null = null;
@@ -169,7 +171,11 @@ export class Session {
   #onDeleted(tenant: string, { route, path }: Request): void {
     const [, , name = '', , alias] = path.split('/').map(decodeURIComponent);
     const isTenant = route === 'DELETE /tenants/{name}' && name !== 'default';
-    if (isTenant) this.#generations.set(name, (this.#generations.get(name) ?? 0) + 1);
+    if (isTenant) {
+      for (const above of lineageOf(name)) this.#formerMarks.getOrInsert(above, []).push(this.markOf(name));
+      this.#formerMarks.delete(name);
+      this.#generations.set(name, (this.#generations.get(name) ?? 0) + 1);
+    }
     if (this.overlapping.length > 0) return;
     const { rows } = this.state;
     checkDomainTargets(rows);
@@ -200,6 +206,7 @@ export class Session {
   #checkNames({ bound }: Actor, sent: string, text: string, what: string): void {
     if (bound === null || this.hasGoneBack) return;
     const allowed = TENANTS.filter((each) => isWithin(each, bound)).map((each) => this.markOf(each));
+    allowed.push(...(this.#formerMarks.get(bound) ?? []));
     for (const { 0: name, 1: mark = '', index } of text.matchAll(PRIVATE))
       expect(
         allowed.includes(mark) || sent.includes(name),

@@ -1,12 +1,12 @@
 /** Curves of real programs in valgrind's simulated cache of 16 ways of 128 KiB. */
 
 import assert from 'node:assert/strict';
-import { execFile, execFileSync } from 'node:child_process';
-import { writeFile } from 'node:fs/promises';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { open, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
-import { promisify } from 'node:util';
-import { CachegrindProfiler } from '../../../../node/worker/profilers/cachegrind.ts';
+import { countsFileOf } from '../../../../node/worker/isolation/work-directory.ts';
+import { cachegrindProfiler } from '../../../../node/worker/profilers/one-pass.ts';
 import { nextWays } from '../../../../predictor/adaptive-ways.ts';
 import type { Measurement } from '../../../../protocols/schema/run.ts';
 import type { Measure } from '../../../../protocols/schema/task.ts';
@@ -15,11 +15,10 @@ import { compile, missingTools, PROGRAMS } from '../../../support/c-programs.ts'
 
 const WAYS = 16;
 const WAY_BYTES = 128 * 1024;
-const run = promisify(execFile);
-const profiler = new CachegrindProfiler({ searchPath: process.env.PATH ?? '/usr/bin:/bin' });
 
 describe('curves by cachegrind', { skip: missingTools() }, () => {
   const folder = sharedDirectory();
+  const profiler = cachegrindProfiler(process.env.PATH ?? '', join(folder, 'tool'));
   let count = 0;
   before(async () => {
     assert.ok((await profiler.available()).ok);
@@ -34,7 +33,9 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
     execFileSync('mkdir', [directory]);
     const instrument = profiler.instrument({ profiler: 'cachegrind', ways, wayBytes: WAY_BYTES, ...changes });
     const [program, ...args] = await instrument.wrap(command, directory, null);
-    const { stderr } = await run(program, args, { cwd: directory });
+    await using counts = await open(countsFileOf(directory), 'a');
+    const stdio = ['ignore', 'ignore', 'pipe', 'ignore', counts.fd] as const;
+    const { stderr } = spawnSync(program, args, { cwd: directory, stdio: [...stdio], encoding: 'utf8' });
     assert.equal(stderr, '', 'standard error stays the program’s');
     await instrument.collect(directory);
     const reading = instrument.reading(1);
@@ -121,17 +122,5 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
       const measured = await measure(['/bin/sh', script, '300000'], 2);
       assert.ok((measured.counts?.iRefs ?? 0) >= 0.95 * (alone.counts?.iRefs ?? Number.NaN), line);
     }
-  });
-
-  test('the profiler reports a program that produces no cachegrind counts', async () => {
-    const instrument = profiler.instrument({ profiler: 'cachegrind', ways: 2, wayBytes: WAY_BYTES });
-    const directory = join(folder, 'killed');
-    execFileSync('mkdir', [directory]);
-    const command = ['/bin/sh', '-c', 'rm -r .fsched-cachegrind'] as const;
-    const [program, ...args] = await instrument.wrap(command, directory, null);
-    await run(program, args, { cwd: directory });
-    await instrument.collect(directory);
-    const reading = instrument.reading(1);
-    assert.match(reading.ok ? '' : reading.error, /valgrind left no counts/);
   });
 });

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { promisify } from 'node:util';
 import { findValgrind } from '../../../../node/worker/profilers/valgrind.ts';
-import { estimate, L1_CACHE, parseSummary } from '../../../../predictor/cachegrind.ts';
+import { estimate, L1_CACHE } from '../../../../predictor/cachegrind.ts';
 import { missesOfSize, type ProcessCounts, simulatedMisses } from '../../../../predictor/onepass/counts.ts';
 import { executeOnce } from '../../../../predictor/onepass/execute.ts';
 import { findOnePass, type OnePassTool } from '../../../../predictor/onepass/tool.ts';
@@ -55,9 +55,11 @@ describe('one pass of valgrind', { skip: missingTools() }, () => {
     const args = ['--tool=cachegrind', ...caches, `--cachegrind-out-file=${file}`, ...words];
     await run('valgrind', args, { env: environment });
     const { stdout } = await run('cat', [file], { maxBuffer: 64 * KIB ** 2 });
-    const summary = parseSummary({ head: stdout.slice(0, KIB), tail: stdout.slice(-KIB) });
-    assert.ok(summary);
-    return estimate([summary]).seconds;
+    // The columns are the references, the L1 misses and the LLC misses of instructions, reads and writes.
+    const totals = /^summary: (.*)$/m.exec(stdout)?.[1]?.split(' ').map(Number) ?? assert.fail('no summary');
+    const sumOf = (first: number) =>
+      totals.reduce((sum, count, at) => sum + (at % 3 === first ? count : 0), 0);
+    return estimate([{ iRefs: totals[0] ?? 0, l1Misses: sumOf(1), llMisses: sumOf(2) }]).seconds;
   }
 
   test('the one-pass tool matches a separate cachegrind run for every number of cache ways', async () => {

@@ -18,9 +18,10 @@ import { UNLIMITED } from '../../../../../node/worker/isolation/types.ts';
 import { CLAIMS_DIRECTORY } from '../../../../../node/worker/isolation/uid-claims.ts';
 import { tagOf } from '../../../../../node/worker/isolation/work-directory.ts';
 import type { Instrument } from '../../../../../node/worker/process/instrument.ts';
-import { CachegrindProfiler } from '../../../../../node/worker/profilers/cachegrind.ts';
+import { cachegrindProfiler } from '../../../../../node/worker/profilers/one-pass.ts';
 import { fail } from '../../../../../protocols/schema/outcome.ts';
 import { dispatchOf } from '../../../../support/builders/entities.ts';
+import { missingTools } from '../../../../support/c-programs.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { launcherFor } from '../../../../support/launcher.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
@@ -138,15 +139,18 @@ while not os.path.exists('/tmp/${name}/runs'): time.sleep(0.001)`;
     assert.equal(ipc.includes(` ${range.first} `), false, ipc);
   });
 
-  test("a profiler's files are removed after a run with a per-run user, even if the program moved them", async () => {
-    const profiler = new CachegrindProfiler({ searchPath: '' });
+  test("a profiler's files are removed after a run with a per-run user, even if the program moved them", {
+    skip: missingTools(),
+  }, async (t) => {
+    const profiler = cachegrindProfiler(process.env.PATH ?? '', directoryWith(t));
+    await profiler.available();
     const measure = { profiler: 'cachegrind', ways: 1, wayBytes: 65_536 } as const;
     const own = profiler.instrument(measure);
     const seen: string[] = [];
     const instrument: Instrument = {
       wrap: async (command, directory, owner) => {
         await own.wrap(command, directory, owner);
-        const { uid, mode } = await lstat(join(directory, '.fsched-cachegrind'));
+        const { uid, mode } = await lstat(join(directory, '.fsched-onepass'));
         seen.push(`${uid} ${(mode & 0o777).toString(8)}`);
         return command;
       },
@@ -157,7 +161,7 @@ while not os.path.exists('/tmp/${name}/runs'): time.sleep(0.001)`;
     await using worker = await bench(range, { instrument });
     const place = `/tmp/fsched-moved-${range.first}`;
     try {
-      const report = await worker.run(`mv ../.fsched-cachegrind ${place} && ls -d ${place}`, {
+      const report = await worker.run(`mv ../.fsched-onepass ${place} && ls -d ${place}`, {
         ...shell,
         measure,
       });

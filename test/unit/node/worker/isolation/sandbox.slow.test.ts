@@ -5,7 +5,8 @@ import { existsSync } from 'node:fs';
 import { describe, test } from 'node:test';
 import { REFUSED_CALLS } from '../../../../../node/worker/isolation/seccomp/calls.ts';
 import { UNLIMITED } from '../../../../../node/worker/isolation/types.ts';
-import { CachegrindProfiler } from '../../../../../node/worker/profilers/cachegrind.ts';
+import { cachegrindProfiler } from '../../../../../node/worker/profilers/one-pass.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 import { LaunchBench, type LaunchBenchOptions } from '../launch-bench.ts';
 import { NO_SANDBOX, sandboxUsers } from './machine.ts';
 
@@ -142,8 +143,8 @@ print(value.value, subprocess.run(['echo', 'child'], capture_output=True, text=T
     const valgrind = spawnSync('valgrind', ['--version']).status === 0;
     test('the sandbox lets a program be measured by cachegrind', {
       skip: !valgrind && 'there is no valgrind',
-    }, async () => {
-      const profiler = new CachegrindProfiler({ searchPath: process.env.PATH ?? '' });
+    }, async (t) => {
+      const profiler = cachegrindProfiler(process.env.PATH ?? '', directoryWith(t));
       await profiler.available();
       const measure = { profiler: 'cachegrind', ways: 4, wayBytes: 65_536 } as const;
       await using worker = await bench({ instrument: profiler.instrument(measure) });
