@@ -6,7 +6,7 @@ import { builtinModules } from 'node:module';
 import picomatch from 'picomatch';
 import { importsOf, namesImportedBy } from './import-graph.ts';
 
-const ELSEWHERE = ['node/api/ui/**', 'predictor/research/**'];
+const ELSEWHERE = ['node/api/ui/**'];
 const isOfDaemon = picomatch('{node,protocols,predictor}/**', { ignore: ELSEWHERE });
 
 /** A file in the first group must ask `judgeBy` of node/base/net/permit.ts, with a permit for the right tenant. */

@@ -66,11 +66,6 @@ const MESH_PROTOCOLS = 'protocols/!(schema|input)/**';
 /** Rules that are stricter than the order. */
 export const RESTRICTIONS: readonly Restriction[] = [
   {
-    in: ['**', '!predictor/research/**'],
-    forbid: ['predictor/research/**'],
-    because: 'research is not part of the product',
-  },
-  {
     in: ['cli/**', 'node/api/ui/**'],
     forbid: ['node/api/rest/schemas/**'],
     because: 'clients take API types from client/',

@@ -76,18 +76,18 @@ export const TASKS = {
   },
   research: {
     names: {
-      accuracy: ['predictor/research/eval/accuracy-main.ts', 'cross-validation of the model'],
-      eval: ['predictor/research/eval/main.ts', 'the model on given curves'],
+      accuracy: ['test/bench/research/eval/accuracy-main.ts', 'cross-validation of the model'],
+      eval: ['test/bench/research/eval/main.ts', 'the model on given curves'],
       hardware: [
-        'predictor/research/eval/hardware-main.ts',
+        'test/bench/research/eval/hardware-main.ts',
         'the model on curves from real cache allocation',
       ],
-      'trade-off': ['predictor/research/eval/trade-off-main.ts', 'the plot of ways against slowdown'],
-      train: ['predictor/research/train-main.ts', 'training of the bundled weights'],
-      observed: ['predictor/research/observed/main.ts', 'accuracy and training of the model of footprints'],
-      footprints: ['predictor/research/observed/sample-main.ts', "sampling of the data set's footprints"],
-      dataset: ['predictor/research/dataset/main.ts', "measurement of the data set's functions"],
-      programs: ['predictor/research/programs/main.ts', 'measurement of its real programs'],
+      'trade-off': ['test/bench/research/eval/trade-off-main.ts', 'the plot of ways against slowdown'],
+      train: ['test/bench/research/train-main.ts', 'training of the bundled weights'],
+      observed: ['test/bench/research/observed/main.ts', 'accuracy and training of the model of footprints'],
+      footprints: ['test/bench/research/observed/sample-main.ts', "sampling of the data set's footprints"],
+      dataset: ['test/bench/research/dataset/main.ts', "measurement of the data set's functions"],
+      programs: ['test/bench/research/programs/main.ts', 'measurement of its real programs'],
     },
   },
 };

@@ -32,12 +32,7 @@ await using cluster = await TestCluster.of(1, [
 ]);
 const node = await cluster.master();
 const binary = join(node.dataDir, '..', 'chase');
-execFileSync('cc', [
-  '-O2',
-  '-o',
-  binary,
-  join(import.meta.dirname, '../../predictor/research/functions/pointer_chase.c'),
-]);
+execFileSync('cc', ['-O2', '-o', binary, join(import.meta.dirname, './research/functions/pointer_chase.c')]);
 const call = async (name: string) => ({
   ...size,
   command: 'env',

@@ -21,4 +21,4 @@ if (hasCalls || hasNodes || process.argv.includes('--arrivals')) {
     console.error(error.message);
     process.exitCode = 1;
   });
-} else await import('../../predictor/research/sharing/main.ts');
+} else await import('./research/sharing/main.ts');

@@ -2,9 +2,9 @@
 
 import type { ModelHost } from '../../predictor/model-host.ts';
 import { FootprintModel } from '../../predictor/observed/footprint-model.ts';
-import { CurveFitPredictor } from '../../predictor/research/eval/baselines/curve-fit.ts';
 import type { PredictorInfo, TrainingResult } from '../../predictor/types.ts';
 import type { Outcome } from '../../protocols/schema/outcome.ts';
+import { CurveFitPredictor } from '../bench/research/eval/baselines/curve-fit.ts';
 
 const footprints = await FootprintModel.open();
 const NO_WEIGHTS = { ok: false, error: 'the curve fit has no weights' } as const;

@@ -43,8 +43,6 @@ test('an import may point down, but not up or against a restriction', () => {
     ['node/llc/classes/a.ts', 'node/llc/masks.ts', true],
     ['protocols/wire/a.ts', 'node/base/lib/b.ts', false],
     ['cli/a.ts', 'test/support/b.ts', false],
-    ['cli/a.ts', 'predictor/research/eval/b.ts', false],
-    ['predictor/research/a.ts', 'predictor/research/b.ts', true],
     ['predictor/a.ts', 'protocols/wire/b.ts', false],
     ['node/worker/a.ts', 'node/cluster/state/b.ts', false],
     ['node/cluster/consensus/a.ts', 'node:fs', false],

@@ -97,7 +97,7 @@ test("each module that imports a library of an area's sources is in an area", ()
   const forAnyPurpose = ['@libp2p/peer-id', '@multiformats/multiaddr', 'dotenv', 'esbuild', 'p-limit'];
   const isNamed = picomatch(Object.values(AREAS).flatMap(({ sources }) => sources));
   const imports = [...modules]
-    .filter(([file]) => isProduct(file) && !file.startsWith('predictor/research/'))
+    .filter(([file]) => isProduct(file))
     .flatMap(([file, text]) => importsOf(file, text).map((each) => ({ file, ...each })))
     .filter(({ target, isTypeOnly }) => !isTypeOnly && !/^node:|\.(tsx?|mjs|json)$/.test(target));
   for (const [library, users] of Map.groupBy(imports, ({ target }) => target)) {

@@ -2,7 +2,6 @@
 import { formatMask, fullMask, intersect, lowestRun, popCount, unite, without } from '../masks.ts';
 import type { ControlGroup } from './groups.ts';
 import type { CompleteMachine, EmulatedDomain } from './machine.ts';
-import { KERNEL_BEHAVIOURS } from './versions.ts';
 
 export interface Schema {
   readonly name: string;
@@ -97,7 +96,7 @@ export class Controls {
       if (group.mode === 'shareable') shareable = unite(shareable, mask);
     }
     const all = unite(shareable, without(fullMask(this.#machine.ways), used));
-    const isCut = KERNEL_BEHAVIOURS[this.#machine.kernel].cutsNewMasks || !this.#machine.sparseMasks;
+    const isCut = this.#machine.kernel.cutsNewMasks || !this.#machine.sparseMasks;
     return isCut ? lowestRun(all) : all;
   }
 
@@ -123,7 +122,7 @@ export class Controls {
   formatSchemata(closid: number): string {
     // Values are padded to the width of the widest resource's values.
     const widest = Math.max(Math.ceil(this.#machine.ways / 4), this.#machine.mba === null ? 0 : 3);
-    const width = KERNEL_BEHAVIOURS[this.#machine.kernel].padsValues ? widest : 0;
+    const width = this.#machine.kernel.padsValues ? widest : 0;
     return this.#formatLines((schema, domain) => {
       const value = this.get(schema, domain, closid);
       if (schema.kind === 'bandwidth') return String(value).padStart(width);

@@ -1,7 +1,6 @@
 /**
- * Emulates the kernel's resctrl without the hardware, and enforces nothing. The emulator responds as Linux 6.1, 6.12
- * or 7.3 does, including errnos, `last_cmd_status` and the padding in schemata. Tests check this against transcripts
- * recorded from those kernels.
+ * Emulates the kernel's resctrl without the hardware, and enforces nothing. The emulator responds as Linux does,
+ * including errnos, `last_cmd_status` and the padding in schemata. Tests check this against transcripts of real kernels.
  */
 
 import { Mutex } from '../../base/lib/mutex.ts';

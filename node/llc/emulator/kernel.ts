@@ -19,7 +19,6 @@ import {
 import type { CompleteMachine, EmulatedDomain } from './machine.ts';
 import type { CounterName, CounterSource, ProcessTable } from './processes.ts';
 import { TaskAssignments } from './tasks.ts';
-import { KERNEL_BEHAVIOURS } from './versions.ts';
 
 /** The size of the kernel's CLOSID bitmap. */
 const MAX_CLOSIDS = 32;
@@ -89,14 +88,14 @@ export class MountedKernel {
 
   /** Newer kernels clear the status before every operation on a group. */
   clearStatus(): void {
-    if (KERNEL_BEHAVIOURS[this.parts.machine.kernel].clearsStatus) this.parts.status.clear();
+    if (this.parts.machine.kernel.clearsStatus) this.parts.status.clear();
   }
 
   makeControlGroup(name: string): Errno | null {
     this.clearStatus();
     // Older kernels allocate the RMID before the CLOSID, so a failed mkdir still makes an RMID temporarily unusable
     // (limbo).
-    const early = KERNEL_BEHAVIOURS[this.parts.machine.kernel].takesRmidFirst ? this.#takeRmid() : null;
+    const early = this.parts.machine.kernel.takesRmidFirst ? this.#takeRmid() : null;
     if (typeof early === 'string') return early;
     const closid = this.#closids.take();
     if (closid === null) {
@@ -141,7 +140,7 @@ export class MountedKernel {
 
   /** Renames a monitor group, or moves it with its threads to another control group. Call `tasks.settle()` first. */
   renameMonitorGroup(from: readonly string[], to: readonly string[]): Errno | null {
-    if (!KERNEL_BEHAVIOURS[this.parts.machine.kernel].renamesMonitors) return 'EPERM';
+    if (!this.parts.machine.kernel.renamesMonitors) return 'EPERM';
     this.parts.status.clear();
     const refuse = (why: string): Errno => {
       this.parts.status.add(why);

@@ -1,7 +1,38 @@
 /** Describes the machine to emulate. */
 import { fullMask } from '../masks.ts';
 import type { Topology } from '../types.ts';
-import type { KernelVersion } from './versions.ts';
+
+/** The details in which kernel versions differ. */
+export interface KernelBehaviour {
+  /** Whether `info/L3/sparse_masks` exists. */
+  readonly reportsSparseMasks: boolean;
+  /** Whether a write to `tasks` accepts a comma-separated list of ids, which may be empty. */
+  readonly acceptsTaskLists: boolean;
+  readonly renamesMonitors: boolean;
+  /** Whether values in `schemata` are padded to equal width. */
+  readonly padsValues: boolean;
+  /** Whether a new group's mask is contiguous even if sparse masks are allowed. */
+  readonly cutsNewMasks: boolean;
+  /** Whether every group operation first clears `last_cmd_status`, and that file reports a missing newline. */
+  readonly clearsStatus: boolean;
+  readonly takesRmidFirst: boolean;
+  /** Whether `info/L3_MON/mbm_assign_mode` exists. */
+  readonly assignsCounters: boolean;
+  /** The errno of mkdir(2) in `info`. */
+  readonly mkdirInInfo: 'EPERM' | 'ENODEV';
+}
+
+export const LINUX_6_1: KernelBehaviour = {
+  reportsSparseMasks: false,
+  acceptsTaskLists: false,
+  renamesMonitors: false,
+  padsValues: true,
+  cutsNewMasks: true,
+  clearsStatus: false,
+  takesRmidFirst: true,
+  assignsCounters: false,
+  mkdirInInfo: 'EPERM',
+};
 
 export interface EmulatedDomain {
   /** The kernel's domain id. Ids may have gaps and need not start at 0. */
@@ -11,8 +42,8 @@ export interface EmulatedDomain {
 }
 
 export interface EmulatedMachine {
-  /** The kernel version to emulate. @default 6.1 */
-  readonly kernel?: KernelVersion;
+  /** @default LINUX_6_1 */
+  readonly kernel?: KernelBehaviour;
   /** AMD allows sparse and empty masks, and has no minimum length. @default intel */
   readonly vendor?: 'intel' | 'amd';
   readonly domains: readonly EmulatedDomain[];
@@ -71,7 +102,7 @@ export function completeMachine(machine: EmulatedMachine): CompleteMachine {
     shareableBits: 0,
     minCbmBits: amd ? 0 : 1,
     sparseMasks: amd,
-    kernel: '6.1',
+    kernel: LINUX_6_1,
     cdpCapable: true,
     mba: null,
     possibleCpus: highestCpu + 1,

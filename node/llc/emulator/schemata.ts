@@ -5,7 +5,6 @@ import type { Schema } from './controls.ts';
 import type { ControlGroup } from './groups.ts';
 import type { MountedKernel } from './kernel.ts';
 import { parseUnsigned } from './numbers.ts';
-import { KERNEL_BEHAVIOURS } from './versions.ts';
 
 /** Validated values that are not yet applied. The map's key is used to detect a second value for the same domain. */
 type Staged = Map<string, { readonly schema: Schema; readonly domain: number; readonly value: number }>;
@@ -28,8 +27,7 @@ export function writeSchemata(kernel: MountedKernel, group: ControlGroup, text: 
 /** Rejects input without a final newline. Older kernels leave the previous status unchanged. */
 export function refuseUnended(kernel: MountedKernel, file: string): Errno {
   kernel.clearStatus();
-  if (KERNEL_BEHAVIOURS[kernel.parts.machine.kernel].clearsStatus)
-    kernel.parts.status.add(`${file}: Invalid input`);
+  if (kernel.parts.machine.kernel.clearsStatus) kernel.parts.status.add(`${file}: Invalid input`);
   return 'EINVAL';
 }
 

@@ -3,12 +3,11 @@ import type { Errno } from '../resctrl/port.ts';
 import { controlOf, type Group } from './groups.ts';
 import type { MountedKernel } from './kernel.ts';
 import { parseInteger } from './numbers.ts';
-import { KERNEL_BEHAVIOURS } from './versions.ts';
 
 export async function writeTasks(kernel: MountedKernel, group: Group, text: string): Promise<Errno | null> {
   await kernel.tasks.settle();
   const { status, machine } = kernel.parts;
-  if (!KERNEL_BEHAVIOURS[machine.kernel].acceptsTaskLists) {
+  if (!machine.kernel.acceptsTaskLists) {
     const asked = parseInteger(text.trim());
     // An invalid thread id is rejected before the status is cleared, so the previous status remains.
     if (asked === null || asked < 0) return 'EINVAL';

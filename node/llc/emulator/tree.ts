@@ -16,7 +16,6 @@ import { parseUnsigned } from './numbers.ts';
 import { COUNTERS } from './processes.ts';
 import { refuseUnended, writeSchemata } from './schemata.ts';
 import { writeTasks } from './tasks-file.ts';
-import { KERNEL_BEHAVIOURS } from './versions.ts';
 
 export interface FileNode {
   read(): string | Promise<string>;
@@ -173,7 +172,7 @@ function infoDirectory(kernel: MountedKernel): Directory {
     entries.set(schema.name, () => ({ entries: () => files }));
   }
   if (kernel.monitors) entries.set('L3_MON', () => ({ entries: () => monitoringFiles(kernel) }));
-  return { entries: () => entries, make: () => KERNEL_BEHAVIOURS[kernel.parts.machine.kernel].mkdirInInfo };
+  return { entries: () => entries, make: () => kernel.parts.machine.kernel.mkdirInInfo };
 }
 
 function cacheFiles(kernel: MountedKernel, schema: Schema): Entries {
@@ -186,7 +185,7 @@ function cacheFiles(kernel: MountedKernel, schema: Schema): Entries {
     ['shareable_bits', text(() => `${formatMask(machine.shareableBits)}\n`)],
   ]);
   const sparse = text(() => `${Number(machine.sparseMasks)}\n`);
-  return KERNEL_BEHAVIOURS[machine.kernel].reportsSparseMasks ? files.set('sparse_masks', sparse) : files;
+  return machine.kernel.reportsSparseMasks ? files.set('sparse_masks', sparse) : files;
 }
 
 function bandwidthFiles(kernel: MountedKernel, schema: Schema): Entries {
@@ -215,7 +214,7 @@ function monitoringFiles(kernel: MountedKernel): Entries {
     ['mon_features', text(() => COUNTERS.map((counter) => `${counter}\n`).join(''))],
     ['num_rmids', text(() => `${kernel.parts.machine.rmids}\n`)],
   ]);
-  const { assignsCounters } = KERNEL_BEHAVIOURS[kernel.parts.machine.kernel];
+  const { assignsCounters } = kernel.parts.machine.kernel;
   return assignsCounters
     ? files.set(
         'mbm_assign_mode',

@@ -1,5 +1,5 @@
 /** The policies that fsched is compared with. All start runs in arrival order, and may use every cache way. */
-import { clusterings, divideAmong } from '../../../predictor/research/sharing/policies/kpart.ts';
+import { clusterings, divideAmong } from '../research/sharing/policies/kpart.ts';
 import { slowdownsIn } from './contention.ts';
 import { CLOSIDS, type Job, type Server } from './scenarios.ts';
 import type { Partition, Policy, PolicyFactory } from './simulate.ts';

@@ -26,7 +26,6 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
-import type { EventClock } from '../../model/simulation/at-scale/event-clock.ts';
 import { type Prng, prng } from '../../model/simulation/prng.ts';
 import {
   memberOf,
@@ -40,6 +39,7 @@ import { handlerTask } from '../../support/builders/handler-task.ts';
 import { emptySecretService } from '../../support/empty-secret-service.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
+import type { VirtualClock } from '../../support/virtual-clock.ts';
 import { TASK } from '../../unit/node/cluster/state/fixtures.ts';
 import type { CalledFunction } from './call-scenarios.ts';
 import { drawSamples } from './observations.ts';
@@ -70,7 +70,7 @@ export interface Variant {
 export async function startCluster(
   { isEnforced, knowledge = 'observed', nodes, ...options }: Variant,
   server: Server,
-  clock: EventClock,
+  clock: VirtualClock,
   jobs: readonly Job[],
   functions: readonly CalledFunction[] = [],
 ) {

@@ -1,6 +1,6 @@
 /** The options and the table layout that the simulations of whole servers share. */
 import { parseArgs } from 'node:util';
-import { wholeNumber } from '../../../predictor/research/eval/options.ts';
+import { wholeNumber } from '../research/eval/options.ts';
 import { hardwarePrograms, heldOutPrograms, shippedPrograms } from './programs.ts';
 
 interface Named {

@@ -5,10 +5,10 @@
 import { LINE_BYTES } from '../../../predictor/cachegrind.ts';
 import { bytesOf, MIN_SAMPLES } from '../../../predictor/observed/summary.ts';
 import { expectedMisses } from '../../../predictor/onepass/counts.ts';
-import { type ObservedExecution, readObserved } from '../../../predictor/research/observed/cases.ts';
 import type { FootprintSample } from '../../../protocols/schema/observation.ts';
 import { sumOf } from '../../../protocols/schema/statistics.ts';
 import type { Prng } from '../../model/simulation/prng.ts';
+import { type ObservedExecution, readObserved } from '../research/observed/cases.ts';
 import { cyclesOf, LINE_RATE, type Program } from './programs.ts';
 
 /** A busy function has about this many samples after a minute. A rare one, or one of many, has fewer. */

@@ -2,10 +2,10 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expectedMisses } from '../../../predictor/onepass/counts.ts';
-import { parseHardware } from '../../../predictor/research/eval/hardware.ts';
-import { loadCounts } from '../../../predictor/research/eval/load.ts';
-import { type ObservedExecution, readObserved } from '../../../predictor/research/observed/cases.ts';
 import type { FootprintSample } from '../../../protocols/schema/observation.ts';
+import { parseHardware } from '../research/eval/hardware.ts';
+import { loadCounts } from '../research/eval/load.ts';
+import { type ObservedExecution, readObserved } from '../research/observed/cases.ts';
 
 export interface Program {
   readonly name: string;

@@ -4,8 +4,8 @@
  * domain.
  */
 import { SIBLING_SLOWDOWN } from '../../../node/worker/isolation/priority/own-cores.ts';
-import { EventClock } from '../../model/simulation/at-scale/event-clock.ts';
 import { settled } from '../../support/fake-clock.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 import type { Call, CalledFunction, Traffic } from './call-scenarios.ts';
 import { occupancyAcross } from './contention.ts';
 import { MemoryCosts } from './memory-costs.ts';
@@ -55,7 +55,11 @@ export interface CallPolicy extends Pick<Policy, 'submit' | 'finish'> {
   counts?(): PolicyCounts;
 }
 
-export type CallPolicyFactory = (server: Server, clock: EventClock, traffic: Traffic) => Promise<CallPolicy>;
+export type CallPolicyFactory = (
+  server: Server,
+  clock: VirtualClock,
+  traffic: Traffic,
+) => Promise<CallPolicy>;
 
 export interface FinishedCall {
   readonly call: Call;
@@ -112,7 +116,7 @@ export async function simulateCalls(
   create: CallPolicyFactory,
 ): Promise<CallTrial> {
   const { durationMs } = traffic;
-  const clock = new EventClock(1_700_000_000_000);
+  const clock = new VirtualClock({ epochMs: 1_700_000_000_000, roundsUp: true });
   const policy = await create(server, clock, traffic);
   const costs = new MemoryCosts(server);
   const siblings = Array.from(

@@ -2,8 +2,9 @@
  * Simulates arriving runs under one policy in virtual time. A run's speed changes whenever its cache ways change, or
  * the set of runs that share them.
  */
-import { EventClock } from '../../model/simulation/at-scale/event-clock.ts';
+
 import { settled } from '../../support/fake-clock.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 import { slowdownsIn } from './contention.ts';
 import type { Job, Server } from './scenarios.ts';
 
@@ -25,7 +26,7 @@ export interface Policy {
 
 export type PolicyFactory = (
   server: Server,
-  clock: EventClock,
+  clock: VirtualClock,
   jobs: readonly Job[],
 ) => Policy | Promise<Policy>;
 
@@ -46,7 +47,7 @@ export async function simulate(
   jobs: readonly Job[],
   create: PolicyFactory,
 ): Promise<Finished[]> {
-  const clock = new EventClock(1_700_000_000_000);
+  const clock = new VirtualClock({ epochMs: 1_700_000_000_000, roundsUp: true });
   const policy = await create(server, clock, jobs);
   const coming = jobs.toReversed();
   const running = new Map<Job, { readonly startMs: number; leftMs: number }>();

@@ -28,7 +28,7 @@ class ChargedClock extends FakeClock {
   /** The real time of the last reading. */
   readAtMs = 0;
 
-  advanceTo(atMs: number): void {
+  override advanceTo(atMs: number): void {
     this.advance(atMs - super.monotonicMs());
   }
 

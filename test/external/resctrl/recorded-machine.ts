@@ -1,7 +1,8 @@
 /** Reconstructs the machine that a transcript was recorded on. */
+
 import assert from 'node:assert/strict';
 import type { EmulatedMachine } from '../../../node/llc/emulator/machine.ts';
-import { KERNEL_BEHAVIOURS, type KernelVersion } from '../../../node/llc/emulator/versions.ts';
+import { KERNEL_BEHAVIOURS, type KernelVersion } from '../../support/resctrl/kernel-versions.ts';
 import type { TranscriptStep } from './transcript.ts';
 
 export function machineOf(steps: readonly TranscriptStep[]): EmulatedMachine {
@@ -23,7 +24,7 @@ export function machineOf(steps: readonly TranscriptStep[]): EmulatedMachine {
   };
   assert.ok(Object.hasOwn(KERNEL_BEHAVIOURS, header.kernel), `the emulator supports Linux ${header.kernel}`);
   return {
-    kernel: header.kernel as KernelVersion,
+    kernel: KERNEL_BEHAVIOURS[header.kernel as KernelVersion],
     ...(info('sparse_masks') !== '' && { sparseMasks: info('sparse_masks') === '1' }),
     mba: mba.closids > 0 ? mba : null,
     vendor: header.vendor,

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { loadCurves } from '../../../predictor/research/eval/load.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
+import { loadCurves } from '../../bench/research/eval/load.ts';
 import { type DayOptions, FLOODER, simulateDay } from './at-scale/day.ts';
 
 const curves = await loadCurves(join(import.meta.dirname, '../../../predictor/data/curves.csv'));

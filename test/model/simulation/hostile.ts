@@ -16,10 +16,10 @@
 import { quorum } from '../../../node/cluster/consensus/configuration.ts';
 import type { Message, MessageBody } from '../../../node/cluster/consensus/messages.ts';
 import type { Configuration, Entry, NodeId } from '../../../node/cluster/consensus/types.ts';
+import type { VirtualClock } from '../../support/virtual-clock.ts';
 import { sameEntry } from './checker.ts';
 import type { Prng } from './prng.ts';
 import { EPOCH_MS, type Scenario } from './scenario.ts';
-import type { Scheduler } from './scheduler.ts';
 import type { SimNode } from './sim-node.ts';
 
 export const HOSTILITIES = [
@@ -62,7 +62,7 @@ export const survivesHostile = ({ voters, learners }: Configuration): boolean =>
   !voters.includes(HOSTILE) || voters.length - 1 >= quorum({ voters, learners });
 
 export interface HostileWorld {
-  readonly scheduler: Scheduler;
+  readonly clock: VirtualClock;
   readonly random: Prng;
   readonly self: SimNode;
   readonly honest: readonly SimNode[];
@@ -93,13 +93,13 @@ export class Hostile {
 
   begin(): void {
     if (this.#hostility === 'silent') return;
-    const { random, scheduler } = this.#world;
+    const { random, clock } = this.#world;
     const strike = (): void => {
       if (this.#over) return;
       this.#strike();
-      scheduler.after(random.next() * 2 * this.#everyMs, strike);
+      clock.after(random.next() * 2 * this.#everyMs, strike);
     };
-    scheduler.after(random.next() * 300, strike);
+    clock.after(random.next() * 300, strike);
   }
 
   end(): void {

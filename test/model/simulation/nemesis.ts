@@ -1,15 +1,15 @@
 /** Injects random faults, and can repair all of them. */
 import { applyChange } from '../../../node/cluster/consensus/configuration.ts';
 import type { Configuration, ConfigurationChange } from '../../../node/cluster/consensus/types.ts';
+import type { VirtualClock } from '../../support/virtual-clock.ts';
 import type { Client } from './client.ts';
 import type { Network } from './network.ts';
 import type { Prng } from './prng.ts';
 import { type Scenario, TICK_MS } from './scenario.ts';
-import type { Scheduler } from './scheduler.ts';
 import type { SimNode } from './sim-node.ts';
 
 export interface NemesisWorld {
-  readonly scheduler: Scheduler;
+  readonly clock: VirtualClock;
   readonly random: Prng;
   readonly scenario: Scenario;
   readonly network: Pick<Network<unknown>, 'cut' | 'heal'>;
@@ -43,19 +43,19 @@ export class Nemesis {
   }
 
   begin(): void {
-    const { scheduler, random, scenario } = this.#world;
+    const { clock, random, scenario } = this.#world;
     const strike = (): void => {
       if (this.#over) return;
       this.#injectFault();
-      scheduler.after(random.next() * 2 * scenario.nemesisMs, strike);
+      clock.after(random.next() * 2 * scenario.nemesisMs, strike);
     };
-    scheduler.after(random.next() * 300, strike);
+    clock.after(random.next() * 300, strike);
     if (this.#world.transfers !== null) this.#transferForEver(this.#world.transfers);
   }
 
   /** Transfers leadership to random nodes, including those that are down, far behind or not voters. */
   #transferForEver(random: Prng): void {
-    const { scheduler, nodes, scenario, log } = this.#world;
+    const { clock, nodes, scenario, log } = this.#world;
     const transfer = (): void => {
       if (this.#over) return;
       const to = random.pick(nodes).id;
@@ -66,10 +66,10 @@ export class Nemesis {
         for (const other of nodes) {
           if (random.chance(0.5)) continue;
           const lost = () => other.step({ type: 'peer-unreachable', peer: node.id });
-          scheduler.after(random.next() * 20, lost);
+          clock.after(random.next() * 20, lost);
         }
       }
-      scheduler.after(random.next() * 2 * scenario.nemesisMs, transfer);
+      clock.after(random.next() * 2 * scenario.nemesisMs, transfer);
     };
     transfer();
   }
@@ -83,12 +83,12 @@ export class Nemesis {
 
   /** Called when a node starts a disk write. Occasionally cuts the node's power in the middle of that write. */
   writing(node: SimNode, votes: boolean, ms: number): void {
-    const { scheduler, random, scenario } = this.#world;
+    const { clock, random, scenario } = this.#world;
     if (this.#over || !random.chance(scenario.powerCutChance * (votes ? 10 : 1))) return;
-    scheduler.after(random.next() * ms, () => {
+    clock.after(random.next() * ms, () => {
       if (this.#over || !node.alive) return;
       this.#crash(node);
-      scheduler.after(random.next() * 10, () => this.#restart(node));
+      clock.after(random.next() * 10, () => this.#restart(node));
     });
   }
 
@@ -114,16 +114,16 @@ export class Nemesis {
 
   #crash(node: SimNode): void {
     if (!node.alive) return;
-    const { scheduler, random, scenario, nodes, client, log } = this.#world;
+    const { clock, random, scenario, nodes, client, log } = this.#world;
     log(`crash ${node.id}`);
     node.crash();
     client.crashed(node);
     this.#damage(node);
     for (const other of nodes) {
       if (!random.chance(scenario.hintChance)) continue;
-      scheduler.after(random.next() * 5, () => other.step({ type: 'peer-unreachable', peer: node.id }));
+      clock.after(random.next() * 5, () => other.step({ type: 'peer-unreachable', peer: node.id }));
     }
-    if (random.chance(0.6)) scheduler.after(random.next() * 400, () => this.#restart(node));
+    if (random.chance(0.6)) clock.after(random.next() * 400, () => this.#restart(node));
   }
 
   /**

@@ -1,7 +1,7 @@
 /** A network that drops, delays, duplicates and reorders, and whose links can be cut one way or both. */
 import type { NodeId } from '../../../node/cluster/consensus/types.ts';
+import type { VirtualClock } from '../../support/virtual-clock.ts';
 import type { Prng } from './prng.ts';
-import type { Scheduler } from './scheduler.ts';
 
 export interface NetworkFaults {
   readonly dropChance: number;
@@ -22,17 +22,17 @@ export const RELIABLE_NETWORK: NetworkFaults = {
 
 export class Network<Payload> {
   faults: NetworkFaults = RELIABLE_NETWORK;
-  readonly #scheduler: Scheduler;
+  readonly #clock: VirtualClock;
   readonly #random: Prng;
   readonly #deliver: (from: NodeId, to: NodeId, payload: Payload) => void;
   readonly #cut = new Set<string>();
 
   constructor(
-    scheduler: Scheduler,
+    clock: VirtualClock,
     random: Prng,
     deliver: (from: NodeId, to: NodeId, payload: Payload) => void,
   ) {
-    this.#scheduler = scheduler;
+    this.#clock = clock;
     this.#random = random;
     this.#deliver = deliver;
   }
@@ -57,7 +57,7 @@ export class Network<Payload> {
     const { lateChance, delayMs, longDelayMs } = this.faults;
     const longest = this.#random.chance(lateChance) ? longDelayMs : delayMs;
     const delay = 0.5 + this.#random.next() * longest;
-    this.#scheduler.after(delay, () => {
+    this.#clock.after(delay, () => {
       if (!this.#cut.has(`${from}>${to}`)) this.#deliver(from, to, payload);
     });
   }

@@ -9,9 +9,9 @@ import { Replica } from '../../../node/cluster/consensus/replica.ts';
 import type { StatusHead } from '../../../node/cluster/consensus/status-view.ts';
 import type { Checkpoint, Entry, NodeId, Snapshot } from '../../../node/cluster/consensus/types.ts';
 import { MemoryDisk } from '../../support/memory-log-store.ts';
+import type { VirtualClock } from '../../support/virtual-clock.ts';
 import type { Checks } from './checker.ts';
 import type { Prng } from './prng.ts';
-import type { Scheduler } from './scheduler.ts';
 import type { SimMachine } from './sim-machine.ts';
 
 /** The ways in which a disk may violate its contract. They test that the checker detects the consequences. */
@@ -33,7 +33,7 @@ export interface SnapshotPolicy {
 export type NewCore = (...given: ConstructorParameters<typeof RaftCore>) => RaftCore;
 
 export interface SimNodeWorld {
-  readonly scheduler: Scheduler;
+  readonly clock: VirtualClock;
   readonly random: Prng;
   readonly diskBug: DiskBug;
   /** Whether every message is encoded and decoded. */
@@ -121,9 +121,9 @@ export class SimNode {
     const tick = (): void => {
       if (this.#incarnation !== incarnation || !this.alive) return;
       this.step({ type: 'tick' });
-      this.#world.scheduler.after(tickMs, tick);
+      this.#world.clock.after(tickMs, tick);
     };
-    this.#world.scheduler.after(this.#world.random.next() * tickMs, tick);
+    this.#world.clock.after(this.#world.random.next() * tickMs, tick);
   }
 
   /** Cuts the power. The write in flight may or may not reach the disk, and all other state in memory is lost. */
@@ -152,7 +152,7 @@ export class SimNode {
 
   /** As in production, the snapshot is written while the log grows, and is adopted once its entries are durable. */
   #takeSnapshot(): void {
-    const { snapshots, scheduler, random } = this.#world;
+    const { snapshots, clock, random } = this.#world;
     const since = this.applied - (this.disk.image?.at.index ?? 0);
     if (snapshots.every === 0 || this.#isSnapshotting || since < snapshots.every) return;
     this.#isSnapshotting = true;
@@ -162,7 +162,7 @@ export class SimNode {
     const finish = (): void => {
       if (this.#incarnation !== incarnation || !this.alive) return;
       if (this.core.durableIndex < at.index) {
-        scheduler.after(5, finish);
+        clock.after(5, finish);
         return;
       }
       const base = this.core.checkpointAt(
@@ -173,15 +173,15 @@ export class SimNode {
       this.#isSnapshotting = false;
       this.step({ type: 'compacted', index: base.index });
     };
-    scheduler.after(random.next() * 20, finish);
+    clock.after(random.next() * 20, finish);
   }
 
   /** Atomically replaces the log with the leader's snapshot. */
   #installSnapshot({ leader, index }: Behind, incarnation: number): void {
     if (this.#isSnapshotting) return;
     this.#isSnapshotting = true;
-    const { scheduler, random, diskOf, installed } = this.#world;
-    scheduler.after(random.next() * 40, () => {
+    const { clock, random, diskOf, installed } = this.#world;
+    clock.after(random.next() * 40, () => {
       if (this.#incarnation !== incarnation || !this.alive) return;
       this.#isSnapshotting = false;
       const theirs = diskOf(leader);
@@ -202,7 +202,7 @@ export class SimNode {
   #write(persist: Persist): void {
     const incarnation = this.#incarnation;
     this.#inFlight = persist;
-    const { scheduler, random, diskBug } = this.#world;
+    const { clock, random, diskBug } = this.#world;
     const { delayMs, stallChance, stallMs } = this.#world.diskFaults();
     const delay = 0.2 + random.next() * (random.chance(stallChance) ? stallMs : delayMs);
     this.#world.writing(this, persist, delay);
@@ -215,18 +215,18 @@ export class SimNode {
     };
     if (diskBug === 'says synced before it is') {
       // The write becomes durable 20 ms later, in order. A crash before then loses acknowledged data.
-      scheduler.after(20, () => {
+      clock.after(20, () => {
         if (this.#incarnation === incarnation && this.alive) this.disk.write(persist);
       });
       this.#inFlight = null;
-      scheduler.after(0, () => {
+      clock.after(0, () => {
         if (this.#incarnation !== incarnation || !this.alive) return;
         this.#replica?.written();
         this.#world.stepped(this);
       });
       return;
     }
-    scheduler.after(delay, done);
+    clock.after(delay, done);
   }
 
   #send(to: NodeId, message: Message): void {

@@ -19,6 +19,7 @@ import { isPlausibleTerm } from '../../../node/cluster/consensus/terms.ts';
 import { chooseSuccessor } from '../../../node/cluster/consensus/transfer.ts';
 import type { ConsensusStatus, Entry } from '../../../node/cluster/consensus/types.ts';
 import type { MemoryDisk } from '../../support/memory-log-store.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 import { AppliedPrefixChecker, Checker, type Checks, Violation } from './checker.ts';
 import { Client } from './client.ts';
 import { canHeal, HOSTILE, Hostile, type Hostility, survivesHostile, votes, withHostile } from './hostile.ts';
@@ -36,7 +37,6 @@ import {
   type Scenario,
   TICK_MS,
 } from './scenario.ts';
-import { Scheduler } from './scheduler.ts';
 import { type DiskBug, type NewCore, SimNode, type SnapshotPolicy } from './sim-node.ts';
 import { allocationWorkload, chainWorkload, stateWorkload, type Workload } from './workload.ts';
 
@@ -103,7 +103,7 @@ class Simulation {
   readonly #trace: ((line: string) => void) | null;
   readonly #random;
   readonly #scenario: Scenario;
-  readonly #scheduler = new Scheduler();
+  readonly #clock = new VirtualClock();
   readonly #workload: Workload;
   readonly #client: Client;
   readonly #network: Network<Message>;
@@ -129,7 +129,7 @@ class Simulation {
     const scenario = focused(drawn, seed);
     this.#hostility = hostility;
     this.#scenario = hostility === null ? scenario : withHostile(scenario, hostility);
-    this.#network = new Network(this.#scheduler, this.#random.fork(), (from, to, message) => {
+    this.#network = new Network(this.#clock, this.#random.fork(), (from, to, message) => {
       this.#deliver(from, to, message);
     });
     const useCodec = seed % 8 === 0;
@@ -139,7 +139,7 @@ class Simulation {
     const ids = hostility === null ? this.#scenario.nodes : [...this.#scenario.nodes, HOSTILE];
     this.#nodes = ids.map((id) => {
       return new SimNode(coreOptions(id, this.#scenario), {
-        scheduler: this.#scheduler,
+        clock: this.#clock,
         random: this.#random.fork(),
         diskBug,
         useCodec,
@@ -166,7 +166,7 @@ class Simulation {
 
   #makeHostile(hostility: Hostility): Hostile {
     return new Hostile(hostility, {
-      scheduler: this.#scheduler,
+      clock: this.#clock,
       random: this.#random.fork(),
       self: this.#byId.get(HOSTILE) as SimNode,
       honest: this.#honest,
@@ -182,7 +182,7 @@ class Simulation {
 
   /** Applies the driver's check for implausible terms before it delivers the message. */
   #deliver(from: string, to: string, message: Message): void {
-    if (isPlausibleTerm(message.term, EPOCH_MS + this.#scheduler.now))
+    if (isPlausibleTerm(message.term, EPOCH_MS + this.#clock.monotonicMs()))
       this.#byId.get(to)?.step({ type: 'message', from, message });
   }
 
@@ -203,8 +203,8 @@ class Simulation {
     return {
       seed: this.#seed,
       failure,
-      events: this.#scheduler.events,
-      virtualMs: this.#scheduler.now,
+      events: this.#clock.fired,
+      virtualMs: this.#clock.monotonicMs(),
       committed: this.#checker.committedCount,
       acknowledged: this.#client.acknowledged,
       terms: this.#highestTerm,
@@ -233,13 +233,13 @@ class Simulation {
     if (this.#hostility === 'silent') this.#superviseMembers(this.#scenario.nodes);
     this.#hostile?.begin();
     nemesis.begin();
-    this.#scheduler.runUntil(scenario.faultsForMs);
+    this.#clock.advanceTo(scenario.faultsForMs);
     nemesis.end();
   }
 
   #makeNemesis(): Nemesis {
     return new Nemesis({
-      scheduler: this.#scheduler,
+      clock: this.#clock,
       random: this.#random.fork(),
       scenario: this.#scenario,
       network: this.#network,
@@ -265,7 +265,7 @@ class Simulation {
         if (!node.alive || node.head().configuration.voters.length > 0 || members.length === 0) continue;
         node.step({ type: 'introduce', by: [random.pick(members).id] });
       }
-      this.#scheduler.after(random.next() * 2 * JOIN_MS, join);
+      this.#clock.after(random.next() * 2 * JOIN_MS, join);
     };
     join();
   }
@@ -282,9 +282,9 @@ class Simulation {
         if (this.#hostility === null && isRead(this.#seed))
           this.#readers.ask(node, this.#checker.committedCount);
       }
-      this.#scheduler.after(random.next() * 2 * proposalMs, propose);
+      this.#clock.after(random.next() * 2 * proposalMs, propose);
     };
-    this.#scheduler.after(this.#hostility === 'silent' ? FIRST_PROPOSAL_MS : 0, propose);
+    this.#clock.after(this.#hostility === 'silent' ? FIRST_PROPOSAL_MS : 0, propose);
   }
 
   /** The recovery phase must reach one stable leader, an odd number of voters and the same log on every member. */
@@ -299,12 +299,12 @@ class Simulation {
     this.#trace?.(`${this.#stamp()} peace; members shall be ${members.join(' ')}`);
     if (this.#hostility !== 'silent') this.#superviseMembers(members);
     // Let the stalled writes and delayed messages of the fault phase complete.
-    this.#scheduler.runUntil(this.#scheduler.now + Math.max(this.#scenario.disk.stallMs, 400));
+    this.#clock.advanceTo(this.#clock.monotonicMs() + Math.max(this.#scenario.disk.stallMs, 400));
     if (this.#hostility !== null) this.#acceptWrites();
     const recoveryMs = RECOVERY_MS + CATCH_UP_MS_PER_ENTRY * this.#checker.committedCount;
-    const deadline = this.#scheduler.now + recoveryMs;
+    const deadline = this.#clock.monotonicMs() + recoveryMs;
     let leader: SimNode | null = null;
-    this.#scheduler.runUntil(deadline, () => {
+    this.#clock.advanceTo(deadline, () => {
       leader = this.#settledLeader(members);
       return leader !== null;
     });
@@ -312,11 +312,11 @@ class Simulation {
       throw new Violation('liveness', `no settled leader ${recoveryMs} ms after the last fault`);
     const marker = this.#drained(leader);
     if (marker === null) throw new Violation('liveness', 'the settled leader refuses a proposal');
-    this.#scheduler.runUntil(this.#scheduler.now + CALM_MS / 2);
+    this.#clock.advanceTo(this.#clock.monotonicMs() + CALM_MS / 2);
     // One follower wrongly believes that it lost the leader. The others still get heartbeats, and must refuse to vote.
     const deceived = this.#random.pick(this.#honest);
     deceived.step({ type: 'peer-unreachable', peer: (leader as SimNode).id });
-    this.#scheduler.runUntil(this.#scheduler.now + CALM_MS / 2);
+    this.#clock.advanceTo(this.#clock.monotonicMs() + CALM_MS / 2);
     this.#checkCalm(leader, marker);
     this.#workload.checkDrained(leader);
     if (this.#hostility === null) this.#checkTransfer(leader);
@@ -327,7 +327,7 @@ class Simulation {
   /** Waits for a ready leader. It has committed an entry of its own term, so it can commit any proposal. */
   #acceptWrites(): void {
     const accepts = (): boolean => this.#honest.some((node) => node.alive && node.head().ready);
-    this.#scheduler.runUntil(this.#scheduler.now + WRITES_WITHIN_MS, accepts);
+    this.#clock.advanceTo(this.#clock.monotonicMs() + WRITES_WITHIN_MS, accepts);
     if (!accepts()) throw new Violation('liveness', `no writes ${WRITES_WITHIN_MS} ms after the last fault`);
   }
 
@@ -339,7 +339,7 @@ class Simulation {
     node.retired = true;
     this.#broken = this.#hostility === 'lying voter' && !canHeal(this.#honest);
     // Even a corrupted cluster must keep running without a node crashing.
-    if (this.#broken) this.#scheduler.runUntil(this.#scheduler.now + CALM_MS);
+    if (this.#broken) this.#clock.advanceTo(this.#clock.monotonicMs() + CALM_MS);
     this.#checker.logsMatch();
     return !this.#broken;
   }
@@ -351,7 +351,7 @@ class Simulation {
   #drained(leader: SimNode): number | null {
     let marker = this.#client.propose(leader);
     for (let round = 0; round < DRAIN_ROUNDS && marker !== null; round++) {
-      this.#scheduler.runUntil(this.#scheduler.now + DRAIN_MS);
+      this.#clock.advanceTo(this.#clock.monotonicMs() + DRAIN_MS);
       const commands = this.#workload.drain(leader);
       if (commands.length === 0) return marker;
       marker = this.#client.proposeThese(leader, commands);
@@ -366,7 +366,7 @@ class Simulation {
         const change = this.#plan(node, members);
         if (change !== null) node.step({ type: 'propose-change', change });
       }
-      this.#scheduler.after(2 * TICK_MS, supervise);
+      this.#clock.after(2 * TICK_MS, supervise);
     };
     supervise();
   }
@@ -444,13 +444,13 @@ class Simulation {
     const { term } = leader.head();
     this.#network.cut(leader.id, to);
     leader.step({ type: 'transfer', to });
-    this.#scheduler.runUntil(this.#scheduler.now + (ELECTION_TICKS + 2) * TICK_MS);
+    this.#clock.advanceTo(this.#clock.monotonicMs() + (ELECTION_TICKS + 2) * TICK_MS);
     if (leader.head().term !== term || leader.core.successor !== null)
       throw new Violation('handover', `${leader.id} doesn't go on after ${to} never heard of it`);
     this.#network.heal();
     leader.step({ type: 'transfer', to });
     const successor = this.#byId.get(to) as SimNode;
-    this.#scheduler.runUntil(this.#scheduler.now + ELECTION_TICKS * TICK_MS, () => successor.head().ready);
+    this.#clock.advanceTo(this.#clock.monotonicMs() + ELECTION_TICKS * TICK_MS, () => successor.head().ready);
     const now = successor.head();
     if (!now.ready || now.term !== term + 1)
       throw new Violation('handover', `${to} is ${now.role} in ${now.term} after ${leader.id} handed over`);
@@ -488,7 +488,7 @@ class Simulation {
   }
 
   #stamp(): string {
-    return this.#scheduler.now.toFixed(1).padStart(8);
+    return this.#clock.monotonicMs().toFixed(1).padStart(8);
   }
 }
 

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import * as fc from 'fast-check';
 import { chooseWays } from '../../../predictor/choose-ways.ts';
-import { CurveFitPredictor } from '../../../predictor/research/eval/baselines/curve-fit.ts';
 import type { MeasuredCurve } from '../../../predictor/types.ts';
+import { CurveFitPredictor } from '../../bench/research/eval/baselines/curve-fit.ts';
 
 const MIB = 1024 * 1024;
 const geometry = { ways: 16, wayBytes: MIB };

@@ -6,12 +6,12 @@ import { after, before, describe, test } from 'node:test';
 import * as fc from 'fast-check';
 import { formatCurves, parseCurves } from '../../../predictor/curves/csv.ts';
 import type { CurveSet } from '../../../predictor/curves/types.ts';
-import { readCatalogue, sourceName } from '../../../predictor/research/dataset/catalogue.ts';
-import { curveOf } from '../../../predictor/research/dataset/curve-of.ts';
-import { parseOptions } from '../../../predictor/research/dataset/options.ts';
+import { readCatalogue, sourceName } from '../../bench/research/dataset/catalogue.ts';
+import { curveOf } from '../../bench/research/dataset/curve-of.ts';
+import { parseOptions } from '../../bench/research/dataset/options.ts';
 import { directoryWith } from '../../support/builders/directories.ts';
 
-const FUNCTIONS = resolve(import.meta.dirname, '../../../predictor/research/functions');
+const FUNCTIONS = resolve(import.meta.dirname, '../../bench/research/functions');
 const DATA = resolve(import.meta.dirname, '../../../predictor/data');
 const HEADER = 'name,input_size,cos,exec_time';
 const TABLES = ['curves', 'curves-12x256k'] as const;

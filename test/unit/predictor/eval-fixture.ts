@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict';
 import type { CurveSet, FunctionCurve } from '../../../predictor/curves/types.ts';
-import { interpolation } from '../../../predictor/research/eval/baselines/simple.ts';
-import type { Report, ReportRow } from '../../../predictor/research/eval/evaluate.ts';
-import { type Answer, type Method, untrained } from '../../../predictor/research/eval/method.ts';
-import { METHODS } from '../../../predictor/research/eval/methods.ts';
-import { ADAPTIVE } from '../../../predictor/research/eval/sampling.ts';
-import type { Scenario } from '../../../predictor/research/eval/scenarios.ts';
+import { interpolation } from '../../bench/research/eval/baselines/simple.ts';
+import type { Report, ReportRow } from '../../bench/research/eval/evaluate.ts';
+import { type Answer, type Method, untrained } from '../../bench/research/eval/method.ts';
+import { METHODS } from '../../bench/research/eval/methods.ts';
+import { ADAPTIVE } from '../../bench/research/eval/sampling.ts';
+import type { Scenario } from '../../bench/research/eval/scenarios.ts';
 
 export const GEOMETRY = { ways: 16, wayBytes: 128 * 1024 };
 /** The other methods take a minute per training. */

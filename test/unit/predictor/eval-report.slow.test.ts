@@ -7,23 +7,23 @@ import * as fc from 'fast-check';
 import type { CurveSet, FunctionCurve } from '../../../predictor/curves/types.ts';
 import { shippedWeights } from '../../../predictor/model/shipped.ts';
 import { decodeWeights } from '../../../predictor/model/weights-file.ts';
-import type { CountedExecution } from '../../../predictor/research/dataset/counts-file.ts';
-import { interpolation } from '../../../predictor/research/eval/baselines/simple.ts';
-import { onMachine } from '../../../predictor/research/eval/by-machine.ts';
-import { evaluate, ORACLE, type Report } from '../../../predictor/research/eval/evaluate.ts';
-import { learnedAt } from '../../../predictor/research/eval/learned.ts';
-import { type Method, untrained } from '../../../predictor/research/eval/method.ts';
-import { ADAPTIVE } from '../../../predictor/research/eval/sampling.ts';
+import type { MeasuredCurve } from '../../../predictor/types.ts';
+import type { CountedExecution } from '../../bench/research/dataset/counts-file.ts';
+import { interpolation } from '../../bench/research/eval/baselines/simple.ts';
+import { onMachine } from '../../bench/research/eval/by-machine.ts';
+import { evaluate, ORACLE, type Report } from '../../bench/research/eval/evaluate.ts';
+import { learnedAt } from '../../bench/research/eval/learned.ts';
+import { type Method, untrained } from '../../bench/research/eval/method.ts';
+import { ADAPTIVE } from '../../bench/research/eval/sampling.ts';
 import {
   FURTHER_SCENARIOS,
   MACHINE_SCENARIOS,
   SCENARIOS,
   type Scenario,
-} from '../../../predictor/research/eval/scenarios.ts';
-import { formatReport } from '../../../predictor/research/eval/table.ts';
-import { tradeOffSvg } from '../../../predictor/research/eval/trade-off-svg.ts';
-import { truthOf } from '../../../predictor/research/eval/truth.ts';
-import type { MeasuredCurve } from '../../../predictor/types.ts';
+} from '../../bench/research/eval/scenarios.ts';
+import { formatReport } from '../../bench/research/eval/table.ts';
+import { tradeOffSvg } from '../../bench/research/eval/trade-off-svg.ts';
+import { truthOf } from '../../bench/research/eval/truth.ts';
 import { sharedDirectory } from '../../support/builders/directories.ts';
 import {
   answering,
@@ -286,7 +286,7 @@ describe('npm run research -- eval', () => {
   const folder = sharedDirectory();
 
   function run(...args: string[]) {
-    const main = join(import.meta.dirname, '../../../predictor/research/eval/main.ts');
+    const main = join(import.meta.dirname, '../../bench/research/eval/main.ts');
     // Leave out the neural model, which would train for a minute.
     const light = args.includes('--methods') ? [] : ['--methods', UNTRAINED.map(({ name }) => name).join()];
     const all = [main, ...args, ...light];

@@ -1,21 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { FunctionCurve } from '../../../predictor/curves/types.ts';
-import { nearestNeighbour } from '../../../predictor/research/eval/baselines/nearest-neighbour.ts';
-import { bisection, interpolation, scaledKnee } from '../../../predictor/research/eval/baselines/simple.ts';
-import { evaluate, ORACLE } from '../../../predictor/research/eval/evaluate.ts';
-import {
-  ADAPTIVE,
-  BISECTION,
-  type Budget,
-  benchmark,
-  NONE,
-} from '../../../predictor/research/eval/sampling.ts';
-import { casesOf, SCENARIOS, type Scenario } from '../../../predictor/research/eval/scenarios.ts';
-import { scoreAnswer } from '../../../predictor/research/eval/score.ts';
-import { splitsOf } from '../../../predictor/research/eval/splits.ts';
-import { type ScoredAnswer, summarise } from '../../../predictor/research/eval/summary.ts';
-import { type Truth, truthOf } from '../../../predictor/research/eval/truth.ts';
+import { nearestNeighbour } from '../../bench/research/eval/baselines/nearest-neighbour.ts';
+import { bisection, interpolation, scaledKnee } from '../../bench/research/eval/baselines/simple.ts';
+import { evaluate, ORACLE } from '../../bench/research/eval/evaluate.ts';
+import { ADAPTIVE, BISECTION, type Budget, benchmark, NONE } from '../../bench/research/eval/sampling.ts';
+import { casesOf, SCENARIOS, type Scenario } from '../../bench/research/eval/scenarios.ts';
+import { scoreAnswer } from '../../bench/research/eval/score.ts';
+import { splitsOf } from '../../bench/research/eval/splits.ts';
+import { type ScoredAnswer, summarise } from '../../bench/research/eval/summary.ts';
+import { type Truth, truthOf } from '../../bench/research/eval/truth.ts';
 import { cliff, curve, flat, GEOMETRY, LIGHT, rowOf, SET } from './eval-fixture.ts';
 
 describe('truth', () => {

@@ -9,13 +9,13 @@ import { NeuralModel } from '../../../predictor/model/neural-model.ts';
 import { measuredPart } from '../../../predictor/onepass/calls.ts';
 import { distanceOf, type ProcessCounts } from '../../../predictor/onepass/counts.ts';
 import { randomFrom } from '../../../predictor/random.ts';
-import { readSplit } from '../../../predictor/research/dataset/corpus.ts';
-import { fitCosts, modelledCycles, parseHardware } from '../../../predictor/research/eval/hardware.ts';
-import { PROGRAMS } from '../../../predictor/research/programs/catalogue.ts';
 import type { CacheGeometry } from '../../../predictor/types.ts';
 import { isValid } from '../../../protocols/schema/check.ts';
 import type { Reuse } from '../../../protocols/schema/simulation.ts';
 import { Profile } from '../../../protocols/schema/task.ts';
+import { readSplit } from '../../bench/research/dataset/corpus.ts';
+import { fitCosts, modelledCycles, parseHardware } from '../../bench/research/eval/hardware.ts';
+import { PROGRAMS } from '../../bench/research/programs/catalogue.ts';
 
 const KIB = 1024;
 const MIB = KIB * KIB;

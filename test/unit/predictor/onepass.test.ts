@@ -11,9 +11,9 @@ import {
 } from '../../../predictor/onepass/counts.ts';
 import { growthOf, summarizeProfile } from '../../../predictor/onepass/profile-summary.ts';
 import { profileSvg } from '../../../predictor/onepass/profile-svg.ts';
-import { curveOf } from '../../../predictor/research/dataset/curve-of.ts';
-import { placedByAddress } from '../../../predictor/research/eval/by-address.ts';
-import { truthOf } from '../../../predictor/research/eval/truth.ts';
+import { curveOf } from '../../bench/research/dataset/curve-of.ts';
+import { placedByAddress } from '../../bench/research/eval/by-address.ts';
+import { truthOf } from '../../bench/research/eval/truth.ts';
 
 const KIB = 1024;
 

@@ -1,6 +1,6 @@
 /** Virtual time. It passes only while somebody waits for something in it, and all promises settle between two timers. */
-import type { Cancel, Clock } from '../../../../node/base/lib/ports.ts';
-import { Scheduler } from '../../simulation/scheduler.ts';
+import type { Cancel } from '../../../../node/base/lib/ports.ts';
+import { VirtualClock } from '../../../support/virtual-clock.ts';
 
 /** A Monday, at noon. */
 const START_MS = Date.UTC(2027, 0, 4, 12);
@@ -13,19 +13,19 @@ const REAL_WORK = /^(Immediate|FSReq|CloseReq)/;
 /** The timeline in which somebody has waited last. */
 let latest: Timeline | undefined;
 
-export class Timeline implements Clock {
-  readonly #events = new Scheduler();
+export class Timeline extends VirtualClock {
   readonly #onThrow: (error: unknown) => void;
   #suspendedMs = 0;
   #waiting = 0;
   #isRunning = false;
 
   constructor(onThrow: (error: unknown) => void) {
+    super();
     this.#onThrow = onThrow;
   }
 
-  nowMs(): number {
-    return START_MS + this.#suspendedMs + Math.floor(this.#events.now);
+  override nowMs(): number {
+    return START_MS + this.#suspendedMs + Math.floor(super.monotonicMs());
   }
 
   uptimeMs(): number {
@@ -37,30 +37,17 @@ export class Timeline implements Clock {
     this.#suspendedMs += ms;
   }
 
-  monotonicMs(): number {
-    return UPTIME_MS + this.#events.now;
+  override monotonicMs(): number {
+    return UPTIME_MS + super.monotonicMs();
   }
 
   /** As with Node's timers, the least delay is a millisecond. */
-  after(delayMs: number, task: () => void): Cancel {
-    let pending: (() => void) | null = task;
-    this.#events.after(Math.max(1, delayMs || 0), () => pending?.());
-    return () => {
-      pending = null;
-    };
+  override after(delayMs: number, task: () => void): Cancel {
+    return super.after(Math.max(1, delayMs || 0), task);
   }
 
-  every(periodMs: number, task: () => void): Cancel {
-    const tick = (): void => {
-      cancel = this.after(periodMs, tick);
-      task();
-    };
-    let cancel = this.after(periodMs, tick);
-    return () => cancel();
-  }
-
-  soon(task: () => void): void {
-    this.#events.after(0, task);
+  override soon(task: () => void): void {
+    super.after(0, task);
   }
 
   /** Lets time pass until `work` settles. @throws if it has not within `limitMs` */
@@ -117,7 +104,7 @@ export class Timeline implements Clock {
     setImmediate(this.#step);
     if (isBusy) return;
     try {
-      this.#events.runNext();
+      this.fireNext();
     } catch (error) {
       this.#onThrow(error);
     }

@@ -30,8 +30,8 @@ import { encode } from '../../../../protocols/wire/codec.ts';
 import { memberOf, resultOf, specOf } from '../../../support/builders/entities.ts';
 import { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
+import type { VirtualClock } from '../../../support/virtual-clock.ts';
 import type { Prng } from '../prng.ts';
-import type { EventClock } from './event-clock.ts';
 import { Machine, type MachineOptions, WAYS } from './machine.ts';
 
 const TERM = 1;
@@ -65,7 +65,7 @@ export interface ClusterOptions {
 }
 
 export interface ClusterDependencies {
-  readonly clock: EventClock;
+  readonly clock: VirtualClock;
   readonly random: Prng;
   /** Called when an accepted run finishes. */
   readonly onFinished: (run: Run, work: Work) => void;

@@ -1,9 +1,9 @@
 /** Simulates up to a day of a large cluster: its load, its faults and the resulting statistics. */
 import type { CurveSet } from '../../../../predictor/curves/types.ts';
 import type { Run } from '../../../../protocols/schema/run.ts';
+import { VirtualClock } from '../../../support/virtual-clock.ts';
 import { type Prng, prng } from '../prng.ts';
 import { Cluster, ownerOf, type Slowdowns, type Work } from './cluster.ts';
-import { EventClock } from './event-clock.ts';
 import { CPUS, WAYS } from './machine.ts';
 import { fairness, Tally } from './tally.ts';
 import { arrivals, beginOf, lengthOf, type TracedFunction, traceOf } from './trace.ts';
@@ -87,7 +87,7 @@ class Day {
   readonly #options: DayOptions;
   readonly #deps: DayDependencies;
   readonly #random: Prng;
-  readonly #clock: EventClock;
+  readonly #clock: VirtualClock;
   readonly #cluster: Cluster;
   readonly #trace: readonly TracedFunction[];
   readonly #slowdowns: readonly Slowdowns[];
@@ -116,7 +116,7 @@ class Day {
     this.#random = random;
     this.#slowdowns = slowdownsOf(dependencies.curves);
     this.#endMs = hours * HOUR_MS;
-    this.#clock = new EventClock(MIDNIGHT_MS + 1000 * beginOf(hours));
+    this.#clock = new VirtualClock({ epochMs: MIDNIGHT_MS + 1000 * beginOf(hours), roundsUp: true });
     this.#trace = traceOf(
       {
         functions: Math.min(FUNCTIONS.most, Math.max(FUNCTIONS.least, nodes * FUNCTIONS_PER_NODE)),

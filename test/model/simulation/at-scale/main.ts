@@ -10,7 +10,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { loadCurves } from '../../../../predictor/research/eval/load.ts';
+import { loadCurves } from '../../../bench/research/eval/load.ts';
 import { type DayResult, FAULTS, type Fault, simulateDay } from './day.ts';
 import { growthSvg } from './growth-svg.ts';
 

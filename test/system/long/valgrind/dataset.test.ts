@@ -10,20 +10,20 @@ import { isDeepStrictEqual } from 'node:util';
 import { parseCurves } from '../../../../predictor/curves/csv.ts';
 import type { Tools } from '../../../../predictor/curves/sidecar.ts';
 import { findOnePass, type OnePassTool } from '../../../../predictor/onepass/tool.ts';
-import { readCatalogue } from '../../../../predictor/research/dataset/catalogue.ts';
-import { curveOf } from '../../../../predictor/research/dataset/curve-of.ts';
-import { generate } from '../../../../predictor/research/dataset/generate.ts';
-import { measure } from '../../../../predictor/research/dataset/measure.ts';
-import { MeasuredCache } from '../../../../predictor/research/dataset/measured-cache.ts';
+import { readCatalogue } from '../../../bench/research/dataset/catalogue.ts';
+import { curveOf } from '../../../bench/research/dataset/curve-of.ts';
+import { generate } from '../../../bench/research/dataset/generate.ts';
+import { measure } from '../../../bench/research/dataset/measure.ts';
+import { MeasuredCache } from '../../../bench/research/dataset/measured-cache.ts';
 import {
   findTools,
   type Program,
   prepare,
   SCRATCH_PREFIX,
   VALGRIND,
-} from '../../../../predictor/research/dataset/toolchain.ts';
+} from '../../../bench/research/dataset/toolchain.ts';
 
-const FUNCTIONS = resolve(import.meta.dirname, '../../../../predictor/research/functions');
+const FUNCTIONS = resolve(import.meta.dirname, '../../../bench/research/functions');
 const DATA = resolve(import.meta.dirname, '../../../../predictor/data');
 const NO_TOOLS: Tools = { valgrind: '', onepass: '', gcc: '', python: '', node: '', libc: '', cpu: '' };
 

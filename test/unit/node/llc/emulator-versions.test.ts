@@ -1,14 +1,22 @@
 /** Differences between the emulated kernel versions. The recorded transcripts cover further differences. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { KernelVersion } from '../../../../node/llc/emulator/versions.ts';
 import { refusal } from '../../../external/resctrl/fixture.ts';
 import { emulate, SimulatedProcesses } from '../../../external/resctrl/simulated-machine.ts';
+import { KERNEL_BEHAVIOURS, type KernelVersion } from '../../../support/resctrl/kernel-versions.ts';
 import { Rig, take } from './partitions-rig.ts';
 
 const open = (kernel: KernelVersion, processes = new SimulatedProcesses()) =>
   emulate(
-    { machine: { kernel, domains: [{ id: 0, cpus: [0, 1] }], ways: 12, wayBytes: 1024 ** 2 } },
+    {
+      machine: {
+        kernel: KERNEL_BEHAVIOURS[kernel],
+        domains: [{ id: 0, cpus: [0, 1] }],
+        ways: 12,
+        wayBytes: 1024 ** 2,
+      },
+    },
     { processes },
   );
 
@@ -52,7 +60,7 @@ test('newer kernels can rename a monitor group, and move it with its threads to 
 
 test('partitions are enforced on newer kernels', async () => {
   for (const kernel of ['6.12', '7.3'] as const) {
-    await using rig = new Rig({ machine: { kernel } });
+    await using rig = new Rig({ machine: { kernel: KERNEL_BEHAVIOURS[kernel] } });
     const node = await rig.node();
     const lease = await take(rig, node, { ways: 3 });
     await node.enter(lease, rig.processes.fork());

@@ -1,4 +1,5 @@
 /** Emulator behaviour that the recorded transcripts do not cover, based on the kernel's fs/resctrl and its docs. */
+
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,6 +14,7 @@ import { refusal } from '../../../external/resctrl/fixture.ts';
 import { emulate, groupsOf, SimulatedProcesses } from '../../../external/resctrl/simulated-machine.ts';
 import { directoryWith } from '../../../support/builders/directories.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
+import { KERNEL_BEHAVIOURS } from '../../../support/resctrl/kernel-versions.ts';
 
 const twoDomains = [
   { id: 0, cpus: [0, 1] },
@@ -59,10 +61,10 @@ describe('the emulated resctrl: limits', () => {
   });
 
   test('the emulator accepts sparse masks only if it advertises them', async () => {
-    const fs = emulate({ machine: { ...machine, kernel: '6.12', sparseMasks: true } });
+    const fs = emulate({ machine: { ...machine, kernel: KERNEL_BEHAVIOURS['6.12'], sparseMasks: true } });
     assert.equal(await fs.read('info/L3/sparse_masks'), '1\n');
     await fs.write('schemata', 'L3:0=5\n');
-    const other = emulate({ machine: { ...machine, kernel: '6.12' } });
+    const other = emulate({ machine: { ...machine, kernel: KERNEL_BEHAVIOURS['6.12'] } });
     assert.equal(await other.read('info/L3/sparse_masks'), '0\n');
     assert.equal((await refusal(other.write('schemata', 'L3:0=5\n')))?.code, 'EINVAL');
     assert.ok(!(await emulate({ machine }).list('info/L3')).includes('sparse_masks'));

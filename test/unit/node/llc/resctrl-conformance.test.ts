@@ -1,10 +1,12 @@
 /** Runs the conformance suite in test/external/resctrl on several kinds of emulated machine. */
+
 import type { EmulatorOptions } from '../../../../node/llc/emulator/emulator.ts';
 import { ProcProcesses } from '../../../../node/llc/emulator/processes.ts';
 import { describeResctrl } from '../../../external/resctrl/conformance.ts';
 import type { Subject } from '../../../external/resctrl/fixture.ts';
 import { spawnProcess } from '../../../external/resctrl/processes.ts';
 import { emulate, SimulatedProcesses } from '../../../external/resctrl/simulated-machine.ts';
+import { KERNEL_BEHAVIOURS } from '../../../support/resctrl/kernel-versions.ts';
 
 const KIB = 1024;
 const twoSockets = [
@@ -20,7 +22,7 @@ const MACHINES: Record<string, EmulatorOptions> = {
   },
   'a machine that shares ways with I/O and has bandwidth allocation, with Linux 7.3': {
     machine: {
-      kernel: '7.3',
+      kernel: KERNEL_BEHAVIOURS['7.3'],
       domains: twoSockets,
       ways: 11,
       wayBytes: 2304 * KIB,
@@ -41,7 +43,7 @@ const MACHINES: Record<string, EmulatorOptions> = {
   },
   'an AMD machine with gaps in its ids, with Linux 6.12': {
     machine: {
-      kernel: '6.12',
+      kernel: KERNEL_BEHAVIOURS['6.12'],
       vendor: 'amd',
       domains: [0, 1, 16, 23].map((id, cpu) => ({ id, cpus: [cpu] })),
       ways: 16,

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { loadCounts, loadCurves } from '../../../../predictor/research/eval/load.ts';
-import { metricsOf } from '../../../../predictor/research/sharing/compare.ts';
-import { slowdownsOf } from '../../../../predictor/research/sharing/shared-cache.ts';
-import { fromCounts, fromSlowdown, fromTimes } from '../../../../predictor/research/sharing/workload.ts';
 import { waitingShare } from '../../../../predictor/sharing/waiting-share.ts';
+import { loadCounts, loadCurves } from '../../../bench/research/eval/load.ts';
+import { metricsOf } from '../../../bench/research/sharing/compare.ts';
+import { slowdownsOf } from '../../../bench/research/sharing/shared-cache.ts';
+import { fromCounts, fromSlowdown, fromTimes } from '../../../bench/research/sharing/workload.ts';
 
 const TABLE = new URL('../../../../predictor/data/curves.csv', import.meta.url).pathname;
 const WAYS = 16;

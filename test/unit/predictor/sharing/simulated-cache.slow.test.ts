@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { hash, randomFrom } from '../../../../predictor/random.ts';
-import type { CountedExecution } from '../../../../predictor/research/dataset/counts-file.ts';
-import { slowdownsWithin } from '../../../../predictor/research/sharing/shared-cache.ts';
-import { fromCounts } from '../../../../predictor/research/sharing/workload.ts';
+import type { CountedExecution } from '../../../bench/research/dataset/counts-file.ts';
+import { slowdownsWithin } from '../../../bench/research/sharing/shared-cache.ts';
+import { fromCounts } from '../../../bench/research/sharing/workload.ts';
 
 const SETS = 128;
 const WAYS = 16;

@@ -20,6 +20,7 @@ import { tagOf } from '../../../../../node/worker/isolation/work-directory.ts';
 import type { Instrument } from '../../../../../node/worker/process/instrument.ts';
 import { cachegrindProfiler } from '../../../../../node/worker/profilers/one-pass.ts';
 import { fail } from '../../../../../protocols/schema/outcome.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
 import { dispatchOf } from '../../../../support/builders/entities.ts';
 import { missingTools } from '../../../../support/c-programs.ts';
 import { eventually } from '../../../../support/eventually.ts';
