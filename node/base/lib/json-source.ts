@@ -20,6 +20,8 @@ const separates = (code: number): boolean => code <= 0x20 || code === COMMA || c
 /** A cursor over the keys and values of an array or an object. */
 class Scanner {
   at = 0;
+  /** The deepest nesting in the values that it has passed. */
+  deepest = 0;
   readonly #text: string;
 
   constructor(text: string) {
@@ -42,7 +44,7 @@ class Scanner {
         while (at < text.length && text.charCodeAt(at) !== QUOTE)
           at += text.charCodeAt(at) === BACKSLASH ? 2 : 1;
         at++;
-      } else if (opens(code)) depth++;
+      } else if (opens(code)) this.deepest = Math.max(this.deepest, ++depth);
       else if (closes(code)) depth--;
       if (depth === 0 && (separates(text.charCodeAt(at)) || closes(text.charCodeAt(at)))) break;
     }
@@ -87,6 +89,13 @@ export function countElements(array: string): number {
   let count = 0;
   for (const scanner = enter(array, '['); scanner.findValue(); scanner.endOfValue()) count++;
   return count;
+}
+
+export function depthOf(json: string): number {
+  const scanner = new Scanner(json);
+  scanner.findValue();
+  scanner.endOfValue();
+  return scanner.deepest;
 }
 
 /** Decodes a key, which may contain escapes. */

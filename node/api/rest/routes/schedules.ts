@@ -7,7 +7,6 @@ import { describeCommand } from '../../../master/functions/command-service.ts';
 import { authorizerOf } from '../audit.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
-  checkNesting,
   PauseBody,
   presentSchedule,
   ScheduleAnswer,
@@ -64,10 +63,9 @@ export function scheduleRoutes(app: App, context: RouteContext): void {
     body: ScheduleBody,
     response: { 201: ScheduleAnswer, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
-      const { body, bodyText } = request;
+      const { body } = request;
       await authorize(request, 'add', body.name, body.command);
-      checkNesting(body.parameters, '"parameters"');
-      const wanted = toScheduleRequest(body, bodyText ?? '', tenantAccessOf(request).own);
+      const wanted = toScheduleRequest(body, tenantAccessOf(request).own);
       const made = await backend.createSchedule({ ...wanted, ...trustOf(request) }, callerName(request));
       return reply.code(201).send(presentSchedule(unwrap(made)));
     },

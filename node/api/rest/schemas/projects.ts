@@ -17,7 +17,7 @@ import { timestamp } from '../json.ts';
 import { DeployBody, toDeployRequest } from './deploy-requests.ts';
 import { DeployAnswer, deploymentExample } from './deployments.ts';
 import { ProjectSourceBody, settingsOf } from './event-sources.ts';
-import { documented, integer, named, Timestamp, text } from './fields.ts';
+import { documented, integer, named, Timestamp, text, Verbatim } from './fields.ts';
 import { RouteSetBody, toRouteSet } from './route-sets.ts';
 import { checkNesting } from './schedules.ts';
 
@@ -41,7 +41,7 @@ const ScheduleBody = Type.Object({
   cron: Schedule.properties.cron,
   timezone: Type.Optional({ ...Schedule.properties.timezone, default: 'UTC' }),
   event: Type.Optional(
-    Type.Unknown({ description: "The event of each run. Default: EventBridge's scheduled event." }),
+    Verbatim({ description: "The event of each run. Default: EventBridge's scheduled event." }),
   ),
   paused: Type.Optional(Type.Boolean()),
 });
@@ -127,7 +127,9 @@ export function toProjectRequest(
         cron,
         timezone,
         paused,
-        ...(event === undefined ? { parameters: null, eventBridge: true } : { parameters: eventText(event) }),
+        ...(event === undefined
+          ? { parameters: null, eventBridge: true }
+          : { parameters: checkNesting(event, 'the event of a schedule') }),
       }),
     ),
     eventSources: (body.event_sources ?? []).map(({ name, function_name: functionName, ...fields }) => ({
@@ -136,11 +138,6 @@ export function toProjectRequest(
     })),
     http: body.http === undefined ? null : toRouteSet(owner, body.http),
   };
-}
-
-function eventText(event: unknown): string {
-  checkNesting(event, 'the event of a schedule');
-  return JSON.stringify(event);
 }
 
 export const presentProject = (

@@ -5,19 +5,17 @@ import { ArgumentVector } from '../../../../protocols/schema/function.ts';
 import { RunState } from '../../../../protocols/schema/run.ts';
 import { Schedule, ScheduleName } from '../../../../protocols/schema/schedule.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../../protocols/schema/tenant.ts';
-import { memberSource } from '../../../base/lib/json-source.ts';
+import { depthOf } from '../../../base/lib/json-source.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
 import type { ScheduleRequest } from '../../../master/requests.ts';
 import type { ScheduleView } from '../../../master/triggers/schedule-service.ts';
 import { jsonOf, jsonProperties, toJson } from '../json.ts';
-import { PARAMETERS_DESCRIPTION, SubmitBody } from './execution.ts';
+import { SubmitBody } from './execution.ts';
 import { documented, flag, named, Timestamp, text, timestampOrNull } from './fields.ts';
 import { RecurringOptionsJson, recurringOptionFields, toRecurringOptions } from './run-options.ts';
 
 const { name, cron, timezone, missed, overlap } = Schedule.properties;
-const { function_name, max_slowdown, time_limit_seconds } = SubmitBody.properties;
-/** The route needs the value as well as its text. */
-const parameters = Type.Optional(Type.Unknown({ description: PARAMETERS_DESCRIPTION }));
+const { function_name, parameters, max_slowdown, time_limit_seconds } = SubmitBody.properties;
 
 const DEFAULTS = { timezone: 'UTC', missed: 'once', overlap: 'allow' } as const;
 
@@ -152,17 +150,12 @@ export function presentSchedule(view: ScheduleView): ScheduleJson {
   };
 }
 
-/** @param text the JSON text that `body` was parsed from */
-export const toScheduleRequest = (
-  body: Static<typeof ScheduleBody>,
-  text: string,
-  tenant: string,
-): ScheduleRequest => ({
+export const toScheduleRequest = (body: Static<typeof ScheduleBody>, tenant: string): ScheduleRequest => ({
   name: body.name,
   functionName: body.function_name,
   cron: body.cron,
   timezone: body.timezone ?? DEFAULTS.timezone,
-  parameters: memberSource(text, 'parameters'),
+  parameters: body.parameters === undefined ? null : checkNesting(body.parameters, '"parameters"'),
   ...(body.command && { argv: body.command }),
   maxSlowdown: body.max_slowdown ?? null,
   ...(body.time_limit_seconds !== undefined && { timeLimitMs: Math.ceil(body.time_limit_seconds * 1000) }),
@@ -175,12 +168,7 @@ export const toScheduleRequest = (
 const MAX_NESTING = 5000;
 
 /** Responses include a schedule's parameters, and printing a deeper value would overflow a client's stack. */
-export function checkNesting(value: unknown, what: string): void {
-  const isNested = (each: unknown): each is object => typeof each === 'object' && each !== null;
-  let level = [value].filter(isNested);
-  for (let depth = 1; level.length > 0; depth++) {
-    if (depth > MAX_NESTING)
-      throw new ApiError('BAD_REQUEST', `${what} is nested too deeply: the limit is ${MAX_NESTING} levels`);
-    level = level.flatMap((each) => Object.values(each).filter(isNested));
-  }
+export function checkNesting(json: string, what: string): string {
+  if (depthOf(json) <= MAX_NESTING) return json;
+  throw new ApiError('BAD_REQUEST', `${what} is nested too deeply: the limit is ${MAX_NESTING} levels`);
 }

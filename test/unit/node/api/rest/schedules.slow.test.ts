@@ -78,6 +78,8 @@ test('a malformed schedule is refused and never reaches the backend', async () =
     assert.equal((await rest.call('POST', '/schedules', nested(depth))).status, 400);
   assert.deepEqual(rest.backend.scheduleRequests, []);
   assert.equal((await rest.call('POST', '/schedules', nested(5000))).status, 201);
+  const wide = { ...BODY, name: 'wide', parameters: Array(110_000).fill(0) };
+  assert.equal((await rest.call('POST', '/schedules', wide)).status, 201);
 });
 
 test('a schedule can be paused, resumed and deleted by name', async () => {
