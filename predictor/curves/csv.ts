@@ -15,8 +15,7 @@ import type { CurvePoint, CurveSet, FunctionCurve } from './types.ts';
 export type CsvOutcome =
   { readonly ok: true; readonly value: CurveSet } | { readonly ok: false; readonly error: string };
 
-const COLUMNS = ['name', 'input_size', 'cos', 'exec_time'] as const;
-const HEADER = COLUMNS.join(',');
+export const COLUMNS = ['name', 'input_size', 'cos', 'exec_time'] as const;
 
 interface Row {
   readonly name: string;
@@ -64,23 +63,6 @@ export function parseCurves(text: string, sidecar: string | null): CsvOutcome {
     return { ok: false, error: 'line 2 is missing: there are no curves below the header' };
   return { ok: true, value: { geometry, curves: toCurves(rows, geometry.ways, pagesOf) } };
 }
-
-/**
- * Formats curves as CSV, with the rows sorted by name, input size and ways. Seconds have nine decimals, which is exact
- * for cycles at 1 GHz. A curve without points produces no rows.
- */
-export function formatCurves({ curves }: CurveSet): string {
-  const rows = [...curves]
-    .sort(byNameAndSize)
-    .flatMap(({ name, inputSize, points, beyond = [] }) =>
-      [...points, ...beyond]
-        .sort((left, right) => left.ways - right.ways)
-        .map(({ ways, seconds }) => `${quote(name)},${inputSize},${ways},${seconds.toFixed(9)}`),
-    );
-  return `${[HEADER, ...rows].join('\n')}\n`;
-}
-
-const quote = (cell: string): string => (/[",\n]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell);
 
 function parseRow(cells: readonly string[], mark: DecimalMark | null, maxWays: number): Row {
   const [name = '', size = '', cos = '', time = ''] = cells;
@@ -150,7 +132,7 @@ function toPoints(rows: readonly Row[]): CurvePoint[] {
 }
 
 /** Compares by code unit and not by locale, so that the file is the same on every machine. */
-function byNameAndSize(left: FunctionCurve, right: FunctionCurve): number {
+export function byNameAndSize(left: FunctionCurve, right: FunctionCurve): number {
   if (left.name !== right.name) return left.name < right.name ? -1 : 1;
   return left.inputSize - right.inputSize;
 }

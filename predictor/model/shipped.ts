@@ -8,8 +8,6 @@ import { decodeWeights, type ModelWeights } from './weights-file.ts';
 /** The files are in `predictor/data` in the source tree, and beside the bundle in a build. */
 const FOLDER = new URL(import.meta.url.endsWith('.ts') ? '../data/' : './data/', import.meta.url);
 export const WEIGHTS_FILE = new URL('model.weights', FOLDER);
-/** The weights after training on synthetic functions alone. Nodes do not need them, so builds omit this file. */
-export const PRIOR_FILE = new URL('prior.weights', FOLDER);
 export const FOOTPRINT_FILES = {
   slowdown: new URL('footprint-slowdown.weights', FOLDER),
   traffic: new URL('footprint-traffic.weights', FOLDER),

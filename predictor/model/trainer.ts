@@ -1,29 +1,17 @@
 /**
- * Trains the network in three stages: from scratch on synthetic functions, which is slow and is done once; then on the
- * measured data set; and finally on a cluster's own measurements. Each stage also trains on data from the earlier
- * stages.
+ * Fine-tunes the network on a cluster's own measurements, mixed with the synthetic and measured functions on which the
+ * bundled model was trained.
  */
 import { projected } from '../hierarchy/simulation.ts';
 import { hash, randomFrom } from '../random.ts';
 import { seesCache, type TrainingRequest, type TrainingResult, type TrainingTask } from '../types.ts';
 import { type Example, type Family, makeExamples, toTrainingData } from './examples.ts';
-import { FEATURE_COUNT, FEATURE_VERSION, upgraded } from './features.ts';
-import { type FitOptions, fitNetwork, randomNetwork, type TrainingData } from './network.ts';
+import { upgraded } from './features.ts';
+import { type FitOptions, fitNetwork, type TrainingData } from './network.ts';
 import { syntheticFamilies } from './prior.ts';
 import { scoreOf } from './score.ts';
 import type { TensorBackend } from './tensor-backend.ts';
-import { THRESHOLDS } from './thresholds.ts';
 import { encodeWeights, type ModelWeights } from './weights-file.ts';
-
-export interface PriorOptions {
-  /**
-   * The number of times that a fresh set of synthetic functions is drawn, so that the network cannot memorize them.
-   */
-  readonly lessons: number;
-  /** The number of training examples from each fresh set of synthetic functions. */
-  readonly questions: number;
-  readonly fit: FitOptions;
-}
 
 export interface TrainOptions {
   /** The number of examples from measured functions. The same number of synthetic examples is added. */
@@ -35,27 +23,11 @@ export interface FurtherOptions extends TrainOptions {
   readonly taskQuestions: number;
 }
 
-interface FitDependencies {
+export interface FitDependencies {
   readonly backend: TensorBackend;
   readonly signal?: AbortSignal;
 }
 
-const HIDDEN = [80, 64, 64, 48];
-const PRIOR: PriorOptions = {
-  lessons: 30,
-  questions: 25_000,
-  fit: { steps: 105_000, batchSize: 512, learningRate: 3e-3, weightDecay: 6e-5 },
-};
-/** Options for continuing from earlier weights after the features or the synthetic functions have changed. */
-export const ADAPTATION: PriorOptions = {
-  lessons: 24,
-  questions: 16_000,
-  fit: { steps: 32_000, batchSize: 512, learningRate: 2e-3, weightDecay: 6e-5 },
-};
-const MEASURED: TrainOptions = {
-  questions: 16_000,
-  fit: { steps: 2000, batchSize: 512, learningRate: 7e-4, weightDecay: 1e-4 },
-};
 /**
  * Fine-tuning on a cluster is shorter, has a lower learning rate and mostly repeats earlier training data, so that the
  * network does not forget its earlier training.
@@ -71,49 +43,7 @@ const JUDGED_QUESTIONS = 400;
 /** The share of tasks that are excluded from training and used to score the result. */
 const HELD_OUT_SHARE = 1 / 4;
 
-/**
- * Trains on synthetic functions only, from `initial` or random weights. Deterministic for a given seed and backend.
- */
-export async function trainPrior(
-  seed: number,
-  dependencies: {
-    readonly backend: TensorBackend;
-    readonly initial?: ModelWeights;
-    readonly onLesson?: (number: number, all: number) => void;
-  },
-  { lessons, questions, fit }: PriorOptions = PRIOR,
-): Promise<ModelWeights> {
-  const { backend, onLesson } = dependencies;
-  const draw = (number: number): TrainingData => {
-    onLesson?.(number, lessons);
-    return toTrainingData(syntheticExamples(questions, hash(seed, `lesson ${number}`)));
-  };
-  const initial = dependencies.initial && upgraded(dependencies.initial);
-  const first = draw(1);
-  const { mean, deviation } = initial ?? momentsOf(first);
-  let current = { number: 1, lesson: scale(first, mean, deviation) };
-  const dataAt = (step: number): TrainingData => {
-    const number = 1 + Math.floor((step * lessons) / fit.steps);
-    if (number > current.number) current = { number, lesson: scale(draw(number), mean, deviation) };
-    return current.lesson;
-  };
-  const random = randomFrom(hash(seed, 'prior'));
-  const start = initial?.ensemble[0] ?? randomNetwork([FEATURE_COUNT, ...HIDDEN, THRESHOLDS.length], random);
-  const ensemble = [await fitNetwork(start, dataAt, fit, { tf: backend.tf, random })];
-  return { featureVersion: FEATURE_VERSION, thresholds: THRESHOLDS, mean, deviation, ensemble };
-}
-
-/** Fine-tunes the result of `trainPrior` on measured functions. Deterministic for given arguments and backend. */
-export function trainModel(
-  prior: ModelWeights,
-  { families, seed }: { readonly families: readonly Family[]; readonly seed: number },
-  dependencies: FitDependencies,
-  { questions, fit }: TrainOptions = MEASURED,
-): Promise<ModelWeights> {
-  return fitFurther(prior, mixedExamples(families, questions, seed), { fit, seed }, dependencies);
-}
-
-async function fitFurther(
+export async function fitFurther(
   before: ModelWeights,
   examples: readonly Example[],
   { fit, seed }: { readonly fit: FitOptions; readonly seed: number },
@@ -128,7 +58,7 @@ async function fitFurther(
   return { ...before, ensemble };
 }
 
-const syntheticExamples = (count: number, seed: number): Example[] =>
+export const syntheticExamples = (count: number, seed: number): Example[] =>
   makeExamples(
     syntheticFamilies(Math.ceil(count / QUESTIONS_PER_FUNCTION), seed),
     count,
@@ -136,7 +66,7 @@ const syntheticExamples = (count: number, seed: number): Example[] =>
   );
 
 /** Returns `count` examples from `families`, and as many from synthetic functions. */
-const mixedExamples = (families: readonly Family[], count: number, seed: number): Example[] => [
+export const mixedExamples = (families: readonly Family[], count: number, seed: number): Example[] => [
   ...makeExamples(families, count, seed),
   ...syntheticExamples(count, hash(seed, 'synthetic')),
 ];
@@ -204,28 +134,7 @@ function familiesOf({ taskId, curves }: TrainingTask): Family[] {
   });
 }
 
-function momentsOf({ inputs }: TrainingData): {
-  readonly mean: Float32Array;
-  readonly deviation: Float32Array;
-} {
-  const { rows, columns, values } = inputs;
-  const mean = new Float32Array(columns);
-  const deviation = new Float32Array(columns);
-  for (let column = 0; column < columns; column++) {
-    let sum = 0;
-    for (let row = 0; row < rows; row++) sum += values[row * columns + column] ?? 0;
-    const centre = sum / rows;
-    let squares = 0;
-    for (let row = 0; row < rows; row++) squares += ((values[row * columns + column] ?? 0) - centre) ** 2;
-    mean[column] = centre;
-    // A column may be constant in training and vary later. The offset keeps such a column's normalized values from
-    // becoming huge.
-    deviation[column] = Math.sqrt(squares / rows) + 1e-3;
-  }
-  return { mean, deviation };
-}
-
-function scale(data: TrainingData, mean: Float32Array, deviation: Float32Array): TrainingData {
+export function scale(data: TrainingData, mean: Float32Array, deviation: Float32Array): TrainingData {
   const { columns, values } = data.inputs;
   const scaled = new Float32Array(values.length);
   for (let start = 0; start < values.length; start += columns) {

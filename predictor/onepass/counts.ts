@@ -85,18 +85,6 @@ export function simulatedWayCounts(ways: number, most: number): number[] {
   return [...own, ...new Set(beyond)];
 }
 
-/**
- * Returns the misses of a cache that selects sets by address, as cachegrind does, or null if the tool did not record
- * this geometry.
- */
-export function simulatedMisses(
-  { stacks }: Pick<ProcessCounts, 'stacks'>,
-  { ways, wayBytes }: CacheGeometry,
-): number | null {
-  const stack = stacks.find(({ sets, depth }) => sets * LINE_BYTES === wayBytes && depth >= ways);
-  return stack === undefined ? null : sum(stack.hits.slice(ways)) + stack.misses;
-}
-
 type Distanced = Pick<ProcessCounts, 'streamed' | 'scattered'>;
 
 /**

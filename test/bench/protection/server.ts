@@ -28,10 +28,6 @@ class ChargedClock extends FakeClock {
   /** The real time of the last reading. */
   readAtMs = 0;
 
-  override advanceTo(atMs: number): void {
-    this.advance(atMs - super.monotonicMs());
-  }
-
   override monotonicMs(): number {
     const realMs = performance.now();
     this.busyUntilMs =

@@ -9,11 +9,11 @@ import { createHash } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
-import { PRIOR_FILE, readWeights, toFamilies, WEIGHTS_FILE } from '../../../predictor/model/shipped.ts';
+import { readWeights, toFamilies, WEIGHTS_FILE } from '../../../predictor/model/shipped.ts';
 import { openBackend } from '../../../predictor/model/tensor-backend.ts';
-import { ADAPTATION, trainModel, trainPrior } from '../../../predictor/model/trainer.ts';
 import { encodeWeights } from '../../../predictor/model/weights-file.ts';
 import { readSplit, trainingSets } from './dataset/corpus.ts';
+import { ADAPTATION, PRIOR_FILE, trainModel, trainPrior } from './pretraining.ts';
 
 const SEED = 1;
 const INITIAL_FILE = new URL('initial.weights', PRIOR_FILE);

@@ -3,9 +3,10 @@ import { before, describe, test } from 'node:test';
 import { makeExamples, toTrainingData } from '../../../predictor/model/examples.ts';
 import { scoreOf } from '../../../predictor/model/score.ts';
 import { openBackend, type TensorBackend } from '../../../predictor/model/tensor-backend.ts';
-import { retrain, trainModel, trainPrior } from '../../../predictor/model/trainer.ts';
+import { retrain } from '../../../predictor/model/trainer.ts';
 import { decodeWeights, encodeWeights, type ModelWeights } from '../../../predictor/model/weights-file.ts';
 import type { TrainingTask } from '../../../predictor/types.ts';
+import { trainModel, trainPrior } from '../../bench/research/pretraining.ts';
 import { families, GEOMETRY } from '../../unit/predictor/model/fixtures.ts';
 
 const RATES = { batchSize: 128, learningRate: 2e-3, weightDecay: 2e-4 };

@@ -7,13 +7,13 @@ import {
   type ProcessCounts,
   poissonTail,
   readCounts,
-  simulatedMisses,
 } from '../../../predictor/onepass/counts.ts';
 import { growthOf, summarizeProfile } from '../../../predictor/onepass/profile-summary.ts';
 import { profileSvg } from '../../../predictor/onepass/profile-svg.ts';
 import { curveOf } from '../../bench/research/dataset/curve-of.ts';
 import { placedByAddress } from '../../bench/research/eval/by-address.ts';
 import { truthOf } from '../../bench/research/eval/truth.ts';
+import { simulatedMisses } from '../../bench/research/simulated-misses.ts';
 
 const KIB = 1024;
 

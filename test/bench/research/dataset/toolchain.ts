@@ -5,9 +5,9 @@ import { constants, copyFile, readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import process from 'node:process';
 import { promisify } from 'node:util';
-import type { Tools } from '../../../../predictor/curves/sidecar.ts';
 import { SOURCE as ONE_PASS_SOURCE } from '../../../../predictor/onepass/tool.ts';
 import { type CatalogueFunction, sourceName } from './catalogue.ts';
+import type { Tools } from './curve-files.ts';
 
 const run = promisify(execFile);
 

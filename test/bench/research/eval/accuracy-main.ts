@@ -9,18 +9,18 @@ import { DEFAULT_RISK } from '../../../../predictor/choose-ways.ts';
 import { DEFAULT_GEOMETRY } from '../../../../predictor/curves/sidecar.ts';
 import type { CurveSet } from '../../../../predictor/curves/types.ts';
 import {
-  PRIOR_FILE,
   readWeights,
   shippedFamilies,
   toFamilies,
   WEIGHTS_FILE,
 } from '../../../../predictor/model/shipped.ts';
 import { openBackend } from '../../../../predictor/model/tensor-backend.ts';
-import { retrain, trainModel } from '../../../../predictor/model/trainer.ts';
+import { retrain } from '../../../../predictor/model/trainer.ts';
 import { decodeWeights, type ModelWeights } from '../../../../predictor/model/weights-file.ts';
 import { onReferenceCache, readSplit, trainingSets } from '../dataset/corpus.ts';
 import type { CountedExecution } from '../dataset/counts-file.ts';
 import { bytesOf, onServer, SERVERS, scaledTo } from '../dataset/servers.ts';
+import { PRIOR_FILE, trainModel } from '../pretraining.ts';
 import { ACCURACY_COLUMNS, accuracyCells } from './accuracy-row.ts';
 import { placedByAddress } from './by-address.ts';
 import { evaluate } from './evaluate.ts';

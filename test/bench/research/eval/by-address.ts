@@ -4,11 +4,11 @@
  */
 
 import type { CurveSet } from '../../../../predictor/curves/types.ts';
-import { simulatedMisses } from '../../../../predictor/onepass/counts.ts';
 import type { CacheGeometry } from '../../../../predictor/types.ts';
 import type { CountedExecution } from '../dataset/counts-file.ts';
 import { curveOf } from '../dataset/curve-of.ts';
 import type { Counts } from '../dataset/measure.ts';
+import { simulatedMisses } from '../simulated-misses.ts';
 
 /**
  * Returns the executions' curves on a cache that selects sets by address.

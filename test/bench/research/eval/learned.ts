@@ -4,10 +4,10 @@ import type { CurveSet } from '../../../../predictor/curves/types.ts';
 import { guidedWays } from '../../../../predictor/guided-ways.ts';
 import { predictOnMachine } from '../../../../predictor/model/calibration.ts';
 import { ModelPredictor } from '../../../../predictor/model/model-predictor.ts';
-import { PRIOR_FILE, readWeights, toFamilies, WEIGHTS_FILE } from '../../../../predictor/model/shipped.ts';
+import { readWeights, toFamilies, WEIGHTS_FILE } from '../../../../predictor/model/shipped.ts';
 import { openBackend } from '../../../../predictor/model/tensor-backend.ts';
-import { trainModel } from '../../../../predictor/model/trainer.ts';
 import type { ModelWeights } from '../../../../predictor/model/weights-file.ts';
+import { PRIOR_FILE, trainModel } from '../pretraining.ts';
 import type { FitOptions, Fitted, Method } from './method.ts';
 import { functionsOf } from './splits.ts';
 

@@ -7,9 +7,10 @@ import { before, describe, test } from 'node:test';
 import { promisify } from 'node:util';
 import { findValgrind } from '../../../../node/worker/profilers/valgrind.ts';
 import { estimate, L1_CACHE } from '../../../../predictor/cachegrind.ts';
-import { missesOfSize, type ProcessCounts, simulatedMisses } from '../../../../predictor/onepass/counts.ts';
+import { missesOfSize, type ProcessCounts } from '../../../../predictor/onepass/counts.ts';
 import { executeOnce } from '../../../../predictor/onepass/execute.ts';
 import { findOnePass, type OnePassTool } from '../../../../predictor/onepass/tool.ts';
+import { simulatedMisses } from '../../../bench/research/simulated-misses.ts';
 import { sharedDirectory } from '../../../support/builders/directories.ts';
 import { compile, missingTools, PROGRAMS } from '../../../support/c-programs.ts';
 

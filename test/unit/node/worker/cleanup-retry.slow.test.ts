@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdir, readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { describe, test } from 'node:test';
 import { removeTree } from '../../../../node/base/os/remove-tree.ts';
@@ -23,7 +23,6 @@ test('a directory that cannot be removed is moved aside, reported, and retried w
   const leftovers = new CleanupRetry({ clock, logger: silentLogger, remove });
   const directory = join(root, 'r-1');
   await mkdir(directory);
-  await writeFile(`${directory}.pid`, '');
   await leftovers.remove(directory);
   assert.deepEqual(await readdir(root), ['.left-r-1-0'], 'another attempt may take the name');
   assert.equal((await stat(join(root, '.left-r-1-0'))).mode & 0o777, 0o700, 'its user cannot enter it');

@@ -4,7 +4,8 @@ import { makeExamples } from '../../../../predictor/model/examples.ts';
 import { KnownCurve } from '../../../../predictor/model/known-curve.ts';
 import { syntheticFamilies } from '../../../../predictor/model/prior.ts';
 import { scoreOf } from '../../../../predictor/model/score.ts';
-import { PRIOR_FILE, readWeights, shippedFamilies } from '../../../../predictor/model/shipped.ts';
+import { readWeights, shippedFamilies } from '../../../../predictor/model/shipped.ts';
+import { PRIOR_FILE } from '../../../bench/research/pretraining.ts';
 
 const FUNCTIONS = 200;
 

@@ -190,8 +190,6 @@ describe('the user of a run', () => {
       await assert.rejects(bench({ runAs: 'root' }), /only root/);
       await assert.rejects(bench({ runAs: { first: 70_000, last: 70_009 } }), /only root.*--run-uids/);
     }
-    const nowhere = { searchPath: '/nowhere' };
-    if (IS_ROOT) await assert.rejects(bench({ runAs: 'nobody', sandbox: 'off' }, nowhere), /setpriv|no user/);
   });
 });
 
