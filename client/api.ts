@@ -3254,7 +3254,7 @@ export type Run = {
     warm_calls?: true | undefined;
     /** Maximum warm calls to time alone and beside neighbours, after one untimed call. */
     trials?: number | undefined;
-    /** Also measure all smaller way counts, if one execution can do so. */
+    /** Also measure all smaller way counts. Nodes after 0.7.1 always do, if they simulate. */
     wants_curve?: true | undefined;
   } | null;
   created_at: string;
