@@ -48,7 +48,8 @@ export async function openStorage(
   const disk = await openDisk(config, { clock, onChange, logger: log('disk') });
   const { reserve, ballast } = disk;
   const launcher = await system.openLauncher({ folder: join(config.dataDir, 'launcher') }, log('launcher'));
-  if (!launcher.ok) throw new IsolationError('LAUNCHER', `the node cannot start programs: ${launcher.error}`);
+  if (!launcher.ok)
+    throw new IsolationError('LAUNCHER', `it has no launcher for programs: ${launcher.error}`);
   // The partitions and the observer are opened by a later stage, which replaces these.
   const cache = { isPartitioned: (): boolean => false, observer: null as Observer | null };
   const ephemeral = new EphemeralTracker({ clock });

@@ -43,6 +43,10 @@ export class VirtualClock implements Clock {
   }
 
   after(delayMs: number, task: () => void): Cancel {
+    return this.#add(delayMs, task);
+  }
+
+  #add(delayMs: number, task: () => void): Cancel {
     const atMs = this.#nowMs + (this.#options.roundsUp ? Math.max(0, Math.ceil(delayMs)) : delayMs);
     const timer = { atMs, order: this.#made++, task, place: -1 };
     this.#timers.add(timer);
@@ -56,10 +60,10 @@ export class VirtualClock implements Clock {
 
   every(periodMs: number, task: () => void): Cancel {
     const tick = (): void => {
-      cancel = this.after(Math.max(1, periodMs), tick);
+      cancel = this.#add(Math.max(1, periodMs), tick);
       task();
     };
-    let cancel = this.after(periodMs, tick);
+    let cancel = this.#add(periodMs, tick);
     return () => cancel();
   }
 

@@ -36,7 +36,9 @@ test('the sample of mutants depends on the seed, but not on identifier names or 
 });
 
 test("an area's tests follow from its paths, and network code is refused", () => {
-  assert.deepEqual(testsOf({ sources: ['node/base/lib/heap.ts'] }), ['test/unit/node/base/lib/heap.test.ts']);
+  assert.deepEqual(testsOf({ sources: ['node/base/lib/wildcard.ts'] }), [
+    'test/unit/node/base/lib/wildcard.test.ts',
+  ]);
   for (const [name, area] of Object.entries(AREAS)) assert.notDeepEqual(testsOf(area), [], name);
   assert.throws(() => mutantsIn({ sources: ['node/base/net/*.ts'] }), /never be mutated/);
 });

@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { chmodSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
+import { EXIT } from '../../../cli/exit-codes.ts';
 import type { Worker } from '../../../client/index.ts';
 import { scratch } from '../../support/builders/directories.ts';
 import { BUNDLE, TestCluster } from '../../support/daemon-process.ts';
@@ -69,6 +70,6 @@ test('a node on which no launcher runs does not start, and gives the cause', {
     encoding: 'utf8',
     timeout: HANG_MS,
   });
-  assert.equal(ended.status, 1);
-  assert.match(ended.stderr, /cannot start programs: .*: no such machine$/m);
+  assert.equal(ended.status, EXIT.START_FAILED);
+  assert.match(ended.stderr, /cannot start: it has no launcher for programs: .*: no such machine$/m);
 });

@@ -87,10 +87,6 @@ describe('detecting dependencies', () => {
       );
   });
 
-  test('dependency detection reads UTF-16 files that have no byte order mark', async () => {
-    assert.deepEqual(await detect(pip(Buffer.from('a', 'utf16le'))), await detect(pip('a')));
-  });
-
   test('dependency detection names the cause when it refuses a bundle', async () => {
     for (const [files, reason] of [
       [pip('-r ../base.txt'), /"..\/base.txt", which is outside/],

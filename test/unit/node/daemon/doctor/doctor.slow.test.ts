@@ -109,7 +109,7 @@ describe('the doctor', () => {
       assert.equal(find('mesh port').state, 'ok');
       assert.equal(find('user').state, 'failed');
       const without = await examined({ sandbox: 'on' }, '/nowhere', NONE);
-      assert.equal(without('sandbox').state, 'failed');
+      assert.equal(without('launcher').state, 'failed');
     } finally {
       taken.close();
     }

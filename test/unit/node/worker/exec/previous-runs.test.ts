@@ -14,7 +14,7 @@ function restart(root: string, signal = new AbortController().signal): PreviousR
 }
 
 test('the name of a lost run is free at once, and the later removal spares a new run of that name', async () => {
-  using root = scratch({ 'lost-1/file': '', 'lost-1.pid': '' });
+  using root = scratch({ 'lost-1/file': '' });
   const previous = restart(root.at('.'));
   assert.equal(await previous.end(), true);
   assert.equal(readdirSync(root.at('.')).length, 1, 'the directory is not removed yet');

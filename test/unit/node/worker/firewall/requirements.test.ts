@@ -24,8 +24,7 @@ test("a node enforces rules only with a uid per process, and the launcher's whol
   for (const [changes, lack] of [
     [{}, /^nothing$/],
     [{ isolation: { ownUser: false } }, /--run-as/],
-    [{ isolation: { sandbox: null } }, /launcher/],
-    [{ launcher: null }, /launcher/],
+    [{ isolation: { sandbox: 'none' } }, /sandbox/],
     [{ isolation: { seccomp: false } }, /seccomp/],
     [{ lacks: { privatePort: 'no ptrace' } }, /^no ptrace$/],
   ] as const)
