@@ -42,11 +42,9 @@ export function createPeerServices(
   const { clusterId } = parts;
   const { rest } = parts;
 
-  const takesRuns = (): boolean => reserve.shortage === null && shutdown.healthWarning === null;
+  const takesRuns = (): boolean => reserve.shortage === null && !shutdown.isStopping;
   const lowDisk = () =>
-    reserve.status?.isLow
-      ? { takesCalls: !isCritical(reserve.status) && shutdown.healthWarning === null }
-      : undefined;
+    reserve.status?.isLow ? { takesCalls: !isCritical(reserve.status) && !shutdown.isStopping } : undefined;
   const self = new NodeStatusReporter(
     { name: config.name, version: VERSION, labels: config.label, memoryLimit: config.memoryLimit },
     {

@@ -36,7 +36,7 @@ export class GracefulShutdown {
   readonly #deps: GracefulShutdownDependencies;
   readonly #moves: Wait[] = [];
   readonly #drains: Wait[] = [];
-  #isStopping = false;
+  isStopping = false;
 
   constructor(options: GracefulShutdownOptions, dependencies: GracefulShutdownDependencies) {
     this.#options = options;
@@ -45,7 +45,7 @@ export class GracefulShutdown {
 
   /** The health warning during a shutdown, otherwise null. */
   get healthWarning(): string | null {
-    return this.#isStopping ? 'it is being stopped and takes no runs' : null;
+    return this.isStopping ? 'it is being stopped and takes no runs' : null;
   }
 
   /** Registers a short wait during which the node still takes calls. Those calls get the whole drain timeout after it. */
@@ -61,7 +61,7 @@ export class GracefulShutdown {
   /** Resolves when the node can stop without disruption. When `force` aborts, it stops waiting for runs. */
   async drain(force: AbortSignal): Promise<void> {
     const { attempts, announce } = this.#deps;
-    this.#isStopping = true;
+    this.isStopping = true;
     attempts.leave();
     announce();
     await this.#handOver();

@@ -96,7 +96,7 @@ export async function openStorage(
   health.add('disk-low', () => reserve.shortage);
   health.add('clock-step', () => stepWarning(clock));
   health.add('blob-damaged', () => blobStore.healthWarning);
-  health.add('sandbox-impaired', () => executor.healthWarning);
+  for (const [code, check] of executor.healthChecks) health.add(code, check);
   health.add('builds-unconfined', () =>
     config.builds && config.buildNetwork === 'proxy' && !executor.sandboxed ? NEEDS_SANDBOX : null,
   );

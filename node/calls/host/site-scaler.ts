@@ -27,7 +27,7 @@ const UNMEASURED: Estimate = { cpuShare: null, callMs: 0, startMs: 0, startShare
 type Meter = Pick<UseMeter, 'estimate' | 'uncontended' | 'sample'>;
 
 export interface SiteScalerDependencies {
-  readonly pool: Pick<ProcessPool, 'healthWarning' | 'makeRoom'> & {
+  readonly pool: Pick<ProcessPool, 'isShort' | 'makeRoom'> & {
     meterOf(key: Pick<Workload, 'taskId' | 'domain'>): Meter | undefined;
   };
   readonly processes: Pick<SiteProcesses, 'count' | 'adopt' | 'start' | 'restarts'>;
@@ -123,7 +123,7 @@ export class SiteScaler {
   spread(domain: SiteDomain, budget: Budget): void {
     const { pool, processes } = this.#deps;
     const { ready, loading } = processes.count();
-    if (loading > 0 || ready >= budget.busy || pool.healthWarning !== null) return;
+    if (loading > 0 || ready >= budget.busy || pool.isShort) return;
     if (!processes.adopt(domain)) this.#start(1, domain);
   }
 

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { LimitStatus } from '../../../protocols/schema/limits.ts';
 import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { ProblemCode } from '../../../protocols/schema/problem-codes.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import { type TtlCache, ttlCache } from '../../base/lib/ttl-cache.ts';
@@ -148,15 +149,13 @@ export class ProcessExecutor implements Executor {
     this.#warm = new WarmPool({}, { ...dependencies, start, variablesOf, readMemoryBytes });
   }
 
-  /** A health warning about run directories that cannot be removed or programs that cannot start, or null. */
-  get healthWarning(): string | null {
-    const warnings = [
-      this.#leftovers.healthWarning,
-      this.#ready?.isolator.healthWarning,
-      this.#deps.launcher.healthWarning,
-    ];
-    return warnings.filter((healthWarning) => healthWarning != null).join('; ') || null;
-  }
+  /** The details of each problem that it can have, or nothing while that problem is absent. */
+  readonly healthChecks = new Map<ProblemCode, () => string | null | undefined>([
+    ['sandbox-impaired', () => this.#deps.launcher.healthWarning],
+    ['limit-unenforced', () => this.#ready?.isolator.limitWarning],
+    ['user-leftover', () => this.#ready?.isolator.userWarning],
+    ['directory-leftover', () => this.#leftovers.healthWarning],
+  ]);
 
   /** The number of cold starts and of warm starts. */
   get starts(): Readonly<Record<'cold' | 'warm', number>> {

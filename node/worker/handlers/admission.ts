@@ -101,14 +101,19 @@ export class Admission {
     return this.#memory.hasStopped || this.#swap.hasBeenFull;
   }
 
-  get healthWarning(): string | null {
+  /** Names what has run short lately, with its remedy. */
+  shortages(): string[] {
     const remedies = [
       [this.#memory, 'memory (add memory or nodes)'],
       [this.#slots, "process slots (raise the node's limit on open files, or kernel.pid_max and pids.max)"],
       [this.#users, 'user ids (widen --run-uids)'],
     ] as const;
     const sinceMs = this.#deps.clock.monotonicMs() - AFTERMATH_MS;
-    const short = remedies.flatMap(([{ shortAtMs }, text]) => (shortAtMs > sinceMs ? text : []));
+    return remedies.flatMap(([{ shortAtMs }, text]) => (shortAtMs > sinceMs ? text : []));
+  }
+
+  get healthWarning(): string | null {
+    const short = this.shortages();
     return short.length === 0
       ? null
       : `handler processes are stopped or refused for lack of ${short.join(' and ')}`;

@@ -61,6 +61,10 @@ export class ProcessPool {
     return this.#admission.hasBeenFull;
   }
 
+  get isShort(): boolean {
+    return this.#admission.shortages().length > 0;
+  }
+
   get healthWarning(): string | null {
     return this.#admission.healthWarning;
   }

@@ -100,12 +100,13 @@ export class Isolator implements AsyncDisposable {
     return this.#parts.users.recover();
   }
 
-  /** A health warning about per-run users that cannot be cleaned up, or a CPU limit that is not enforced. */
-  get healthWarning(): string | null {
-    const isUnenforced = this.#options.limits.cpus !== null && this.#parts.cgroups?.limitsCpu !== true;
-    const unenforced =
-      isUnenforced && '--cpu-limit is not enforced: run "fsched doctor" for the cause, or remove it';
-    return [this.#parts.users.healthWarning, unenforced].filter(Boolean).join('; ') || null;
+  get userWarning(): string | null {
+    return this.#parts.users.healthWarning;
+  }
+
+  get limitWarning(): string | null {
+    if (this.#options.limits.cpus === null || this.#parts.cgroups?.limitsCpu) return null;
+    return '--cpu-limit is not enforced: run "fsched doctor" for the cause, or remove it';
   }
 
   /** The owner for the files of a run with this user, or null for the daemon's user. */

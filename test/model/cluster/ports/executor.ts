@@ -54,7 +54,7 @@ export class SimulatedExecutor implements NodeExecutor {
   readonly instanceApis = new InstanceApis();
   readonly usage: UsageMeter;
   readonly starts = { cold: 0, warm: 0 };
-  readonly healthWarning = null;
+  readonly healthChecks = new Map();
   readonly limitStatus = { memory: 'cgroup', cpus: 'cgroup', processes: 'cgroup' } as const;
   readonly root = null;
   readonly openRoot = null;

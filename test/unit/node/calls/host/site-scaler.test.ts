@@ -62,7 +62,7 @@ function setUp(changes = {}, domains = {}) {
     room: 99,
     delayMs: 0,
     samples: 0,
-    warning: null,
+    isShort: false,
     ...changes,
   };
   const estimate = { ...WAITING, cpuShare: 0.25 as number | null, callMs: 0 };
@@ -80,7 +80,7 @@ function setUp(changes = {}, domains = {}) {
       ...domains,
     },
     clock,
-    pool: { healthWarning: site.warning, meterOf: () => meter, makeRoom: () => site.room-- > 0 },
+    pool: { isShort: site.isShort, meterOf: () => meter, makeRoom: () => site.room-- > 0 },
     processes: {
       count: () => ({ ready: site.ready, loading: site.loading }),
       adopt() {
@@ -174,7 +174,7 @@ test('a function spreads to another domain one process at a time, within its bud
     [{}, 1, [1, 0]],
     [{ loading: 1 }, 9, [1, 1]],
     [{ room: 0 }, 9, [1, 0]],
-    [{ warning: 'short of memory' }, 9, [1, 0]],
+    [{ isShort: true }, 9, [1, 0]],
   ] as const) {
     const { scaler, site } = setUp(changes);
     scaler.spread(DOMAIN, { ...NO_BUDGET, busy });

@@ -44,7 +44,7 @@ test('a node whose programs cannot join a cgroup keeps its sandbox and reports w
   const { memory, cpus, warning = '' } = isolator.limitStatus;
   assert.deepEqual([memory, cpus, isolator.sandboxed], ['sampled', 'none', !NO_SANDBOX]);
   assert.match(warning, /could not be put into its cgroup/);
-  assert.match(isolator.healthWarning ?? '', /--cpu-limit is not enforced/);
+  assert.match(isolator.limitWarning ?? '', /--cpu-limit is not enforced/);
 });
 
 test('the cgroup of a process with secrets may not swap, even without a memory limit', async (t) => {

@@ -116,7 +116,7 @@ describe('programs that send SIGSTOP to the helper that kills them', {
       );
       await executor.start();
       await eventually('the release of the uid', async () => (await readdir(claimsDirectory)).length === 0);
-      assert.equal(executor.healthWarning, null);
+      for (const [code, check] of executor.healthChecks) assert.equal(check(), null, code);
       assert.deepEqual((await readdir(join(root, 'work'))).sort(), []);
       assert.deepEqual(await livingOf(uid), []);
       await executor.stop();
