@@ -57,55 +57,81 @@ const NO_TARGET = { text: '', flags: [], maxSlowdown: null, ways: null } as cons
 export function recommend(input: RecommendationInput): Recommendation {
   const { task, enforced } = input;
   const limit = input.maxSlowdown ?? task.settings?.maxSlowdown ?? DEFAULT_MAX_SLOWDOWN;
-  const plan = input.plan(limit);
-  const isObserved = plan.observation !== null;
-  const curves = plan.choice === null || isObserved ? [] : plan.evidence.curves.filter(seesCache);
-  const known = profilesFor(input.profiles, input.inputSize);
-  const timed = nearestTrials(known.profiles, known.inputSize);
-  const profiles = isObserved ? [] : known.profiles.filter(seesCache);
-  const isCold = isHandler(task) && profiles.length > 0 && profiles.every(({ calls }) => calls === undefined);
-  const simulated = curves.some(isSimulated);
-  const notes = [
-    simulated &&
-      `The curve is ${curves.every(isSimulated) ? '' : 'partly '}simulated by valgrind, so real slowdowns may differ.`,
-    isCold && 'The curve includes the start-up of the runtime, which warm calls do not repeat.',
-    timed !== undefined &&
-      timed.inputSize !== known.inputSize &&
-      `Real calls were timed at input size ${timed.inputSize}.`,
-    scopeNote(plan, known.profiles, input.inputSize),
-  ].filter((note) => note !== false);
-  const trials = timed?.interference;
+  const evidence = evidenceOf(input, input.plan(limit));
+  const trials = evidence.timed?.interference;
   const measured = trials && measuredFinding(task.name, trials, limit);
-  const wasBusy = trials?.obstacle === 'busy';
-  // A simulated or observed curve does not depend on the node's load, but one that resctrl has timed does.
-  const isDistorted = wasBusy && profiles.some((each) => each === timed && !isSimulated(each));
-  // Timed calls say more than footprints do, so an observed curve decides only what they leave open.
-  const isDecided = measured && (plan.choice === null || (isObserved && measured.verdict !== 'cannot-tell'));
-  const byCurve = isDecided || isDistorted ? undefined : curveFinding(task, plan, limit, isCold);
+  const byCurve = curveCounts(evidence, measured?.verdict)
+    ? curveFinding(task, evidence.plan, limit, evidence.isCold)
+    : undefined;
   const verdict = verdictOf(byCurve, measured);
   const matters = verdict === 'cache-matters';
-  const target = wasBusy && verdict === 'cannot-tell' ? NO_TARGET : adviseTarget(input, plan, limit, matters);
+  const isInconclusive = trials?.obstacle === 'busy' && verdict === 'cannot-tell';
+  const target = isInconclusive ? NO_TARGET : adviseTarget(input, evidence.plan, limit, matters);
   const resources = trials && adviseResources(task, trials);
-  const flags = [...target.flags, ...(resources?.flags ?? [])].join(' ');
-  const tenant = tenantOf(task);
-  const name = quoted(task.name) + (tenant === DEFAULT_TENANT ? '' : ` --tenant ${tenant}`);
-  const unmeasured = plan.mode === 'INOP' ? ' --unmeasured' : '';
-  const command = isHandler(task)
-    ? `fsched update ${name}`
-    : `fsched run ${name} ${input.inputSize}${unmeasured}`;
+  const fullCommand = commandOf(input, evidence.plan, [...target.flags, ...(resources?.flags ?? [])]);
   return {
     verdict,
     ...(measured && { measuredVerdict: measured.verdict }),
     ...resources?.settings,
     message: [measured, byCurve, target, resources].flatMap((part) => part?.text || []).join(' '),
-    ...(flags !== '' && { fullCommand: `${command} ${flags}` }),
-    command: matters && target.flags.length > 0 ? `${command} ${target.flags.join(' ')}` : null,
+    ...(fullCommand !== null && { fullCommand }),
+    command: matters ? commandOf(input, evidence.plan, target.flags) : null,
     maxSlowdown: matters ? target.maxSlowdown : null,
     ways: matters ? target.ways : null,
-    simulated,
+    simulated: evidence.curves.some(isSimulated),
     enforced,
-    notes,
+    notes: limitationsOf(evidence, input.inputSize),
   };
+}
+
+function evidenceOf({ task, profiles, inputSize }: RecommendationInput, plan: PlannedWays) {
+  const isObserved = plan.observation !== null;
+  const known = profilesFor(profiles, inputSize);
+  const behindCurve = isObserved ? [] : known.profiles.filter(seesCache);
+  return {
+    plan,
+    known,
+    behindCurve,
+    curves: plan.choice === null || isObserved ? [] : plan.evidence.curves.filter(seesCache),
+    /** The profile whose calls were timed beside neighbours. */
+    timed: nearestTrials(known.profiles, known.inputSize),
+    /** Whether the curve of a handler includes its start-up. */
+    isCold:
+      isHandler(task) && behindCurve.length > 0 && behindCurve.every(({ calls }) => calls === undefined),
+  };
+}
+type Evidence = ReturnType<typeof evidenceOf>;
+
+function curveCounts({ plan, timed, behindCurve }: Evidence, measured: Verdict | undefined): boolean {
+  // A simulated or observed curve does not depend on the node's load, but one that resctrl has timed does.
+  if (timed?.interference?.obstacle === 'busy' && behindCurve.includes(timed) && !isSimulated(timed))
+    return false;
+  if (measured === undefined) return true;
+  // Timed calls say more than footprints do, so an observed curve decides only what they leave open.
+  return plan.choice !== null && (plan.observation === null || measured === 'cannot-tell');
+}
+
+function commandOf(
+  { task, inputSize }: RecommendationInput,
+  plan: PlannedWays,
+  flags: readonly string[],
+): string | null {
+  if (flags.length === 0) return null;
+  const name = quoted(task.name) + (tenantOf(task) === DEFAULT_TENANT ? '' : ` --tenant ${tenantOf(task)}`);
+  if (isHandler(task)) return `fsched update ${name} ${flags.join(' ')}`;
+  return `fsched run ${name} ${inputSize}${plan.mode === 'INOP' ? ' --unmeasured' : ''} ${flags.join(' ')}`;
+}
+
+function limitationsOf({ plan, known, curves, timed, isCold }: Evidence, inputSize: number): string[] {
+  return [
+    curves.some(isSimulated) &&
+      `The curve is ${curves.every(isSimulated) ? '' : 'partly '}simulated by valgrind, so real slowdowns may differ.`,
+    isCold && 'The curve includes the start-up of the runtime, which warm calls do not repeat.',
+    timed !== undefined &&
+      timed.inputSize !== known.inputSize &&
+      `Real calls were timed at input size ${timed.inputSize}.`,
+    scopeNote(plan, known.profiles, inputSize),
+  ].filter((note) => note !== false);
 }
 
 /** Says which work the curve describes. */
