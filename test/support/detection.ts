@@ -1,6 +1,7 @@
 /** Runs detection on files in memory, as the master does for a new function. */
 import type { BundleFiles } from '../../node/code/bundle/types.ts';
-import { type Project, textsOf } from '../../node/code/plans/project.ts';
+import type { Project } from '../../node/code/plans/project.ts';
+import { warningsOf } from '../../node/code/plans/remark.ts';
 import { detect } from '../../node/master/functions/detection/detect.ts';
 import { inspectBundle } from '../../node/master/functions/inspect-bundle.ts';
 import { readConfigFile } from '../../node/master/functions/read-config.ts';
@@ -11,7 +12,7 @@ export async function detectIn(files: BundleFiles, overrides: FunctionConfig = {
   const config = await readConfigFile(files, overrides);
   if (!config.ok) return config;
   const found = await detect(files, config.value, { overrides, stage: 'source' });
-  if (found.ok) return succeed({ ...found.value, warnings: textsOf(found.value.notes) });
+  if (found.ok) return succeed({ ...found.value, warnings: warningsOf(found.value.remarks) });
   return fail(typeof found.error === 'string' ? found.error : found.error.message);
 }
 
@@ -27,8 +28,8 @@ export async function planProject({ files, variables }: Project) {
     const [, problem] = /^the code has no handler, and (.*)/s.exec(found.error) ?? [];
     return problem === undefined ? succeed(null) : fail(problem);
   }
-  const { chosen, warnings: notes } = found.value;
+  const { chosen, warnings: remarks } = found.value;
   if (chosen?.kind !== 'server') return succeed(null);
   const serve = { command: String(chosen.settings.serve), source: chosen.source };
-  return succeed({ serve, builds: chosen.builds ?? [], notes });
+  return succeed({ serve, builds: chosen.builds ?? [], remarks });
 }

@@ -4,8 +4,9 @@ import { directRequirements, modulePath } from '../manifests/go-mod.ts';
 import { listOf, stringOf, tableAt } from '../manifests/inputs.ts';
 import { parsePom } from '../manifests/pom.ts';
 import { wordsOf } from '../runtimes/http/start-file.ts';
+import type { Choice, Finding } from './finding.ts';
 import { embeddedBuilds, isLibrary, isProgram, programName } from './go-packages.ts';
-import type { Choice, Finding, Project } from './project.ts';
+import type { Project } from './project.ts';
 
 const MAX_GO_FILES = 1000;
 /** Following a program's imports reads many files. */
@@ -93,9 +94,9 @@ export async function go(project: Project): Promise<readonly Finding[]> {
     findings.push({
       assets:
         findings.length < MAX_WITH_ASSETS ? await embeddedBuilds(project, nearest, dirname(source)) : [],
+      ...(hasLambda && { rank: 'secondary' }),
       // A plain build may lack that script's steps, so a Dockerfile comes first.
-      ...(hasBuildScript && !mains.has('.') && { isFallback: true }),
-      ...(hasLambda && { isSecondary: true }),
+      ...(hasBuildScript && !mains.has('.') && { rank: 'fallback' }),
       ...goCommands(project, manifest, source, flags),
     });
   return findings;

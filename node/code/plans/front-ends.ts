@@ -3,9 +3,11 @@ import { dirname, join, relative } from 'node:path';
 import { singleQuoted } from '../../base/lib/shell-quote.ts';
 import { stringOf, tableAt } from '../manifests/inputs.ts';
 import { wordsOf } from '../runtimes/http/start-file.ts';
+import type { Choice } from './finding.ts';
 import { buildScriptOf } from './node.ts';
 import { isNewYarn, type NodeTools, nodeToolsOf } from './node-install.ts';
-import type { Choice, Note, Project } from './project.ts';
+import type { Project } from './project.ts';
+import type { Remark } from './remark.ts';
 import { packagesOf, scriptOf } from './scripts.ts';
 
 const MAX_FRONT_ENDS = 8;
@@ -75,12 +77,12 @@ export async function unbuiltFrontEnds(project: Project, builds: readonly string
  * Warns about front ends that nothing builds, because the server may then start and serve blank pages. They are not
  * built by default, because their result may be in the bundle or hosted elsewhere.
  */
-export async function frontEndNotes(project: Project, builds: readonly string[]): Promise<Note[]> {
+export async function frontEndRemarks(project: Project, builds: readonly string[]): Promise<Remark[]> {
   const top = await project.table('package.json');
   if (buildScriptOf(top) !== undefined) return [];
   return (await unbuiltFrontEnds(project, builds)).map(({ directory, build }) => {
     const command = singleQuoted([build.command, ...builds].join(' && '));
     const text = `the "build" script of ${directory}/package.json is not run: if pages are missing, add --build ${command}`;
-    return { topic: 'build', text };
+    return { code: 'build', text };
   });
 }

@@ -3,9 +3,10 @@ import { basename, dirname, join } from 'node:path';
 import { singleQuoted } from '../../base/lib/shell-quote.ts';
 import { modulePath } from '../manifests/go-mod.ts';
 import { type GoSource, parseGoSource } from '../manifests/go-source.ts';
+import type { Choice } from './finding.ts';
 import { frontEnds } from './front-ends.ts';
 import { isNewYarn } from './node-install.ts';
-import type { Choice, Project } from './project.ts';
+import type { Project } from './project.ts';
 
 const MAX_PATTERNS = 64;
 /** Imports and directives are near the start of a file. */

@@ -3,9 +3,11 @@
 import { normalize } from 'node:path';
 import { stringOf, type Table, tableAt } from '../manifests/inputs.ts';
 import { DOCKERFILES } from './dockerfile.ts';
+import type { Choice, Finding } from './finding.ts';
 import { managerOf } from './node-install.ts';
-import { type Choice, type Finding, NO_TARGET, type Note, type Project } from './project.ts';
+import { NO_TARGET, type Project } from './project.ts';
 import { isPublished, startAfterBuild } from './published.ts';
+import type { Remark } from './remark.ts';
 import { packagesOf, scriptOf } from './scripts.ts';
 
 const FILE = 'package.json';
@@ -117,8 +119,8 @@ export async function node(project: Project): Promise<readonly Finding[]> {
   const own = buildOf(project, json);
   const { node: wanted } = tableAt(json, 'engines');
   const text = `engines.node in ${FILE} selects no version of Node: to choose one, add --runtime, such as nodejs22.x`;
-  const notes: Note[] =
-    wanted === undefined || stringOf(wanted).startsWith('>') ? [] : [{ topic: 'runtime', text }];
+  const remarks: Remark[] =
+    wanted === undefined || stringOf(wanted).startsWith('>') ? [] : [{ code: 'runtime', text }];
   if (target !== null && (isDeclared || !tableAt(json, 'scripts').start)) {
     // Google's buildpack adds the framework to a function that does not declare it.
     const add = `${managerOf(project, json)} add ${FUNCTIONS}@4`;
@@ -126,13 +128,13 @@ export async function node(project: Project): Promise<readonly Finding[]> {
       ? own
       : { command: [add, own?.command ?? []].flat().join(' && '), source: target.source };
     const serve = { command: `functions-framework --target ${target.name}`, source: target.source };
-    return [{ serve, notes, ...(build && { build }) }];
+    return [{ serve, remarks, ...(build && { build }) }];
   }
   const start = await startOf(project, json);
   const uninstallable = start.serve && (await installProblem(project));
   if (uninstallable) return [{ problem: uninstallable }];
   const lacksTarget = isDeclared && start.serve === undefined;
   return [
-    { ...(lacksTarget ? { problem: `${FILE} ${NO_TARGET}` } : start), notes, ...(own && { build: own }) },
+    { ...(lacksTarget ? { problem: `${FILE} ${NO_TARGET}` } : start), remarks, ...(own && { build: own }) },
   ];
 }

@@ -1,9 +1,10 @@
 /** The starts that are too uncertain to choose, and that are offered in case the chosen one fails. */
 import { tableAt } from '../manifests/inputs.ts';
+import type { Offer } from './finding.ts';
 import { buildOf, buildScriptOf, startOf } from './node.ts';
 import { isNewYarn, nodeToolsOf } from './node-install.ts';
-import { developmentNotes } from './node-notes.ts';
-import type { Offer, Project } from './project.ts';
+import { developmentRemarks } from './node-remarks.ts';
+import type { Project } from './project.ts';
 import { scriptOf } from './scripts.ts';
 import { bundledSite } from './site.ts';
 
@@ -28,7 +29,7 @@ export async function otherStarts(project: Project): Promise<Offer[]> {
     .filter((name) => SERVING_SCRIPT.test(name) && !/^$|nodemon|watch/.test(scriptOf(json, name)))
     .map((name) => ({ command: `npm run ${name}`, source: `scripts.${name} in package.json` }));
   const servers = [...scripts, ...(serve ? [serve] : [])]
-    .filter(({ command }) => developmentNotes(json, command, '').length === 0)
+    .filter(({ command }) => developmentRemarks(json, command, '').length === 0)
     .map(({ command, source }) => ({
       settings: { serve: command },
       builds,

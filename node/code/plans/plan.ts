@@ -2,12 +2,14 @@
 import { basename } from 'node:path';
 import { wordsOf } from '../runtimes/http/start-file.ts';
 import { compiledBuilds, go, java, rust } from './compiled.ts';
-import { frontEndNotes } from './front-ends.ts';
+import type { Choice, Finding } from './finding.ts';
+import { frontEndRemarks } from './front-ends.ts';
 import { isNodeBuilt, node } from './node.ts';
 import { managerOf } from './node-install.ts';
-import { developmentNotes, hookNotes, migrationScriptOf } from './node-notes.ts';
-import { type Choice, type Finding, type Note, type Project, textsOf } from './project.ts';
+import { developmentRemarks, hookRemarks, migrationScriptOf } from './node-remarks.ts';
+import type { Project } from './project.ts';
 import { django, djangoBuild, optionalServers, pythonApplication } from './python.ts';
+import { type Remark, warningsOf } from './remark.ts';
 import { namedWords } from './scripts.ts';
 import { servesHttp } from './serves-http.ts';
 
@@ -33,7 +35,7 @@ const USUAL_FILE = /^(?:main|app|application|wsgi|asgi|server|__init__)\.py$|(?<
 
 export interface BuildPlan {
   readonly builds: readonly Choice[];
-  readonly notes: readonly Note[];
+  readonly remarks: readonly Remark[];
 }
 
 export interface ServerPlan extends BuildPlan {
@@ -54,7 +56,7 @@ export interface Servers {
   readonly isOnlyDevelopment?: boolean;
 }
 
-function unreadFiles(project: Project): Note[] {
+function unreadFiles(project: Project): Remark[] {
   const found = UNREAD.filter((name) => project.has(name));
   return found.length === 0
     ? []
@@ -62,7 +64,11 @@ function unreadFiles(project: Project): Note[] {
 }
 
 /** Returns the warnings about the scripts and files that a plan leaves unused, or should not use. */
-export async function planNotes(project: Project, builds: readonly Choice[], serve = ''): Promise<Note[]> {
+export async function planRemarks(
+  project: Project,
+  builds: readonly Choice[],
+  serve = '',
+): Promise<Remark[]> {
   const json = await project.table('package.json');
   const commands = builds.map(({ command }) => command);
   const migration = migrationScriptOf(json);
@@ -71,22 +77,21 @@ export async function planNotes(project: Project, builds: readonly Choice[], ser
     namedWords(json, [serve, 'npm run prestart']).some(
       (word) => word === migration || word.includes('migrat'),
     );
-  const ofMigration: Note = {
-    topic: 'release',
+  const ofMigration: Remark = {
+    code: 'release',
     text: `the "${migration}" script of package.json is not run: if tables are missing, add --release 'npm run ${migration}'`,
   };
   return [
-    ...developmentNotes(json, serve, commands.join(' && ')),
-    ...hookNotes(json, managerOf(project, json), commands),
-    ...(serve === '' ? [] : await frontEndNotes(project, commands)),
+    ...developmentRemarks(json, serve, commands.join(' && ')),
+    ...hookRemarks(json, managerOf(project, json), commands),
+    ...(serve === '' ? [] : await frontEndRemarks(project, commands)),
     ...(migration === undefined || isMigrated ? [] : [ofMigration]),
     ...unreadFiles(project),
   ];
 }
 
-function gradeOf({ serve, isFallback, isRepair, isSecondary }: Finding): ServerPlan['grade'] {
-  if (isFallback && !isRepair) return 'fallback';
-  if (isSecondary) return 'secondary';
+function gradeOf({ serve, rank }: Finding): ServerPlan['grade'] {
+  if (rank !== undefined) return rank;
   if (serve?.isStartScript) return 'startScript';
   return USUAL_FILE.test(basename(serve?.source.split(',', 1)[0] ?? '')) ? 'convention' : 'scan';
 }
@@ -95,7 +100,7 @@ function gradeOf({ serve, isFallback, isRepair, isSecondary }: Finding): ServerP
 async function isTool(project: Project, { command, isStartScript }: Choice): Promise<boolean> {
   if (!isStartScript) return false;
   const json = await project.table('package.json');
-  return developmentNotes(json, command, '').length > 0 || !(await servesHttp(project, command, true));
+  return developmentRemarks(json, command, '').length > 0 || !(await servesHttp(project, command, true));
 }
 
 /** Returns every server that a rule finds. */
@@ -103,19 +108,19 @@ export async function findServers(project: Project): Promise<Servers> {
   const ofNode = await node(project);
   const all = [...ofNode];
   for (const rule of RULES) all.push(...(await rule(project)));
-  const firm = all.filter((each) => each.serve && each.doubt === undefined && gradeOf(each) !== 'fallback');
-  const primary = firm.filter(({ isSecondary }) => !isSecondary);
+  const firm = all.filter((each) => each.serve && each.doubt === undefined && each.rank !== 'fallback');
+  const primary = firm.filter(({ rank }) => rank === undefined);
   const rival = primary.find((each) => !ofNode.includes(each));
   const servers: ServerPlan[] = [];
   for (const finding of all) {
-    const { serve, notes = [], port, doubt } = finding;
+    const { serve, remarks = [], port, doubt } = finding;
     if (serve === undefined) continue;
     // A Node build script makes the assets of another language's server.
     const builds = [...new Set([...ofNode, finding])].flatMap(({ assets = [], build = [] }) =>
       assets.concat(build),
     );
     const grade = gradeOf(rival && (await isTool(project, serve)) ? rival : finding);
-    servers.push({ serve, builds, notes, port, grade, doubt });
+    servers.push({ serve, builds, remarks, port, grade, doubt });
   }
   const isUnclear = primary.length > 1 || (primary[0] ?? firm[0])?.isRepair === true;
   const invalid = await project.syntaxProblem('project.toml');
@@ -124,8 +129,8 @@ export async function findServers(project: Project): Promise<Servers> {
     : (all.find((each) => each.problem) ?? {});
   if (problem === undefined || firm.length > 0) return { servers, isUnclear };
   const json = await project.table('package.json');
-  const notes = developmentNotes(json, 'npm start', ofNode[0]?.build?.command ?? '');
-  return { servers, isUnclear, isOnlyDevelopment, problem: [problem, ...textsOf(notes)].join('\n') };
+  const remarks = developmentRemarks(json, 'npm start', ofNode[0]?.build?.command ?? '');
+  return { servers, isUnclear, isOnlyDevelopment, problem: [problem, ...warningsOf(remarks)].join('\n') };
 }
 
 /** Plans the build for a Procfile's commands. A bundle that already holds a build's result is not built again. */
@@ -137,5 +142,5 @@ export async function planBuild(project: Project, commands: readonly string[]): 
     (await djangoBuild(project)) ?? [],
     await compiledBuilds(project, commands),
   ].flat();
-  return { builds, notes: ofNode?.notes ?? [] };
+  return { builds, remarks: ofNode?.remarks ?? [] };
 }

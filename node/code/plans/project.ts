@@ -1,7 +1,6 @@
 /** What the rules read of a project. The text is untrusted, so their regular expressions must take linear time. */
 import { dirname } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
-import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import { orNull } from '../../base/lib/or-null.ts';
 import { decodeText } from '../bundle/text.ts';
 import type { BundleFiles } from '../bundle/types.ts';
@@ -10,56 +9,6 @@ import { stringOf, type Table, tableAt } from '../manifests/inputs.ts';
 const MAX_BYTES = 256 * 1024;
 /** Only such paths become words of a command, so that none needs quotes. */
 const PLAIN = /^[\w][\w./-]{0,255}$/;
-
-/** A command, and the file that it follows from. */
-export interface Choice {
-  readonly command: string;
-  readonly source: string;
-  /** Whether the command runs the start script of package.json. */
-  readonly isStartScript?: true;
-}
-
-/** A warning about a project. */
-export interface Note {
-  readonly text: string;
-  /**
-   * The setting that it asks for. `development` is about a development server, which may explain a failed start,
-   * because the build removes the development packages.
-   */
-  readonly topic?: 'build' | 'release' | 'runtime' | 'development';
-}
-
-export const textsOf = (notes: readonly Note[]): string[] => notes.map(({ text }) => text);
-
-/** One way to run the project. `problem` says why it was recognized, but has no command. */
-export interface Finding {
-  readonly serve?: Choice;
-  readonly build?: Choice;
-  /** The builds whose results `build` needs. */
-  readonly assets?: readonly Choice[];
-  readonly problem?: string;
-  /** Whether the problem is that the start script is a development server, as that of a static site is. */
-  readonly isOnlyDevelopment?: boolean;
-  readonly notes?: readonly Note[];
-  /** The port of a server that ignores $PORT, which the function needs as its setting `port`. */
-  readonly port?: number;
-  /** Counts only if no other finding has a server, because it may be a tool beside the application. */
-  readonly isSecondary?: true;
-  /** Chosen only if nothing else starts the project, not even a Dockerfile. */
-  readonly isFallback?: true;
-  /** A fallback that replaces a command which cannot start. It still rivals other servers, and rules out a site. */
-  readonly isRepair?: true;
-  /** Why this is only offered to the user, and never chosen. */
-  readonly doubt?: string;
-}
-
-/** A start that is never chosen. Its builds are complete, so no other rule adds to them. */
-export interface Offer {
-  readonly settings: Pick<FunctionConfig, 'serve' | 'static' | 'static_fallback'>;
-  readonly builds: readonly string[];
-  readonly source: string;
-  readonly doubt: string;
-}
 
 export class Project {
   readonly paths: readonly string[];

@@ -1,11 +1,13 @@
 /** The build and start commands of a Django project. */
 import { basename, join } from 'node:path';
-import type { Choice, Finding, Note, Project } from './project.ts';
+import type { Choice, Finding } from './finding.ts';
+import type { Project } from './project.ts';
 import { depthOf, moduleOf } from './python-modules.ts';
 import { type Packages, readPackages } from './python-packages.ts';
 import { prefixOf, settingsModuleIn } from './python-place.ts';
 import { serverIn, serving } from './python-servers.ts';
 import type { Protocol } from './python-source.ts';
+import { type Remark, remarksOf } from './remark.ts';
 
 const MAX_OFFERED = 4;
 const MAX_FILES = 16;
@@ -57,7 +59,7 @@ export const hasDatabase = async (project: Project): Promise<boolean> =>
   (await settingsWith(project, /^[ \t]*DATABASES\b/m)) !== undefined;
 
 /** The request before the switch sees only the front page, which may need no static files. */
-async function adminNotes(project: Project, { installed }: Packages): Promise<string[]> {
+async function adminWarnings(project: Project, { installed }: Packages): Promise<string[]> {
   if ([...installed].some((name) => SERVES_STATIC.test(name))) return [];
   for (const path of project.paths.filter((each) => SETTINGS.test(each)).slice(0, MAX_FILES))
     if (/^[^#\n]{0,256}["']django\.contrib\.admin["']/m.test(await project.text(path)))
@@ -91,12 +93,12 @@ export async function djangoIn(project: Project, root: string): Promise<Finding[
   const hasAsgi = serverIn(installed, 'asgi') || (!serverIn(installed, 'wsgi') && serverIn(optional, 'asgi'));
   const prefersAsgi = hasAsgi && filesOf('asgi').length > 0;
   const place = { root, isEntered: true };
-  const notes: Note[] = [
+  const remarks: Remark[] = [
     {
-      topic: 'release',
+      code: 'release',
       text: `migrations are not run: add --release '${prefixOf(place)}python manage.py migrate'`,
     },
-    ...(await adminNotes(project, packages)).map((text) => ({ text })),
+    ...remarksOf(await adminWarnings(project, packages)),
   ];
   const findingsOf = (protocol: Protocol): Finding[] =>
     filesOf(protocol).map((file) => {
@@ -104,7 +106,11 @@ export async function djangoIn(project: Project, root: string): Promise<Finding[
       const { serve, build: install } = serving(packages, target, root === '.' ? undefined : place);
       const command = [install, collectstatic].flatMap((each) => each?.command ?? []).join(' && ');
       const source = (collectstatic ?? install)?.source;
-      return { ...(serve && { serve }), notes, ...(source !== undefined && { build: { command, source } }) };
+      return {
+        ...(serve && { serve }),
+        remarks,
+        ...(source !== undefined && { build: { command, source } }),
+      };
     });
   const preferred = findingsOf(prefersAsgi ? 'asgi' : 'wsgi');
   const others = findingsOf(prefersAsgi ? 'wsgi' : 'asgi').slice(0, MAX_OFFERED);
@@ -117,10 +123,10 @@ export async function djangoIn(project: Project, root: string): Promise<Finding[
     const { serve, build } = serving(packages, target, { root: '.', isEntered: true }, manage);
     const command = `${prefixOf(place)}DJANGO_SETTINGS_MODULE=\${DJANGO_SETTINGS_MODULE:-${settings}} ${serve?.command}`;
     const doubt = 'there is no wsgi.py, so its settings may be for development';
-    return [{ serve: { command, source: manage }, ...(build && { build }), notes, doubt }];
+    return [{ serve: { command, source: manage }, ...(build && { build }), remarks, doubt }];
   }
   const doubt = `the project declares ${prefersAsgi ? 'an' : 'no'} ASGI server`;
-  const grade: Finding = preferred.length > 0 ? { doubt } : { isFallback: true };
+  const grade: Finding = preferred.length > 0 ? { doubt } : { rank: 'fallback' };
   return [...preferred, ...others.map((each) => ({ ...each, ...grade }))];
 }
 
@@ -131,6 +137,6 @@ export async function django(project: Project): Promise<readonly Finding[]> {
   // Django's command works for such a project too, if that has the object.
   for (const path of project.paths.filter((each) => /(?:^|\/)[aw]sgi\.py$/.test(each)).slice(0, MAX_FILES))
     if (/\bapplication\b|import \*/.test(await project.text(path)))
-      return findings.map((each) => ({ ...each, notes: [] }));
+      return findings.map((each) => ({ ...each, remarks: [] }));
   return [];
 }

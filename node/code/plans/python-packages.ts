@@ -7,7 +7,8 @@ import { packagesOf, readProject } from '../manifests/python/declaration.ts';
 import { fromPipenv } from '../manifests/python/formats/pipenv.ts';
 import { fromPoetry } from '../manifests/python/formats/poetry.ts';
 import { normalizeName, parseRequirement } from '../manifests/python/specifiers.ts';
-import type { Finding, Project } from './project.ts';
+import type { Finding } from './finding.ts';
+import type { Project } from './project.ts';
 
 export interface Packages {
   /** The normalized names of the packages that the dependency build installs. */

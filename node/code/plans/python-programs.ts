@@ -1,7 +1,7 @@
 /** Finds the Python programs that may start a web server themselves: console scripts and other scripts. */
 import { basename, dirname, relative } from 'node:path';
 import { readOwnProject, scriptsOf } from '../manifests/python/own-project.ts';
-import type { Finding } from './project.ts';
+import type { Finding } from './finding.ts';
 import { type Listening, listeningOf, MAIN_GUARD } from './python-listening.ts';
 import { ANY_MODULE, depthOf, type Module, type Modules, moduleOf, modulesOf } from './python-modules.ts';
 import { readPackages } from './python-packages.ts';

@@ -1,5 +1,7 @@
 /** The commands that serve a WSGI or ASGI application. */
-import type { Choice, Finding, Project } from './project.ts';
+
+import type { Choice, Finding } from './finding.ts';
+import type { Project } from './project.ts';
 import { moduleOf } from './python-modules.ts';
 import { installOf, type Packages, readPackages } from './python-packages.ts';
 import { type Place, prefixOf, usualPlace } from './python-place.ts';

@@ -1,7 +1,8 @@
 /** The ways to start a Python project, best first. */
 import { basename, dirname } from 'node:path';
 import { ancestorsOf } from '../manifests/inputs.ts';
-import { type Finding, NO_TARGET, type Project } from './project.ts';
+import type { Finding } from './finding.ts';
+import { NO_TARGET, type Project } from './project.ts';
 import {
   allApplications,
   type Found,
@@ -71,7 +72,7 @@ async function streamlit(project: Project): Promise<Finding[]> {
 const IS_DEEPER = 'another candidate is more conventional';
 const isSure = ({ doubt }: Finding): boolean => doubt === undefined;
 const doubted = (findings: readonly Finding[], doubt: string): Finding[] =>
-  findings.map(({ isFallback: _grade, ...each }) => ({ doubt, ...each }));
+  findings.map(({ rank: _rank, ...each }) => ({ doubt, ...each }));
 
 async function waysOf(modules: Modules, found: Found): Promise<Ways> {
   const { project } = modules;
@@ -111,11 +112,9 @@ async function nearestFindings(modules: Modules): Promise<Finding[]> {
   // A Dockerfile is built after the usual command has failed, so the repaired one must not displace it. Among several
   // candidates the repaired one keeps its grade, or another would be chosen without a question.
   const isRepair = ways.length + pages.length === 1 && ways[0]?.isBroken;
-  const grade: Finding = {
-    ...(plain.length === 0 && { isSecondary: true }),
-    ...(isRepair && { isFallback: true, isRepair }),
-  };
-  return [...ways.flatMap(findingsOf), ...pages].map((each) => (isSure(each) ? { ...each, ...grade } : each));
+  const rank = plain.length === 0 ? 'secondary' : undefined;
+  const ranked = (each: Finding): Finding => (isRepair ? { ...each, rank, isRepair } : { rank, ...each });
+  return [...ways.flatMap(findingsOf), ...pages].map((each) => (isSure(each) ? ranked(each) : each));
 }
 
 /** Keeps the candidates nearest to the top free of doubt. */
@@ -154,7 +153,7 @@ export async function pythonApplication(project: Project): Promise<readonly Find
   const fallbacks = isAlone ? (kinds.find((kind) => kind.some(isSure))?.filter(isSure) ?? []) : [];
   const rest = kinds.flat().filter((each) => !fallbacks.includes(each));
   const others: (Finding & Partial<Program>)[] = [
-    ...fallbacks.map((each): Finding => ({ ...each, isFallback: true })),
+    ...fallbacks.map((each): Finding => ({ ...each, rank: 'fallback' })),
     ...doubted(rest.filter(isSure), 'it may not be the main application'),
     ...[...nearest, ...rest].filter((each) => !isSure(each)),
   ];

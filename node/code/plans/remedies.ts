@@ -5,8 +5,8 @@
 import { join } from 'node:path';
 import { BUILD_RULES } from './build-remedies.ts';
 import { unbuiltFrontEnds } from './front-ends.ts';
-import { migrationScriptOf } from './node-notes.ts';
 import { otherPortIn } from './node-output.ts';
+import { migrationScriptOf } from './node-remarks.ts';
 import { hasDatabase, isOfFlask, staticFilesBuild } from './python-django.ts';
 import { type Attempt, chain, type Remedy, type Rule } from './remedy.ts';
 

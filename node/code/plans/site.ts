@@ -3,8 +3,9 @@ import { basename, extname, join } from 'node:path';
 import { stringOf, type Table, tableAt } from '../manifests/inputs.ts';
 import { weighHandler } from '../runtimes/handler-evidence.ts';
 import { isPublic, prefixOf } from '../runtimes/static/public-paths.ts';
+import type { Choice, Offer } from './finding.ts';
 import { buildOf, buildScriptOf, installProblem } from './node.ts';
-import type { Choice, Offer, Project } from './project.ts';
+import type { Project } from './project.ts';
 import { packagesOf, programsOf, scriptOf } from './scripts.ts';
 
 const GENERATORS = [
@@ -51,7 +52,7 @@ export interface SitePlan {
   readonly fallback?: string | undefined;
   readonly source: string;
   readonly build?: Choice | undefined;
-  readonly notes: readonly string[];
+  readonly warnings: readonly string[];
   /** Why the site is published only on request. */
   readonly doubt: string | undefined;
 }
@@ -104,7 +105,7 @@ async function generatedSite(
       fallback,
       source: `${program} build in package.json`,
       build: buildOf(project, json),
-      notes: /^\/\w/.test(base)
+      warnings: /^\/\w/.test(base)
         ? [`${file} has the base path ${base}, but the site is served at /: change it`]
         : [],
       doubt:
@@ -178,7 +179,7 @@ export async function doubtAboutFiles(project: Project, all: readonly string[]):
 function siteWithoutIndex(paths: readonly string[]): SitePlan | null {
   const page = paths.find((path) => /^[\w-]+\.html?$/.test(path));
   if (page === undefined) return null;
-  return { directory: '.', fallback: page, source: page, notes: [], doubt: 'it has no index.html' };
+  return { directory: '.', fallback: page, source: page, warnings: [], doubt: 'it has no index.html' };
 }
 
 export async function findSite(project: Project): Promise<SitePlan | null> {
@@ -190,7 +191,7 @@ export async function findSite(project: Project): Promise<SitePlan | null> {
   const directory = ['.', 'public'].find((each) => project.has(`${prefixOf(each)}index.html`));
   if (directory === undefined) return siteWithoutIndex(paths);
   const build = buildOf(project, json);
-  const site = { source: 'index.html', notes: [] };
+  const site = { source: 'index.html', warnings: [] };
   if (build !== undefined)
     return { ...site, directory: 'DIRECTORY', build, doubt: 'its output directory is not known' };
   const doubt = directory === '.' ? await doubtAboutFiles(project, paths) : 'index.html is not at its top';

@@ -3,7 +3,15 @@ import { join } from 'node:path';
 import type { FetchAssets } from '../../../protocols/schema/fetch.ts';
 import type { Project } from '../plans/project.ts';
 import { packagesOf } from '../plans/scripts.ts';
-import { assetsIn, buildWith, EMPTY_PLAN, pathAt, type Reading, SCRIPT, scheduleNotes } from './reading.ts';
+import {
+  assetsIn,
+  buildWith,
+  EMPTY_PLAN,
+  pathAt,
+  type Reading,
+  SCRIPT,
+  scheduleWarnings,
+} from './reading.ts';
 import { checkedPattern, readHeaders, readRedirects } from './rules.ts';
 import { PlatformError, quoted, readWhole, Section } from './section.ts';
 
@@ -128,12 +136,12 @@ export async function readCloudflare(project: Project, file: string): Promise<Re
       required,
     },
     build: given === undefined && isComplete ? undefined : await buildWith(project, given, []),
-    notes: [
-      ...top.notes,
+    warnings: [
+      ...top.warnings,
       ...routes.map(
         (key) => `${file}: "${key}" is not applied: add the host names with "fsched domains add"`,
       ),
-      ...scheduleNotes(jobs),
+      ...scheduleWarnings(jobs),
     ],
   };
 }

@@ -2,7 +2,8 @@
 import { join, normalize } from 'node:path';
 import type { Handler } from '../../../protocols/schema/function.ts';
 import { ancestorsOf, stringOf } from '../manifests/inputs.ts';
-import { type Choice, Project } from '../plans/project.ts';
+import type { Choice } from '../plans/finding.ts';
+import { Project } from '../plans/project.ts';
 import { isImported } from '../runtimes/handler-evidence.ts';
 import { exportsWebHandler } from '../runtimes/javascript/web-handler.ts';
 import { prefixOf } from '../runtimes/static/public-paths.ts';

@@ -11,7 +11,7 @@ import {
   pathAt,
   type Reading,
   SCRIPT,
-  scheduleNotes,
+  scheduleWarnings,
   usualPages,
 } from './reading.ts';
 import { checkedHeaders, checkedRule, readHeaders, readRedirects, splatPattern } from './rules.ts';
@@ -187,14 +187,14 @@ export async function readNetlify(project: Project): Promise<Reading> {
       jobs,
     },
     build,
-    notes: [
-      ...top.notes,
+    warnings: [
+      ...top.warnings,
       ...(unrouted.length === 0
         ? []
         : [
             `without a path, because they export no handler or take Netlify's own events: ${listed(unrouted)}`,
           ]),
-      ...scheduleNotes([...jobs, ...configured]),
+      ...scheduleWarnings([...jobs, ...configured]),
     ],
   };
 }

@@ -31,7 +31,7 @@ function readerOf(project: Project, target: string): Promise<Reading> | Reading 
   const unread = [...WRANGLER_FILES, VERCEL_FILE, NETLIFY_FILE].filter((file) => project.has(file));
   return {
     plan: { ...EMPTY_PLAN, platform: 'cloudflare', functions: [{ file: target }] },
-    notes: unread.map((file) => `${file} is not read: to apply it, add --fetch ${file}`),
+    warnings: unread.map((file) => `${file} is not read: to apply it, add --fetch ${file}`),
   };
 }
 
@@ -50,7 +50,7 @@ function missingPart(project: Project, { plan }: Reading, target: string): strin
 }
 
 /** A missing global fails only the requests that reach it. */
-async function foreignNotes(project: Project): Promise<string[]> {
+async function foreignWarnings(project: Project): Promise<string[]> {
   const uses: string[] = [];
   for (const file of project.files.paths
     .filter((path) => SCRIPT.test(path) && !NOT_DEPLOYED.test(path))
@@ -82,7 +82,7 @@ export async function readFetch(
       (main && (await serviceWorkerProblem(project, main.file))) ??
       (await exposureIn(project, reading.plan));
     return problem === undefined
-      ? succeed({ ...reading, notes: [...reading.notes, ...(await foreignNotes(project))] })
+      ? succeed({ ...reading, warnings: [...reading.warnings, ...(await foreignWarnings(project))] })
       : fail(problem);
   } catch (error) {
     if (error instanceof PlatformError) return fail(error.message);

@@ -2,15 +2,16 @@
 import { join, normalize } from 'node:path';
 import type { FetchAssets, FetchJob, FetchPlan } from '../../../protocols/schema/fetch.ts';
 import { shellQuoted } from '../../base/lib/shell-quote.ts';
+import type { Choice } from '../plans/finding.ts';
 import { buildOf } from '../plans/node.ts';
-import type { Choice, Project } from '../plans/project.ts';
+import type { Project } from '../plans/project.ts';
 import { bundledSite, doubtAboutFiles, findSite } from '../plans/site.ts';
 import { PlatformError, quoted, type Section } from './section.ts';
 
 export interface Reading {
   readonly plan: FetchPlan;
   readonly build?: Choice | undefined;
-  readonly notes: readonly string[];
+  readonly warnings: readonly string[];
 }
 
 export const EMPTY_PLAN = { functions: [], rules: [], headers: [], jobs: [], variables: [], required: [] };
@@ -94,7 +95,7 @@ export async function usualPages(
 }
 
 /** A deploy creates no schedules. */
-export const scheduleNotes = (jobs: readonly FetchJob[]): string[] =>
+export const scheduleWarnings = (jobs: readonly FetchJob[]): string[] =>
   [...new Set(jobs.map(({ cron }) => cron))]
     .slice(0, MAX_SCHEDULES_NAMED)
     .map(

@@ -77,7 +77,7 @@ export class Section {
   }
 
   /** The warning about the keys without an effect. Call it after each `close`. */
-  get notes(): string[] {
+  get warnings(): string[] {
     return this.#inert.size === 0 ? [] : [`${this.file}: no effect on fsched: ${listed([...this.#inert])}`];
   }
 

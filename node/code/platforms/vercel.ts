@@ -1,7 +1,8 @@
 /** Reads a project with functions in api/. See https://vercel.com/docs/project-configuration. */
 import type { FetchFunction, FetchRule, HeaderRule } from '../../../protocols/schema/fetch.ts';
+import type { Choice } from '../plans/finding.ts';
 import { managerOf } from '../plans/node-install.ts';
-import type { Choice, Project } from '../plans/project.ts';
+import type { Project } from '../plans/project.ts';
 import { packagesOf, scriptOf } from '../plans/scripts.ts';
 import { mayExportHandler } from '../runtimes/javascript/web-handler.ts';
 import {
@@ -11,7 +12,7 @@ import {
   pathAt,
   type Reading,
   SCRIPT,
-  scheduleNotes,
+  scheduleWarnings,
   usualPages,
 } from './reading.ts';
 import { checkedHeaders, checkedRule } from './rules.ts';
@@ -162,12 +163,12 @@ export async function readVercel(project: Project): Promise<Reading> {
       variables,
     },
     build,
-    notes: [
-      ...top.notes,
+    warnings: [
+      ...top.warnings,
       ...(unrouted.length === 0
         ? []
         : [`without a path, because they export no handler: ${listed(unrouted)}`]),
-      ...scheduleNotes(jobs),
+      ...scheduleWarnings(jobs),
     ],
   };
 }

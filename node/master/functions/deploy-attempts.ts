@@ -43,10 +43,10 @@ export async function prepareVersion(
     ]);
   const given = (draft.task.environment ?? []).map(({ name }) => name);
   const variable = unexplained.symptoms?.hasExited ? lackingVariable(unexplained.message, given) : undefined;
-  const advice = variable ? [`it seems to need ${variable}: set that with --env or --secret-env`] : [];
+  const needs = variable ? [`it seems to need ${variable}: set that with --env or --secret-env`] : [];
   // The CLI builds the Dockerfile after a failure that has a reason.
-  const unused = reason === 'START_FAILED' ? await dockerfileAdvice(draft, deps) : null;
-  return unused === null ? withHeadline(result.error, advice) : withHeadline(unexplained, [unused]);
+  const unused = reason === 'START_FAILED' ? await whyDockerfileIsUnused(draft, deps) : null;
+  return unused === null ? withHeadline(result.error, needs) : withHeadline(unexplained, [unused]);
 }
 
 async function attemptWithPort(
@@ -60,9 +60,9 @@ async function attemptWithPort(
   // Deploy commands rely on the CLI building a new function's Dockerfile after its derived commands have failed.
   const hasDockerfile = draft.guess?.others.some(({ flags }) => flags.startsWith('--dockerfile '));
   if (foundPort === undefined || (hasDockerfile && draft.previous === undefined)) return first;
-  const warning = `the server ignores $PORT, so its only port, ${foundPort}, gets the requests`;
+  const text = `the server ignores $PORT, so its only port, ${foundPort}, gets the requests`;
   const task = { ...draft.task, id: random.id() };
-  return attempt({ ...draft, task, foundPort, warnings: [...draft.warnings, warning] });
+  return attempt({ ...draft, task, foundPort, remarks: [...draft.remarks, { text }] });
 }
 
 async function attemptWithOptionalBuild(
@@ -84,13 +84,13 @@ async function attemptWithOptionalBuild(
   );
   if (!unbuilt.ok) return first;
   const failed = first.error.symptoms?.build?.summary ?? 'the build failed';
-  const skipped = `${failed} and is left out, because the server's code uses no file that it could make`;
-  const warnings = [skipped, ...draft.warnings, ...unbuilt.value.warnings];
-  const second = await attempt({ ...unbuilt.value, warnings, guess: draft.guess });
+  const text = `${failed} and is left out, because the server's code uses no file that it could make`;
+  const remarks = [{ text }, ...draft.remarks, ...unbuilt.value.remarks];
+  const second = await attempt({ ...unbuilt.value, remarks, guess: draft.guess });
   return second.ok ? second : withHeadline(second.error, [`${failed} too, and was left out`]);
 }
 
-async function dockerfileAdvice({ task, previous, derived = [] }: Draft, deps: DraftDependencies) {
+async function whyDockerfileIsUnused({ task, previous, derived = [] }: Draft, deps: DraftDependencies) {
   if (previous !== undefined || derived.length === 0) return null;
   const variables = (task.environment ?? []).map(({ name }) => name);
   const read = await readCode(task, deps, async (directory) => {

@@ -17,7 +17,8 @@ import { openBundleFiles } from '../../code/bundle/files.ts';
 import type { BundleFiles, Bundles } from '../../code/bundle/types.ts';
 import { SETTINGS_FILES } from '../../code/environments/job.ts';
 import { isBuildOptional } from '../../code/plans/optional-build.ts';
-import { type Note, Project, textsOf } from '../../code/plans/project.ts';
+import { Project } from '../../code/plans/project.ts';
+import { type Remark, remarksOf, warningsOf, withLines } from '../../code/plans/remark.ts';
 import { checkPages } from '../../code/platforms/guards.ts';
 import { shadowWarnings } from '../../code/runtimes/python/shadowed.ts';
 import { functionNameOf } from '../inputs/submission.ts';
@@ -31,7 +32,7 @@ import { type Inspection, inspectBundle } from './inspect-bundle.ts';
 import { inspectSource } from './inspect-source.ts';
 import { withOverlooked } from './overlooked-files.ts';
 import { readConfigFile } from './read-config.ts';
-import { foreignWorkers, unusedBuilds, withAdvice } from './unused-builds.ts';
+import { foreignWorkers, unusedBuilds } from './unused-builds.ts';
 
 const PAYLOAD_FORMAT_1 = /["']aws-serverless-express["']|\bhttpMethod\b/;
 const PAYLOAD_FORMAT_2 =
@@ -64,11 +65,7 @@ export interface PendingBuild {
 }
 
 export interface InspectedCode extends Inspection {
-  readonly hints: readonly string[];
-  /** The hints that may explain why the function does not start. */
-  readonly advice: readonly string[];
-  /** The hints of detection, with their topics. */
-  readonly notes: readonly Note[];
+  readonly remarks: readonly Remark[];
   readonly derived: readonly Derived[];
   readonly candidates: readonly ListedCandidate[];
   readonly guess: Guess | undefined;
@@ -168,7 +165,7 @@ export async function detectEarlier(task: Task, deps: CodeDependencies): Promise
 
 async function inspectDetected(
   { files, directory, fileName }: Unpacked,
-  { config, notes: found, derived, chosen, start, expected = [], ...detected }: Detection,
+  { config, remarks: found, derived, chosen, start, expected = [], ...detected }: Detection,
   { isBuilt, ...given }: { ignoresConfigFile: boolean; isBuilt: boolean | undefined },
 ): Promise<Outcome<InspectedCode, string | ApiFailure>> {
   const options = { ...given, start };
@@ -178,10 +175,9 @@ async function inspectDetected(
     guess: guessOf(detected.candidates, chosen, files.paths, config.build),
   };
   const { access, unread } = await checkPages(files, config, config.build !== undefined && !isBuilt);
-  const notes = [...found];
-  if (access !== undefined) notes.push({ text: access });
-  if (unread !== undefined) notes.push({ text: unread });
-  const warnings = textsOf(notes);
+  const remarks = [...found];
+  if (access !== undefined) remarks.push({ text: access });
+  if (unread !== undefined) remarks.push({ text: unread });
   if (config.build !== undefined && !isBuilt) {
     const source = await inspectSource(files, fileName, config, options);
     if (!source.ok) return source;
@@ -194,35 +190,24 @@ async function inspectDetected(
       config.scale === undefined &&
       (await isBuildOptional(new Project(files), config.build, config.serve ?? ''));
     const pendingBuild = { command: config.build, config, runtime, digest, expected, isOptional };
-    return succeed({ ...inspection, ...choice, hints: warnings, advice: [], notes, pendingBuild });
+    return succeed({ ...inspection, ...choice, remarks, pendingBuild });
   }
   const inspected = await inspectBundle(files, fileName, config, options);
   const used =
     inspected.ok && inspected.value.handler?.runtime === 'java' ? inspected.value.handler.file : undefined;
-  const advice = config.build === undefined ? await unusedBuilds(files, used) : [];
-  if (!inspected.ok) return fail(withAdvice(inspected.error, [...warnings, ...advice]));
+  if (config.build === undefined) remarks.push(...remarksOf(await unusedBuilds(files, used), 'cause'));
+  if (!inspected.ok) return fail(withLines(inspected.error, warningsOf(remarks)));
   const { handler, fields } = inspected.value;
   const file = handler?.runtime === 'python' || handler?.runtime === 'node' ? handler.file : null;
-  const hints = await payloadWarnings(fields.settings, async () =>
+  const ofPayload = await payloadWarnings(fields.settings, async () =>
     Buffer.from((file && (await files.read(file, SOURCE_BYTES))) ?? []).toString(),
   );
   const shadowed = handler?.runtime === 'python' ? await shadowWarnings(files, handler.file) : [];
   const hasLayers = files.paths.some((path) => path.startsWith(`${LAYERS_DIRECTORY}/`));
-  return succeed({
-    ...inspected.value,
-    hints: [
-      ...warnings,
-      ...(inspected.value.warnings ?? []),
-      ...advice,
-      ...hints,
-      ...shadowed,
-      ...foreignWorkers(files, config, inspected.value),
-    ],
-    advice,
-    notes,
-    ...choice,
-    hasLayers,
-  });
+  const { warnings = [] } = inspected.value;
+  const workers = foreignWorkers(files, config, inspected.value);
+  remarks.push(...remarksOf([...warnings, ...ofPayload, ...shadowed, ...workers]));
+  return succeed({ ...inspected.value, remarks, ...choice, hasLayers });
 }
 
 /**

@@ -188,15 +188,15 @@ export class VersionCommitter {
   /** A rollback makes a copy, and only that can use the volume. An alias of the original would be left with 503. */
   async #moveAliases(copy: Task, authorize: Authorize): Promise<string[]> {
     const { stateStore, propose, clock, random } = this.#deps;
-    const notes: string[] = [];
+    const warnings: string[] = [];
     for (const stored of aliasesOfOriginal(stateStore, copy)) {
       if (!(await authorize([aliasEffect(stored)])).ok) continue;
       const alias = { ...stored, taskId: copy.id, revision: random.id(), updatedAtMs: clock.nowMs() };
       const outcome = await propose({ type: 'alias-put', alias, replaces: stored.revision });
       if (outcome.ok && outcome.value.ok)
-        notes.push(`${referenceOf(alias)} now points to this copy of its version, which has the volume`);
+        warnings.push(`${referenceOf(alias)} now points to this copy of its version, which has the volume`);
     }
-    return notes;
+    return warnings;
   }
 
   /**

@@ -9,6 +9,7 @@ import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { volumeAdvice } from '../../code/images/volume-advice.ts';
+import { remarksOf, textsWith, withLines } from '../../code/plans/remark.ts';
 import { withTrust } from '../access/trusted-code.ts';
 import { destinationProblem } from '../async-events/check-destinations.ts';
 import { findUpload } from '../inputs/run-inputs.ts';
@@ -51,8 +52,8 @@ export async function draftVersion(request: VersionRequest, deps: DraftDependenc
   const draft = await draftComplete(completed.value.request, completed.value, deps);
   if (draft.ok || draft.error.code !== 'BAD_REQUEST' || kept.length === 0) return draft;
   // The refusal may be about a setting that is in neither the command nor a file.
-  const advice = `kept from the previous version: ${kept.join(', ')}; --unset SETTING removes one`;
-  return fail({ ...draft.error, message: `${draft.error.message}\n${advice}` });
+  const line = `kept from the previous version: ${kept.join(', ')}; --unset SETTING removes one`;
+  return fail({ ...draft.error, message: withLines(draft.error.message, [line]) });
 }
 
 /** What a new version has from the newest one. The commit fails if that has changed meanwhile. */
@@ -71,7 +72,7 @@ export async function draftComplete(
     ? fromStored(request, previous, deps)
     : fromUpload(request, deps));
   if (!sketch.ok) return sketch;
-  const { secrets, warnings } = sketch.value;
+  const { secrets, remarks } = sketch.value;
   const own = withoutShadowed(withRevision(sketch.value.task, request, deps.stateStore), secrets);
   const { given: _ofBase, ...amended } = request.amend?.(own) ?? own;
   const detaches =
@@ -97,6 +98,12 @@ export async function draftComplete(
   // An update drops only the settings that the request names.
   const replaced = 'changes' in request && request.from === undefined ? undefined : previous;
   const keepsVolumes = amended.settings?.volumes === undefined && task.settings?.volumes !== undefined;
+  const warnings = [
+    ...lost,
+    ...uncovered,
+    ...revisionWarnings(previous, task),
+    ...stoppedWorkers(replaced, task),
+  ];
   return succeed({
     ...sketch.value,
     task,
@@ -104,13 +111,7 @@ export async function draftComplete(
     dropped: droppedSince(replaced, task, secrets, sketch.value.pendingBuild?.expected),
     kept: keepsVolumes ? [...kept, 'volumes'] : kept,
     lostVolumes: previous === undefined ? uncovered : lost,
-    warnings: [
-      ...warnings,
-      ...lost,
-      ...uncovered,
-      ...revisionWarnings(previous, task),
-      ...stoppedWorkers(replaced, task),
-    ],
+    remarks: [...remarks, ...remarksOf(warnings)],
   });
 }
 
@@ -152,7 +153,7 @@ function sketchImage(
     createdAtMs: clock.nowMs(),
     ...(tenant !== DEFAULT_TENANT && { tenant }),
   };
-  return succeed({ task, secrets, declared: null, inherited: null, warnings: found.warnings });
+  return succeed({ task, secrets, declared: null, inherited: null, remarks: remarksOf(found.warnings) });
 }
 
 /**
@@ -207,13 +208,13 @@ async function fromStored(
   const common = {
     secrets,
     inherited: base.deployment?.dependencies ?? null,
-    warnings: needlessRemovals(base, request),
+    remarks: remarksOf(needlessRemovals(base, request)),
   };
   if (config.image !== undefined || (base.deployment?.image !== undefined && code === undefined)) {
     const fresh = await updateImage(base, request, { tenant, config, secrets }, deps);
     if (!fresh.ok) return fresh;
     const { entry: _entry, warm: _warm, ...task } = { ...carried, ...fresh.value.task };
-    return succeed({ ...fresh.value, task, warnings: [...common.warnings, ...fresh.value.warnings] });
+    return succeed({ ...fresh.value, task, remarks: [...common.remarks, ...fresh.value.remarks] });
   }
   const built = base.deployment?.built;
   // Publishing a version through Lambda's API names the stored code, which must not be built a second time.
@@ -234,9 +235,12 @@ async function fromStored(
           { tenant, sha256, fileName, config, secrets, upgrade: false, ignoresConfigFile: true },
           deps,
         );
-    return fresh.ok
-      ? succeed({ ...fresh.value, ...common, task: { ...carried, ...fresh.value.task } })
-      : fresh;
+    if (!fresh.ok) return fresh;
+    // The deploy of this code has shown its warnings.
+    const causes = remarksOf(textsWith(fresh.value.remarks, 'cause', 'obstacle'), 'obstacle');
+    const pins = fresh.value.remarks.filter(({ code }) => code === 'stale-pin');
+    const remarks = [...common.remarks, ...causes, ...pins];
+    return succeed({ ...fresh.value, ...common, remarks, task: { ...carried, ...fresh.value.task } });
   }
   const parts = checkSettings(config, base.deployment?.handler ? null : (base.entry ?? base.fileName));
   if (!parts.ok) return badRequest(parts.error);

@@ -11,7 +11,8 @@ import { shellQuoted } from '../../base/lib/shell-quote.ts';
 import { openBundleFiles } from '../../code/bundle/files.ts';
 import { hasOwnInstall } from '../../code/environments/command/own-install.ts';
 import { failedInstallerIn } from '../../code/plans/node-output.ts';
-import { Project, textsOf } from '../../code/plans/project.ts';
+import { Project } from '../../code/plans/project.ts';
+import { textsWith } from '../../code/plans/remark.ts';
 import { remediesFor } from '../../code/plans/remedies.ts';
 import type { Attempt, Remedy } from '../../code/plans/remedy.ts';
 import { type CodeDependencies, readCode } from './deploy-code.ts';
@@ -20,7 +21,7 @@ import type { Draft, DraftDependencies } from './draft-types.ts';
 import { wantedRuntime } from './wanted-runtime.ts';
 
 type Dependencies = CodeDependencies & Pick<DraftDependencies, 'nodes'>;
-type Failed = Pick<Draft, 'task' | 'derived' | 'guess' | 'pendingBuild' | 'notes'>;
+type Failed = Pick<Draft, 'task' | 'derived' | 'guess' | 'pendingBuild' | 'remarks'>;
 
 const MAX_OUTPUT_CHARACTERS = 32 * 1024;
 const DERIVED_BUILD =
@@ -28,17 +29,13 @@ const DERIVED_BUILD =
 const INSTALL_COMES_FIRST = 'package.json is installed before any build command, so correct its installation';
 
 /** Returns the likely causes of a failed build or start. */
-export function adviceFor(
-  { advice = [], derived = [], notes = [], pendingBuild }: Omit<Failed, 'task'> & Pick<Draft, 'advice'>,
+export function causesOf(
+  { remarks, derived = [], pendingBuild }: Omit<Failed, 'task'>,
   { symptoms }: Pick<ApiFailure, 'symptoms'>,
 ): string[] {
   const isDerived = pendingBuild !== undefined && derived.some(({ setting }) => setting === 'build');
   const ofBuild = failedInstallerIn(symptoms?.build?.details ?? '') ? INSTALL_COMES_FIRST : DERIVED_BUILD;
-  return [
-    ...advice,
-    ...(isDerived ? [ofBuild] : []),
-    ...textsOf(notes.filter(({ topic }) => topic === 'development')),
-  ];
+  return [...textsWith(remarks, 'cause', 'obstacle', 'development'), ...(isDerived ? [ofBuild] : [])];
 }
 
 /**
@@ -64,7 +61,7 @@ function offerOf(
 }
 
 async function offersFor(
-  { task, derived = [], pendingBuild, notes = [] }: Failed,
+  { task, derived = [], pendingBuild, remarks }: Failed,
   text: string,
   symptoms: Symptoms,
   deps: Dependencies,
@@ -87,7 +84,7 @@ async function offersFor(
   const requirement = requirementOf(deployment);
   const interpreter = requirement === null ? undefined : chooseInterpreter(installed, requirement);
   const hasNetwork = settings.network !== undefined;
-  const isDevelopment = notes.some(({ topic }) => topic === 'development');
+  const isDevelopment = remarks.some(({ code }) => code === 'development');
   const find = async (project: Project): Promise<Remedy[]> => [
     ...(await remediesFor({ ...used, project, symptoms, output, hasNetwork, isDevelopment })),
     ...(await wantedRuntime(project, output, interpreter, installed)),

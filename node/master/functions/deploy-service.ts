@@ -12,6 +12,7 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { KeyedMutex } from '../../base/lib/mutex.ts';
 import { type FunctionKey, keyOfFunction } from '../../cluster/state/task-versions.ts';
+import { remarksOf, textsWith, warningsOf, withLines } from '../../code/plans/remark.ts';
 import { aliasEffect } from '../access/effects.ts';
 import { STALE_KEY } from '../access/secret-service.ts';
 import { unknownTenant, watchDeletion } from '../access/tenants.ts';
@@ -34,7 +35,7 @@ import {
   type ProbeStepDependencies,
   withCandidates,
 } from './deploy-probe.ts';
-import { adviceFor } from './deploy-remedies.ts';
+import { causesOf } from './deploy-remedies.ts';
 import { baseOf } from './deploy-revision.ts';
 import type {
   CommandRun,
@@ -60,7 +61,6 @@ import type { AccessChange } from './public-ways.ts';
 import type { ReleaseService, ReleaseServiceDependencies } from './release-service.ts';
 import type { SandboxSurvey } from './sandbox-survey.ts';
 import { standingOf, TEMPORARY_START, withStartStatus } from './start-status.ts';
-import { withAdvice } from './unused-builds.ts';
 import { openSecrets } from './version-secrets.ts';
 
 /** The maximum number of times that a request is prepared while other deployments keep changing the function. */
@@ -129,7 +129,7 @@ export class DeployService {
   async plan(request: VersionRequest): Promise<Answer<DeployPlan>> {
     const draft = await draftVersion(request, this.#deps);
     if (!draft.ok) return draft;
-    const { task, dropped, warnings, derived = [], pendingBuild, newImage, lostVolumes, kept } = draft.value;
+    const { task, dropped, remarks, derived = [], pendingBuild, newImage, lostVolumes, kept } = draft.value;
     const expected = (pendingBuild?.expected ?? []).map((each) => ({
       ...each,
       source: `${each.source}, unless the build creates a handler`,
@@ -144,7 +144,7 @@ export class DeployService {
       dropped,
       kept,
       ...(kept.includes('url') && { keptUrl: task.settings?.url }),
-      warnings: [...warnings, ...hidden, ...ephemeral.map(textOf)],
+      warnings: [...warningsOf(remarks), ...hidden, ...ephemeral.map(textOf)],
       derived: [...derived, ...expected],
       candidates: draft.value.candidates ?? [],
       ...(lostVolumes.length > 0 && { lostVolumes }),
@@ -200,39 +200,30 @@ export class DeployService {
     { sequence, commandRuns }: Pick<Pending, 'sequence'> & Pick<Prepared, 'commandRuns'>,
     report: OnProgress,
   ): Promise<Answer<Prepared>> {
-    const { stateStore } = this.#deps;
-    const { secrets, previous, dropped, newImage, stalePin } = draft;
+    const { stateStore, ephemeral } = this.#deps;
+    const { secrets, previous, newImage } = draft;
     await using cleanup = new AsyncDisposableStack();
     this.#drafts.add(cleanup.adopt(draft.task, (task) => void this.#drafts.delete(task)));
-    if (newImage !== undefined) report({ stage: 'pull', runId: null });
-    const admitted = newImage
-      ? await admitImage(draft.task, newImage, request.verify !== false, this.#deps)
-      : succeed(draft.task);
-    if (!admitted.ok) return admitted;
-    const result = await this.#build({ ...draft, task: admitted.value }, request, report);
-    if (!result.ok) return result;
-    const { build, warnings } = result.value;
-    const built = withFoundPort(result.value.task, previous, draft.foundPort);
-    const same = isUnchanged(previous, built, { request, secrets }, this.#deps) ? previous : undefined;
-    const task = { ...built, id: same?.id ?? built.id };
+
+    const built = await this.#build(draft, request, report);
+    if (!built.ok) return built;
+    const own = withFoundPort(built.value.task, previous, draft.foundPort);
+    cleanup.defer(async () => void (stateStore.task(own.id)?.staged && (await this.#discard(own.id))));
+    const isNew = !isUnchanged(previous, own, { request, secrets }, this.#deps);
+    const task = isNew ? own : { ...own, id: previous.id };
     const profiles = await findProfileSource(stateStore, task, (newest) =>
       haveSameCode([newest, task], this.#deps),
     );
     const pending = { request, secrets, previous, profiles, sequence };
-    cleanup.defer(async () => void (stateStore.task(built.id)?.staged && (await this.#discard(built.id))));
-    const hidden = await hiddenFiles(task, this.#deps);
+
     const attached = (await this.#deps.attachVolumes?.(task, cleanup)) ?? succeed([]);
     if (!attached.ok) return attached;
-    const files = await readHerokuFiles(task, this.#deps);
-    const hints = [
-      ...attached.value,
-      ...hidden,
-      ...profileWarnings(files, task, secrets),
-      ...('changes' in request ? [] : hookWarnings(files, task)),
-    ];
+    const volumeWarnings = attached.value;
+    const ofFiles = await this.#reviewFiles(task, pending);
+
     const base = baseOf(request, task.name, stateStore);
     const repeats = base && this.#deps.unanswered?.has(base.id);
-    const guess = guessedServer(task, { guess: result.value.guess, ...(newImage && { newImage }) }, repeats);
+    const guess = guessedServer(task, { guess: built.value.guess, ...(newImage && { newImage }) }, repeats);
     const standing = await standingOf(task, pending, this.#deps);
     const finishProbe = guess && (await this.#beginProbe(task, guess, pending));
     const reportWaits: OnProgress = (progress) => {
@@ -240,34 +231,42 @@ export class DeployService {
       report({ ...progress, ...(awaitedRuns.length > 0 && { awaitedRuns }) });
     };
     const released = await this.#release(task, pending, reportWaits);
-    if (!released.ok) return withHeadline(released.error, hints);
+    if (!released.ok) return withHeadline(released.error, [...volumeWarnings, ...ofFiles]);
+
     const verdict = await this.#verify(task, pending, reportWaits, finishProbe);
     // This also explains a server that fails because its release command's database is gone.
-    hints.push(...(await this.ephemeralFiles(task)).map(textOf));
+    const ofData = (await this.ephemeralFiles(task)).map(textOf);
+    const remarks = [
+      ...built.value.remarks,
+      ...remarksOf(volumeWarnings),
+      ...remarksOf([...ofFiles, ...ofData], 'cause'),
+    ];
     if (!verdict.ok) {
-      const advice = [...adviceFor(draft, verdict.error), ...hints.slice(attached.value.length)];
-      const message = withAdvice(verdict.error.message, advice);
-      return withHeadline(withCandidates({ ...verdict.error, message }, guess), attached.value);
+      const message = withLines(verdict.error.message, causesOf({ ...draft, remarks }, verdict.error));
+      return withHeadline(withCandidates({ ...verdict.error, message }, guess), volumeWarnings);
     }
-    if (stalePin !== undefined && verdict.value.verification === 'failed')
-      return withHeadline({ code: 'UNPROCESSABLE', message: verdict.value.warnings.join('\n') }, [stalePin]);
-    if (verdict.value.verification === 'loaded')
-      hints.push(...((await this.#deps.ephemeral?.portWarnings(task)) ?? []));
-    hints.push(...((await this.#deps.ephemeral?.timeoutWarnings(task)) ?? []));
-    if (standing === 'temporary' && previous?.startStatus !== standing) hints.push(TEMPORARY_START);
+    const { verification, probe, warnings } = verdict.value;
+    const pins = textsWith(draft.remarks, 'stale-pin');
+    if (verification === 'failed' && pins.length > 0)
+      return withHeadline({ code: 'UNPROCESSABLE', message: warnings.join('\n') }, pins);
+
+    if (verification === 'loaded') remarks.push(...remarksOf((await ephemeral?.portWarnings(task)) ?? []));
+    remarks.push(...remarksOf((await ephemeral?.timeoutWarnings(task)) ?? []));
+    if (standing === 'temporary' && previous?.startStatus !== standing)
+      remarks.push({ text: TEMPORARY_START });
     const resources = cleanup.move();
     return succeed({
       task: withStartStatus(task, standing, verdict.value),
-      isNew: same === undefined,
-      volumeNotes: attached.value,
+      isNew,
+      volumeWarnings,
       pending,
-      build,
+      build: built.value.build,
       commandRuns,
-      dropped,
+      dropped: draft.dropped,
       kept: draft.kept,
-      verification: verdict.value.verification,
-      probe: verdict.value.probe,
-      warnings: [...warnings, ...hints, ...verdict.value.warnings],
+      verification,
+      probe,
+      warnings: [...warningsOf(remarks), ...warnings],
       [Symbol.asyncDispose]: () => resources.disposeAsync(),
     });
   }
@@ -307,17 +306,22 @@ export class DeployService {
       await using version = prepared.value;
       const committed = await this.commit([version], write);
       if (committed.ok) return succeed(withUrlWarning(committed.value[0] as Deployed, version.pending));
-      if (committed.error !== OUTDATED) return withHeadline(committed.error, version.volumeNotes);
+      if (committed.error !== OUTDATED) return withHeadline(committed.error, version.volumeWarnings);
     }
     return fail(OUTDATED);
   }
 
-  /** Runs the build command, and then installs the dependencies that its result declares. */
+  /** Pulls the image, or runs the build command and then installs the dependencies that its result declares. */
   async #build(
     draft: Draft,
     request: VersionRequest,
     onProgress: OnProgress,
-  ): Promise<Answer<Pick<Deployed, 'task' | 'build' | 'warnings'> & Pick<Draft, 'guess'>>> {
+  ): Promise<Answer<Pick<Deployed, 'build'> & Pick<Draft, 'task' | 'guess' | 'remarks'>>> {
+    if (draft.newImage !== undefined) onProgress({ stage: 'pull', runId: null });
+    const pulled = draft.newImage
+      ? await admitImage(draft.task, draft.newImage, request.verify !== false, this.#deps)
+      : succeed(draft.task);
+    if (!pulled.ok) return pulled;
     let isInstalled = false;
     const warnings: string[] = [];
     const options: BuildOptions = {
@@ -329,15 +333,12 @@ export class DeployService {
       },
     };
     const secretKey = request.mayKeepSecrets ? this.#secretKey : null;
-    const code = await buildCode(draft, { ...options, secretKey }, this.#deps);
-    if (!code.ok) return withHeadline(code.error, adviceFor(draft, code.error));
+    const code = await buildCode({ ...draft, task: pulled.value }, { ...options, secretKey }, this.#deps);
+    if (!code.ok) return withHeadline(code.error, causesOf(draft, code.error));
     const { task, declared } = code.value;
     const isUpgraded = draft.pendingBuild !== undefined && declared?.manifest === draft.declared?.manifest;
-    const found = await buildDependencies(
-      code.value,
-      { ...options, ...(isUpgraded && { upgrade: false }) },
-      this.#deps,
-    );
+    const upgrade = options.upgrade && !isUpgraded;
+    const found = await buildDependencies(code.value, { ...options, upgrade }, this.#deps);
     if (!found.ok) return found;
     const base = baseOf(request, task.name, this.#deps.stateStore);
     const layered = await withLayerCopies(task, base, this.#deps);
@@ -347,8 +348,14 @@ export class DeployService {
       task: { ...task, ...(deployment && { deployment: { ...deployment, dependencies: found.value } }) },
       guess: code.value.guess,
       build: found.value === null ? 'none' : isInstalled ? 'installed' : 'reused',
-      warnings: [...new Set([...code.value.warnings, ...warnings])],
+      remarks: [...code.value.remarks, ...remarksOf(warnings)],
     });
+  }
+
+  async #reviewFiles(task: Task, { request, secrets }: Pending): Promise<string[]> {
+    const files = await readHerokuFiles(task, this.#deps);
+    const hooks = 'changes' in request ? [] : hookWarnings(files, task);
+    return [...(await hiddenFiles(task, this.#deps)), ...profileWarnings(files, task, secrets), ...hooks];
   }
 
   /** Runs the release command of a new version. It comes before verification, because a server may need its effects. */

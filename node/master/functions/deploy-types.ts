@@ -138,7 +138,7 @@ export interface Prepared extends Findings, AsyncDisposable {
   readonly task: Task;
   readonly isNew: boolean;
   /** A new volume outlives a failed deploy, so errors name it too. */
-  readonly volumeNotes: readonly string[];
+  readonly volumeWarnings: readonly string[];
   /** The state that `commit` needs. */
   readonly pending: Pending;
 }

@@ -7,7 +7,7 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import type { Note } from '../../code/plans/project.ts';
+import type { Remark } from '../../code/plans/remark.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import type { CodeDependencies, PendingBuild } from './deploy-code.ts';
 import type { FoundImage, ImageDependencies } from './deploy-image.ts';
@@ -33,21 +33,15 @@ export interface Sketch {
   readonly declared: Inspection['declared'];
   /** The dependencies of the version that an update starts from. */
   readonly inherited: Dependencies | null;
-  readonly warnings: readonly string[];
+  readonly remarks: readonly Remark[];
   /** An image that was resolved for this version. */
   readonly newImage?: FoundImage;
   /** Present if `task` still has the source as its code, and no handler. */
   readonly pendingBuild?: PendingBuild | undefined;
-  /** Likely causes if the version does not start. */
-  readonly advice?: readonly string[];
-  /** The warnings of detection, with their topics. */
-  readonly notes?: readonly Note[];
   readonly derived?: readonly Derived[];
   readonly candidates?: readonly ListedCandidate[];
   /** Present if detection chose what to start. */
   readonly guess?: Guess | undefined;
-  /** The warning that the function gets a newer Python than its runtime.txt names. Its handler must then load. */
-  readonly stalePin?: string | undefined;
 }
 
 export interface Draft extends Sketch {

@@ -85,7 +85,7 @@ export async function findFetch(
     return fail(`Fetch handlers cannot be combined with "${other}": remove one of them`);
   const read = await readFetch(new Project(files, config.environment), target, awaitsBuild);
   if (!read.ok) return read;
-  const { plan, notes: warnings } = read.value;
+  const { plan, warnings } = read.value;
   const file =
     plan.functions[0]?.file ??
     [normalize(target), ...files.paths].find((path) => files.paths.includes(path)) ??

@@ -13,18 +13,16 @@ import {
 } from '../../code/bundle/misnamed.ts';
 import type { BundleFiles } from '../../code/bundle/types.ts';
 import { ancestorsOf } from '../../code/manifests/inputs.ts';
-import { type Note, Project } from '../../code/plans/project.ts';
-import { serverNotes } from '../../code/plans/server-notes.ts';
+import { Project } from '../../code/plans/project.ts';
+import { type Remark, remarksOf, withLines } from '../../code/plans/remark.ts';
+import { serverWarnings } from '../../code/plans/server-warnings.ts';
 import { brokenLinks } from '../../code/runtimes/static/broken-links.ts';
 import { prefixOf } from '../../code/runtimes/static/public-paths.ts';
 import type { Inspection } from './inspect-bundle.ts';
 import { startObstacles, unreadableScripts } from './start-scripts.ts';
-import { withAdvice } from './unused-builds.ts';
 
 interface Inspected extends Pick<Inspection, 'fields' | 'handler'> {
-  readonly hints: readonly string[];
-  readonly advice: readonly string[];
-  readonly notes: readonly Note[];
+  readonly remarks: readonly Remark[];
   readonly pendingBuild?: { readonly config: FunctionConfig };
 }
 
@@ -112,7 +110,7 @@ async function enclosedFiles(project: Project, use: Use | null): Promise<string[
 }
 
 /**
- * Adds those files to the warnings of an inspection and to its advice for a failed start, or else to its error.
+ * Adds those files to the remarks of an inspection, or else to its error.
  * @param options only new code is examined, and of the result of a build only a site
  */
 export async function withOverlooked<T extends Inspected>(
@@ -135,23 +133,28 @@ export async function withOverlooked<T extends Inspected>(
     const { error } = inspected;
     return fail(
       typeof error === 'string'
-        ? withAdvice(error, lines)
-        : { ...error, message: withAdvice(error.message, lines) },
+        ? withLines(error, lines)
+        : { ...error, message: withLines(error.message, lines) },
     );
   }
-  const { hints, advice, notes, fields, pendingBuild } = inspected.value;
+  const { remarks, fields, pendingBuild } = inspected.value;
   const config = pendingBuild?.config ?? configOf(fields);
   // Another warning may already name the migrations.
-  const release = config.release ?? notes.find(({ topic }) => topic === 'release')?.text;
+  const release = config.release ?? remarks.find(({ code }) => code === 'release')?.text;
   const data =
     use?.serve === undefined
       ? []
-      : await serverNotes(project, { ...config, serve: use.serve, ...(release && { release }) });
+      : await serverWarnings(project, { ...config, serve: use.serve, ...(release && { release }) });
   const obstacles = use?.serve === undefined ? [] : await startObstacles(directory, project, use.serve);
   const links = use?.site === undefined ? [] : await brokenLinks(directory, use.site, files);
   return succeed({
     ...inspected.value,
-    hints: [...lines, ...links, ...hints, ...data],
-    advice: [...lines, ...obstacles, ...advice],
+    remarks: [
+      ...remarksOf(lines, 'cause'),
+      ...remarksOf(obstacles, 'obstacle'),
+      ...remarksOf(links),
+      ...remarks,
+      ...remarksOf(data),
+    ],
   });
 }

@@ -6,12 +6,12 @@ import { type FunctionConfig, PROCFILE } from '../../../protocols/schema/functio
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { MAX_PROCESS_TYPES } from '../../../protocols/schema/process-types.ts';
 import { decodeText } from '../../code/bundle/text.ts';
-import type { Note } from '../../code/plans/project.ts';
+import type { Remark } from '../../code/plans/remark.ts';
 import type { Derived } from './deploy-types.ts';
 
 export interface Configured {
   readonly config: FunctionConfig;
-  readonly notes: readonly Note[];
+  readonly remarks: readonly Remark[];
   readonly derived: readonly Derived[];
   /** A worker type without a scale, if the Procfile has no web process. */
   readonly unstartedWorker?: string;
@@ -37,9 +37,9 @@ function parse(bytes: Uint8Array): { readonly processes: Map<string, string>; re
 export const unusedProcfile = (config: FunctionConfig, reason: string): Configured => ({
   config,
   derived: [],
-  notes: [
+  remarks: [
     {
-      topic: 'release',
+      code: 'release',
       text: `${PROCFILE} is not used, because ${reason}: for a web server, add --serve and any --release`,
     },
   ],
@@ -50,7 +50,7 @@ export function besideProcfile(config: FunctionConfig, bytes: Uint8Array): Confi
   if (config.static !== undefined)
     return {
       config,
-      notes: [{ text: `${PROCFILE} is not used, because "static" only serves files` }],
+      remarks: [{ text: `${PROCFILE} is not used, because "static" only serves files` }],
       derived: [],
     };
   const { processes } = parse(bytes);
@@ -61,7 +61,7 @@ export function besideProcfile(config: FunctionConfig, bytes: Uint8Array): Confi
       (config.serve ?? config.fetch) !== undefined && config.scale !== undefined
         ? withWorkers(config, processes)
         : config,
-    notes: config.release === undefined && processes.has('release') ? [{ topic: 'release', text }] : [],
+    remarks: config.release === undefined && processes.has('release') ? [{ code: 'release', text }] : [],
     derived: [],
   };
 }
@@ -86,7 +86,7 @@ export function withProcfile(config: FunctionConfig, bytes: Uint8Array): Outcome
       const value = commands[setting];
       return value === undefined ? [] : { setting, value, source: PROCFILE };
     }),
-    notes: [
+    remarks: [
       ...ignored
         .slice(0, MAX_NAMED)
         .map((line) => `line ${line} of ${PROCFILE} is ignored: write it as TYPE: COMMAND`),

@@ -9,7 +9,7 @@ import { reasonOf } from '../../calls/host/site-health.ts';
 import { isShutOut } from '../../calls/routing/successor.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { openBundleFiles } from '../../code/bundle/files.ts';
-import { developmentNotes } from '../../code/plans/node-notes.ts';
+import { developmentRemarks } from '../../code/plans/node-remarks.ts';
 import { Project } from '../../code/plans/project.ts';
 import { checkPages } from '../../code/platforms/guards.ts';
 import { accessRefusal } from '../../code/runtimes/static/foreign-rules.ts';
@@ -79,7 +79,7 @@ async function judgeCommand(task: Task, deps: CodeDependencies): Promise<Answer<
   if (image !== undefined || command === undefined || handler?.language === 'python') return PASSED;
   return readCode<Judgement>(task, deps, async (directory) => {
     const json = await new Project(await openBundleFiles(directory)).table('package.json');
-    const [note] = developmentNotes(json, command, '', true);
+    const [note] = developmentRemarks(json, command, '', true);
     return note === undefined
       ? PASSED
       : succeed({

@@ -8,6 +8,7 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { remarksOf } from '../../code/plans/remark.ts';
 import { inspectCode, type PendingBuild } from './deploy-code.ts';
 import type { Code } from './deploy-types.ts';
 import type { Draft, DraftDependencies, Sketch } from './draft-types.ts';
@@ -56,14 +57,11 @@ export async function withBuiltCode(
     ({ setting, value, source: file }) =>
       `the build left no handler, so ${setting === 'serve' ? 'the server' : `"${setting}"`} is '${value}' (${file})`,
   );
-  const warnings = [...new Set([...draft.warnings, ...sketch.value.warnings, ...found])];
   return succeed({
     ...draft,
     task,
     declared: sketch.value.declared,
-    warnings,
-    advice: [],
-    notes: [...(draft.notes ?? []), ...(sketch.value.notes ?? [])],
+    remarks: [...draft.remarks, ...sketch.value.remarks, ...remarksOf(found)],
     guess: sketch.value.guess ?? draft.guess,
     pendingBuild: undefined,
   });
@@ -100,7 +98,7 @@ export async function sketchCode(
     deps,
   );
   if (!inspected.ok) return inspected;
-  const { fields, handler, declared, runtimeChoice, hints, advice, derived, pendingBuild, hasLayers } =
+  const { fields, handler, declared, runtimeChoice, remarks, derived, pendingBuild, hasLayers } =
     inspected.value;
   const previous = deps.stateStore.taskNamed(fields.name, tenant);
   const stale = runtimeChoice && withoutStalePin(runtimeChoice, previous, deps.nodes());
@@ -126,17 +124,14 @@ export async function sketchCode(
     secrets,
     declared,
     inherited: null,
-    warnings: [
-      ...(stale ? [stale.warning] : []),
-      ...hints,
-      ...(hasLayers ? layerWarnings(deps.nodes()) : []),
+    remarks: [
+      ...remarksOf(stale ? [stale.warning] : [], 'stale-pin'),
+      ...remarks,
+      ...remarksOf(hasLayers ? layerWarnings(deps.nodes()) : []),
     ],
-    advice,
-    notes: inspected.value.notes,
     derived,
     candidates: inspected.value.candidates,
     guess: inspected.value.guess,
     pendingBuild,
-    stalePin: stale?.warning,
   });
 }

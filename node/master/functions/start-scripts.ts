@@ -3,7 +3,7 @@ import { stat } from 'node:fs/promises';
 import { join, normalize } from 'node:path';
 import { MAX_NAMED, shown } from '../../code/bundle/misnamed.ts';
 import { tableAt } from '../../code/manifests/inputs.ts';
-import { developmentNotes } from '../../code/plans/node-notes.ts';
+import { developmentRemarks } from '../../code/plans/node-remarks.ts';
 import type { Project } from '../../code/plans/project.ts';
 import { namedWords, programsOf, scriptOf } from '../../code/plans/scripts.ts';
 import { encodingProblem } from '../inputs/submission.ts';
@@ -50,7 +50,7 @@ export async function startObstacles(directory: string, project: Project, serve:
   for (const path of paths)
     if (project.has(path) && ((await stat(join(directory, path))).mode & 0o100) === 0)
       lines.push(`${path} is not executable: begin it with a line such as #!/bin/sh`);
-  if (developmentNotes(json, serve, '').length > 0) return lines;
+  if (developmentRemarks(json, serve, '').length > 0) return lines;
   const isIn = (section: string, name: string): boolean => Object.hasOwn(tableAt(json, section), name);
   const pruned = programsOf(json, serve)
     .map(([name = '']) => name)

@@ -58,7 +58,3 @@ export function foreignWorkers(
       : `${other.file} is not installed for "${type}", because the function runs on ${own}: deploy that worker as a function of its own`;
   });
 }
-
-/** Adds those warnings to the message of a failed deployment, whose likely cause they are. */
-export const withAdvice = (message: string, advice: readonly string[]): string =>
-  [message, ...advice].join('\n');

@@ -66,13 +66,13 @@ export class ProjectService {
     const previousSources = stateStore.eventSources.ofProject(request);
     await using uncommitted = new AsyncDisposableStack();
     const { prepared, failures } = await this.#prepare(request, uncommitted, onProgress);
-    const volumeNotes = prepared.flatMap((each) => each.volumeNotes);
+    const volumeWarnings = prepared.flatMap((each) => each.volumeWarnings);
     const [failure, ...others] = failures;
     if (failure !== undefined) {
       const message = `nothing was deployed because of ${failure.functionName}: ${failure.message}`;
       // The first line of a failure names the volumes that its function has created.
       const also = others.map((each) => `${each.functionName} failed too: ${each.message.split('\n', 1)}`);
-      return withHeadline({ ...failure, message }, [...volumeNotes, ...also]);
+      return withHeadline({ ...failure, message }, [...volumeWarnings, ...also]);
     }
     let project: Project | undefined;
     let changes: readonly string[] = [];
@@ -85,7 +85,7 @@ export class ProjectService {
     const functions = prepared.map(({ task }) => ({ name: task.name, taskId: task.id }));
     const preview = projectEntry(request, functions, [], { stateStore, nowMs: 0, newId: () => '' });
     const committed = await deploys.commit(prepared, write, accessChangeOf(preview, stateStore));
-    if (!committed.ok) return withHeadline(committed.error, volumeNotes);
+    if (!committed.ok) return withHeadline(committed.error, volumeWarnings);
     if (project === undefined) throw new Error('the versions were committed without the project');
     return succeed({
       project,

@@ -58,7 +58,7 @@ async function attach(task: Task, dependencies: AttachDependencies): ReturnType<
     return conflict(
       `${task.name} can run on only one node, but ${stateStore.volumes.describe(task)}: move one of them`,
     );
-  const notes: string[] = [];
+  const warnings: string[] = [];
   for (const { name, sizeBytes } of mounts) {
     const volume = stateStore.volumes.named({ tenant, name });
     if (volume === undefined) {
@@ -72,19 +72,19 @@ async function attach(task: Task, dependencies: AttachDependencies): ReturnType<
         [{ wanted: { tenant, name, sizeBytes: sizeBytes ?? VOLUME_BYTES.usual } }],
         { hosts },
       );
-      if (!created.ok) return withHeadline(created.error, notes);
-      notes.push(
+      if (!created.ok) return withHeadline(created.error, warnings);
+      warnings.push(
         `created the volume ${name} (${formatBytes(created.value.sizeBytes)}) on node ${created.value.nodeName}; it is not replicated, so it needs backups: see "fsched backups"`,
       );
     } else if (sizeBytes !== undefined && sizeBytes > volume.sizeBytes) {
       const grown = await service.grow(volume, sizeBytes);
-      if (!grown.ok) return withHeadline(grown.error, notes);
+      if (!grown.ok) return withHeadline(grown.error, warnings);
     } else if (sizeBytes !== undefined && sizeBytes < volume.sizeBytes)
-      notes.push(
+      warnings.push(
         `the volume ${name} keeps its size of ${formatBytes(volume.sizeBytes)}; only an import can shrink it`,
       );
   }
-  return succeed(notes);
+  return succeed(warnings);
 }
 
 export function volumeAttacher(dependencies: AttachDependencies): AttachVolumes {

@@ -3,7 +3,8 @@
 import type { Handler, Runtime } from '../../../../protocols/schema/function.ts';
 import type { FunctionConfig } from '../../../../protocols/schema/function-config.ts';
 import { shellQuoted } from '../../../base/lib/shell-quote.ts';
-import type { Choice, Note } from '../../../code/plans/project.ts';
+import type { Choice } from '../../../code/plans/finding.ts';
+import type { Remark } from '../../../code/plans/remark.ts';
 
 /** The kinds of evidence in their order of precedence, each with the name that users see. */
 export const EVIDENCE = {
@@ -76,7 +77,7 @@ export interface Candidate {
   /** Further flags that a user needs to select it. */
   readonly flags?: readonly string[];
   readonly builds?: readonly Choice[];
-  readonly notes?: readonly Note[];
+  readonly remarks?: readonly Remark[];
   /** Why it is only offered to the user. */
   readonly doubt?: string | undefined;
   /** Whether the only doubt is that the code has other handlers too. */

@@ -1,9 +1,10 @@
 /** Completes the settings of a deployment with those of the chosen candidate. */
 
 import type { FunctionConfig } from '../../../../protocols/schema/function-config.ts';
-import { frontEndNotes } from '../../../code/plans/front-ends.ts';
-import { planNotes } from '../../../code/plans/plan.ts';
-import type { Note, Project } from '../../../code/plans/project.ts';
+import { frontEndRemarks } from '../../../code/plans/front-ends.ts';
+import { planRemarks } from '../../../code/plans/plan.ts';
+import type { Project } from '../../../code/plans/project.ts';
+import type { Remark } from '../../../code/plans/remark.ts';
 import type { Derived } from '../deploy-types.ts';
 import type { Configured } from '../procfile.ts';
 import { buildCommandOf, type Candidate } from './candidate.ts';
@@ -17,14 +18,14 @@ export async function withCandidate(
 ): Promise<Configured> {
   const { config, derived } = read;
   const { kind, source, settings, builds = [], start } = chosen;
-  if (start !== undefined) return { ...read, notes: [...read.notes, ...(chosen.notes ?? [])] };
-  const isRelevant = ({ topic }: Note): boolean =>
-    topic === undefined || topic === 'development' || config[topic] === undefined;
-  const isPlanned = chosen.notes !== undefined;
-  const notes = [
-    ...(chosen.notes ?? []),
+  if (start !== undefined) return { ...read, remarks: [...read.remarks, ...(chosen.remarks ?? [])] };
+  const isRelevant = ({ code }: Remark): boolean =>
+    !(code === 'build' || code === 'release' || code === 'runtime') || config[code] === undefined;
+  const isPlanned = chosen.remarks !== undefined;
+  const remarks = [
+    ...(chosen.remarks ?? []),
     ...(isPlanned
-      ? await planNotes(project, builds, settings.serve ?? Object.values(config.processes ?? {})[0])
+      ? await planRemarks(project, builds, settings.serve ?? Object.values(config.processes ?? {})[0])
       : []),
     ...(kind === 'site' && config.build !== undefined && chosen.evidence !== 'previous'
       ? [{ text: `to store only the site, add --static ${settings.static}` }]
@@ -33,7 +34,7 @@ export async function withCandidate(
   const used = config.build === undefined ? builds : [];
   return {
     config: { ...(used.length > 0 && { build: buildCommandOf(chosen) }), ...settings, ...config },
-    notes: [...read.notes, ...notes.filter(isRelevant)],
+    remarks: [...read.remarks, ...remarks.filter(isRelevant)],
     derived: [
       ...used.map((each): Derived => ({ setting: 'build', value: each.command, source: each.source })),
       ...SHOWN.flatMap((setting): Derived[] => {
@@ -46,17 +47,20 @@ export async function withCandidate(
 }
 
 /** A candidate's command that the user has copied gets that candidate's warnings about its server, tables and pages. */
-export async function notesForCopy(
+export async function remarksForCopy(
   project: Project,
   { build, serve = '', release }: FunctionConfig,
   candidates: readonly Candidate[],
-): Promise<Note[]> {
-  const all = [...candidates.flatMap(({ notes = [] }) => notes), ...(await planNotes(project, [], serve))];
+): Promise<Remark[]> {
+  const all = [
+    ...candidates.flatMap(({ remarks = [] }) => remarks),
+    ...(await planRemarks(project, [], serve)),
+  ];
   const isMigrated = release !== undefined || serve.includes('migrat');
-  const ofRelease = isMigrated ? [] : all.filter(({ topic }) => topic === 'release').slice(0, 1);
+  const ofRelease = isMigrated ? [] : all.filter(({ code }) => code === 'release').slice(0, 1);
   return [
-    ...all.filter(({ topic }) => topic === 'development'),
+    ...all.filter(({ code }) => code === 'development'),
     ...ofRelease,
-    ...(await frontEndNotes(project, [build ?? []].flat())),
+    ...(await frontEndRemarks(project, [build ?? []].flat())),
   ];
 }

@@ -3,7 +3,8 @@
 import { CONFIG_FILE, type FunctionConfig, PROCFILE } from '../../../../protocols/schema/function-config.ts';
 import { type ApiFailure, fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { BundleFiles } from '../../../code/bundle/types.ts';
-import { Project, textsOf } from '../../../code/plans/project.ts';
+import { Project } from '../../../code/plans/project.ts';
+import { remarksOf, warningsOf } from '../../../code/plans/remark.ts';
 import { fetchBuildOf } from '../../../code/platforms/find.ts';
 import type { Derived } from '../deploy-types.ts';
 import {
@@ -14,11 +15,11 @@ import {
   withProcfile,
 } from '../procfile.ts';
 import { type Candidate, isOffer, kindOf, leadersOf, type Start, startSettingsOf } from './candidate.ts';
-import { notesForCopy, withCandidate } from './derive-config.ts';
-import { choiceNotes, isOriginOf, refusalOf } from './explain.ts';
+import { remarksForCopy, withCandidate } from './derive-config.ts';
+import { choiceWarnings, isOriginOf, refusalOf } from './explain.ts';
 import { gather, needsServer, prefersProcfile, type Subject } from './gather.ts';
 import type { Found } from './handler-candidates.ts';
-import { type Previous, returnNotes, withPreviousFirst } from './previous-start.ts';
+import { type Previous, returnWarnings, withPreviousFirst } from './previous-start.ts';
 
 export interface DetectOptions {
   /** The settings of the request, without those of fsched.json. */
@@ -95,7 +96,7 @@ export async function detect(
   { overrides, stage, previous }: DetectOptions,
 ): Promise<Outcome<Detection, string | ApiFailure>> {
   const bytes = stage === 'source' ? await files.read(PROCFILE, MAX_PROCFILE_BYTES + 1) : null;
-  const plain: Configured = { config, notes: [], derived: [] };
+  const plain: Configured = { config, remarks: [], derived: [] };
   const subject = subjectOf(files, config, bytes);
   const { procfile } = subject;
   const [given] = givenIn(config, kindOf(overrides) === undefined ? CONFIG_FILE : 'a flag');
@@ -111,10 +112,10 @@ export async function detect(
     const read =
       builds.length === 0 ? beside : await withCandidate(subject.project, beside, { ...given, builds });
     const isCopied = others.some((each) => isOriginOf(each, given));
-    const notes = isCopied ? await notesForCopy(subject.project, config, others) : [];
+    const remarks = isCopied ? await remarksForCopy(subject.project, config, others) : [];
     return succeed({
       ...read,
-      notes: [...read.notes, ...notes],
+      remarks: [...read.remarks, ...remarks],
       chosen: given,
       candidates: [given, ...others],
     });
@@ -144,7 +145,9 @@ export async function detect(
   if (chosen === undefined)
     return awaitsBuild || hasOnlyWorkers
       ? succeed({ ...base.value, candidates })
-      : fail(await refusalOf(subject.project, { ...found, candidates }, leaders, textsOf(base.value.notes)));
+      : fail(
+          await refusalOf(subject.project, { ...found, candidates }, leaders, warningsOf(base.value.remarks)),
+        );
   const applied = await withCandidate(subject.project, base.value, chosen);
   // A site stays a site, and its build stores only that directory.
   const isKeptSite = chosen.evidence === 'previous' && chosen.kind === 'site';
@@ -153,9 +156,9 @@ export async function detect(
     return succeed({ ...base.value, candidates, start: chosen.start, expected });
   }
   const ofChoice = [
-    ...returnNotes(chosen, candidates, previous),
-    ...choiceNotes(chosen, candidates, found.candidates[0]),
+    ...returnWarnings(chosen, candidates, previous),
+    ...choiceWarnings(chosen, candidates, found.candidates[0]),
   ];
-  const notes = [...applied.notes, ...ofChoice.map((text) => ({ text }))];
-  return succeed({ ...applied, notes, candidates, chosen, start: chosen.start });
+  const remarks = [...applied.remarks, ...remarksOf(ofChoice)];
+  return succeed({ ...applied, remarks, candidates, chosen, start: chosen.start });
 }

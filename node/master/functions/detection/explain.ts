@@ -4,9 +4,10 @@ import { readJson } from '../../../../protocols/input/text.ts';
 import { describeCandidates, type OfferedCandidate } from '../../../../protocols/schema/candidates.ts';
 import type { ApiFailure } from '../../../../protocols/schema/outcome.ts';
 import type { Project } from '../../../code/plans/project.ts';
+import { withLines } from '../../../code/plans/remark.ts';
 import { isPlatformProject } from '../../../code/platforms/find.ts';
 import type { Guess, ListedCandidate } from '../deploy-types.ts';
-import { unusedBuilds, withAdvice } from '../unused-builds.ts';
+import { unusedBuilds } from '../unused-builds.ts';
 import { buildCommandOf, type Candidate, EVIDENCE, flagsOf, isOffer } from './candidate.ts';
 import type { Found } from './handler-candidates.ts';
 
@@ -91,8 +92,8 @@ export async function refusalOf(
   );
   const isBuilt = listed.some(({ builds }) => builds?.length);
   const unused = isBuilt ? [] : await unusedBuilds(project.files, undefined);
-  const advice = [...warnings, ...unused, ...(await manifestProblems(project)), ...sites.map(siteAdvice)];
-  const message = withAdvice(headlineOf(found, leaders), advice) + describeCandidates(candidates);
+  const lines = [...warnings, ...unused, ...(await manifestProblems(project)), ...sites.map(siteAdvice)];
+  const message = withLines(headlineOf(found, leaders), lines) + describeCandidates(candidates);
   return { code: 'BAD_REQUEST', message, reason: 'NOTHING_DETECTED', candidates };
 }
 
@@ -100,7 +101,7 @@ export async function refusalOf(
  * Warns if the choice is a handler that may be wrong, because nothing requests a page from a handler before it goes live.
  * @param usual what a new function would start
  */
-export function choiceNotes(
+export function choiceWarnings(
   chosen: Candidate,
   candidates: readonly Candidate[],
   usual?: Candidate,

@@ -49,7 +49,7 @@ export async function withFetchCandidates(
       });
     else if (isOfWorker) candidates.push({ ...each, doubt: each.doubt ?? 'it is part of a Fetch handler' });
     else if (name === 'default' && mayTakeRequest(await project.text(file)))
-      candidates.push({ ...each, notes: [...(each.notes ?? []), { text }] });
+      candidates.push({ ...each, remarks: [...(each.remarks ?? []), { text }] });
     else candidates.push(each);
   }
   for (const target of starts)

@@ -7,6 +7,7 @@ import { foreignProblem } from '../../../code/plans/foreign-functions.ts';
 import { otherStarts } from '../../../code/plans/other-starts.ts';
 import { findServers, planBuild, type ServerPlan, type Servers } from '../../../code/plans/plan.ts';
 import type { Project } from '../../../code/plans/project.ts';
+import { remarksOf } from '../../../code/plans/remark.ts';
 import { servesHttp } from '../../../code/plans/serves-http.ts';
 import { findSite } from '../../../code/plans/site.ts';
 import { siteConflictOf } from '../../../code/runtimes/static/detect.ts';
@@ -71,13 +72,13 @@ function serverCandidates({ config }: Subject, { servers, problem }: Servers): C
   const isWanted = ({ serve, grade }: ServerPlan): boolean =>
     !workers.includes(serve.command) &&
     !(mayHaveOnlyWorkers(config) && ['secondary', 'fallback'].includes(grade));
-  return servers.filter(isWanted).map(({ serve, port, grade, builds, notes, doubt }) => ({
+  return servers.filter(isWanted).map(({ serve, port, grade, builds, remarks, doubt }) => ({
     kind: 'server',
     evidence: grade,
     source: serve.source,
     settings: { serve: serve.command, ...(port !== undefined && { port }) },
     builds,
-    notes,
+    remarks,
     doubt: doubt ?? (grade === 'fallback' ? problem?.split('\n', 1)[0] : undefined),
   }));
 }
@@ -88,7 +89,7 @@ async function siteCandidates(
 ): Promise<Candidate[]> {
   const site = siteConflictOf(config) === undefined ? await findSite(project) : null;
   if (site === null) return [];
-  const { directory, source, build, notes } = site;
+  const { directory, source, build, warnings } = site;
   const fallback = config.static_fallback === undefined ? site.fallback : undefined;
   const mayBeInput = build === undefined && config.build !== undefined;
   return [
@@ -98,7 +99,7 @@ async function siteCandidates(
       source,
       settings: { static: directory, ...(fallback && { static_fallback: fallback }) },
       builds: [build ?? []].flat(),
-      notes: notes.map((text) => ({ text })),
+      remarks: remarksOf(warnings),
       doubt:
         site.doubt ??
         (directory === '.' && formerCode ? `the previous version ran ${formerCode}` : undefined) ??

@@ -59,7 +59,7 @@ export function isDetected(task: Task, { candidates }: Earlier): boolean {
 }
 
 /** Says so if the choice ends a temporary start, or replaces a platform's function that ran as a handler. */
-export function returnNotes(
+export function returnWarnings(
   chosen: Candidate,
   candidates: readonly Candidate[],
   previous: Previous | undefined,

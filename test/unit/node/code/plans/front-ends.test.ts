@@ -9,7 +9,7 @@ type Files = Record<string, string>;
 async function planOf(files: Files) {
   const plan = await planProject(new Project(memoryFiles(files)));
   assert.ok(plan.ok && plan.value);
-  return { builds: plan.value.builds.map(({ command }) => command), notes: plan.value.notes };
+  return { builds: plan.value.builds.map(({ command }) => command), remarks: plan.value.remarks };
 }
 
 const UI = { scripts: { build: 'vite build' }, devDependencies: { vite: '7' } };
@@ -31,7 +31,7 @@ test('a front end is built first if a Go program embeds its missing output', asy
   for (const patterns of ['dist/*', 'all:dist', 'a.go "my dist"\r', '`dist/a*.js`'])
     assert.deepEqual(await planOf({ ...SHOP, 'ui/a.go': embedding(patterns) }), {
       builds: [UI_BUILD, GO_BUILD],
-      notes: [],
+      remarks: [],
     });
 });
 
@@ -99,7 +99,7 @@ test("a front end is installed by its lock file's package manager", async () => 
 
 test('a front end that nothing builds gets a warning with the whole build command', async () => {
   const files = { ...SHOP, 'main.go': MAIN };
-  assert.deepEqual((await planOf(files)).notes, [
+  assert.deepEqual((await planOf(files)).remarks, [
     `the "build" script of ui/package.json is not run: if pages are missing, add --build '${UI_BUILD} && ${GO_BUILD}'`,
   ]);
   const changes: Files[] = [
@@ -107,7 +107,7 @@ test('a front end that nothing builds gets a warning with the whole build comman
     { 'package.json': JSON.stringify(UI) },
     { 'ui/package.json': JSON.stringify({ scripts: UI.scripts }), 'docs/package.json': JSON.stringify(UI) },
   ];
-  for (const change of changes) assert.deepEqual((await planOf({ ...files, ...change })).notes, []);
+  for (const change of changes) assert.deepEqual((await planOf({ ...files, ...change })).remarks, []);
 });
 
 test("a generator in a Go module's top-level library does not hide the program", async () => {

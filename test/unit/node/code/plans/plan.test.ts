@@ -229,7 +229,7 @@ table('an ambiguous project gets its candidates as flags', [
 test('a plan names what it leaves to the user', async () => {
   const notesOf = async (files: Files) => {
     const plan = await planProject(new Project(memoryFiles(files)));
-    return plan.ok ? plan.value?.notes.join('\n') : assert.fail();
+    return plan.ok ? plan.value?.remarks.join('\n') : assert.fail();
   };
   assert.equal(await notesOf(pkg({ ...SCRIPTS, engines: { node: '>=18' } })), '');
   assert.match(

@@ -1,7 +1,8 @@
 /** The Python rules return every plausible way to start a project, each with its grade. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Finding, Project } from '../../../../../node/code/plans/project.ts';
+import type { Finding } from '../../../../../node/code/plans/finding.ts';
+import { Project } from '../../../../../node/code/plans/project.ts';
 import { django, pythonApplication } from '../../../../../node/code/plans/python.ts';
 import { memoryFiles } from '../../../../support/memory-files.ts';
 
@@ -12,9 +13,8 @@ async function findingsOf(files: Files, variables = {}): Promise<Finding[]> {
   return [...(await django(project)), ...(await pythonApplication(project))];
 }
 
-function lineOf({ serve, port, doubt, isRepair, isFallback, isSecondary }: Finding): string {
-  const grades = { offer: doubt, secondary: isSecondary, fallback: isFallback, repair: isRepair };
-  const names = Object.entries(grades).flatMap(([name, value]) => (value ? name : []));
+function lineOf({ serve, port, doubt, rank, isRepair }: Finding): string {
+  const names = [doubt && 'offer', rank, isRepair && 'repair'].filter(Boolean);
   const command = serve?.command.replace(' --bind 127.0.0.1:$PORT --threads 8', '');
   return `${names.join(' ') || 'plain'}: ${command}${port ? ` (port ${port})` : ''}`;
 }
@@ -114,7 +114,7 @@ check("Flask's manage.py does not make wsgi.py Django's", OF_FLASK, ['fallback: 
 test("a Flask project keeps the object that Django's rule finds, without Django's advice", async () => {
   const [first] = await findingsOf({ ...OF_FLASK, 'wsgi.py': `${FLASK}application = wrap(app)` });
   assert.equal(first && lineOf(first), 'plain: gunicorn wsgi:application');
-  assert.deepEqual(first?.notes, []);
+  assert.deepEqual(first?.remarks, []);
 });
 
 check('a package runs as a module', { 'a/__init__.py': '', 'a/__main__.py': SERVER }, [
@@ -212,36 +212,34 @@ const ENTERED = 'cd server && uvicorn main:app --port $PORT';
 const USUAL = 'plain: uvicorn server.main:app --port $PORT';
 const withMain = (text: string): Files => ({ ...SIBLING, 'server/main.py': `${text}\n${API}` });
 
-check('an application that imports its siblings runs in their directory', SIBLING, [
-  `fallback repair: ${ENTERED}`,
-]);
+check('an application that imports its siblings runs in their directory', SIBLING, [`repair: ${ENTERED}`]);
 check('an attribute shows that a module is the sibling', withMain('import helpers\nhelpers.load()'), [
-  `fallback repair: ${ENTERED}`,
+  `repair: ${ENTERED}`,
 ]);
 check(
   'it stays at the top if it names files there',
   { ...withMain('from helpers import load\nload("client/dist/index.html")'), 'client/a.js': '' },
-  ['fallback repair: python -m uvicorn main:app --port $PORT --app-dir server'],
+  ['repair: python -m uvicorn main:app --port $PORT --app-dir server'],
 );
 check(
   'it stays at the top if it imports modules there',
   { ...SIBLING, 'server/main.py': `import shared\nfrom helpers import load\n${FLASK}`, 'shared.py': '' },
-  ['fallback repair: gunicorn main:app --pythonpath server'],
+  ['repair: gunicorn main:app --pythonpath server'],
 );
 check(
   'a package in a subdirectory is imported from there',
   { 'backend/app/main.py': `from app.core import db\n${API}`, 'backend/app/core/db.py': '' },
-  ['fallback repair: cd backend && uvicorn app.main:app --port $PORT'],
+  ['repair: cd backend && uvicorn app.main:app --port $PORT'],
 );
 check(
   "the repair of a factory's command stays secondary",
   { ...SIBLING, 'server/main.py': 'from helpers import load\ndef make():\n  return Flask(1)' },
-  ["secondary fallback repair: cd server && gunicorn 'main:make()'"],
+  ["secondary repair: cd server && gunicorn 'main:make()'"],
 );
 check(
   'a package that imports its own modules by bare name keeps its name',
   { 'shop/__init__.py': `from helpers import load\n${FLASK}`, 'shop/helpers.py': 'def load(): pass' },
-  ['fallback repair: gunicorn shop:app --pythonpath shop'],
+  ['repair: gunicorn shop:app --pythonpath shop'],
 );
 check('src may be the package', { 'src/__init__.py': FLASK }, [
   'plain: PYTHONPATH=src:$PYTHONPATH gunicorn src:app',
@@ -296,14 +294,14 @@ check(
   ['fallback: uvicorn a.asgi:application --port $PORT'],
 );
 check('Django runs in the directory of its manage.py', djangoIn('site/'), [
-  'fallback repair: cd site && gunicorn shop.wsgi:application',
+  'repair: cd site && gunicorn shop.wsgi:application',
   'offer: cd site && uvicorn shop.asgi:application --port $PORT',
 ]);
 
 test("Django's other commands run in that directory too", async () => {
-  const [{ build, notes } = {}] = await findingsOf(djangoIn('site/'));
+  const [{ build, remarks } = {}] = await findingsOf(djangoIn('site/'));
   assert.match(build?.command ?? '', /^\{ \(cd site && python manage\.py collectstatic --noinput\) \|\|/);
-  assert.match(notes?.[0]?.text ?? '', /--release 'cd site && python manage\.py migrate'/);
+  assert.match(remarks?.[0]?.text ?? '', /--release 'cd site && python manage\.py migrate'/);
 });
 
 test("Django's admin gets a note if nothing serves its style sheets", async () => {
@@ -313,7 +311,7 @@ test("Django's admin gets a note if nothing serves its style sheets", async () =
       'site/shop/settings.py': settings,
       'requirements.txt': requirements,
     };
-    return (await findingsOf(files))[0]?.notes?.some(({ text }) => text.includes('WhiteNoise'));
+    return (await findingsOf(files))[0]?.remarks?.some(({ text }) => text.includes('WhiteNoise'));
   };
   assert.equal(await hasNote("APPS = [\n  'django.contrib.admin',", 'django'), true);
   assert.equal(await hasNote("# 'django.contrib.admin',", 'django'), false);
@@ -366,7 +364,7 @@ check(
     'shop/shop/models.py': 'class Order: pass',
     'shop/shop/app.py': `from shop.models import Order\n${API}`,
   },
-  ['fallback repair: cd shop && uvicorn shop.app:app --port $PORT'],
+  ['repair: cd shop && uvicorn shop.app:app --port $PORT'],
 );
 
 test('a Django project without wsgi.py is offered with the settings of manage.py', async () => {

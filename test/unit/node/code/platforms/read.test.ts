@@ -104,31 +104,31 @@ test('keys without an effect, routes and cron jobs are named, and empty bindings
     kv_namespaces: [],
     queues: { producers: [] },
   };
-  const { notes } = await readingOf(
+  const { warnings } = await readingOf(
     ...wrangler({ ...more, routes: ['a.example/*'], triggers: { crons: ['0 0 * * 1,*/2'] } }),
   );
-  assert.deepEqual(notes, [
+  assert.deepEqual(warnings, [
     'wrangler.json: no effect on fsched: observability',
     'wrangler.json: "routes" is not applied: add the host names with "fsched domains add"',
     `the cron job "0 0 * * SUN,*/2" runs only with a schedule: fsched schedule add NAME FUNCTION --cron '0 0 * * SUN,*/2'`,
   ]);
   assert.deepEqual(
-    (await readingOf(...netlify('[functions]\nnode_bundler = "a"\n[context.dev]\ncommand = "a"'))).notes,
+    (await readingOf(...netlify('[functions]\nnode_bundler = "a"\n[context.dev]\ncommand = "a"'))).warnings,
     ['netlify.toml: no effect on fsched: context.dev, functions.node_bundler'],
   );
   assert.match(
-    (await readingOf(...vercel({}, { 'api/b.js': 'exports.handler = a' }))).notes.join(),
+    (await readingOf(...vercel({}, { 'api/b.js': 'exports.handler = a' }))).warnings.join(),
     /no handler: api\/b\.js/,
   );
-  assert.match((await readingOf('./a.js', wrangler({})[1])).notes.join(), /^wrangler\.json is not read/);
+  assert.match((await readingOf('./a.js', wrangler({})[1])).warnings.join(), /^wrangler\.json is not read/);
 });
 
 test("other runtimes' globals are named, unless the code only tests for them", async () => {
-  const notesOf = async (code: string) => (await readingOf('a.js', { 'a.js': code })).notes.join();
-  assert.match(await notesOf('new HTMLRewriter()'), /if they need HTMLRewriter in a\.js/);
-  assert.match(await notesOf('request.cf.city'), /request\.cf in a\.js/);
-  assert.equal(await notesOf('typeof HTMLRewriter; my.caches.open()\n// Deno.env'), '');
-  assert.deepEqual((await readingOf('a.js', { ...WORKER, 'a.test.js': 'new HTMLRewriter()' })).notes, []);
+  const warningsOf = async (code: string) => (await readingOf('a.js', { 'a.js': code })).warnings.join();
+  assert.match(await warningsOf('new HTMLRewriter()'), /if they need HTMLRewriter in a\.js/);
+  assert.match(await warningsOf('request.cf.city'), /request\.cf in a\.js/);
+  assert.equal(await warningsOf('typeof HTMLRewriter; my.caches.open()\n// Deno.env'), '');
+  assert.deepEqual((await readingOf('a.js', { ...WORKER, 'a.test.js': 'new HTMLRewriter()' })).warnings, []);
 });
 
 test('files as Windows saves them are read', async () => {
@@ -148,8 +148,12 @@ test("the plan has a Worker's required secrets, and the variables of vercel.json
 
 test("a schedule in a function's source is named, and other text takes no function's path", async () => {
   const read = async (code: string) => {
-    const { plan, notes } = await readingOf(...netlify('', { 'netlify/functions/a.js': code }));
-    return { paths: plan.functions.length, jobs: plan.jobs.length, isNamed: notes.join().includes('@daily') };
+    const { plan, warnings } = await readingOf(...netlify('', { 'netlify/functions/a.js': code }));
+    return {
+      paths: plan.functions.length,
+      jobs: plan.jobs.length,
+      isNamed: warnings.join().includes('@daily'),
+    };
   };
   assert.deepEqual(await read('exports.handler = schedule("@daily", a)'), {
     paths: 0,
@@ -162,7 +166,10 @@ test("a schedule in a function's source is named, and other text takes no functi
   const computed = {
     'netlify/functions/a.js': 'export default a\nexport const config = { schedule: every }',
   };
-  assert.match((await readingOf(...netlify('', computed))).notes.join(), /schedule add .* EXPRESSION_IN_a/);
+  assert.match(
+    (await readingOf(...netlify('', computed))).warnings.join(),
+    /schedule add .* EXPRESSION_IN_a/,
+  );
   for (const code of [
     "export default () => Response.json({ schedule: '@daily' })",
     "export default a\n// export const config = { schedule: '@daily' }",

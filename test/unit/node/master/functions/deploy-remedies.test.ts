@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { realpathSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
-import { adviceFor, withRemedies } from '../../../../../node/master/functions/deploy-remedies.ts';
+import { causesOf, withRemedies } from '../../../../../node/master/functions/deploy-remedies.ts';
 import { describeCandidates } from '../../../../../protocols/schema/candidates.ts';
 import { type ApiFailure, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
@@ -12,6 +12,7 @@ const others = ['--dockerfile D', '--build B --serve T', '--build C --serve S'].
   source: 'a',
 }));
 const DRAFT = {
+  remarks: [],
   task: { ...TASK, settings: { build: 'B', serve: 'S', release: 'R', port: 81 } },
   guess: { isDeclared: false, others },
 };
@@ -130,12 +131,13 @@ test('a failed installation offers only the candidates that get past it', async 
 });
 
 test('a failed installation does not advise another build command', () => {
-  const draft: Parameters<typeof adviceFor>[0] = {
+  const draft: Parameters<typeof causesOf>[0] = {
+    remarks: [],
     derived: [{ setting: 'build', value: 'B', source: 'package.json' }],
     pendingBuild: { command: 'B', config: {}, runtime: 'node', digest: '', expected: [], isOptional: false },
   };
   const advises = (program: string): boolean =>
-    adviceFor(draft, failedBuild(true, `cannot build the code: ${program} exited`))
+    causesOf(draft, failedBuild(true, `cannot build the code: ${program} exited`))
       .join()
       .includes('--build true');
   assert.equal(advises('pnpm'), false);

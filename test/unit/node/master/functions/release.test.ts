@@ -159,7 +159,7 @@ test('a Procfile gives the server and the release command, unless the settings s
     ok: true,
     value: {
       config: { serve: 'a', release: 'own' },
-      notes: [],
+      remarks: [],
       derived: [{ setting: 'serve', value: 'a', source: 'Procfile' }],
     },
   });

@@ -6,7 +6,7 @@ import { RunWatch } from '../../../../../node/api/service/run-watch.ts';
 import { runsOn, systemOf } from '../../../../../node/base/lib/system-platform.ts';
 import { systemRandom } from '../../../../../node/base/os/adapters.ts';
 import { unconfirmedUntilMs } from '../../../../../node/cluster/state/releases.ts';
-import { textsOf } from '../../../../../node/code/plans/project.ts';
+import { warningsOf } from '../../../../../node/code/plans/remark.ts';
 import { findProduct, hashOf, retainProduct } from '../../../../../node/master/functions/build-products.ts';
 import { CommandService } from '../../../../../node/master/functions/command-service.ts';
 import { inspectSource } from '../../../../../node/master/functions/inspect-source.ts';
@@ -174,8 +174,8 @@ test('the largest Procfile is read, and its warnings stay short', () => {
   const lines = Array.from({ length: 200 }, (_, at) => `type${at}: a\nbroken\n`).join('');
   const read = withProcfile({}, Buffer.from(`web: a\n${lines}`.padEnd(MAX_PROCFILE_BYTES, '\n')));
   assert.ok(read.ok);
-  assert.match(textsOf(read.value.notes).join(), /^line 3 of.*--scale type0=1/);
-  assert.doesNotMatch(textsOf(read.value.notes).join(), /line 99 |type99/);
+  assert.match(warningsOf(read.value.remarks).join(), /^line 3 of.*--scale type0=1/);
+  assert.doesNotMatch(warningsOf(read.value.remarks).join(), /line 99 |type99/);
 });
 
 test("a product replaces only its function's earlier one of that stage, and a tenant finds its own newest", async () => {

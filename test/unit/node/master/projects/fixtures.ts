@@ -89,7 +89,7 @@ export function setUp(level = 10, replaced: Partial<ProjectServiceDependencies> 
           warnings: [],
           build: 'none',
           commandRuns: [],
-          volumeNotes: [],
+          volumeWarnings: [],
           verification: 'skipped',
           [Symbol.asyncDispose]: dispose,
         });

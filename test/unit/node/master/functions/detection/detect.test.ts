@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { type Candidate, flagsOf } from '../../../../../../node/master/functions/detection/candidate.ts';
 import { detect } from '../../../../../../node/master/functions/detection/detect.ts';
 import {
-  choiceNotes,
+  choiceWarnings,
   guessOf,
   listCandidates,
 } from '../../../../../../node/master/functions/detection/explain.ts';
@@ -416,11 +416,11 @@ test('a kept start names the usual one only if that is beyond doubt', () => {
     ...more,
   });
   const kept = server('a', { evidence: 'previous' });
-  assert.deepEqual(choiceNotes(kept, [], server('b')), [
+  assert.deepEqual(choiceWarnings(kept, [], server('b')), [
     'the function keeps --serve a; to change that, add --serve b (b)',
   ]);
   for (const usual of [undefined, server('a'), server('b', { doubt: 'why' }), server('b', { kind: 'image' })])
-    assert.deepEqual(choiceNotes(kept, [], usual), []);
+    assert.deepEqual(choiceWarnings(kept, [], usual), []);
 });
 
 test("a given build replaces that of a server that may be chosen, but not a doubtful one's", async () => {

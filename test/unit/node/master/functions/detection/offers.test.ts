@@ -115,7 +115,7 @@ test("a release command does not hide a warning that quotes Cargo's --release", 
   const found = await detectIn(files, { release: 'r' });
   assert.ok(found.ok);
   assert.deepEqual(
-    found.value.notes.map(({ topic }) => topic),
+    found.value.remarks.map(({ code }) => code),
     ['build'],
   );
   assert.match(found.value.warnings.join(), /cargo build --release/);

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Project } from '../../../../../node/code/plans/project.ts';
-import { serverNotes } from '../../../../../node/code/plans/server-notes.ts';
+import { serverWarnings } from '../../../../../node/code/plans/server-warnings.ts';
 import { memoryFiles } from '../../../../support/memory-files.ts';
 
 const notesOf = async (files: Record<string, string>, settings = {}) =>
-  (await serverNotes(new Project(memoryFiles(files)), { serve: 'S', ...settings })).join('\n');
+  (await serverWarnings(new Project(memoryFiles(files)), { serve: 'S', ...settings })).join('\n');
 
 test("Alembic's and Prisma's migrations are named, unless a command has some", async () => {
   const alembic = { 'api/alembic.ini': '' };

@@ -10,13 +10,13 @@ const projectOf = (scripts: object, dependencies = {}) =>
       'package.json': JSON.stringify({ scripts: { build: 'x', start: 'x', ...scripts }, dependencies }),
     }),
   );
-const flagsOf = (notes: readonly string[]): string[] => notes.map((note) => note.replace(/.* add /, ''));
+const flagsOf = (remarks: readonly string[]): string[] => remarks.map((note) => note.replace(/.* add /, ''));
 
 async function planOf(scripts: object, dependencies = {}) {
   const plan = await planProject(projectOf(scripts, dependencies));
   assert.ok(plan.ok && plan.value);
   assert.match(plan.value.serve.command, /npm start$/);
-  return { builds: plan.value.builds.map(({ command }) => command), flags: flagsOf(plan.value.notes) };
+  return { builds: plan.value.builds.map(({ command }) => command), flags: flagsOf(plan.value.remarks) };
 }
 
 test('a development server still runs, and the warning has the flags for production', async () => {

@@ -2,7 +2,7 @@
 import { singleQuoted } from '../../base/lib/shell-quote.ts';
 import type { Table } from '../manifests/inputs.ts';
 import { buildScriptOf, emptyBuildScriptOf, FRAMEWORKS, frameworkOf } from './node.ts';
-import type { Note } from './project.ts';
+import type { Remark } from './remark.ts';
 import { programsOf, scriptOf } from './scripts.ts';
 
 interface Tool {
@@ -53,7 +53,12 @@ const MIGRATIONS = ['migrate:deploy', 'db:deploy', 'migrate', 'db:migrate', 'mig
  * @param build the derived build command, which may be empty
  * @param onlyRevealing whether to name only a server that reveals source code to its visitors
  */
-export function developmentNotes(json: Table, serve: string, build: string, onlyRevealing = false): Note[] {
+export function developmentRemarks(
+  json: Table,
+  serve: string,
+  build: string,
+  onlyRevealing = false,
+): Remark[] {
   for (const [program = '', ...words] of programsOf(json, serve)) {
     const tool = TOOLS.get(program);
     const [first = ''] = words;
@@ -66,7 +71,7 @@ export function developmentNotes(json: Table, serve: string, build: string, only
     const flags = framework === undefined ? tool.flags : served(framework[1]);
     const command = singleQuoted(build || (tool.build ?? `${program} build`));
     const text = `"${`${program} ${verb}`.trim()}" is a development server: for production, add --build ${command} ${flags}`;
-    return [{ topic: 'development', text }];
+    return [{ code: 'development', text }];
   }
   return [];
 }
@@ -75,7 +80,7 @@ export const migrationScriptOf = (json: Table): string | undefined =>
   MIGRATIONS.find((name) => scriptOf(json, name) !== '');
 
 /** @param builds the derived build commands */
-export function hookNotes(json: Table, manager: string, builds: readonly string[]): Note[] {
+export function hookRemarks(json: Table, manager: string, builds: readonly string[]): Remark[] {
   const run = (name: string): string => `${manager} run ${name}`;
   const present = (...names: string[]): string[] => names.filter((name) => scriptOf(json, name) !== '');
   const flag = (steps: readonly string[]): string => `add --build ${singleQuoted(steps.join(' && '))}`;
@@ -91,5 +96,5 @@ export function hookNotes(json: Table, manager: string, builds: readonly string[
     ...(empty === undefined ? [] : present('build')).map(
       (name) => `${unused(name)}, because "${empty}" is empty: to run it, ${flag([run(name), ...others])}`,
     ),
-  ].map((text) => ({ topic: 'build', text }));
+  ].map((text) => ({ code: 'build', text }));
 }
