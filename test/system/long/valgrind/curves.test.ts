@@ -63,20 +63,26 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
   const shown = (slowdown: ReadonlyMap<number, number>): string =>
     [...slowdown].map(([ways, value]) => `${ways}:${value.toFixed(2)}`).join(' ');
 
-  test('a program that loops over an array gets sharply faster at the cache size where the array fits', async (t) => {
+  test('a program that loops over an array misses as often as random page placement overfills a set', async (t) => {
     const slowdown = await curve(PROGRAMS.sweep, 700);
     t.diagnostic(shown(slowdown));
-    // Slightly more than 700 KiB needs 6 ways of 128 KiB.
-    assert.ok((slowdown.get(4) ?? slowdown.get(5) ?? 0) > 2);
-    assert.ok((slowdown.get(6) ?? slowdown.get(7) ?? 9) < 1.05);
-    assert.ok(slowdown.size <= 8);
+    const worst = slowdown.get(1) ?? 0;
+    assert.ok(worst > 3);
+    // The number of other lines in a line's set has a Poisson distribution.
+    const mean = 700 / 128;
+    const odds = (lines: number): number =>
+      lines === 0 ? Math.exp(-mean) : (odds(lines - 1) * mean) / lines;
+    const fits = (ways: number): number => (ways === 0 ? 0 : fits(ways - 1) + odds(ways - 1));
+    for (const [ways, value] of slowdown)
+      assert.ok(Math.abs((value - 1) / (worst - 1) - (1 - fits(ways))) < 0.05, `${ways} ways`);
   });
 
-  test('a blocked matrix product gets sharply faster at a certain cache size', async (t) => {
+  test('a blocked matrix product needs no more cache than its three matrices', async (t) => {
     const slowdown = await curve(PROGRAMS.matrix, 160);
     t.diagnostic(shown(slowdown));
     assert.ok((slowdown.get(1) ?? 0) > 1.2);
-    assert.ok(slowdown.size <= 8);
+    // They take 600 KiB, which is 5 ways.
+    assert.ok((slowdown.get(5) ?? 9) < 1.05);
   });
 
   test('random access to more data than fits in the cache gives a smoothly declining curve', async (t) => {
@@ -103,7 +109,14 @@ describe('curves by cachegrind', { skip: missingTools() }, () => {
         wayBytes: 176 * 1024,
         hierarchy: { l2Bytes: 256 * 1024, inclusive },
       });
-    assert.ok((await sweep(true)).seconds > 2 * (await sweep(false)).seconds);
+    // The odds that at least 3 lines enter a set, with Poisson means of 700 / 176 and (700 - 256) / 176.
+    for (const [inclusive, odds] of [
+      [true, 0.76],
+      [false, 0.46],
+    ] as const) {
+      const { llMisses = 0, l1Misses = 1 } = (await sweep(inclusive)).counts ?? {};
+      assert.ok(Math.abs(llMisses / l1Misses - odds) < 0.03, `${llMisses} of ${l1Misses}`);
+    }
   });
 
   test('two executions under cachegrind give the same, complete instruction and miss counts', async () => {
