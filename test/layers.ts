@@ -7,7 +7,7 @@ import { importsOf, PRODUCT, readSources } from './import-graph.ts';
 export const ORDER: Readonly<Record<string, readonly string[]>> = {
   '': ['test', 'site', 'packaging', 'cli', 'node', 'predictor', 'protocols', 'client'],
   'node/': ['daemon', 'api', 'master', 'calls', 'worker', 'code', 'cluster', 'llc', 'base'],
-  'node/api/': ['ui', 'service', 'rest', 'health'],
+  'node/api/': ['ui', 'rest', 'service', 'health'],
   'node/master/': [
     'problems',
     'projects',
@@ -91,9 +91,9 @@ export const RESTRICTIONS: readonly Restriction[] = [
     in: ['node/api/rest/**'],
     forbid: [
       'node/{cluster,worker,calls/host,llc}/**',
-      '!node/cluster/{recovery/*,state/array-view,store/history/lookup}.ts',
+      '!node/cluster/{state/*,recovery/*,store/history/{lookup,failed-events}}.ts',
     ],
-    because: 'REST sees the daemon through backend.ts',
+    because: 'routes read the state, and reach the rest of the daemon through node/api/service/services.ts',
   },
   {
     in: ['node/api/{ui,health}/**'],

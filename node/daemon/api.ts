@@ -1,13 +1,18 @@
-/** Builds authentication, the REST server and the backend behind it. */
+/** Builds authentication, the REST server and the services that its routes use. */
 
 import type { NodeId } from '../../protocols/schema/fields.ts';
+import type { Problem } from '../../protocols/schema/problem.ts';
 import { describeHost } from '../api/rest/control/hosts.ts';
 import { LocalCallers, trustedUsers } from '../api/rest/local-callers.ts';
 import { createRestServer } from '../api/rest/server.ts';
-import { createBackend } from '../api/service/backend.ts';
+import { ClusterService } from '../api/service/cluster-service.ts';
 import { invite } from '../api/service/invitation.ts';
+import { LocalNode } from '../api/service/local-node.ts';
+import { MasterAccess } from '../api/service/master-access.ts';
 import { ruleWarnings } from '../api/service/rule-warnings.ts';
+import { RunReader } from '../api/service/run-reader.ts';
 import { ServedCertificates } from '../api/service/served-certificates.ts';
+import type { ApiServices } from '../api/service/services.ts';
 import { TokenAuthenticator } from '../api/service/token-auth.ts';
 import type { Cancel } from '../base/lib/ports.ts';
 import { NO_TENANT } from '../base/lib/tenant-shares.ts';
@@ -50,45 +55,48 @@ export function createApi(
   const { enforcement, shutdown } = parts;
   const { membership, clusterId, knownPeers } = parts;
 
-  const identity = { name: config.name, version: VERSION };
-  const mayLag = (): boolean => backend.authority().kind === 'other';
+  const ownProblems = (): readonly Problem[] => health.problems();
+  const shared = { ...common, master, clusterId, history, blobStore, blobSync, ownProblems };
+  const localNode = new LocalNode(
+    { name: config.name, version: VERSION },
+    {
+      ...shared,
+      changed,
+      host,
+      membership,
+      digests,
+      executor,
+      reserve,
+      enforcement,
+      shutdown: () => shutdown.healthWarning ?? parts.stallWarning(),
+    },
+  );
   const authenticator = new TokenAuthenticator(
     { self: mesh.id, name: config.name, apiToken },
-    { ...common, mayLag },
+    { ...common, mayLag: () => localNode.authority().kind === 'other' },
   );
-  const backend = createBackend(identity, {
-    ...common,
-    authenticator,
+  const services: ApiServices = {
+    stateStore: common.stateStore,
     history,
+    statusCache: common.statusCache,
+    master: new MasterAccess(shared),
+    localNode,
+    cluster: new ClusterService({ ...shared, logger: log('blobs') }),
+    runReader: new RunReader({ ...shared, watch }),
+    principals: authenticator,
     invoker: parts.invocations,
-    clusterId,
-    master,
-    changed,
-    blobStore,
-    blobSync,
-    blobStatistics: parts.blobStatistics,
-    watch,
     events,
-    host,
-    enforcement,
+    modelHost: host,
+    blobStatistics: parts.blobStatistics,
+    invite: (target) =>
+      invite(target, { ...common, master, clusterId, knownPeers, logger: log('membership') }),
     ruleWarnings: (rules) =>
       ruleWarnings(rules, {
         ...ports,
         machines: parts.machines,
         lookup: (name) => context.system.lookUp(name, NO_TENANT),
       }),
-    isRemoved: () => membership.isRemoved,
-    removalAdvice: () => membership.removalAdvice,
-    staleMs: () => digests.staleMs(),
-    invite: (target) =>
-      invite(target, { ...common, master, clusterId, knownPeers, logger: log('membership') }),
-    shutdown: () => shutdown.healthWarning ?? parts.stallWarning(),
-    ownProblems: () => health.problems(),
-    diskStatus: () => reserve.status,
-    starts: () => executor.starts,
-    limits: () => executor.limitStatus,
-    logger: log('blobs'),
-  });
+  };
   const trusted = (): ReadonlySet<number> =>
     trustedUsers(process.geteuid?.() ?? -1, executor.connectsAsDaemon);
   const callers = new LocalCallers({ trusted }, { owners: loopback });
@@ -102,7 +110,7 @@ export function createApi(
     allowedHosts: [...config.allowedHost, ...(apiDomain === null ? [] : [apiDomain])],
   };
   const isServed = async (name: string): Promise<boolean> => {
-    const host = await describeHost(backend, names, name);
+    const host = await describeHost(services, names, name);
     return host.ok && host.value.type !== 'refused';
   };
   const certificates = config.https ? serveCertificates(context, parts, isServed) : undefined;
@@ -122,7 +130,7 @@ export function createApi(
     {
       ...ports,
       ...traces,
-      backend,
+      services,
       certificates,
       permitFor: parts.outbound.permitFor,
       logger: log('rest'),
@@ -141,7 +149,7 @@ export function createApi(
     nodes.flatMap((node) => parts.stateStore.member(node)?.name ?? []);
   health.add('call-link', () => linkWarning('call link', namesOf(rest.gateways.unresponsive)));
   health.add('mesh-link', () => linkWarning('mesh link', namesOf(parts.invocations.unresponsive)));
-  return { backend, authenticator, rest, certificates, gateways: rest.gateways };
+  return { services, authenticator, rest, certificates, gateways: rest.gateways };
 }
 
 function serveCertificates(

@@ -1,13 +1,13 @@
 /** Builds this node's blob storage: the backends, blob fetching and the size limit of the blob cache. */
 
 import { QUORUM, settingOf } from '../../protocols/schema/blob-storage.ts';
-import type { BlobStatistics } from '../api/rest/backend.ts';
 import { BlobCache } from '../cluster/store/blobs/blob-cache.ts';
 import { BlobSync } from '../cluster/store/blobs/blob-sync.ts';
 import { Buckets } from '../cluster/store/blobs/buckets.ts';
 import { connectS3 } from '../cluster/store/blobs/connect-s3.ts';
 import { PendingOutputs } from '../cluster/store/blobs/pending-outputs.ts';
 import { QuorumBackend } from '../cluster/store/blobs/quorum-backend.ts';
+import type { BlobStatistics } from '../cluster/store/blobs/statistics.ts';
 import { BlobService, type BlobServiceDependencies } from '../master/files/blob-service.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';

@@ -116,7 +116,7 @@ async function buildParts(context: Context) {
   const forProbes = () => ({ ...context.ports, ...invocations, urlOf: api.rest.functionUrlOf });
   const later: LaterParts = {
     clusterId: () => membership.clusterId(),
-    problems: () => api.backend.allProblems(),
+    problems: () => api.services.cluster.allProblems(),
     askOutcomes: (request) => invocations.invocations.activity.outcomes(request),
     readLog: async (task, sinceMs) =>
       (await invocations.invocations.activity.logs(task, { sinceMs })).entries,

@@ -30,7 +30,7 @@ export interface OpenApiDocument {
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
 }
 
-/** Fetches the OpenAPI document from a temporary REST server that has no backend. */
+/** Fetches the OpenAPI document from a temporary REST server without a daemon. */
 export async function readOpenApi(): Promise<OpenApiDocument> {
   await using rest = await startRest();
   const { json } = await rest.call('GET', '/openapi.json');

@@ -14,9 +14,9 @@ import { succeed } from '../../protocols/schema/outcome.ts';
 import { scratch } from '../support/builders/directories.ts';
 import { aRoute, aRouteSet } from '../support/builders/routes.ts';
 import { requestUrl } from '../support/lambda/url-request.ts';
-import { FakeBackend } from '../unit/node/api/rest/fake-backend.ts';
 import { aTask } from '../unit/node/api/rest/fixtures.ts';
 import { startRest } from '../unit/node/api/rest/harness.ts';
+import { StubNode } from '../unit/node/api/rest/stub-node.ts';
 
 const PYPI = [
   'aws-lambda-powertools==3.42.1',
@@ -76,10 +76,11 @@ test('HTTP events and responses are compatible with tools written for API Gatewa
     const value = Buffer.from(JSON.stringify(await handler(JSON.parse(String(event)))));
     return succeed({ type: 'value', value, durationMs: 1 });
   };
-  const backend = new FakeBackend();
-  Object.assign(backend.invoker, { resolve, invoke });
+  const stub = new StubNode();
+  Object.assign(stub.invoker, { resolve, invoke });
   const keys = ['POST /items/{item}', 'GET /', 'GET /files/{proxy+}'];
-  backend.routeSet = ({ name }) => {
+  const { routeSets } = stub.stateStore;
+  routeSets.named = ({ name }) => {
     const routes = keys.map((key) => aRoute(key, { payload: name === 'api1' ? '1.0' : '2.0' }));
     return name.startsWith('api')
       ? aRouteSet({ name, routes, stage: 'Prod', binaryMediaTypes: ['image/png'] })
@@ -87,7 +88,7 @@ test('HTTP events and responses are compatible with tools written for API Gatewa
   };
   await using rest = await startRest(
     { functionUrls: { host: '127.0.0.1', port: 0, domain: 'fn.test' } },
-    backend,
+    stub,
   );
   const urlOf = (name: string): string => rest.server.functionUrls?.replace('*', name) ?? '';
 
@@ -118,21 +119,20 @@ test('HTTP events and responses are compatible with tools written for API Gatewa
   await t.test('Powertools reads the events of authorizers, and its policies are enforced', async () => {
     handler = async (event) =>
       'type' in event ? python('authorize', event) : { statusCode: 200, body: JSON.stringify(event) };
-    const { routeSet } = backend;
+    const { named } = routeSets;
     const routes = [aRoute('ANY /items/{item}', { access: 'token', authorizer: 'a' })];
     for (const kind of [
       { type: 'token' },
       { type: 'request', payload: '1.0' },
       { type: 'request' },
     ] as const) {
-      backend.routeSet = () =>
-        aRouteSet({ routes, authorizers: [{ name: 'a', functionName: 'f', ...kind }] });
+      routeSets.named = () => aRouteSet({ routes, authorizers: [{ name: 'a', functionName: 'f', ...kind }] });
       const ask = (item: string, body?: string) =>
         requestUrl(`${urlOf('shop')}/items/${item}`, { authorization: 'ann', 'user-agent': 'test' }, body);
       assert.deepEqual((await ask('7')).json().requestContext.authorizer, { lambda: { plan: 'free' } });
       assert.deepEqual([(await ask('secret')).status, (await ask('7', 'body')).status], [403, 403]);
     }
-    backend.routeSet = routeSet;
+    routeSets.named = named;
   });
 
   const requests = [

@@ -219,7 +219,7 @@ function admission(context: AppContext): Admission {
     });
     if (isOversized(request.raw, options)) throw oversized(request, options);
     const { scope = 'read', local = false } = request.routeOptions.config;
-    request.isLocal = request.is404 || local || mayServeStale(request, reply, context.backend);
+    request.isLocal = request.is404 || local || mayServeStale(request, reply, context.localNode);
     // Health probes skip authentication, which would cost more than the response itself.
     if (scope === 'probe') return;
     // Monitoring has separate counters, so that it still works for a caller that is over its limit.
@@ -252,7 +252,7 @@ async function authorize(
   scope: Exclude<RouteScope, 'probe'>,
   context: AppContext,
 ): Promise<void> {
-  const lease = await confirmLease(request, context.backend);
+  const lease = await confirmLease(request, context);
   // Monitoring must still learn that the node is up and has no master, which is public.
   if (!lease.ok && (scope === 'anyone' || isMonitoring(request))) {
     request.principal = null;
@@ -272,7 +272,7 @@ async function authorize(
 }
 
 function addHooks(app: App, context: AppContext, admit: Admission): void {
-  const { backend, forwarder, nextMaster, options } = context;
+  const { master, forwarder, nextMaster, options } = context;
   app.decorateRequest('principal', null);
   app.decorateRequest('isLocal', false);
   app.decorateRequest('bodyText', null);
@@ -287,7 +287,7 @@ function addHooks(app: App, context: AppContext, admit: Admission): void {
     let authority = await nextMaster.known(reply);
     // Before a read, confirm that this node is still the master. A write needs no such check, because committing it to
     // the log confirms the leadership.
-    if (authority.kind === 'self' && isRead(request.method) && !(await backend.leads()))
+    if (authority.kind === 'self' && isRead(request.method) && !(await master.leads()))
       authority = await nextMaster.known(reply);
     if (authority.kind === 'self') {
       // With an idempotency key, the request can be resent to the next master if this node loses the leadership

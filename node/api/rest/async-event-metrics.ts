@@ -1,14 +1,12 @@
 /** Prometheus metrics of failed events and destinations. Only the master has them, and reads them at scrape time. */
 import type { Registry } from 'prom-client';
 import { DESTINATION_KEYS } from '../../../protocols/schema/async-event.ts';
-import type { RestBackend } from './backend.ts';
+import { failedEventCounts } from '../../cluster/store/history/failed-events.ts';
+import type { ApiServices } from '../service/services.ts';
 import { MASTER_ONLY, metricFactory } from './metric-factory.ts';
 
 /** Returns the function that updates the metrics before a scrape. */
-export function asyncEventMetrics(
-  registers: Registry[],
-  backend: Pick<RestBackend, 'asyncEvents'>,
-): () => void {
+export function asyncEventMetrics(registers: Registry[], { master, stateStore }: ApiServices): () => void {
   const { gauge, counter } = metricFactory(registers, MASTER_ONLY);
   const ofFunction = ['tenant', 'function'];
   const ofDestination = [...ofFunction, 'destination'];
@@ -24,9 +22,11 @@ export function asyncEventMetrics(
   ]);
   return () => {
     for (const metric of [failed, pending, deliveries]) metric.reset();
-    const events = backend.asyncEvents();
-    for (const { tenant, name, count } of events.failed) failed.inc({ tenant, function: name }, count);
-    for (const { outlet, delivered, dropped, pending: count } of events.outlets) {
+    if (master.current === null) return;
+    for (const { tenant, name, count } of failedEventCounts(stateStore))
+      failed.inc({ tenant, function: name }, count);
+    const outlets = master.current.asyncEvents.deliveries.statuses();
+    for (const { outlet, delivered, dropped, pending: count } of outlets) {
       const { tenant, functionName, kind } = outlet;
       const labels = { tenant, function: functionName, destination: DESTINATION_KEYS[kind] };
       pending.inc(labels, count);

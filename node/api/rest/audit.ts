@@ -15,7 +15,7 @@ import type { App, RouteContext } from './routes/context.ts';
 
 const MAX_NAMED_EFFECTS = 5;
 
-type AuditContext = Pick<RouteContext, 'backend' | 'clientOf'>;
+type AuditContext = Pick<RouteContext, 'master' | 'localNode' | 'clientOf'>;
 
 /** Throws if a route omits its scope or audit subject, which would leave it unprotected or unaudited. */
 export function checkConfig({ method, url, config: { scope, subject } = {} }: RouteOptions): void {
@@ -33,7 +33,8 @@ export function addAuditHook(app: App, context: AuditContext): void {
     const { principal, routeOptions } = request;
     const subject = routeOptions.config.subject?.(request);
     if (subject === undefined || principal === null) return;
-    unwrap(await context.backend.record(auditEventOf(request, principal, subject, context)));
+    const event = auditEventOf(request, principal, subject, context);
+    unwrap(await context.master.run((role) => role.record(event)));
   });
 }
 
@@ -56,7 +57,8 @@ export function authorizerOf(request: FastifyRequest, name: string, context: Aud
       return fail({ code: 'FORBIDDEN', message });
     }
     for (const subject of subjectsOf(prefix, effects)) {
-      const recorded = await context.backend.record({ ...event, subject: boundedSubject(subject) });
+      const entry = { ...event, subject: boundedSubject(subject) };
+      const recorded = await context.master.run((role) => role.record(entry));
       if (!recorded.ok) return recorded;
     }
     for (const effect of effects) allowed.add(effect);
@@ -82,7 +84,7 @@ function auditEventOf(
   request: FastifyRequest,
   { who, tokenId, tenant }: Principal,
   subject: string,
-  { backend, clientOf }: AuditContext,
+  { localNode, clientOf }: AuditContext,
 ): AuditEvent {
   const client = clientOf(request);
   const clientAddress = loggedAddress(client);
@@ -90,7 +92,7 @@ function auditEventOf(
     who,
     tokenId,
     ...(tenant !== null && { tenant }),
-    node: client.member ?? backend.localHealth().id,
+    node: client.member ?? localNode.health().id,
     ...(clientAddress !== undefined && { clientAddress }),
     action: `${request.method} ${request.routeOptions.url}`,
     subject: boundedSubject(subject),

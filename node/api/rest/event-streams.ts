@@ -9,7 +9,7 @@ import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { TenantPool } from '../../base/lib/tenant-shares.ts';
 import { ApiError } from '../../calls/http/errors.ts';
 import type { Principal } from '../../calls/http/principal.ts';
-import type { EventFeed, RestBackend } from './backend.ts';
+import type { EventFeed } from '../service/events/event-log.ts';
 import { toJson } from './json.ts';
 
 /** Proxies close connections that are idle for 60 s, and some after 30 s. */
@@ -65,7 +65,8 @@ const tooMany = (why: string): ApiError =>
 
 export interface EventStreamDependencies {
   readonly feed: EventFeed;
-  readonly staleMs: RestBackend['staleMs'];
+  /** See `LocalNode.staleMs`. */
+  readonly staleMs: () => number | null;
   /** Why this running node will produce no more events. Null in normal operation. */
   readonly endReason: () => string | null;
   readonly clock: Clock;

@@ -18,7 +18,8 @@ import {
 } from '../../calls/http/http-headers.ts';
 import type { RestOptions } from '../../calls/http/options.ts';
 import { traceOf } from '../../calls/http/request-trace.ts';
-import type { Authority, RestBackend } from './backend.ts';
+import type { Authority } from '../service/local-node.ts';
+import type { ApiServices } from '../service/services.ts';
 import { jsonTooLarge } from './body-limits.ts';
 import { drainRest } from './linger.ts';
 import type { NextMaster } from './next-master.ts';
@@ -29,8 +30,7 @@ import { waitLimitHeader } from './wait-limit.ts';
 
 type Other = Extract<Authority, { kind: 'other' }>;
 
-export interface ForwarderDependencies {
-  readonly backend: Pick<RestBackend, 'authority' | 'cluster'>;
+export interface ForwarderDependencies extends Pick<ApiServices, 'localNode' | 'cluster'> {
   readonly nextMaster: NextMaster;
   readonly clientOf: (request: FastifyRequest) => Client;
   readonly logger: Logger;
@@ -77,7 +77,7 @@ export class Forwarder {
     let deadline = clock.monotonicMs() + this.#options.masterWaitMs;
     for (;;) {
       const begunAtMs = clock.monotonicMs();
-      const authority = this.#deps.backend.authority();
+      const authority = this.#deps.localNode.authority();
       if (authority.kind === 'self') return this.#serveHere(forwarded, payload);
       if (authority.kind === 'none' && this.#isPast(deadline))
         throw noMaster(authority.reason, authority.retryAfterSeconds);
@@ -103,12 +103,12 @@ export class Forwarder {
   async takeOver(request: FastifyRequest, reply: FastifyReply): Promise<boolean> {
     const { config } = request.routeOptions;
     if (config.repeatable !== true || request.bodyText === null || reply.sent) return false;
-    const { backend, nextMaster } = this.#deps;
-    const authority = backend.authority();
+    const { localNode, nextMaster } = this.#deps;
+    const authority = localNode.authority();
     // During a leadership transfer, this node remains the master until its successor takes over.
     if (authority.kind === 'self')
       await nextMaster.untilOther(authority, this.#options.electionGraceMs, clientSignal(reply));
-    if (backend.authority().kind === 'self') return false;
+    if (localNode.authority().kind === 'self') return false;
     const body = Readable.from([Buffer.from(request.bodyText)], { objectMode: false });
     return this.forward(request, reply, body).then(
       (isOurs) => isOurs === undefined,
@@ -155,7 +155,7 @@ export class Forwarder {
         authorization: request.principal?.trusted ? null : (request.headers.authorization ?? null),
         servedBy: master.master,
         lacksRoute: (status, body) => {
-          outdated = upgradeNeeded(request, { status, body }, () => this.#deps.backend.cluster());
+          outdated = upgradeNeeded(request, { status, body }, () => this.#deps.cluster.view());
           return outdated !== null;
         },
         onAnswer: () => {

@@ -2,6 +2,7 @@
 
 import { setImmediate } from 'node:timers/promises';
 import type { Task as TaskJson } from '../../../client/index.ts';
+import { succeed } from '../../../protocols/schema/outcome.ts';
 import {
   describeProblem,
   MAX_LISTED_PROBLEMS,
@@ -13,12 +14,14 @@ import type { Run } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { functionKey, namesIn } from '../../base/lib/function-reference.ts';
 import { unwrap } from '../../calls/http/errors.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { failedEventCounts } from '../../cluster/store/history/failed-events.ts';
 import { endedWarnings } from '../../master/functions/ended-references.ts';
 import { deletedWarning } from '../../master/volumes/condition.ts';
 import { isBad } from '../health/run-state.ts';
 import { healthOf, remarksOf } from '../health/verdict.ts';
 import { hasOnlyWorkers } from '../health/workers.ts';
-import type { RestBackend } from './backend.ts';
+import { viewTask } from '../service/task-views.ts';
 import type { RouteContext } from './routes/context.ts';
 import type { FunctionSummaryJson } from './schemas/functions.ts';
 import { presentTaskDetail } from './schemas/tasks.ts';
@@ -33,35 +36,42 @@ const FUNCTIONS_PER_TURN = 50;
 export async function examine(
   newest: readonly Task[],
   within: string | null,
-  { backend, functionUrlOf }: Pick<RouteContext, 'backend' | 'functionUrlOf'>,
+  { master, stateStore, cluster, invoker, clock, functionUrlOf }: RouteContext,
 ): Promise<{ functions: FunctionSummaryJson[]; unreachable: string[] }> {
   const [tallies, found] = await Promise.all([
-    backend.invoker.activity.tallies(within),
-    backend.searchProblems(),
+    invoker.activity.tallies(within),
+    master.run(async ({ finder }) => {
+      await finder.search();
+      return succeed(cluster.problemsOfMaster() ?? []);
+    }),
   ]);
+  const { failures, workers, conditions } = unwrap(
+    await master.run(async ({ functions, budgets, volumes }) =>
+      succeed({
+        failures: functions.service.failures.list(),
+        workers: budgets.workers.statuses(),
+        conditions: volumes.health.conditions(),
+      }),
+    ),
+  );
   const keyOf = ({ subject, functionName }: Problem): string =>
     `${subject.kind === 'volume' ? 'volume ' : ''}${subject.tenant}/${functionName ?? (subject.kind === 'volume' ? subject.name : '')}`;
   const problemsBy = Map.groupBy(unwrap(found), keyOf);
   const failedDeploys = new Set(
-    unwrap(await backend.failedDeploys()).flatMap(({ superseded, stage, tenant, functionName: name }) =>
+    failures.flatMap(({ superseded, stage, tenant, functionName: name }) =>
       // At these stages a deploy is refused, which says nothing about the function's code.
       superseded || stage === 'inspect' || stage === 'commit' ? [] : functionKey({ tenant, name }),
     ),
   );
-  const failedEvents = Map.groupBy(backend.asyncEvents().failed, functionKey);
-  const working = new Set(
-    unwrap(backend.processTypes()).flatMap(({ task, running }) => (running > 0 ? task.id : [])),
-  );
-  const lastRuns = lastRunsOf(newest, backend);
-  const volumeKeys = new Set(backend.volumeConditions().map(({ volume }) => functionKey(volume)));
-  const routeSets = routeSetsByFunction(backend);
+  const failedEvents = Map.groupBy(failedEventCounts(stateStore), functionKey);
+  const working = new Set(workers.flatMap(({ task, running }) => (running > 0 ? task.id : [])));
+  const lastRuns = lastRunsOf(newest, stateStore);
+  const volumeKeys = new Set(conditions.map(({ volume }) => functionKey(volume)));
+  const routeSets = routeSetsByFunction(stateStore);
 
   function summaryOf(stored: Task): FunctionSummaryJson {
     const key = functionKey(stored);
-    const task = presentTaskDetail(
-      backend.task(stored.id) ?? { task: stored, profiles: [], drift: null },
-      functionUrlOf,
-    );
+    const task = presentTaskDetail(viewTask(stateStore, stored, clock.nowMs()), functionUrlOf);
     const { tenant, name } = task;
     const tally = tallies.byFunction.get(key) ?? null;
     const lastRun = lastRuns.get(key);
@@ -79,7 +89,7 @@ export async function examine(
     };
     const problems = [
       ...listed.slice(0, MAX_LISTED_PROBLEMS),
-      ...endedWarnings(stored, (caller) => backend.endedReferences(caller)).map((details) =>
+      ...endedWarnings(stored, (caller) => stateStore.endedReferences.of(caller)).map((details) =>
         ofFunction('permission-ended', stored, details),
       ),
       ...remarksOf(recent, listed).map(({ code, details }) => ofFunction(code, stored, details)),
@@ -114,9 +124,9 @@ export async function examine(
 }
 
 /** Returns the first route set that leads to each function, by `functionKey`. */
-function routeSetsByFunction(backend: RestBackend): ReadonlyMap<string, RouteSet> {
+function routeSetsByFunction(stateStore: StateStore): ReadonlyMap<string, RouteSet> {
   const first = new Map<string, RouteSet>();
-  for (const set of backend.routeSets().toReversed())
+  for (const set of stateStore.routeSets.all().toReversed())
     for (const { functionName = '' } of set.routes)
       for (const name of namesIn(functionName)) first.set(functionKey({ tenant: set.tenant, name }), set);
   return first;
@@ -130,13 +140,13 @@ function kindOf(task: Pick<TaskJson, 'deployment' | 'settings'>): FunctionSummar
 }
 
 /** Returns the last run of each function's serving versions that succeeded or failed, by `functionKey`. */
-function lastRunsOf(newest: readonly Task[], backend: RestBackend): ReadonlyMap<string, Run> {
+function lastRunsOf(newest: readonly Task[], stateStore: StateStore): ReadonlyMap<string, Run> {
   const keys = new Map(newest.map((task) => [task.id, functionKey(task)]));
-  for (const { alias } of backend.aliases())
+  for (const alias of stateStore.aliases.all())
     for (const id of [alias.taskId, alias.canary?.taskId])
       if (id) keys.set(id, functionKey({ tenant: alias.tenant, name: alias.functionName }));
   const last = new Map<string, Run>();
-  for (const run of backend.finishedRuns()) {
+  for (const run of stateStore.finishedRuns()) {
     const key = keys.get(run.spec.taskId);
     if (key && run.spec.purpose === 'run' && (run.state === 'succeeded' || isBad(run.state)))
       last.set(key, run);

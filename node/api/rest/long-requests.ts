@@ -40,7 +40,7 @@ export function watchCaller(request: FastifyRequest, { raw }: FastifyReply, cont
   const unwatch = context.responses.watch({
     isAllowed: async () =>
       (!mayLast && request.raw.complete) ||
-      (leaseRefusal(request, context.backend) === null &&
+      (leaseRefusal(request, context) === null &&
         isStillAuthenticated(
           request.headers.authorization,
           context.clientOf(request),
@@ -48,7 +48,7 @@ export function watchCaller(request: FastifyRequest, { raw }: FastifyReply, cont
         )),
     abort() {
       if (raw.headersSent) return void (config.isEndless ? raw.end() : raw.destroy());
-      const refusal = leaseRefusal(request, context.backend);
+      const refusal = leaseRefusal(request, context);
       if (refusal !== null) return respondAndClose(request.socket, failureToError(refusal));
       const message = 'the token was revoked or has expired; work that this request has started may continue';
       const challenge = { 'www-authenticate': 'Bearer realm="fsched", error="invalid_token"' };

@@ -1,10 +1,11 @@
 /** Prometheus metrics of one node, in a registry of its own. Names follow the glossary and the log. */
 
 import { type Counter, collectDefaultMetrics, type Gauge, Registry } from 'prom-client';
-import type { Cancel } from '../../base/lib/ports.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { GatewayPool } from '../../calls/gateway/gateway-pool.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { ApiServices } from '../service/services.ts';
 import { asyncEventMetrics } from './async-event-metrics.ts';
-import type { RestBackend } from './backend.ts';
 import { InvocationMetrics } from './invocation-metrics.ts';
 import { MASTER_ONLY, metricFactory, setOrRemove } from './metric-factory.ts';
 import { countRuns } from './run-metrics.ts';
@@ -26,7 +27,7 @@ export class RestMetrics {
   #processMetrics = false;
   #syncGateways: (() => Promise<void>) | undefined;
 
-  constructor(backend: RestBackend) {
+  constructor(services: ApiServices, clock: Pick<Clock, 'nowMs'>) {
     const registers = [this.#registry];
     const ofAllTenants = this.#invocations.registry;
     this.#requests = new WeightedHistogram(
@@ -45,19 +46,19 @@ export class RestMetrics {
     );
     troublesGauge(this.#forTenants).set(0);
     this.#updates = [
-      nodeMetrics(registers, ofAllTenants, backend),
-      clusterMetrics(registers, backend),
-      blobMetrics(registers, backend),
-      backupMetrics([ofAllTenants], backend),
-      problemMetrics([ofAllTenants], backend),
-      asyncEventMetrics([ofAllTenants], backend),
-      workerMetrics([ofAllTenants], backend),
-      volumeMetrics([ofAllTenants], backend),
-      sourceMetrics([ofAllTenants], backend),
+      nodeMetrics(registers, ofAllTenants, services),
+      clusterMetrics(registers, services, clock),
+      blobMetrics(registers, services),
+      backupMetrics([ofAllTenants], services),
+      problemMetrics([ofAllTenants], services),
+      asyncEventMetrics([ofAllTenants], services),
+      workerMetrics([ofAllTenants], services),
+      volumeMetrics([ofAllTenants], services),
+      sourceMetrics([ofAllTenants], () => services.master.current?.sources.list() ?? []),
     ];
     this.#stops = [
-      countRuns(registers, backend),
-      backend.invoker.onCall((call) => this.#invocations.observe(call)),
+      countRuns(registers, services),
+      services.invoker.onCall((call) => this.#invocations.observe(call)),
     ];
   }
 
@@ -104,17 +105,17 @@ export class RestMetrics {
 const troublesGauge = (registry: Registry): Gauge =>
   metricFactory([registry]).gauge('troubles', 'Number of health warnings on this node; /healthz lists them.');
 
-function problemMetrics(registers: Registry[], backend: RestBackend): () => void {
+function problemMetrics(registers: Registry[], { master }: ApiServices): () => void {
   const help = '1 for each problem that a webhook would report.';
   const problem = metricFactory(registers, MASTER_ONLY).gauge('problem', help, ['kind', 'tenant', 'name']);
   return () => {
     problem.reset();
-    for (const { kind, tenant, name } of backend.problems().map(({ subject }) => subject))
-      problem.set({ kind, tenant: tenant ?? '', name: name ?? '' }, 1);
+    for (const { subject } of master.current?.notifier.confirmed ?? [])
+      problem.set({ kind: subject.kind, tenant: subject.tenant ?? '', name: subject.name ?? '' }, 1);
   };
 }
 
-function backupMetrics(registers: Registry[], backend: RestBackend): () => void {
+function backupMetrics(registers: Registry[], { master, stateStore }: ApiServices): () => void {
   const { gauge } = metricFactory(registers, MASTER_ONLY);
   const complete = gauge('backup_last_success_timestamp_seconds', 'When the last complete backup began.');
   const failing = gauge(
@@ -122,14 +123,19 @@ function backupMetrics(registers: Registry[], backend: RestBackend): () => void 
     '1 if a scheduled backup has failed or is overdue, or if backups are paused.',
   );
   return () => {
-    const health = backend.backupHealth();
-    const last = health?.plan.complete;
+    const backups = master.current?.backups;
+    const plan = backups && stateStore.backupPlan;
+    const last = plan?.complete;
     setOrRemove(complete, last ? last.startedAtMs / 1000 : null);
-    setOrRemove(failing, health && Number(health.warning !== null));
+    setOrRemove(failing, plan ? Number(backups.healthWarning !== null) : null);
   };
 }
 
-function nodeMetrics(registers: Registry[], ofAllTenants: Registry, backend: RestBackend): () => void {
+function nodeMetrics(
+  registers: Registry[],
+  ofAllTenants: Registry,
+  { localNode, invoker }: ApiServices,
+): () => void {
   const { gauge, counter } = metricFactory(registers);
   const info = gauge('build_info', 'Build information in the labels. The value is always 1.', ['version']);
   const uptime = gauge('uptime_seconds', 'Seconds since the daemon started.');
@@ -158,7 +164,7 @@ function nodeMetrics(registers: Registry[], ofAllTenants: Registry, backend: Res
   );
   const isMaster = gauge('is_master', '1 when this node is master.');
   return () => {
-    const { consensus, version, room, ...health } = backend.localHealth();
+    const { consensus, version, room, ...health } = localNode.health();
     info.set({ version }, 1);
     uptime.set(health.uptimeSeconds);
     setOrRemove(model, health.modelVersion);
@@ -173,7 +179,7 @@ function nodeMetrics(registers: Registry[], ofAllTenants: Registry, backend: Res
     troubles.set(health.troubles.length);
     // These totals are counted elsewhere. A counter has no setter, so reset it and add the total.
     for (const each of [droppedFrames, droppedLogs, starts]) each.reset();
-    for (const [reason, count] of Object.entries(backend.invoker.droppedLogs ?? {}))
+    for (const [reason, count] of Object.entries(invoker.droppedLogs ?? {}))
       droppedLogs.inc({ reason }, count);
     for (const { peer, objection, count } of health.objections) droppedFrames.inc({ peer, objection }, count);
     starts.inc({ start: 'cold' }, health.starts.cold);
@@ -183,7 +189,11 @@ function nodeMetrics(registers: Registry[], ofAllTenants: Registry, backend: Res
 }
 
 /** The update sets these gauges on the master, and removes them on any other node. */
-function clusterMetrics(registers: Registry[], backend: RestBackend): () => void {
+function clusterMetrics(
+  registers: Registry[],
+  { master, stateStore, cluster }: ApiServices,
+  clock: Pick<Clock, 'nowMs'>,
+): () => void {
   const { gauge } = metricFactory(registers, MASTER_ONLY);
   const members = gauge('members', 'Members of the cluster.', ['alive']);
   const queued = gauge('queued_runs', 'Runs in the queue.');
@@ -202,14 +212,14 @@ function clusterMetrics(registers: Registry[], backend: RestBackend): () => void
   return () => {
     for (const labelled of [members, ways, freeWays, tableVersion]) labelled.reset();
     for (const plain of [queued, longestWait, running, generosity]) plain.remove({});
-    if (backend.authority().kind !== 'self') return;
-    const view = backend.cluster();
+    if (master.current === null) return;
+    const view = cluster.view();
     members.set({ alive: 'true' }, view.members.filter((member) => member.alive).length);
     members.set({ alive: 'false' }, view.members.filter((member) => !member.alive).length);
     queued.set(view.queued);
-    longestWait.set(backend.longestWaitSeconds());
+    longestWait.set(longestWaitSeconds(stateStore, clock.nowMs()));
     running.set(view.running);
-    generosity.set(backend.generosity());
+    generosity.set(master.current.generosity());
     for (const [table, version] of Object.entries(view.versions)) tableVersion.set({ table }, version);
     for (const { member, capacity } of view.members) {
       for (const domain of capacity?.domains ?? []) {
@@ -219,6 +229,14 @@ function clusterMetrics(registers: Registry[], backend: RestBackend): () => void
       }
     }
   };
+}
+
+/** The queue time of the oldest run that is eligible to start, or 0 if there is none. */
+function longestWaitSeconds(stateStore: StateStore, nowMs: number): number {
+  const oldest = stateStore
+    .activeRuns()
+    .find((run) => run.state === 'queued' && run.spec.after === undefined && (run.notBeforeMs ?? 0) <= nowMs);
+  return oldest ? Math.max(0, nowMs - oldest.spec.createdAtMs) / 1000 : 0;
 }
 
 function gatewayMetrics(registers: Registry[], gateways: Pick<GatewayPool, 'status'>): () => void {
@@ -239,8 +257,7 @@ function gatewayMetrics(registers: Registry[], gateways: Pick<GatewayPool, 'stat
   };
 }
 
-/** The update reads all metrics of blob storage from the backend. */
-function blobMetrics(registers: Registry[], backend: RestBackend): () => void {
+function blobMetrics(registers: Registry[], { master, blobStatistics }: ApiServices): () => void {
   const { gauge, counter } = metricFactory(registers);
   const local = gauge('blob_local_bytes', "Size of the stored files on this node's disk.");
   const up = gauge('blob_store_up', '1 if this node reaches the S3 store, else 0. Absent without one.');
@@ -253,8 +270,8 @@ function blobMetrics(registers: Registry[], backend: RestBackend): () => void {
   const bytes = counter('blob_store_bytes_total', 'Bytes moved to and from the S3 store.', ['direction']);
 
   return () => {
-    const { localBytes, isStoreUp, counters, ...statistics } = backend.blobStatistics();
-    const migration = backend.authority().kind === 'self' ? backend.blobStorage().migration : null;
+    const { localBytes, isStoreUp, counters, ...statistics } = blobStatistics();
+    const migration = master.current?.blobs.progress ?? null;
     setOrRemove(local, localBytes);
     setOrRemove(up, isStoreUp === null ? null : Number(isStoreUp));
     setOrRemove(remaining, migration && migration.bytes - migration.copiedBytes);

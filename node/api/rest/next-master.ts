@@ -7,11 +7,11 @@ import type { FastifyReply } from 'fastify';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { RestOptions } from '../../calls/http/options.ts';
-import type { Authority, RestBackend } from './backend.ts';
+import type { Authority, LocalNode } from '../service/local-node.ts';
 import { clientSignal } from './request-state.ts';
 
 export interface NextMasterDependencies {
-  readonly backend: Pick<RestBackend, 'authority' | 'onAuthority'>;
+  readonly localNode: Pick<LocalNode, 'authority' | 'onAuthority'>;
   readonly clock: Clock;
 }
 
@@ -29,11 +29,11 @@ export class NextMaster {
   /** Starts tracking the master. Returns a function that stops the tracking. */
   watch(): Cancel {
     const check = (): void => {
-      const isNone = this.#deps.backend.authority().kind === 'none';
+      const isNone = this.#deps.localNode.authority().kind === 'none';
       this.#noneSinceMs = isNone ? (this.#noneSinceMs ?? this.#deps.clock.monotonicMs()) : null;
     };
     check();
-    return this.#deps.backend.onAuthority(check);
+    return this.#deps.localNode.onAuthority(check);
   }
 
   /**
@@ -41,9 +41,9 @@ export class NextMaster {
    * the grace period, or if the client disconnects.
    */
   async known(reply: FastifyReply): Promise<Authority> {
-    const { backend, clock } = this.#deps;
+    const { localNode, clock } = this.#deps;
     for (let hungUp: AbortSignal | null = null; ;) {
-      const authority = backend.authority();
+      const authority = localNode.authority();
       if (authority.kind !== 'none') return authority;
       const leftMs = (this.#noneSinceMs ?? 0) + this.#options.electionGraceMs - clock.monotonicMs();
       if (leftMs <= 0 || hungUp?.aborted) return authority;
@@ -64,11 +64,11 @@ export class NextMaster {
    * Calls `listener` when the master is no longer the one in `asked`, immediately if the master has already changed.
    */
   onOther(asked: Authority, listener: () => void): Cancel {
-    const { backend } = this.#deps;
+    const { localNode } = this.#deps;
     const check = (): void => {
-      if (!isSame(backend.authority(), asked)) listener();
+      if (!isSame(localNode.authority(), asked)) listener();
     };
-    const unwatch = backend.onAuthority(check);
+    const unwatch = localNode.onAuthority(check);
     check();
     return unwatch;
   }

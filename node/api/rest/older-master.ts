@@ -5,9 +5,9 @@
  */
 import type { FastifyRequest } from 'fastify';
 import { advertisedLevel, SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
+import type { ClusterView } from '../../../protocols/schema/views.ts';
 import { ApiError } from '../../calls/http/errors.ts';
 import { type Described, NONE } from '../../calls/http/unknown-keys.ts';
-import type { RestBackend } from './backend.ts';
 
 /**
  * Matches the error message for a missing route. No release has a separate error code for that case, so later releases
@@ -17,8 +17,6 @@ const NO_ROUTE = /"message":"(?:no route for|there is nothing at) [A-Z]+ \//;
 const UNKNOWN_KEY = /"unknown key \\"(\w+)\\" in the (body|query); allowed keys: ([\w, ]*)"/;
 const MAX_NAMED_MEMBERS = 10;
 
-type Cluster = ReturnType<RestBackend['cluster']>;
-
 /**
  * Returns an error that asks for an upgrade, if the master's 400, 404 or 405 shows that the master lacks a route or
  * key. Returns null if the master's response should be relayed unchanged.
@@ -26,7 +24,7 @@ type Cluster = ReturnType<RestBackend['cluster']>;
 export function upgradeNeeded(
   request: FastifyRequest,
   { status, body }: { readonly status: number; readonly body: string },
-  cluster: () => Cluster,
+  cluster: () => ClusterView,
 ): ApiError | null {
   const problem = status === 400 ? lackedKey(request, body) : lackedRoute(request, status, body);
   return problem === null ? null : askToUpgrade(problem, cluster());
@@ -51,7 +49,7 @@ function lackedKey({ routeOptions: { schema } }: FastifyRequest, body: string): 
   return isOurs ? `the key "${key}" is not supported` : null;
 }
 
-function askToUpgrade(problem: string, { members }: Cluster): ApiError {
+function askToUpgrade(problem: string, { members }: ClusterView): ApiError {
   const older = members
     .filter(
       ({ role, capacity }) => role === 'master' || !capacity || advertisedLevel(capacity) < SUPPORTED_LEVEL,

@@ -2,7 +2,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import { MAX_FRAME_BYTES, type OutputChunk, type OutputFrame } from './output-frames.ts';
+import type { OutputChunk } from '../service/run-output.ts';
+import { MAX_FRAME_BYTES, type OutputFrame } from './output-frames.ts';
 
 const line = (frame: OutputFrame): string => `${JSON.stringify(frame)}\n`;
 

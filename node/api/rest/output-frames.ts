@@ -10,9 +10,6 @@ export type OutputFrame =
   | { readonly type: 'heartbeat' }
   | { readonly type: 'end'; readonly truncated: boolean };
 
-/** A chunk of `RestBackend.output`, with its position. */
-export type OutputChunk = Uint8Array & { readonly attempt: number; readonly position: number };
-
 export const MAX_FRAME_BYTES = 48 * 1024;
 
 /**

@@ -5,7 +5,8 @@
 import type { Registry } from 'prom-client';
 import { RunSpec, TERMINAL_STATES } from '../../../protocols/schema/run.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
-import type { RestBackend } from './backend.ts';
+import { progressOf } from '../service/events/run-progress.ts';
+import type { ApiServices } from '../service/services.ts';
 import { metricFactory } from './metric-factory.ts';
 
 const PURPOSES = RunSpec.properties.purpose.enum;
@@ -13,7 +14,7 @@ const ATTEMPTS = ['first', 'second'] as const;
 const COUNTED = 'Recorded by the current master; sum over all nodes.';
 
 /** Returns a function that stops counting. */
-export function countRuns(registers: Registry[], backend: Pick<RestBackend, 'onRunProgress'>): Cancel {
+export function countRuns(registers: Registry[], { stateStore, master }: ApiServices): Cancel {
   const { counter, histogram } = metricFactory(registers, COUNTED);
   const ended = counter('runs_ended_total', 'Finished runs, by final state.', ['purpose', 'state']);
   const attempts = counter('run_attempts_total', 'Run attempts placed on a node, including retries.', [
@@ -43,7 +44,9 @@ export function countRuns(registers: Registry[], backend: Pick<RestBackend, 'onR
     attempts.inc({ purpose }, 0);
     for (const each of [duration, wait]) each.zero({ purpose });
   }
-  return backend.onRunProgress((progress) => {
+  return stateStore.onApplied((command, result) => {
+    const progress = master.current && progressOf(command, result, stateStore);
+    if (!progress) return;
     const { purpose } = progress;
     if (progress.type === 'placed') {
       attempts.inc({ purpose });

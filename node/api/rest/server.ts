@@ -23,9 +23,9 @@ import { type Client, clientOf } from '../../calls/http/client.ts';
 import { OpenResponses } from '../../calls/http/open-responses.ts';
 import { type RestOptions, restDefaults } from '../../calls/http/options.ts';
 import { TlsError } from '../../calls/http/tls.ts';
+import type { ApiServices } from '../service/services.ts';
 import { ApiServer } from './api-server.ts';
 import { buildApp } from './app.ts';
-import type { RestBackend } from './backend.ts';
 import { Certificate } from './certificate.ts';
 import { createGatewayControl } from './control/gateway-control.ts';
 import { Forwarder } from './forward.ts';
@@ -42,7 +42,7 @@ export class RestServerError extends CodedError<
 
 export interface RestDependencies {
   readonly localUser: LocalUser;
-  readonly backend: RestBackend;
+  readonly services: ApiServices;
   readonly permitFor: PermitFor;
   /** Absent without `--https`. */
   readonly certificates?: Pick<Lookups, 'keyPair' | 'thumbprint'> | undefined;
@@ -108,7 +108,7 @@ export class RestServer implements AsyncDisposable {
   readonly #unwatch: Cancel;
 
   constructor(options: RestOptions, dependencies: RestDependencies) {
-    const { backend, logger, clock, random, localUser, tracing } = dependencies;
+    const { services, logger, clock, random, localUser, tracing } = dependencies;
     this.#options = options;
     this.#deps = dependencies;
     this.#server = new ApiServer(options, {
@@ -122,17 +122,17 @@ export class RestServer implements AsyncDisposable {
         logger,
         onLoad: () => this.gateways.reloadTls(),
       });
-    const metrics = new RestMetrics(backend);
-    const nextMaster = new NextMaster(options, dependencies);
+    const metrics = new RestMetrics(services, clock);
+    const nextMaster = new NextMaster(options, { localNode: services.localNode, clock });
     const unwatchMaster = nextMaster.watch();
     this.#unwatch = () => {
       unwatchMaster();
       metrics.stop();
     };
-    const authenticator = createAuthenticator(backend, localUser);
+    const authenticator = createAuthenticator(services.principals, localUser);
     this.#responses = new OpenResponses(dependencies);
     const common = {
-      backend,
+      ...services,
       authenticator,
       responses: this.#responses,
       metrics,

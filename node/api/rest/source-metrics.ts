@@ -1,10 +1,10 @@
 /** Prometheus metrics of event sources. Only the master has them, and reads them at scrape time. */
 import type { Registry } from 'prom-client';
-import type { RestBackend } from './backend.ts';
+import type { SourceView } from '../../master/sources/service.ts';
 import { MASTER_ONLY, metricFactory } from './metric-factory.ts';
 
 /** Returns the function that updates the metrics before a scrape. */
-export function sourceMetrics(registers: Registry[], backend: Pick<RestBackend, 'eventSources'>): () => void {
+export function sourceMetrics(registers: Registry[], sources: () => readonly SourceView[]): () => void {
   const { gauge, counter } = metricFactory(registers, MASTER_ONLY);
   const ofSource = ['tenant', 'trigger'];
   const backlog = gauge('trigger_backlog_messages', 'Messages that wait in the broker.', ofSource);
@@ -17,7 +17,7 @@ export function sourceMetrics(registers: Registry[], backend: Pick<RestBackend, 
   ]);
   return () => {
     for (const metric of [backlog, failing, blocked, consumers, messages]) metric.reset();
-    for (const { source, status } of backend.eventSources()) {
+    for (const { source, status } of sources()) {
       if (status === null) continue;
       const labels = { tenant: source.settings.tenant, trigger: source.settings.name };
       if (status.backlog !== null) backlog.set(labels, status.backlog);

@@ -4,7 +4,7 @@
  */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { isRead } from '../../calls/http/http-headers.ts';
-import type { RestBackend } from './backend.ts';
+import type { ApiServices } from '../service/services.ts';
 
 /** The value for an age that cannot be represented (RFC 9111, section 1.2.2). */
 const UNKNOWN_AGE = 2 ** 31;
@@ -23,11 +23,11 @@ function maxStaleMs({ method, headers }: FastifyRequest): number | null {
 export function mayServeStale(
   request: FastifyRequest,
   reply: FastifyReply,
-  backend: Pick<RestBackend, 'staleMs'>,
+  localNode: ApiServices['localNode'],
 ): boolean {
   const allowedMs = maxStaleMs(request);
   if (allowedMs === null) return false;
-  const staleMs = backend.staleMs();
+  const staleMs = localNode.staleMs();
   if ((staleMs ?? Number.POSITIVE_INFINITY) > allowedMs) return false;
   reply.header('age', staleMs === null ? UNKNOWN_AGE : Math.floor(staleMs / 1000));
   return true;

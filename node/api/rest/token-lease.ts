@@ -6,14 +6,14 @@ import type { FastifyRequest } from 'fastify';
 import { type Answer, type ApiFailure, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Authenticator } from '../../calls/http/auth.ts';
 import { unwrap } from '../../calls/http/errors.ts';
-import type { RestBackend } from './backend.ts';
+import type { ApiServices } from '../service/services.ts';
 
-type Backend = Pick<RestBackend, 'invoker'>;
+type Services = Pick<ApiServices, 'invoker'>;
 type Request = Pick<FastifyRequest, 'principal' | 'isLocal'>;
 
 /** Every entry of calls and every gateway authenticates through this. */
-export function underLease(authenticator: Authenticator, backend: Backend): Authenticator {
-  const confirm = async (): Promise<void> => unwrap(await backend.invoker.lease.confirm('tokens'));
+export function underLease(authenticator: Authenticator, { invoker }: Services): Authenticator {
+  const confirm = async (): Promise<void> => unwrap(await invoker.lease.confirm('tokens'));
   return {
     bearer: (token, mayWait) => confirm().then(() => authenticator.bearer(token, mayWait)),
     accessKey: (id, mayWait) => confirm().then(() => authenticator.accessKey(id, mayWait)),
@@ -32,10 +32,10 @@ export function underLease(authenticator: Authenticator, backend: Backend): Auth
 const needsLease = ({ principal, isLocal }: Request): boolean => isLocal && principal?.trusted === false;
 
 /** Why this node no longer accepts the caller of a REST request; null if it does. */
-export const leaseRefusal = (request: Request, { invoker }: Backend): ApiFailure | null =>
+export const leaseRefusal = (request: Request, { invoker }: Services): ApiFailure | null =>
   needsLease(request) ? invoker.lease.refusal('tokens') : null;
 
 /** Like `leaseRefusal`, but a node that has just started first waits briefly for a master. */
-export async function confirmLease(request: Request, { invoker }: Backend): Promise<Answer<void>> {
+export async function confirmLease(request: Request, { invoker }: Services): Promise<Answer<void>> {
   return needsLease(request) ? invoker.lease.confirm('tokens') : succeed(undefined);
 }

@@ -1,4 +1,4 @@
-/** Streams a task file from a multipart form to the backend, without buffering the whole file. */
+/** Streams a task file from a multipart form to the task service, without buffering the whole file. */
 
 import { once } from 'node:events';
 import { PassThrough, type Readable } from 'node:stream';
@@ -16,7 +16,7 @@ import { orNull } from '../../base/lib/or-null.ts';
 import { ApiError, toApiError, unwrap } from '../../calls/http/errors.ts';
 import { tenantAccessOf } from '../../calls/http/tenancy.ts';
 import type { Upload, UploadFields } from '../../master/requests.ts';
-import type { RestBackend } from './backend.ts';
+import type { ApiServices } from '../service/services.ts';
 import { uploadTooLarge } from './body-limits.ts';
 import { trustOf } from './routes/caller.ts';
 import { needsFields, toNeeds } from './schemas/fields.ts';
@@ -39,12 +39,12 @@ const NO_FILE =
   'no file specified: send the task as multipart form data in the field "file", for example curl -F file=@task.py';
 const SEVERAL_FILES = 'send one file at a time: the form has more than one';
 
-/** The backend refused the upload before the whole file was read. */
+/** The task service refused the upload before the whole file was read. */
 class Refused extends Error {}
 
 export async function receiveUpload(
   request: FastifyRequest,
-  backend: RestBackend,
+  master: ApiServices['master'],
   maxUploadBytes: number,
   hooks: Required<Pick<Upload, 'onWarning' | 'authorize'>>,
 ): Promise<Task> {
@@ -68,7 +68,7 @@ export async function receiveUpload(
       file = content;
       // The stream may fail while it has no reader.
       content.on('error', () => {});
-      creating = backend.createTask({
+      const upload: Upload = {
         fileName,
         tenant,
         ...trustOf(request),
@@ -78,7 +78,8 @@ export async function receiveUpload(
           if (content.readableEnded) return fields;
           throw new Error('the fields of an upload are known only once its content has ended');
         },
-      });
+      };
+      creating = master.run(({ tasks }) => tasks.create(upload));
       const refused = creating.then(() => Promise.reject(new Refused()));
       await Promise.race([refused, pump(part.file, content, maxUploadBytes)]);
     }
@@ -87,11 +88,11 @@ export async function receiveUpload(
     file.end();
     return unwrap(await creating);
   } catch (error) {
-    // If the backend destroyed the stream, copying the upload fails first, but the backend's error is the real cause.
+    // If the task service destroyed the stream, copying the upload fails first, but the service's error is the cause.
     const abandoned = file?.destroyed === true && !(error instanceof ApiError);
     file?.destroy(new Error('the upload was interrupted'));
     if ((error instanceof Refused || abandoned) && creating !== null) return unwrap(await creating);
-    // The backend also fails, because its stream was destroyed. Report the original error instead.
+    // The task service also fails, because its stream was destroyed. Report the original error instead.
     creating?.catch(() => {});
     throw toFormError(error);
   }
@@ -117,7 +118,7 @@ async function pump(
   content: PassThrough,
   limit: number,
 ): Promise<void> {
-  // This promise reports a failure even while the copy is waiting for the backend to read.
+  // This promise reports a failure even while the copy is waiting for the task service to read.
   const broken = new Promise<never>((_, reject) => {
     file.once('limit', () => reject(uploadTooLarge('file', limit)));
     file.once('error', reject);
@@ -222,7 +223,7 @@ function toFormError(error: unknown): unknown {
       `the form has too many fields; the allowed ones are "${FORM_FIELDS.join('", "')}"`,
     );
   }
-  // Other busboy errors are syntax errors in the form. The backend's exceptions arrive through `creating`.
+  // Other busboy errors are syntax errors in the form. The task service's exceptions arrive through `creating`.
   const api = toApiError(error);
   // biome-ignore lint/plugin: The message is busboy's.
   if (api !== null || /multipart|boundary|terminated|header/i.test(error.message)) {

@@ -13,11 +13,10 @@ import type { ApplyResult } from '../../cluster/state/types.ts';
 const TIMEOUT_MS = 2_000;
 const POLL_MS = 5;
 
-interface PropagationDependencies {
+export interface PropagationDependencies {
   readonly consensus: Pick<Consensus<ApplyResult>, 'status'>;
   readonly stateStore: Pick<StateStore, 'members'>;
   readonly mesh: Pick<Mesh, 'call'>;
-  readonly clock: Clock;
 }
 
 export async function propagate({ consensus, stateStore, mesh }: PropagationDependencies): Promise<void> {
@@ -27,7 +26,7 @@ export async function propagate({ consensus, stateStore, mesh }: PropagationDepe
 
 export async function awaitApplied(
   index: number,
-  { consensus, clock }: Pick<PropagationDependencies, 'consensus' | 'clock'>,
+  { consensus, clock }: Pick<PropagationDependencies, 'consensus'> & { readonly clock: Clock },
 ): Promise<void> {
   for (
     let waitedMs = 0;

@@ -9,19 +9,21 @@ import { numbered } from '../../cluster/state/task-versions.ts';
 import { countFailedIn, isFailedEventOf } from '../../cluster/store/history/failed-events.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import { scheduleIdOf } from '../../master/scheduler/demand.ts';
-import type { RunFilter, RunView } from '../rest/backend.ts';
-import { matchesFilter, type Page, pageOfRuns } from './run-page.ts';
+import { matchesFilter, type Page, pageOfRuns, type RunFilter } from './run-page.ts';
 
 /** A text search has no index, so it reads only this many archive segments: the newest that pass the other filters. */
 const SEARCHED_SEGMENTS = 20;
 
 const serialOf = (run: Run | undefined): number => run?.serial ?? 0;
 
-/** Returns the names of a run's function and schedule. */
-export const namesOfRun = (
-  { spec }: Run,
-  stateStore: Pick<StateStore, 'task' | 'schedules'>,
-): Pick<RunView, 'functionName' | 'schedule'> => ({
+export interface RunNames {
+  /** The name of the run's function, or null if the function was deleted. @default null */
+  readonly functionName?: string | null;
+  /** The name of the schedule that created the run, while that schedule exists. */
+  readonly schedule?: string | undefined;
+}
+
+export const namesOfRun = ({ spec }: Run, stateStore: Pick<StateStore, 'task' | 'schedules'>): RunNames => ({
   functionName: stateStore.task(spec.taskId)?.name ?? spec.functionName ?? null,
   schedule: stateStore.schedules.get(scheduleIdOf(spec) ?? '')?.schedule.name,
 });

@@ -13,9 +13,11 @@ import { readWhole } from '../../base/lib/read-whole.ts';
 import type { Consensus } from '../../cluster/consensus/types.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
-import type { OutputChunk } from '../rest/output-frames.ts';
 
 const POLL_MS = 200;
+
+/** A chunk of a run's output, with its position. */
+export type OutputChunk = Uint8Array & { readonly attempt: number; readonly position: number };
 
 export interface RunOutputDependencies {
   readonly history: Pick<RunHistory, 'run'>;
@@ -32,6 +34,7 @@ export class RunOutput {
     this.#deps = dependencies;
   }
 
+  /** Returns what a run has written to one stream so far. With `follow`, it continues until the run has finished. */
   async open(
     id: string,
     stream: 'stdout' | 'stderr',

@@ -1,12 +1,39 @@
 /** Pagination of the run list. */
-import type { Run } from '../../../protocols/schema/run.ts';
-import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { RunFilter, RunPage } from '../rest/backend.ts';
-import type { Cursor } from '../rest/schemas/pages.ts';
+import type { Run, RunState } from '../../../protocols/schema/run.ts';
+import { isWithin, type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 
-export interface Page extends Omit<RunPage, 'runs'> {
-  /** The runs of this page, newest first. */
+/** Identifies the last item of a page. */
+export interface Cursor {
+  readonly id: string;
+  readonly createdAtMs: number;
+}
+
+export interface RunFilter {
+  /** Only runs of any version of this function. */
+  readonly function?: QualifiedName;
+  /** Only failed events. `function` then also matches the events of deleted versions. */
+  readonly isFailedEvent?: true;
+  /** Words that a run must match; see `textMatcher`. */
+  readonly search?: string;
+  readonly state: RunState | null;
+  readonly taskId: string | null;
+  /** Only runs of this tenant and its sub-tenants. Null means all tenants. */
+  readonly within: string | null;
+  /** The maximum number of runs to return, newest first. */
+  readonly limit: number;
+  /** Only runs after this cursor. Null starts at the newest run. */
+  readonly after: Cursor | null;
+}
+
+export interface Page {
+  /** The number of archived runs that the text search did not read. */
+  readonly unsearched?: number;
+  /** Newest first. */
   readonly runs: readonly Run[];
+  /** The number of matching runs on all pages. */
+  readonly total: number;
+  /** The `after` cursor for the next page, or null on the last page. */
+  readonly next: Cursor | null;
 }
 
 export const matchesFilter = (run: Run, filter: RunFilter): boolean =>

@@ -13,10 +13,10 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import type { ApiToken } from '../../../protocols/schema/token.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
+import type { Principals } from '../../calls/http/principal.ts';
 import { includes, type Principal, type TokenRejection } from '../../calls/http/principal.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { faultOf } from '../../cluster/state/tokens.ts';
-import type { RestBackend } from '../rest/backend.ts';
 
 /**
  * How long to wait for an unknown token to replicate. A token created on another node arrives within a few heartbeats.
@@ -75,13 +75,13 @@ export class TokenAuthenticator {
     });
   }
 
-  bearer: RestBackend['bearer'] = async (token, mayWait) => {
+  bearer: Principals['bearer'] = async (token, mayWait) => {
     const sha256 = apiTokenHash(token);
     const presented = { id: this.#ids.memo(sha256, { context: token }), sha256 };
     return this.#decide(() => this.#lookUp(presented), mayWait);
   };
 
-  accessKey: RestBackend['accessKey'] = async (accessKeyId, mayWait) => {
+  accessKey: Principals['accessKey'] = async (accessKeyId, mayWait) => {
     const id = tokenIdOfAccessKey(accessKeyId);
     if (id === null) return fail('UNKNOWN_TOKEN');
     return this.#decide(() => {

@@ -34,14 +34,14 @@ interface AuthDependencies {
   readonly options: TrustOptions;
 }
 
-export const createAuthenticator = (backend: Principals, localUser: LocalUser): Authenticator => ({
-  bearer: (token, mayWait) => backend.bearer(token, mayWait),
-  accessKey: (id, mayWait) => backend.accessKey(id, mayWait),
+export const createAuthenticator = (principals: Principals, localUser: LocalUser): Authenticator => ({
+  bearer: (token, mayWait) => principals.bearer(token, mayWait),
+  accessKey: (id, mayWait) => principals.accessKey(id, mayWait),
   async vouchFor({ member, socket }) {
     // The mesh has authenticated the member, which vouches for the requests that it forwards without a token.
-    if (member !== null) return backend.nodePrincipal(member);
+    if (member !== null) return principals.nodePrincipal(member);
     const user = await localUser(socket);
-    const node = user === null ? null : backend.nodePrincipal(null);
+    const node = user === null ? null : principals.nodePrincipal(null);
     return user === null || node === null ? null : { ...node, who: user };
   },
 });

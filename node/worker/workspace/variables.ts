@@ -6,7 +6,7 @@ import { variableOf } from '../../../protocols/schema/secret.ts';
 import { fitsSockets, shortPathTo } from '../../base/os/short-path.ts';
 import { withLayerPaths } from '../../code/runtimes/layers.ts';
 import { loginName } from '../isolation/accounts.ts';
-import { type LaunchSpec } from '../process/launch.ts';
+import type { LaunchSpec } from '../process/launch.ts';
 import type { AttemptJob, Workload } from '../workload.ts';
 import { makeLink } from './directories.ts';
 import { homeOf, temporaryDirectoryOf } from './layout.ts';

@@ -83,7 +83,7 @@ test('a row of the list has null for what is unknown', () => {
 test('each scrape has the current figures, and none for what is unknown', async () => {
   const registry = new Registry();
   const views: SourceView[] = [];
-  const update = sourceMetrics([registry], { eventSources: () => views });
+  const update = sourceMetrics([registry], () => views);
   const scrape = async (view: SourceView) => {
     views[0] = view;
     update();

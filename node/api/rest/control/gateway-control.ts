@@ -11,7 +11,8 @@ import type { GatewayControl } from '../../../calls/gateway/gateway-service.ts';
 import { ConnectionShares, halved } from '../../../calls/http/connection-shares.ts';
 import type { RestOptions } from '../../../calls/http/options.ts';
 import { RateLimits } from '../../../calls/http/rate-limits.ts';
-import type { RestBackend } from '../backend.ts';
+import { hasEventSender } from '../../../cluster/state/event-senders.ts';
+import type { ApiServices } from '../../service/services.ts';
 import { underLease } from '../token-lease.ts';
 import { describeHost } from './hosts.ts';
 import { answerProbe } from './readiness.ts';
@@ -19,7 +20,7 @@ import { answerProbe } from './readiness.ts';
 const NO_HTTPS = notFound('this node does not serve HTTPS');
 
 interface Dependencies extends Pick<GatewayControl, 'authenticator' | 'localUser' | 'observeRequest'> {
-  readonly backend: RestBackend;
+  readonly services: ApiServices;
   readonly permitFor: PermitFor;
   /** Absent without `--https`. */
   readonly certificates?: Pick<Lookups, 'keyPair' | 'thumbprint'> | undefined;
@@ -29,15 +30,16 @@ interface Dependencies extends Pick<GatewayControl, 'authenticator' | 'localUser
 
 /** The REST API shares `rates.api`, `shares` and `signingKeys` with the gateways. */
 export function createGatewayControl(options: RestOptions, dependencies: Dependencies) {
-  const { backend, authenticator, localUser, observeRequest, certificates, clock } = dependencies;
+  const { services, authenticator, localUser, observeRequest, certificates, clock } = dependencies;
+  const { invoker, stateStore } = services;
   const shares = new ConnectionShares(halved(options));
   const signingKeys = new SigningKeys({ ...dependencies, getJson: getJsonBy(KEY_FETCH_LIMITS) });
   const lookups: Lookups = {
     signingKeys: (source, kid) => signingKeys.find(source, kid),
-    function: (reference, tenant) => backend.invoker.resolve(reference, tenant),
-    endedReferences: async (caller) => succeed(backend.endedReferences(caller)),
-    hasEventSender: async (name, tenant) => succeed(backend.hasEventSender({ name, tenant })),
-    host: (hostName) => describeHost(backend, options, hostName),
+    function: (reference, tenant) => invoker.resolve(reference, tenant),
+    endedReferences: async (caller) => succeed(stateStore.endedReferences.of(caller)),
+    hasEventSender: async (name, tenant) => succeed(hasEventSender(stateStore, { name, tenant })),
+    host: (hostName) => describeHost(services, options, hostName),
     keyPair: async (hostName) => certificates?.keyPair(hostName) ?? NO_HTTPS,
     thumbprint: async (hostName) => certificates?.thumbprint(hostName) ?? NO_HTTPS,
   };
@@ -46,9 +48,9 @@ export function createGatewayControl(options: RestOptions, dependencies: Depende
     signingKeys,
     localUser,
     observeRequest,
-    authenticator: underLease(authenticator, backend),
+    authenticator: underLease(authenticator, services),
     lookUp: ((name, ...query) => Reflect.apply(lookups[name], lookups, query)) as LookUp,
-    probe: (hostName: string) => answerProbe(hostName, backend, options),
+    probe: (hostName: string) => answerProbe(hostName, services, options),
     retries: new RetryGuard(shares),
     rates: { api: new RateLimits(options, { clock }), urls: new RateLimits(options, { clock }) },
   };

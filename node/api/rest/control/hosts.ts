@@ -11,32 +11,39 @@ import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import { cookieDomainsAt, type OwnNames, reservedBy } from '../../../base/net/domain-names.ts';
 import type { FunctionHost, Host } from '../../../calls/entries/urls/host.ts';
 import type { Invoker, ResolvedTask } from '../../../calls/routing/types.ts';
-import type { RestBackend } from '../backend.ts';
+import type { StateStore } from '../../../cluster/state/state-store.ts';
+import { viewDomain } from '../../../master/functions/domain-targets.ts';
+import type { ApiServices } from '../../service/services.ts';
 
-type Backend = Pick<RestBackend, 'invoker' | 'aliases' | 'routeSet' | 'configuredUrl' | 'domain'>;
+type Services = Pick<ApiServices, 'invoker' | 'stateStore'>;
 
 /**
  * Fails with UNAVAILABLE once this node's lease for `calls` has ended.
  * @param hostName as `hostNameOf` returns it
  */
-export async function describeHost(backend: Backend, own: OwnNames, hostName: string): Promise<Answer<Host>> {
+export async function describeHost(
+  services: Services,
+  own: OwnNames,
+  hostName: string,
+): Promise<Answer<Host>> {
   const domain = own.functionUrls?.domain;
   const wanted = domain === undefined ? null : functionOfHost(hostName, domain);
-  const found = await (wanted ? findLabel(backend, wanted) : findDomain(backend, own, hostName));
+  const found = await (wanted ? findLabel(services, wanted) : findDomain(services, own, hostName));
   if (!found.ok) return found;
   if (found.value !== null) return succeed(found.value);
   const message = `no function has a URL at this host name; deploy it with --url, and use NAME.${domain}, NAME.TENANT.${domain} or a name from "fsched domains"`;
   return succeed({ type: 'refused', cors: undefined, failure: { code: 'NOT_FOUND', message } });
 }
 
-async function findDomain(backend: Backend, own: OwnNames, name: string): Promise<Answer<Host | null>> {
+async function findDomain(services: Services, own: OwnNames, name: string): Promise<Answer<Host | null>> {
   // The master could check only its own reserved names.
   if (reservedBy(name, own) !== null) return succeed(null);
-  const lease = await backend.invoker.lease.confirm('calls');
+  const lease = await services.invoker.lease.confirm('calls');
   if (!lease.ok) return lease;
-  const view = backend.domain(name);
+  const domain = services.stateStore.domains.named(name);
+  const view = domain && viewDomain(services.stateStore, domain);
   if (!view?.host) return succeed(null);
-  const found = await findLabel(backend, view.host);
+  const found = await findLabel(services, view.host);
   if (!found.ok || found.value === null || found.value.type === 'refused') return found;
   return succeed({
     ...found.value,
@@ -44,21 +51,21 @@ async function findDomain(backend: Backend, own: OwnNames, name: string): Promis
   });
 }
 
-async function findLabel(backend: Backend, wanted: QualifiedName): Promise<Answer<Host | null>> {
+async function findLabel(services: Services, wanted: QualifiedName): Promise<Answer<Host | null>> {
   // Resolve the name even if it belongs to a route set, because that checks this node's lease.
-  const named = await backend.invoker.resolve(wanted.name, wanted.tenant);
+  const named = await services.invoker.resolve(wanted.name, wanted.tenant);
   if (!named.ok && named.error.code === 'UNAVAILABLE') return named;
-  const set = backend.routeSet(wanted);
+  const set = services.stateStore.routeSets.named(wanted);
   if (set)
     return succeed({ type: 'routes', tenant: set.tenant, urlId: hostPrefixOf(set.name, set.tenant), set });
-  const configured = await findConfiguredUrl(backend, wanted);
-  return succeed(configured ?? (await findUrl(backend, wanted, taskOf(named))));
+  const configured = await findConfiguredUrl(services, wanted);
+  return succeed(configured ?? (await findUrl(services, wanted, taskOf(named))));
 }
 
-async function findConfiguredUrl(backend: Backend, label: QualifiedName): Promise<Host | null> {
-  const resource = backend.configuredUrl(label);
+async function findConfiguredUrl(services: Services, label: QualifiedName): Promise<Host | null> {
+  const resource = services.stateStore.lambdaResources.at(label.tenant, label.name);
   if (resource === undefined) return null;
-  const task = taskOf(await backend.invoker.resolve(referenceOfResource(resource), label.tenant));
+  const task = taskOf(await services.invoker.resolve(referenceOfResource(resource), label.tenant));
   return task && configuredHost(resource, task);
 }
 
@@ -68,20 +75,20 @@ async function findConfiguredUrl(backend: Backend, label: QualifiedName): Promis
  * @param named what the name itself resolves to
  */
 async function findUrl(
-  backend: Backend,
+  services: Services,
   { name, tenant }: QualifiedName,
   named: ResolvedTask | null,
 ): Promise<FunctionHost | null> {
   // Check that the function has this name, because the lookup also accepts a task id. With an id, a caller could reach
   // an old version after the function's URL was disabled.
   const isOwn = named?.settings?.url !== undefined && named.name === name;
-  const task = isOwn ? named : await resolveAliasHost(backend, { name, tenant });
+  const task = isOwn ? named : await resolveAliasHost(services, { name, tenant });
   const access = task?.selection ? task.selection.url : task?.settings?.url;
   if (task === null || access === undefined) return null;
   // The newest version still decides who may call, so that rolling the alias back never reopens a URL.
   const alias = isOwn ? task.settings?.urlAlias : undefined;
   const called =
-    alias === undefined ? task : taskOf(await backend.invoker.resolve(`${name}@${alias}`, tenant));
+    alias === undefined ? task : taskOf(await services.invoker.resolve(`${name}@${alias}`, tenant));
   // The CORS settings are not those of the version that is drawn, because a preflight request and the call that
   // follows may get different versions.
   const cors = task.settings?.urlCors;
@@ -92,19 +99,22 @@ const taskOf = (found: Answer<ResolvedTask>): ResolvedTask | null => (found.ok ?
 
 /** Resolves the alias behind the host label NAME--ALIAS. Returns null unless the alias has a URL. */
 export async function resolveAliasHost(
-  backend: Pick<RestBackend, 'aliases'> & { readonly invoker: Pick<Invoker, 'resolve'> },
+  services: {
+    readonly invoker: Pick<Invoker, 'resolve'>;
+    readonly stateStore: { readonly aliases: Pick<StateStore['aliases'], 'ofFunction'> };
+  },
   { name: label, tenant }: QualifiedName,
 ): Promise<ResolvedTask | null> {
   // Try every split, because the function name and the alias name may themselves contain two dashes.
   for (let at = label.indexOf('--'); at > 0; at = label.indexOf('--', at + 1)) {
     const name = label.slice(0, at);
-    let found = await backend.invoker.resolve(`${name}@${label.slice(at + 2)}`, tenant);
+    let found = await services.invoker.resolve(`${name}@${label.slice(at + 2)}`, tenant);
     if (!found.ok) {
       // Host names are in lower case, but alias names may contain capitals.
-      const [only, other] = backend
-        .aliases({ name, tenant })
-        .filter(({ alias }) => hostLabelOf(alias) === label);
-      if (only && !other) found = await backend.invoker.resolve(referenceOf(only.alias), tenant);
+      const [only, other] = services.stateStore.aliases
+        .ofFunction(name, tenant)
+        .filter((alias) => hostLabelOf(alias) === label);
+      if (only && !other) found = await services.invoker.resolve(referenceOf(only), tenant);
     }
     if (found.ok && found.value.selection?.url !== undefined) return found.value;
   }

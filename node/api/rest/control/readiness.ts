@@ -1,15 +1,13 @@
 import { functionOfHost } from '../../../../protocols/schema/function-url.ts';
 import { ApiError, failureToError } from '../../../calls/http/errors.ts';
 import type { RestOptions } from '../../../calls/http/options.ts';
-import type { RestBackend } from '../backend.ts';
-
-type Backend = Pick<RestBackend, 'invoker' | 'localHealth' | 'domain'>;
+import type { ApiServices } from '../../service/services.ts';
 
 /** Returns why a load balancer should send no calls to this node, or null. */
-export function whyNotServing(backend: Backend): ApiError | null {
-  const { leaving } = backend.localHealth();
+export function whyNotServing({ localNode, invoker }: ApiServices): ApiError | null {
+  const { leaving } = localNode.health();
   if (leaving !== null) return new ApiError('UNAVAILABLE', leaving);
-  const refusal = backend.invoker.lease.refusal('calls');
+  const refusal = invoker.lease.refusal('calls');
   return refusal && failureToError(refusal);
 }
 
@@ -20,16 +18,16 @@ export function whyNotServing(backend: Backend): ApiError | null {
  */
 export function answerProbe(
   name: string,
-  backend: Backend,
+  services: ApiServices,
   { functionUrls }: Pick<RestOptions, 'functionUrls'>,
 ): boolean {
   if (
     functionUrls === null ||
     functionOfHost(name, functionUrls.domain) !== null ||
-    backend.domain(name) !== undefined
+    services.stateStore.domains.named(name) !== undefined
   )
     return false;
-  const error = whyNotServing(backend);
+  const error = whyNotServing(services);
   if (error !== null) throw error;
   return true;
 }

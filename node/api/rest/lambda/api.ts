@@ -23,6 +23,8 @@ import { identifySigner } from '../../../calls/http/lambda/authenticate.ts';
 import { LambdaError, STS_PATH } from '../../../calls/http/lambda/errors.ts';
 import { includes, type Principal } from '../../../calls/http/principal.ts';
 import { traceOf } from '../../../calls/http/request-trace.ts';
+import type { SubmitRequest } from '../../../master/requests.ts';
+import { findFunction } from '../../service/task-views.ts';
 import { idempotencyKey } from '../request-state.ts';
 import { admittedCallee } from '../routes/caller.ts';
 import type { App, RouteContext } from '../routes/context.ts';
@@ -114,7 +116,7 @@ async function submitEvent(
 ): Promise<FastifyReply> {
   if (type !== 'Event')
     throw new ApiError('BAD_REQUEST', 'the path of a synchronous call must be in its plain form');
-  const { backend, nextMaster, forwarder, senderOf } = context;
+  const { master, stateStore, nextMaster, forwarder, senderOf } = context;
   const { request } = reply;
   if (event.length > MAX_RUN_EVENT_BYTES)
     throw new ApiError(
@@ -126,21 +128,20 @@ async function submitEvent(
     const isAnswered = (await forwarder.forward(request, reply, Readable.from([event]))) === undefined;
     if (isAnswered) return reply;
   }
-  const callee = await admittedCallee(request, reference, backend);
-  const named = backend.functionNamed({ name: callee.functionName, tenant: callee.tenant });
-  if (named.ok) refuseUnpublished(named.value.task, /@(\d+)$/.exec(reference)?.[1]);
-  const run = unwrap(
-    await backend.submit({
-      ...callee,
-      requiresHandler: true,
-      parameters: event.toString(),
-      secrets: [],
-      maxSlowdown: null,
-      asyncEvent: { defaultRetries: 2 },
-      idempotencyKey:
-        retryKeyOf(request, request.principal) ?? ownKeyOf(request.principal, idempotencyKey(request)),
-      ...traceOf(request),
-    }),
-  );
+  const callee = await admittedCallee(request, reference, stateStore);
+  const named = findFunction(stateStore, { name: callee.functionName, tenant: callee.tenant });
+  if (named.ok) refuseUnpublished(named.value, /@(\d+)$/.exec(reference)?.[1]);
+  const asked: SubmitRequest = {
+    ...callee,
+    requiresHandler: true,
+    parameters: event.toString(),
+    secrets: [],
+    maxSlowdown: null,
+    asyncEvent: { defaultRetries: 2 },
+    idempotencyKey:
+      retryKeyOf(request, request.principal) ?? ownKeyOf(request.principal, idempotencyKey(request)),
+    ...traceOf(request),
+  };
+  const run = unwrap(await master.run(({ runs }) => runs.submit(asked)));
   return reply.code(202).header('x-amzn-requestid', run.spec.id).send();
 }

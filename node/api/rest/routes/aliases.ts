@@ -9,8 +9,9 @@ import { type AliasKey, hostLabelOf, referenceOf, urlAccessOf } from '../../../.
 import { isHostLabel } from '../../../../protocols/schema/function-url.ts';
 import { unwrap } from '../../../calls/http/errors.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
-import { type AliasView, unknownAlias } from '../../../master/functions/alias-service.ts';
+import { type AliasView, unknownAlias, viewAlias } from '../../../master/functions/alias-service.ts';
 import { missingUrlAlias } from '../../../master/functions/url-alias.ts';
+import { findFunction } from '../../service/task-views.ts';
 import {
   AliasAnswer,
   AliasBody,
@@ -39,14 +40,14 @@ const changing = {
   subject: (request: FastifyRequest) => auditSubject(request, { name: referenceOf(keyOf(request)) }),
 } as const satisfies FastifyContextConfig;
 
-export function aliasRoutes(app: App, { backend, functionUrlOf }: RouteContext): void {
+export function aliasRoutes(app: App, { master, stateStore, functionUrlOf }: RouteContext): void {
   const route = routeGroup(app, 'tasks');
   const present = (view: AliasView) => {
     const { alias } = view;
-    const main = backend.functionNamed({ tenant: alias.tenant, name: referenceOf(alias) });
+    const main = findFunction(stateStore, { tenant: alias.tenant, name: referenceOf(alias) });
     const name = hostLabelOf(alias);
-    const hasUrl = main.ok && urlAccessOf(alias, main.value.task) !== null && isHostLabel(name);
-    return presentAlias(view, hasUrl ? functionUrlOf({ ...main.value.task, name }) : null);
+    const hasUrl = main.ok && urlAccessOf(alias, main.value) !== null && isHostLabel(name);
+    return presentAlias(view, hasUrl ? functionUrlOf({ ...main.value, name }) : null);
   };
 
   route('GET', '/aliases', {
@@ -57,9 +58,12 @@ export function aliasRoutes(app: App, { backend, functionUrlOf }: RouteContext):
     response: { 200: AliasList, ...masterErrors(404) },
     handler: async (request) => {
       const { function_name: name } = request.query;
-      const of = name === undefined ? undefined : unwrap(backend.functionNamed(qualify(request, name))).task;
-      const aliases = backend.aliases(of && qualify(request, of.name));
-      return { aliases: visibleTo(request, aliases, ({ alias }) => alias).map(present) };
+      const of = name === undefined ? undefined : unwrap(findFunction(stateStore, qualify(request, name)));
+      const aliases = of
+        ? stateStore.aliases.ofFunction(of.name, tenantAccessOf(request).own)
+        : stateStore.aliases.all();
+      const visible = visibleTo(request, aliases, (alias) => alias);
+      return { aliases: visible.map((alias) => present(viewAlias(stateStore, alias))) };
     },
   });
 
@@ -71,10 +75,7 @@ export function aliasRoutes(app: App, { backend, functionUrlOf }: RouteContext):
     response: { 200: AliasAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const key = keyOf(request);
-      const view = backend
-        .aliases(qualify(request, key.functionName))
-        .find(({ alias }) => alias.name === key.name);
-      return present(view ?? unwrap(unknownAlias(key)));
+      return present(viewAlias(stateStore, stateStore.aliases.get(key) ?? unwrap(unknownAlias(key))));
     },
   });
 
@@ -90,7 +91,9 @@ export function aliasRoutes(app: App, { backend, functionUrlOf }: RouteContext):
     handler: async (request) =>
       present(
         unwrap(
-          await backend.changeAliases((aliases) => aliases.put(keyOf(request), toAliasChange(request.body))),
+          await master.runAndPropagate(({ aliases }) =>
+            aliases.put(keyOf(request), toAliasChange(request.body)),
+          ),
         ),
       ),
   });
@@ -107,11 +110,11 @@ export function aliasRoutes(app: App, { backend, functionUrlOf }: RouteContext):
     handler: async (request) => {
       const key = keyOf(request);
       const view = unwrap(
-        await backend.changeAliases((aliases) => aliases.delete(key, request.query.if_revision)),
+        await master.runAndPropagate(({ aliases }) => aliases.delete(key, request.query.if_revision)),
       );
-      const newest = backend.functionNamed({ tenant: key.tenant, name: key.functionName });
+      const newest = findFunction(stateStore, { tenant: key.tenant, name: key.functionName });
       const warnings = newest.ok
-        ? missingUrlAlias(newest.value.task, (name) => name !== key.name, view.version)
+        ? missingUrlAlias(newest.value, (name) => name !== key.name, view.version)
         : [];
       return { ...present(view), ...(warnings.length > 0 && { warnings }) };
     },

@@ -7,7 +7,7 @@ import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { type ArrayView, isFinished } from '../../../cluster/state/array-view.ts';
 import { unknownArray } from '../../../master/arrays/context.ts';
-import type { RestBackend, RunView } from '../backend.ts';
+import type { RunView } from '../../service/run-reader.ts';
 import { clientSignal } from '../request-state.ts';
 import {
   ItemPage,
@@ -40,11 +40,11 @@ const RESULTS_PER_TURN = 100;
 
 /** Returns an array that the caller may see. Another tenant's array gives the same error as an unknown array. */
 export function visibleArray(
-  backend: Pick<RestBackend, 'arrays'>,
+  stateStore: RouteContext['stateStore'],
   request: FastifyRequest & { readonly params: { readonly array_id: string } },
 ): ArrayView {
   const id = request.params.array_id;
-  const array = backend.arrays.get(id);
+  const array = stateStore.arrays.get(id);
   return array !== undefined && sees(tenantAccessOf(request), array.header.spec)
     ? array
     : unwrap(unknownArray(id));
@@ -63,7 +63,7 @@ function outputBytes({ run, stdout, stderr, value }: RunView): number {
   return sumOf([stdout, stderr, value, run.result?.exception?.stack], (part) => part?.length ?? 0);
 }
 
-export function arrayReadRoutes(app: App, { backend, clock, stopping }: RouteContext): void {
+export function arrayReadRoutes(app: App, { stateStore, runReader, clock, stopping }: RouteContext): void {
   const route = routeGroup(app, 'arrays');
 
   route('GET', '/arrays', {
@@ -73,7 +73,7 @@ export function arrayReadRoutes(app: App, { backend, clock, stopping }: RouteCon
     querystring: ArrayListQuery,
     response: { 200: ArrayList, ...masterErrors() },
     handler: async (request) => {
-      const visible = visibleTo(request, backend.arrays.all(), ({ header }) => header.spec);
+      const visible = visibleTo(request, stateStore.arrays.all(), ({ header }) => header.spec);
       const { items, ...page } = pageOf(visible.reverse(), request.query, ({ header }) => header.spec);
       return { arrays: items.map(presentArray), ...page };
     },
@@ -90,7 +90,7 @@ export function arrayReadRoutes(app: App, { backend, clock, stopping }: RouteCon
       const deadlineMs = clock.monotonicMs() + limitWait(request, 1000 * (request.query.wait ?? 0), clock);
       const hungUp = clientSignal(reply);
       for (;;) {
-        const array = visibleArray(backend, request);
+        const array = visibleArray(stateStore, request);
         const leftMs = deadlineMs - clock.monotonicMs();
         if (isFinished(array) || leftMs <= 0 || hungUp.aborted || stopping.aborted)
           return presentArray(array);
@@ -106,7 +106,7 @@ export function arrayReadRoutes(app: App, { backend, clock, stopping }: RouteCon
     params: ArrayParams,
     querystring: ItemQuery,
     response: { 200: ItemPage, ...masterErrors(404) },
-    handler: async (request) => presentItems(visibleArray(backend, request), request.query),
+    handler: async (request) => presentItems(visibleArray(stateStore, request), request.query),
   });
 
   route('GET', '/arrays/:array_id/results', {
@@ -117,7 +117,7 @@ export function arrayReadRoutes(app: App, { backend, clock, stopping }: RouteCon
     querystring: ItemQuery,
     response: { 200: ResultPage, ...masterErrors(404) },
     handler: async (request) => {
-      const array = visibleArray(backend, request);
+      const array = visibleArray(stateStore, request);
       const { items, next } = presentItems(array, request.query);
       const deadlineMs = clock.monotonicMs() + PAGE_MS;
       const results: ItemResultJson[] = [];
@@ -130,7 +130,7 @@ export function arrayReadRoutes(app: App, { backend, clock, stopping }: RouteCon
             error: item.state === 'cancelled' ? 'cancelled by request' : array.header.error,
           });
         else {
-          const view = await backend.runView(item.run_id);
+          const view = await runReader.view(item.run_id);
           bytes += view === null ? 0 : outputBytes(view);
           results.push({ ...item, ...(view === null ? { expired: true } : presentOutcome(view)) });
         }

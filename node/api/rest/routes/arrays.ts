@@ -51,7 +51,7 @@ function toContent(
   return { size: length, range: { first, step, parameters: parameters ?? '{}' }, items: [] };
 }
 
-export function arrayRoutes(app: App, { backend, clock }: RouteContext): void {
+export function arrayRoutes(app: App, { master, stateStore, clock }: RouteContext): void {
   const route = routeGroup(app, 'arrays');
 
   route('POST', '/arrays', {
@@ -70,7 +70,7 @@ export function arrayRoutes(app: App, { backend, clock }: RouteContext): void {
         ...traceOf(request),
         idempotencyKey: idempotencyKey(request),
       };
-      const status = presentArray(unwrap(await backend.changeArrays(({ intake }) => intake.create(asked))));
+      const status = presentArray(unwrap(await master.run(({ arrays }) => arrays.intake.create(asked))));
       return reply.code(202).header('location', `/arrays/${status.array_id}`).send(status);
     },
   });
@@ -84,9 +84,9 @@ export function arrayRoutes(app: App, { backend, clock }: RouteContext): void {
     body: AppendBody,
     response: { 202: ArrayStatus, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
-      const { id } = visibleArray(backend, request).header.spec;
+      const { id } = visibleArray(stateStore, request).header.spec;
       const { offset, items } = request.body;
-      const answer = await backend.changeArrays(({ intake }) => intake.append(id, offset, items));
+      const answer = await master.run(({ arrays }) => arrays.intake.append(id, offset, items));
       return reply.code(202).send(presentArray(unwrap(answer)));
     },
   });
@@ -100,10 +100,8 @@ export function arrayRoutes(app: App, { backend, clock }: RouteContext): void {
     params: ArrayParams,
     response: { 202: ArrayStatus, ...masterErrors(404) },
     handler: async (request, reply) => {
-      const { id } = visibleArray(backend, request).header.spec;
-      return reply
-        .code(202)
-        .send(presentArray(unwrap(await backend.changeArrays((arrays) => arrays.cancel(id)))));
+      const { id } = visibleArray(stateStore, request).header.spec;
+      return reply.code(202).send(presentArray(unwrap(await master.run(({ arrays }) => arrays.cancel(id)))));
     },
   });
 
@@ -117,10 +115,10 @@ export function arrayRoutes(app: App, { backend, clock }: RouteContext): void {
     body: RetryBody,
     response: { 202: RetryAnswer, ...masterErrors(404, 409) },
     handler: async (request, reply) => {
-      const { id } = visibleArray(backend, request).header.spec;
+      const { id } = visibleArray(stateStore, request).header.spec;
       const { include_cancelled: includeCancelled = false, latest = false } = request.body;
       const asked = { key: idempotencyKey(request), includeCancelled, latest };
-      const { array, count } = unwrap(await backend.changeArrays((arrays) => arrays.retry(id, asked)));
+      const { array, count } = unwrap(await master.run(({ arrays }) => arrays.retry(id, asked)));
       return reply.code(202).send({ retried: count, array: presentArray(array) });
     },
   });
@@ -133,8 +131,8 @@ export function arrayRoutes(app: App, { backend, clock }: RouteContext): void {
     params: ArrayParams,
     response: { 200: ArrayStatus, ...masterErrors(404, 409) },
     handler: async (request) => {
-      const array = visibleArray(backend, request);
-      unwrap(await backend.changeArrays((arrays) => arrays.delete(array.header.spec.id)));
+      const array = visibleArray(stateStore, request);
+      unwrap(await master.run(({ arrays }) => arrays.delete(array.header.spec.id)));
       return presentArray(array);
     },
   });

@@ -25,7 +25,7 @@ function outputsOf(run: Run, attempt: number): Pick<RunResult, 'stdout' | 'stder
   );
 }
 
-export function attemptRoutes(app: App, { backend }: RouteContext): void {
+export function attemptRoutes(app: App, context: RouteContext): void {
   const route = routeGroup(app, 'runs');
 
   route('GET', '/runs/:run_id/attempts/:attempt/output', {
@@ -44,12 +44,12 @@ export function attemptRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: OutputAnswer, ...masterErrors(404, 409) },
     handler: async (request, reply) => {
       const { params, query } = request;
-      const run = await visibleRun(backend, request);
+      const run = await visibleRun(context, request);
       const output = outputsOf(run, Number(params.attempt))[query.stream ?? 'stdout'];
       const content =
         output.kind === 'inline'
           ? Readable.from([Buffer.from(output.data, output.encoding)])
-          : unwrap(await backend.openBlob(output.sha256, tenantOf(run.spec)));
+          : unwrap(await context.runReader.openBlob(output.sha256, tenantOf(run.spec)));
       return reply
         .headers({
           'content-length': output.size,

@@ -48,12 +48,12 @@ function requestOf({
   };
 }
 
-export function backupRoutes(app: App, { backend }: RouteContext): void {
+export function backupRoutes(app: App, { master }: RouteContext): void {
   const route = routeGroup(app, 'backups');
   const config = { scope: 'admin', subject: () => 'scheduled backups' } as const;
   const withPlan = async (use: (backups: BackupService) => Promise<Answer<BackupPlan>>) =>
     unwrap(
-      await backend.withBackups(async ({ backups }) => {
+      await master.run(async ({ backups }) => {
         const plan = await use(backups);
         return plan.ok ? succeed(presentPlan(plan.value, backups)) : plan;
       }),
@@ -85,7 +85,7 @@ export function backupRoutes(app: App, { backend }: RouteContext): void {
     body: PlanBody,
     response: { 200: PlanPreview, ...masterErrors(409, 422) },
     handler: async ({ body }) => {
-      const deleted = unwrap(await backend.withBackups(({ backups }) => backups.preview(requestOf(body))));
+      const deleted = unwrap(await master.run(({ backups }) => backups.preview(requestOf(body))));
       return { deleted: deleted.map(({ atMs }) => formatIso(atMs)) };
     },
   });
@@ -99,7 +99,7 @@ export function backupRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: PromotionAnswer, ...masterErrors(409, 422) },
     handler: async () =>
       unwrap(
-        await backend.withBackups(async ({ backups }) => {
+        await master.run(async ({ backups }) => {
           const wasPaused = backups.state === 'paused';
           const promoted = await backups.promote();
           return promoted.ok ? succeed({ backups_resumed: wasPaused }) : promoted;
@@ -132,7 +132,7 @@ export function backupRoutes(app: App, { backend }: RouteContext): void {
     config: { scope: 'read', waitsFor: () => 'backup' },
     response: { 200: BackupList, ...masterErrors(404, 409) },
     handler: async (request) => ({
-      backups: shownTo(request, await backend.withBackups(({ restores }) => restores.list())).map(
+      backups: shownTo(request, await master.run(({ restores }) => restores.list())).map(
         ({ atMs, isComplete, isStateComplete, volumes }) => ({
           finished_at: formatIso(atMs),
           complete: isComplete ?? null,
@@ -177,7 +177,7 @@ export function backupRoutes(app: App, { backend }: RouteContext): void {
       };
       const { view, savedAtMs, others } = shownTo(
         request,
-        await backend.withBackups(({ restores }) => restores.restore(wanted)),
+        await master.run(({ restores }) => restores.restore(wanted)),
       );
       return { ...presentVolume(view), backup_finished_at: formatIso(savedAtMs), restored_with: [...others] };
     },

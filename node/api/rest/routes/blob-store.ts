@@ -4,7 +4,7 @@
 import Type, { type Static } from 'typebox';
 import { addressOf, QUORUM, settingOf } from '../../../../protocols/schema/blob-storage.ts';
 import { nullable, whole } from '../../../../protocols/schema/fields.ts';
-import type { BlobStorageView } from '../backend.ts';
+import type { BlobStorageView } from '../../service/cluster-service.ts';
 import { toJson } from '../json.ts';
 import { documented, masterErrors, text } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';
@@ -65,7 +65,7 @@ function present({ storage, migration, obstacle, members }: BlobStorageView): St
   };
 }
 
-export function blobStoreRoutes(app: App, { backend }: RouteContext): void {
+export function blobStoreRoutes(app: App, { cluster }: RouteContext): void {
   const route = routeGroup(app, 'cluster');
 
   route('GET', '/cluster/blob-store', {
@@ -73,6 +73,6 @@ export function blobStoreRoutes(app: App, { backend }: RouteContext): void {
     summary: 'Show where files are stored, and the progress of a migration',
     config: { scope: 'operate' },
     response: { 200: BlobStoreStatus, ...masterErrors() },
-    handler: async () => present(backend.blobStorage()),
+    handler: async () => present(cluster.blobStorage()),
   });
 }

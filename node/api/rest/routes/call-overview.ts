@@ -74,7 +74,7 @@ const StopAnswer = {
 
 const InstanceParams = Type.Object({ instance_id: ProcessId });
 
-export function callOverviewRoutes(app: App, { backend }: RouteContext): void {
+export function callOverviewRoutes(app: App, { invoker }: RouteContext): void {
   const route = routeGroup(app, 'execution');
   const config = { local: true, scope: 'read' } as const;
 
@@ -83,8 +83,7 @@ export function callOverviewRoutes(app: App, { backend }: RouteContext): void {
     summary: 'Get the call statistics and cache of all functions',
     config,
     response: { 200: OverviewAnswer, ...localErrors() },
-    handler: async (request) =>
-      toJson(await backend.invoker.activity.overview(tenantAccessOf(request).within)),
+    handler: async (request) => toJson(await invoker.activity.overview(tenantAccessOf(request).within)),
   });
 
   route('GET', '/instances', {
@@ -93,8 +92,7 @@ export function callOverviewRoutes(app: App, { backend }: RouteContext): void {
     description: 'Includes the instances of deleted functions that still have calls.',
     config,
     response: { 200: ListAnswer, ...localErrors() },
-    handler: async (request) =>
-      toJson(await backend.invoker.activity.instances(tenantAccessOf(request).within)),
+    handler: async (request) => toJson(await invoker.activity.instances(tenantAccessOf(request).within)),
   });
 
   route('DELETE', '/instances/:instance_id', {
@@ -108,10 +106,7 @@ export function callOverviewRoutes(app: App, { backend }: RouteContext): void {
     handler: async (request) =>
       toJson(
         unwrap(
-          await backend.invoker.activity.stopInstance(
-            request.params.instance_id,
-            tenantAccessOf(request).within,
-          ),
+          await invoker.activity.stopInstance(request.params.instance_id, tenantAccessOf(request).within),
         ),
       ),
   });

@@ -5,8 +5,9 @@ import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
 import type { Trust } from '../../../../protocols/schema/trust.ts';
 import { calleeOf, checkConsent, needsConsent } from '../../../calls/http/callees.ts';
 import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import type { StateStore } from '../../../cluster/state/state-store.ts';
 import type { SubmitRequest } from '../../../master/requests.ts';
-import type { RestBackend } from '../backend.ts';
+import { findFunction } from '../../service/task-views.ts';
 
 /**
  * Returns the items of the tenants that the caller may see.
@@ -25,17 +26,14 @@ export function visibleTo<T>(
 export async function admittedCallee(
   request: FastifyRequest,
   reference: string,
-  backend: Pick<RestBackend, 'functionNamed' | 'endedReferences'>,
+  stateStore: StateStore,
 ): Promise<Pick<SubmitRequest, 'functionName' | 'callers'> & { readonly tenant: string }> {
   const { principal } = request;
   const callee = calleeOf(request, reference);
   if (needsConsent(principal, callee))
     await checkConsent(principal, callee, {
-      find: (wanted) => {
-        const found = backend.functionNamed(wanted);
-        return found.ok ? succeed(found.value.task) : found;
-      },
-      endedOf: (caller) => succeed(backend.endedReferences(caller)),
+      find: (wanted) => findFunction(stateStore, wanted),
+      endedOf: (caller) => succeed(stateStore.endedReferences.of(caller)),
     });
   const callers = request.principal?.callers;
   return { tenant: callee.tenant, functionName: callee.name, ...(callers && { callers }) };

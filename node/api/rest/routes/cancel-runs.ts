@@ -28,14 +28,14 @@ const CancelAnswer = documented('CancelAnswer', {
   examples: [{ runs: [{ run_id: 'run123', state: 'cancelled' }] }],
 });
 
-export function cancelRoutes(app: App, { backend }: RouteContext): void {
+export function cancelRoutes(app: App, { master, history, stateStore }: RouteContext): void {
   const route = routeGroup(app, 'runs');
 
   async function cancel(id: string, reach: TenantAccess): Promise<Static<typeof Outcome>> {
-    const run = await backend.knownRun(id);
-    if (run === null || !sees(reach, run.spec))
-      return { run_id: id, ...missingRun(backend, reach, id).toJSON() };
-    const answer = await backend.cancelRun(id);
+    const run = await history.run(id);
+    if (run === undefined || !sees(reach, run.spec))
+      return { run_id: id, ...missingRun(stateStore, reach, id).toJSON() };
+    const answer = await master.run((role) => role.cancel(id));
     if (answer.ok || answer.error.code === 'NO_MASTER') return { run_id: id, state: unwrap(answer).state };
     return { run_id: id, code: answer.error.code, message: answer.error.message };
   }

@@ -28,7 +28,7 @@ const ADDED = 'worker node successfully added';
 export function clusterRoutes(app: App, context: RouteContext): void {
   workerRoutes(app, context);
   const route = routeGroup(app, 'cluster');
-  const { backend } = context;
+  const { master, cluster } = context;
 
   route('GET', '/cluster', {
     operationId: 'getCluster',
@@ -36,7 +36,7 @@ export function clusterRoutes(app: App, context: RouteContext): void {
     config: { scope: 'read' },
     response: { 200: Cluster, ...masterErrors() },
     handler: async (request) =>
-      presentCluster(backend.cluster(request.principal?.tenant), tenantAccessOf(request).within),
+      presentCluster(cluster.view(request.principal?.tenant), tenantAccessOf(request).within),
   });
 
   route('POST', '/cluster/backup', {
@@ -50,7 +50,7 @@ export function clusterRoutes(app: App, context: RouteContext): void {
       ...masterErrors(),
     },
     handler: async (_request, reply) => {
-      const content = unwrap(await backend.backUp());
+      const content = unwrap(await master.run(() => cluster.backUp()));
       return reply.type('application/octet-stream').header('cache-control', 'no-store').send(content);
     },
   });
@@ -62,14 +62,16 @@ export function clusterRoutes(app: App, context: RouteContext): void {
     body: HandoverBody,
     response: { 202: Handover, ...masterErrors(404, 409) },
     handler: async ({ body }, reply) => {
-      const { term } = backend.cluster().consensus;
-      const { id } = unwrap(await backend.transferMaster(body.to ?? null));
+      const { term } = cluster.view().consensus;
+      const { id } = unwrap(
+        await master.run(async ({ leaderTransfer }) => leaderTransfer.begin(body.to ?? null)),
+      );
       return reply.code(202).send({ to: id, term });
     },
   });
 }
 
-function workerRoutes(app: App, { backend }: RouteContext): void {
+function workerRoutes(app: App, { master, cluster, invite }: RouteContext): void {
   const route = routeGroup(app, 'cluster');
 
   route('POST', '/cluster/worker/add', {
@@ -84,7 +86,7 @@ function workerRoutes(app: App, { backend }: RouteContext): void {
       ...masterErrors(409),
     },
     handler: async ({ body }) => {
-      unwrap(await backend.addWorker(body.host));
+      unwrap(await master.run(() => invite(body.host)));
       return { message: ADDED };
     },
   });
@@ -95,7 +97,7 @@ function workerRoutes(app: App, { backend }: RouteContext): void {
     config: { scope: 'read' },
     response: { 200: WorkerList, ...masterErrors() },
     handler: async () => ({
-      workers: backend.cluster().members.map(({ member, host }) => ({ id: member.id, host })),
+      workers: cluster.view().members.map(({ member, host }) => ({ id: member.id, host })),
     }),
   });
 
@@ -105,7 +107,7 @@ function workerRoutes(app: App, { backend }: RouteContext): void {
     config: { scope: 'read' },
     response: { 200: WorkerMap, ...masterErrors() },
     handler: async (request) =>
-      presentWorkerMap(backend.cluster(request.principal?.tenant).members, tenantAccessOf(request).within),
+      presentWorkerMap(cluster.view(request.principal?.tenant).members, tenantAccessOf(request).within),
   });
 
   route('DELETE', '/cluster/workers/:id', {
@@ -118,7 +120,7 @@ function workerRoutes(app: App, { backend }: RouteContext): void {
       ...masterErrors(404, 409),
     },
     handler: async ({ params }) => {
-      const { revokedTokens } = unwrap(await backend.removeWorker(params.id));
+      const { revokedTokens } = unwrap(await master.runAndPropagate((role) => role.remove(params.id)));
       return { message: REMOVED, revoked_tokens: [...revokedTokens] };
     },
   });
@@ -135,7 +137,7 @@ function workerRoutes(app: App, { backend }: RouteContext): void {
     body: DrainBody,
     response: { 200: Drained, ...masterErrors(404) },
     handler: async ({ params, body }) => {
-      unwrap(await backend.drainWorker(params.id, body.drained));
+      unwrap(await master.run((role) => role.drain(params.id, body.drained)));
       return { id: params.id, drained: body.drained };
     },
   });
@@ -151,7 +153,7 @@ function workerRoutes(app: App, { backend }: RouteContext): void {
     body: LogLevelBody,
     response: { 200: ChangedLogLevel, ...masterErrors(400, 404, 413, 415) },
     handler: async ({ params, body }) => {
-      unwrap(await backend.setLogLevel(params.id, body.level));
+      unwrap(await master.run(() => cluster.setLogLevel(params.id, body.level)));
       return { id: params.id, level: body.level };
     },
   });

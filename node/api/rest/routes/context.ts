@@ -14,7 +14,7 @@ import type { ApiError } from '../../../calls/http/errors.ts';
 import type { OpenResponses } from '../../../calls/http/open-responses.ts';
 import type { RestOptions } from '../../../calls/http/options.ts';
 import type { Principal, RouteScope } from '../../../calls/http/principal.ts';
-import type { RestBackend } from '../backend.ts';
+import type { ApiServices } from '../../service/services.ts';
 import type { Forwarder } from '../forward.ts';
 import type { RawBodies } from '../lambda/raw-body.ts';
 import type { RestMetrics } from '../metrics.ts';
@@ -68,7 +68,7 @@ export type App = FastifyInstance<
   TypeBoxTypeProvider
 >;
 
-export interface RouteContext {
+export interface RouteContext extends ApiServices {
   readonly authenticator: Authenticator;
   readonly responses: Pick<OpenResponses, 'watch'>;
   readonly signingKeys: Pick<SigningKeys, 'current'>;
@@ -76,7 +76,6 @@ export interface RouteContext {
   /** The member that forwarded the request over the mesh, or null if it arrived at this node's own listener. */
   readonly senderOf: (request: FastifyRequest) => NodeId | null;
   readonly options: RestOptions;
-  readonly backend: RestBackend;
   readonly metrics: RestMetrics;
   readonly nextMaster: NextMaster;
   readonly forwarder: Forwarder;

@@ -1,5 +1,6 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
+import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { functionKey } from '../../../base/lib/function-reference.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
@@ -7,6 +8,7 @@ import { includes } from '../../../calls/http/principal.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import type { DeployProgress as Progress, VersionRequest } from '../../../master/functions/deploy-types.ts';
 import { lostByDeletion } from '../../../master/functions/lost-volumes.ts';
+import { findFunction, listTasks } from '../../service/task-views.ts';
 import { authorizerOf } from '../audit.ts';
 import { idempotencyKey } from '../request-state.ts';
 import {
@@ -47,7 +49,7 @@ export function stillDeploying(progress: Progress, reply: FastifyReply) {
 }
 
 export function deploymentRoutes(app: App, context: RouteContext): void {
-  const { backend, functionUrlOf, clock } = context;
+  const { master, stateStore, functionUrlOf, clock } = context;
   const route = routeGroup(app, 'tasks');
   const config = { repeatable: true, scope: 'submit', waitsFor: () => 'POST /functions' } as const;
   const response = { 200: DeployAnswer, ...UNFINISHED };
@@ -55,7 +57,12 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
   async function deploy(version: VersionRequest, request: FastifyRequest, reply: FastifyReply) {
     const key = idempotencyKey(request) ?? request.id;
     const waitMs = limitWait(request, preferredWaitMs(request), clock);
-    const outcome = unwrap(await backend.deploy({ ...version, ...trustOf(request) }, key, waitMs));
+    const outcome = unwrap(
+      await master.runAndPropagate(
+        ({ functions }) => functions.deploy({ ...version, ...trustOf(request) }, key, waitMs),
+        (value) => 'task' in value,
+      ),
+    );
     return 'stage' in outcome ? stillDeploying(outcome, reply) : presentDeployment(outcome, functionUrlOf);
   }
 
@@ -77,7 +84,7 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
 
   function rollbackOf(request: FastifyRequest, wanted: string, version: number): VersionRequest {
     const { name, tenant } = qualify(request, wanted);
-    const found = backend.functionNamed({ tenant, name: `${name}@${version}` });
+    const found = findFunction(stateStore, { tenant, name: `${name}@${version}` });
     if (!found.ok)
       throw new ApiError(
         'NOT_FOUND',
@@ -87,7 +94,7 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
     return {
       tenant,
       name,
-      from: found.value.task.id,
+      from: found.value.id,
       changes: {},
       mayKeepSecrets: mayReadSecrets(request),
       authorize,
@@ -114,8 +121,9 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
     body: DeployBody,
     response: { 200: PlanAnswer, ...masterErrors(404, 409, 422, 507) },
     handler: async (request) => {
+      const version = { ...versionOf(request, request.body), ...trustOf(request) };
       const { ephemeral, lostVolumes, keptUrl, ...plan } = unwrap(
-        await backend.planDeployment({ ...versionOf(request, request.body), ...trustOf(request) }),
+        await master.run(({ functions }) => functions.service.plan(version)),
       );
       return {
         ...plan,
@@ -139,8 +147,11 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
     params: PlainNameParams,
     response: { 200: EphemeralAnswer, ...masterErrors(404) },
     handler: async (request) => {
-      const { task } = unwrap(backend.functionNamed(qualify(request, request.params.name)));
-      return { ephemeral_files: [...unwrap(await backend.ephemeralFiles(task))] };
+      const task = unwrap(findFunction(stateStore, qualify(request, request.params.name)));
+      const found = await master.run(async ({ functions }) =>
+        succeed(await functions.service.ephemeralFiles(task)),
+      );
+      return { ephemeral_files: [...unwrap(found)] };
     },
   });
 
@@ -157,18 +168,18 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
       if (Object.keys(body).length !== 1)
         throw new ApiError('BAD_REQUEST', 'give exactly one of "update", "rollback" and "delete"');
       const { tenant, name } = qualify(request, params.name);
-      const { task } = unwrap(backend.functionNamed({ tenant, name }));
+      const task = unwrap(findFunction(stateStore, { tenant, name }));
       if (task.settings?.volumes === undefined) return { lost_volumes: [] };
       if (body.delete !== undefined) {
         if (body.delete !== task.version) return { lost_volumes: [] };
-        const versions = backend.tasks().filter((each) => functionKey(each) === functionKey(task));
+        const versions = listTasks(stateStore).filter((each) => functionKey(each) === functionKey(task));
         return { lost_volumes: lostByDeletion(task.id, versions) };
       }
       const change =
         body.rollback === undefined
           ? updateOf(request, params.name, body.update ?? {})
           : rollbackOf(request, params.name, body.rollback);
-      const plan = unwrap(await backend.planDeployment(change));
+      const plan = unwrap(await master.run(({ functions }) => functions.service.plan(change)));
       return { lost_volumes: [...(plan.lostVolumes ?? [])] };
     },
   });

@@ -7,6 +7,7 @@ import type { Outcome } from '../../../../protocols/schema/outcome.ts';
 import { parseDomainName, parseDomainPattern, reservedBy } from '../../../base/net/domain-names.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { viewDomain } from '../../../master/functions/domain-targets.ts';
 import { toJson } from '../json.ts';
 import {
   DomainAnswer,
@@ -38,7 +39,7 @@ const patternOf = ({ params }: FastifyRequest): string =>
 
 export function domainRoutes(app: App, context: RouteContext): void {
   const route = routeGroup(app, 'domains');
-  const { backend, options } = context;
+  const { master, stateStore, options } = context;
   // The master knows that other nodes serve HTTPS only from the certificates that they have asked for.
   const hasHttps = (certificates: readonly unknown[]): boolean =>
     options.https !== null || certificates.length > 0;
@@ -49,8 +50,9 @@ export function domainRoutes(app: App, context: RouteContext): void {
     config: { scope: 'read' },
     response: { 200: DomainList, ...masterErrors() },
     handler: async (request) => {
-      const { domains, grants } = backend.domains();
-      const certificates = backend.certificates();
+      const domains = stateStore.domains.all().map((domain) => viewDomain(stateStore, domain));
+      const grants = stateStore.domains.grants();
+      const certificates = master.current?.certificates.views() ?? [];
       const own = visibleTo(request, certificates, (each) => each);
       return {
         ...(own.length > 0 && { certificates: toJson(own) }),
@@ -82,7 +84,7 @@ export function domainRoutes(app: App, context: RouteContext): void {
         tenant: tenantAccessOf(request).own,
         target: valid(parseTarget(request.body.target)),
       };
-      const certificates = backend.certificates();
+      const certificates = master.current?.certificates.views() ?? [];
       // A master without --https knows the API's name only from its certificate.
       const isApi =
         options.https === null && certificates.some((each) => each.name === name && each.kind === 'api');
@@ -90,7 +92,7 @@ export function domainRoutes(app: App, context: RouteContext): void {
       if (flag !== null)
         throw new ApiError('CONFLICT', `${name} is reserved by ${flag}; choose another name`);
       const mayGrant = request.principal?.scope === 'admin' && request.principal.tenant === null;
-      const added = await backend.changeDomains((service) => service.put(wanted, mayGrant));
+      const added = await master.runAndPropagate(({ domains }) => domains.put(wanted, mayGrant));
       return presentDomain(unwrap(added), context, hasHttps(certificates));
     },
   });
@@ -105,8 +107,8 @@ export function domainRoutes(app: App, context: RouteContext): void {
     handler: async (request) => {
       const name = nameOf(request);
       const reach = tenantAccessOf(request);
-      const removed = await backend.changeDomains((service) =>
-        service.delete(name, (each) => sees(reach, each)),
+      const removed = await master.runAndPropagate(({ domains }) =>
+        domains.delete(name, (each) => sees(reach, each)),
       );
       return presentDomain(unwrap(removed), context);
     },
@@ -126,7 +128,9 @@ export function domainRoutes(app: App, context: RouteContext): void {
     handler: async (request) => {
       const pattern = patternOf(request);
       const { tenant } = request.body;
-      return presentGrant(unwrap(await backend.changeDomains((service) => service.grant(pattern, tenant))));
+      return presentGrant(
+        unwrap(await master.runAndPropagate(({ domains }) => domains.grant(pattern, tenant))),
+      );
     },
   });
 
@@ -142,7 +146,7 @@ export function domainRoutes(app: App, context: RouteContext): void {
       const pattern = patternOf(request);
       const { force = false } = request.query;
       const { grant, removed } = unwrap(
-        await backend.changeDomains((service) => service.withdraw(pattern, force)),
+        await master.runAndPropagate(({ domains }) => domains.withdraw(pattern, force)),
       );
       return { grant: presentGrant(grant), removed_domains: [...removed] };
     },

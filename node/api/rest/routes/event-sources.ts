@@ -5,6 +5,7 @@ import Type, { type Static } from 'typebox';
 import { unwrap } from '../../../calls/http/errors.ts';
 import { qualify } from '../../../calls/http/tenancy.ts';
 import { unknownName } from '../../../master/names.ts';
+import type { SourceView } from '../../../master/sources/service.ts';
 import {
   presentSource,
   SourceAnswer,
@@ -23,8 +24,11 @@ const change = {
   subject: (request: FastifyRequest) => auditSubject(request, request.params as Static<typeof SourceParams>),
 } as const;
 
-export function eventSourceRoutes(app: App, { backend }: RouteContext): void {
+export function eventSourceRoutes(app: App, { master, stateStore }: RouteContext): void {
   const route = routeGroup(app, 'triggers');
+  const views = (): readonly SourceView[] =>
+    master.current?.sources.list() ??
+    stateStore.eventSources.all().map((source) => ({ source, status: null }));
 
   route('GET', '/event-sources', {
     operationId: 'listEventSources',
@@ -32,7 +36,7 @@ export function eventSourceRoutes(app: App, { backend }: RouteContext): void {
     config: { scope: 'read' },
     response: { 200: SourceList, ...masterErrors() },
     handler: async (request) => {
-      const visible = visibleTo(request, backend.eventSources(), ({ source }) => source.settings);
+      const visible = visibleTo(request, views(), ({ source }) => source.settings);
       return { event_sources: visible.map(presentSource) };
     },
   });
@@ -45,9 +49,9 @@ export function eventSourceRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: SourceAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const { tenant, name } = qualify(request, request.params.name);
-      const view = backend
-        .eventSources()
-        .find(({ source: { settings } }) => settings.tenant === tenant && settings.name === name);
+      const view = views().find(
+        ({ source: { settings } }) => settings.tenant === tenant && settings.name === name,
+      );
       return presentSource(view ?? unwrap(unknownName('event source', { tenant, name })));
     },
   });
@@ -65,7 +69,7 @@ export function eventSourceRoutes(app: App, { backend }: RouteContext): void {
       const { function_name: functionName, credentials, paused } = request.body;
       const settings = settingsOf({ ...qualify(request, request.params.name), functionName }, request.body);
       const wanted = { settings, credentials, paused, by: callerName(request) };
-      return presentSource(unwrap(await backend.changeSources((service) => service.put(wanted))));
+      return presentSource(unwrap(await master.run(({ sources }) => sources.put(wanted))));
     },
   });
 
@@ -83,7 +87,7 @@ export function eventSourceRoutes(app: App, { backend }: RouteContext): void {
     handler: async (request) => {
       const name = qualify(request, request.params.name);
       return presentSource(
-        unwrap(await backend.changeSources((service) => service.pause(name, request.body.paused))),
+        unwrap(await master.run(({ sources }) => sources.pause(name, request.body.paused))),
       );
     },
   });
@@ -97,7 +101,7 @@ export function eventSourceRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: SourceAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const name = qualify(request, request.params.name);
-      return presentSource(unwrap(await backend.changeSources((service) => service.remove(name))));
+      return presentSource(unwrap(await master.run(({ sources }) => sources.remove(name))));
     },
   });
 }

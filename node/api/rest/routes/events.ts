@@ -20,7 +20,7 @@ const HEADERS = {
 
 export function eventRoutes(app: App, context: RouteContext): void {
   const route = routeGroup(app, 'cluster');
-  const { backend, clock, options, stopping } = context;
+  const { localNode, clock, options, stopping } = context;
   const streams = new EventStreams(options);
 
   route('GET', '/events', {
@@ -50,16 +50,10 @@ export function eventRoutes(app: App, context: RouteContext): void {
       reply.hijack();
       reply.raw.writeHead(200, HEADERS);
       reply.raw.flushHeaders();
-      const staleMs = () => backend.staleMs();
-      const endReason = () => backend.localHealth().removed;
+      const staleMs = () => localNode.staleMs();
+      const endReason = () => localNode.health().removed;
       const { signal } = ended;
-      const frames = streamEvents(asked, {
-        feed: backend.events,
-        staleMs,
-        endReason,
-        clock,
-        signal,
-      });
+      const frames = streamEvents(asked, { feed: context.events, staleMs, endReason, clock, signal });
       pipeline(Readable.from(frames), reply.raw, () => {
         stopping.removeEventListener('abort', end);
         leave();

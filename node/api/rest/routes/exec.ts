@@ -5,6 +5,7 @@ import { InvokeParams } from '../../../calls/entries/invoke/schema.ts';
 import { unwrap } from '../../../calls/http/errors.ts';
 import { qualify } from '../../../calls/http/tenancy.ts';
 import { DEFAULT_EXEC_TIME_LIMIT_MS, describeCommand } from '../../../master/functions/command-service.ts';
+import { findFunction } from '../../service/task-views.ts';
 import { idempotencyKey } from '../request-state.ts';
 import { documented, masterErrors, toMs } from '../schemas/fields.ts';
 import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
@@ -23,7 +24,7 @@ const ExecBody = documented('ExecRequest', {
   examples: [{ command: ['python', 'manage.py', 'clearsessions'] }],
 });
 
-export function execRoutes(app: App, { backend }: RouteContext): void {
+export function execRoutes(app: App, { master, stateStore, runReader }: RouteContext): void {
   const route = routeGroup(app, 'tasks');
 
   route('POST', '/functions/:name/exec', {
@@ -43,14 +44,13 @@ export function execRoutes(app: App, { backend }: RouteContext): void {
     response: { 202: RunDetail, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
       const { command: argv, time_limit_seconds: seconds } = request.body;
-      const { task } = unwrap(backend.functionNamed(qualify(request, request.params.name)));
+      const task = unwrap(findFunction(stateStore, qualify(request, request.params.name)));
       const timeLimitMs = toMs(seconds);
       const key = idempotencyKey(request) ?? request.id;
-      const run = unwrap(
-        await backend.execCommand({ task, argv, timeLimitMs, idempotencyKey: key, ...trustOf(request) }),
-      );
+      const asked = { task, argv, timeLimitMs, idempotencyKey: key, ...trustOf(request) };
+      const run = unwrap(await master.run(({ functions }) => functions.exec(asked)));
       reply.code(202);
-      return presentRunDetail((await backend.runView(run.spec.id)) ?? { run, stdout: null, stderr: null });
+      return presentRunDetail((await runReader.view(run.spec.id)) ?? { run, stdout: null, stderr: null });
     },
   });
 }

@@ -4,14 +4,15 @@ import { createHash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { MAX_COMMAND_BYTES } from '../../../../protocols/schema/fields.ts';
-import type { Answer } from '../../../../protocols/schema/outcome.ts';
+import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
 import { isTerminal, type Run } from '../../../../protocols/schema/run.ts';
+import type { Profile } from '../../../../protocols/schema/task.ts';
 import { ApiError, failureToError, noMaster, unwrap } from '../../../calls/http/errors.ts';
 import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
 import { traceOf } from '../../../calls/http/request-trace.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import type { ExecuteRequest, SubmitRequest } from '../../../master/requests.ts';
-import type { RestBackend } from '../backend.ts';
+import type { RunView } from '../../service/run-reader.ts';
 import { POLL_GRACE_MS, PolledJobs } from '../polled-jobs.ts';
 import { clientSignal, idempotencyKey } from '../request-state.ts';
 import {
@@ -131,9 +132,10 @@ const keyOfPart = (key: string, index: number): string =>
 
 export function executionRoutes(app: App, context: RouteContext): void {
   const route = routeGroup(app, 'execution');
-  const { backend, clock } = context;
+  const { master, runReader, clock } = context;
   const config = { repeatable: true, scope: 'submit' } as const;
-  const benchmarks = new PolledJobs<Awaited<ReturnType<RestBackend['benchmark']>>>(clock, context.stopping);
+  const jobs = new PolledJobs<Answer<Profile>>(clock, context.stopping);
+  const submit = (asked: SubmitRequest): Promise<Answer<Run>> => master.run(({ runs }) => runs.submit(asked));
 
   route('POST', '/controller/task/run', {
     operationId: 'runTask',
@@ -153,17 +155,23 @@ export function executionRoutes(app: App, context: RouteContext): void {
         ...(request.body.unmeasured && { unmeasured: true }),
       };
       const preferredMs = preferredWaitMs(request);
-      const outcome = unwrap(
-        await backend.run(asked, clientSignal(reply), limitWait(request, preferredMs, clock)),
+      const signal = clientSignal(reply);
+      const waitMs = limitWait(request, preferredMs, clock);
+      const view = unwrap(
+        await master.run<RunView | null>(async ({ runs }) => {
+          const admitted = await runs.run(asked);
+          if (!admitted.ok) return admitted;
+          return admitted.value ? runReader.awaitEnd(admitted.value.spec.id, waitMs, signal) : succeed(null);
+        }),
       );
-      reply.header('fsched-mode', outcome.mode);
-      if (!('view' in outcome)) return { message: NOT_READY };
-      if (!isTerminal(outcome.view.run)) {
-        if (preferredMs === null) return redirectToWait(reply, outcome.view.run.spec.id);
+      reply.header('fsched-mode', view?.run.spec.mode ?? 'INOP');
+      if (view === null) return { message: NOT_READY };
+      if (!isTerminal(view.run)) {
+        if (preferredMs === null) return redirectToWait(reply, view.run.spec.id);
         reply.header('preference-applied', 'respond-async');
-        return accept(outcome.view.run, reply);
+        return accept(view.run, reply);
       }
-      return { result: presentResult(outcome.view), mode: outcome.mode };
+      return { result: presentResult(view), mode: view.run.spec.mode };
     },
   });
 
@@ -189,9 +197,9 @@ export function executionRoutes(app: App, context: RouteContext): void {
         ...(request.body.rounds !== undefined && { rounds: request.body.rounds }),
       };
       const preferredMs = preferredWaitMs(request);
-      const answer = await benchmarks.poll(
+      const answer = await jobs.poll(
         JSON.stringify([asked.within, asked.idempotencyKey, request.bodyText]),
-        (signal) => backend.benchmark(asked, signal),
+        (signal) => master.run(({ benchmarks }) => benchmarks.benchmark(asked, signal)),
         limitWait(request, preferredMs, clock),
         clientSignal(reply),
       );
@@ -218,7 +226,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
     handler: async (request, reply) => {
       const asked = toEvent(request.body, request, clock.nowMs());
       const run = unwrap(
-        await backend.submit({ ...asked, ...traceOf(request), idempotencyKey: idempotencyKey(request) }),
+        await submit({ ...asked, ...traceOf(request), idempotencyKey: idempotencyKey(request) }),
       );
       const wait = request.query.wait ?? 0;
       const ended = wait > 0 ? await awaitEnd(run.spec.id, wait, request, reply) : null;
@@ -259,11 +267,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
           .map((submission, index) => {
             const at = answers.length + index;
             const idempotencyKey = key && keyOfPart(key, at);
-            return backend.submit({
-              ...submission,
-              ...traceOf(request),
-              idempotencyKey,
-            });
+            return submit({ ...submission, ...traceOf(request), idempotencyKey });
           });
         answers.push(...(await Promise.all(asked)));
         // Refused runs wait for no commit.
@@ -287,7 +291,11 @@ export function executionRoutes(app: App, context: RouteContext): void {
   });
 
   async function awaitEnd(id: string, seconds: number, request: FastifyRequest, reply: FastifyReply) {
-    const answer = await backend.awaitRun(id, limitWait(request, seconds * 1000, clock), clientSignal(reply));
+    const answer = await runReader.awaitEnd(
+      id,
+      limitWait(request, seconds * 1000, clock),
+      clientSignal(reply),
+    );
     if (answer.ok) return isTerminal(answer.value.run) ? presentRunDetail(answer.value) : null;
     // Fail a forwarded request, so that the forwarding member resends it to the next master with the same idempotency
     // key. A direct client gets the run's id instead of an error, because the run is committed.

@@ -1,6 +1,7 @@
 /** The failed deployments that the master remembers. */
 import Type, { type Static } from 'typebox';
 import { nullable } from '../../../../protocols/schema/fields.ts';
+import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { FAILURE_LIMITS, type FailedDeploy } from '../../../master/functions/failed-deploys.ts';
@@ -50,8 +51,10 @@ const DetailAnswer = documented('FailedDeployment', {
 
 const present = ({ output: _, ...listed }: FailedDeploy): Static<typeof Listed> => toJson(listed);
 
-export function failedDeployRoutes(app: App, { backend }: RouteContext): void {
+export function failedDeployRoutes(app: App, { master }: RouteContext): void {
   const route = routeGroup(app, 'tasks');
+  const failedDeploys = async (): Promise<readonly FailedDeploy[]> =>
+    unwrap(await master.run(async ({ functions }) => succeed(functions.service.failures.list())));
 
   route('GET', '/deployments/failed', {
     operationId: 'listFailedDeployments',
@@ -61,7 +64,7 @@ export function failedDeployRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: ListAnswer, ...masterErrors() },
     handler: async (request) => {
       const access = tenantAccessOf(request);
-      const all = unwrap(await backend.failedDeploys());
+      const all = await failedDeploys();
       return { failed_deployments: all.filter((each) => sees(access, each)).map(present) };
     },
   });
@@ -76,7 +79,7 @@ export function failedDeployRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: DetailAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const access = tenantAccessOf(request);
-      const found = unwrap(await backend.failedDeploys()).find(({ id }) => id === request.params.id);
+      const found = (await failedDeploys()).find(({ id }) => id === request.params.id);
       if (found === undefined || !sees(access, found))
         throw new ApiError(
           'NOT_FOUND',

@@ -6,7 +6,9 @@ import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import { JSON_TYPE } from '../../../calls/entries/invoke/entry.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { failedEventCounts } from '../../../cluster/store/history/failed-events.ts';
 import type { Action } from '../../../master/async-events/failed-events.ts';
+import { findFunction } from '../../service/task-views.ts';
 import {
   DiscardBody,
   EventAnswer,
@@ -30,7 +32,7 @@ type Answer = Static<typeof HandledEvents>;
 
 export function failedEventRoutes(app: App, context: RouteContext): void {
   const route = routeGroup(app, 'runs');
-  const { backend } = context;
+  const { master, runReader } = context;
 
   route('GET', '/failed-events', {
     operationId: 'listFailedEvents',
@@ -43,7 +45,7 @@ export function failedEventRoutes(app: App, context: RouteContext): void {
       const { function_name: name, ...page } = request.query;
       const access = tenantAccessOf(request);
       const wanted = name === undefined ? undefined : functionOf(request, name, context);
-      const { runs, total, next } = await backend.runs({
+      const { runs, total, next } = await runReader.list({
         isFailedEvent: true,
         state: null,
         taskId: null,
@@ -51,11 +53,10 @@ export function failedEventRoutes(app: App, context: RouteContext): void {
         ...(wanted && { function: wanted }),
         ...readPage(page),
       });
-      const outlets = backend
-        .asyncEvents()
-        .outlets.filter(({ outlet }) =>
-          wanted ? outlet.tenant === wanted.tenant && outlet.functionName === name : sees(access, outlet),
-        );
+      const statuses = master.current?.asyncEvents.deliveries.statuses() ?? [];
+      const outlets = statuses.filter(({ outlet }) =>
+        wanted ? outlet.tenant === wanted.tenant && outlet.functionName === name : sees(access, outlet),
+      );
       return {
         failed_events: runs.map(({ run }) => presentFailedEvent(run)),
         total,
@@ -75,8 +76,8 @@ export function failedEventRoutes(app: App, context: RouteContext): void {
       ...masterErrors(404),
     },
     handler: async (request, reply) => {
-      const run = await visibleRun(backend, request);
-      const event = unwrap(await backend.withFailedEvents((service) => service.eventOf(run)));
+      const run = await visibleRun(context, request);
+      const event = unwrap(await master.run(({ asyncEvents }) => asyncEvents.failed.eventOf(run)));
       return reply
         .type(JSON_TYPE)
         .header('x-content-type-options', 'nosniff')
@@ -107,11 +108,15 @@ export function failedEventRoutes(app: App, context: RouteContext): void {
 }
 
 /** @throws ApiError for a name that neither a function nor a failed event has, so that a typo shows no empty list */
-function functionOf(request: FastifyRequest, name: string, { backend }: RouteContext): QualifiedName {
+function functionOf(
+  request: FastifyRequest,
+  name: string,
+  { master, stateStore }: RouteContext,
+): QualifiedName {
   const wanted = qualify(request, name);
-  for (const each of backend.asyncEvents().failed)
+  for (const each of master.current ? failedEventCounts(stateStore) : [])
     if (each.name === name && each.tenant === wanted.tenant) return wanted;
-  const { task } = unwrap(backend.functionNamed(wanted));
+  const task = unwrap(findFunction(stateStore, wanted));
   if (task.name === name) return wanted;
   throw new ApiError(
     'BAD_REQUEST',
@@ -125,7 +130,7 @@ async function handle(
   action: Action,
   context: RouteContext,
 ): Promise<Answer> {
-  const { backend, clock } = context;
+  const { master, clock } = context;
   const untilMs = given === undefined ? clock.nowMs() : Date.parse(given);
   if (Number.isNaN(untilMs))
     throw new ApiError('BAD_REQUEST', '"until" must be a time such as 2026-01-31T12:00:00Z');
@@ -136,7 +141,7 @@ async function handle(
     throw new ApiError('BAD_REQUEST', 'give either "run_ids", or "function_name" with an optional "until"');
   const wanted = functionOf(request, name, context);
   const { handled, remaining, obstacle } = unwrap(
-    await backend.withFailedEvents((service) => service.handleAll(wanted, untilMs, action)),
+    await master.run(({ asyncEvents }) => asyncEvents.failed.handleAll(wanted, untilMs, action)),
   );
   return { ...presentHandled(handled), remaining, until, obstacle: obstacle?.message ?? null };
 }
@@ -145,18 +150,18 @@ async function handleListed(
   request: FastifyRequest,
   ids: readonly string[],
   action: Action,
-  { backend }: RouteContext,
+  { master, stateStore, history }: RouteContext,
 ): Promise<Pick<Answer, 'done' | 'refused'>> {
   const access = tenantAccessOf(request);
   const runs: Run[] = [];
   const unknown: Answer['refused'] = [];
   for (const id of ids) {
-    const run = await backend.knownRun(id);
-    if (run !== null && sees(access, run.spec)) runs.push(run);
-    else unknown.push({ run_id: id, ...missingRun(backend, access, id).toJSON() });
+    const run = await history.run(id);
+    if (run !== undefined && sees(access, run.spec)) runs.push(run);
+    else unknown.push({ run_id: id, ...missingRun(stateStore, access, id).toJSON() });
   }
   const { done, refused } = presentHandled(
-    unwrap(await backend.withFailedEvents((service) => service.handle(runs, action))),
+    unwrap(await master.run(({ asyncEvents }) => asyncEvents.failed.handle(runs, action))),
   );
   return { done, refused: [...unknown, ...refused] };
 }

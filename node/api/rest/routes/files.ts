@@ -22,7 +22,7 @@ import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 import { type RunRequest, visibleRun } from './runs.ts';
 
-export function uploadRoutes(app: App, { backend }: RouteContext): void {
+export function uploadRoutes(app: App, { master, stateStore }: RouteContext): void {
   const route = routeGroup(app, 'files');
 
   app.register(async (scope) => {
@@ -47,7 +47,8 @@ export function uploadRoutes(app: App, { backend }: RouteContext): void {
           );
         // Do not destroy the request after an error, because that would also destroy the error response.
         const content = request.raw.iterator({ destroyOnReturn: false });
-        return presentUpload(unwrap(await backend.uploadFile(tenantAccessOf(request).own, content)));
+        const { own } = tenantAccessOf(request);
+        return presentUpload(unwrap(await master.run(({ files }) => files.upload(own, content))));
       },
     });
   });
@@ -58,7 +59,7 @@ export function uploadRoutes(app: App, { backend }: RouteContext): void {
     config: { scope: 'read' },
     response: { 200: FileList, ...masterErrors() },
     handler: async (request) => ({
-      files: visibleTo(request, backend.files(), (file) => file).map(presentUpload),
+      files: visibleTo(request, stateStore.files.all(), (file) => file).map(presentUpload),
     }),
   });
 
@@ -70,24 +71,26 @@ export function uploadRoutes(app: App, { backend }: RouteContext): void {
     params: FileParams,
     response: { 200: MessageBody('The file was deleted.', 'file deleted'), ...masterErrors(404) },
     handler: async (request) => {
-      unwrap(await backend.deleteFile(tenantAccessOf(request).own, request.params.sha256));
+      const { own } = tenantAccessOf(request);
+      unwrap(await master.run(({ files }) => files.delete(own, request.params.sha256)));
       return { message: 'file deleted' };
     },
   });
 }
 
-export function outputRoutes(app: App, { backend }: RouteContext): void {
+export function outputRoutes(app: App, context: RouteContext): void {
+  const { master, runReader } = context;
   const route = routeGroup(app, 'files');
 
   async function finishedRun(request: RunRequest): Promise<Run> {
-    const run = await visibleRun(backend, request);
+    const run = await visibleRun(context, request);
     if (!isTerminal(run))
       throw new ApiError('CONFLICT', `run ${run.spec.id} is still ${run.state}: wait until it finishes`);
     return run;
   }
 
   async function open(reply: FastifyReply, run: Run, { sha256, size }: BlobRef): Promise<Readable> {
-    const content = unwrap(await backend.openBlob(sha256, tenantOf(run.spec)));
+    const content = unwrap(await runReader.openBlob(sha256, tenantOf(run.spec)));
     reply.headers({ 'content-length': size, etag: `"${sha256}"` });
     return content;
   }
@@ -154,7 +157,7 @@ export function outputRoutes(app: App, { backend }: RouteContext): void {
     },
     handler: async (request) => {
       const { spec } = await finishedRun(request);
-      unwrap(await backend.deleteOutputs(spec.id));
+      unwrap(await master.run(({ files }) => files.deleteOutputs(spec.id)));
       return { message: 'output files deleted' };
     },
   });

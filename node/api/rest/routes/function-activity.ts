@@ -103,11 +103,11 @@ const LogQuery = Type.Object({
   ),
 });
 
-export function functionActivityRoutes(app: App, { backend }: RouteContext): void {
+export function functionActivityRoutes(app: App, { invoker }: RouteContext): void {
   const route = routeGroup(app, 'execution');
   const config = { local: true, scope: 'read' } as const;
   const resolve = async (name: string, tenant: string): Promise<ResolvedTask> =>
-    unwrap(await backend.invoker.resolve(name, tenant));
+    unwrap(await invoker.resolve(name, tenant));
 
   route('GET', '/functions/:name/stats', {
     operationId: 'getFunctionStats',
@@ -118,7 +118,7 @@ export function functionActivityRoutes(app: App, { backend }: RouteContext): voi
     response: { 200: StatsAnswer, ...masterErrors(404, 409) },
     handler: async (request) => {
       const task = await resolve(request.params.name, tenantAccessOf(request).own);
-      return toJson(await backend.invoker.activity.stats(task, rangeOf(request.query)));
+      return toJson(await invoker.activity.stats(task, rangeOf(request.query)));
     },
   });
 
@@ -133,7 +133,7 @@ export function functionActivityRoutes(app: App, { backend }: RouteContext): voi
       const task = await resolve(request.params.name, tenantAccessOf(request).own);
       const { cursor, request_id: requestId, search, from } = request.query;
       const query = { ...rangeOf(request.query), ...(search && { search }), isForward: from === 'oldest' };
-      const { entries, ...page } = await backend.invoker.activity.logs(task, { ...query, cursor, requestId });
+      const { entries, ...page } = await invoker.activity.logs(task, { ...query, cursor, requestId });
       return { entries: deferredList(entries, toJson), ...toJson(page) };
     },
   });

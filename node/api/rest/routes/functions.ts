@@ -1,10 +1,15 @@
 /** Functions by name: list, look up, delete. */
 
+import { succeed } from '../../../../protocols/schema/outcome.ts';
 import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import { functionKey } from '../../../base/lib/function-reference.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import type { StateStore } from '../../../cluster/state/state-store.ts';
 import { unknownTenant } from '../../../master/access/tenants.ts';
+import { beingDeployed, deleteFunction } from '../../../master/functions/delete-function.ts';
+import { resourcesOf } from '../../../master/functions/function-resources.ts';
+import { findFunction, listTasks, viewTask } from '../../service/task-views.ts';
 import { authorizerOf } from '../audit.ts';
 import { examine } from '../function-summaries.ts';
 import { toJson } from '../json.ts';
@@ -19,7 +24,7 @@ import { routeGroup } from './declare.ts';
 
 export function functionRoutes(app: App, context: RouteContext): void {
   const route = routeGroup(app, 'tasks');
-  const { backend, functionUrlOf } = context;
+  const { master, stateStore, clock, functionUrlOf } = context;
 
   route('GET', '/functions', {
     operationId: 'listFunctions',
@@ -31,7 +36,7 @@ export function functionRoutes(app: App, context: RouteContext): void {
       const { name, ...paging } = request.query;
       const { within } = tenantAccessOf(request);
       const wanted = name === undefined ? null : functionKey(qualify(request, name));
-      const versions = visibleTo(request, backend.tasks(), (task) => task);
+      const versions = visibleTo(request, listTasks(stateStore), (task) => task);
       // Versions are in the order of their creation, so each key ends up with the newest.
       const newest = [...new Map(versions.map((task) => [functionKey(task), task])).values()]
         .filter((task) => wanted === null || functionKey(task) === wanted)
@@ -39,9 +44,11 @@ export function functionRoutes(app: App, context: RouteContext): void {
       const { items, ...page } = pageOf(newest, paging, (task) => task);
       // Only the master lists tenants, and `examine` fails on any other node.
       const { functions, unreachable } = await examine(items, within, context);
-      if (within && page.total === 0 && !backend.tenants().some(({ tenant }) => tenant.name === within))
-        unwrap(unknownTenant(within));
-      const placement = wanted !== null && items[0] ? backend.placementOf(items[0].id) : null;
+      const isListed = (): boolean =>
+        master.current?.tenants.list().some(({ tenant }) => tenant.name === within) ?? false;
+      if (within && page.total === 0 && !isListed()) unwrap(unknownTenant(within));
+      const placement =
+        wanted !== null && items[0] ? (master.current?.budgets.placement(items[0].id) ?? null) : null;
       return {
         functions: functions.map((each) => (placement === null ? each : { ...each, placement })),
         unreachable,
@@ -58,8 +65,10 @@ export function functionRoutes(app: App, context: RouteContext): void {
     config: { scope: 'read' },
     params: FunctionParams,
     response: { 200: TaskDetail, ...masterErrors(404) },
-    handler: async (request) =>
-      presentTaskDetail(unwrap(backend.functionNamed(qualify(request, request.params.name))), functionUrlOf),
+    handler: async (request) => {
+      const task = unwrap(findFunction(stateStore, qualify(request, request.params.name)));
+      return presentTaskDetail(viewTask(stateStore, task, clock.nowMs()), functionUrlOf);
+    },
   });
 
   route('GET', '/functions/:name/resources', {
@@ -68,8 +77,12 @@ export function functionRoutes(app: App, context: RouteContext): void {
     config: { scope: 'read' },
     params: WholeFunctionParams,
     response: { 200: FunctionResources, ...masterErrors(404, 409) },
-    handler: async (request) =>
-      toJson(unwrap(backend.functionResources(qualify(request, request.params.name)))),
+    handler: async (request) => {
+      const name = qualify(request, request.params.name);
+      const found = resourcesOf(stateStore, name);
+      if (!found.ok && master.current?.functions.service.isDeploying(name)) unwrap(beingDeployed(name));
+      return toJson(unwrap(found));
+    },
   });
 
   route('GET', '/process-types', {
@@ -81,7 +94,8 @@ export function functionRoutes(app: App, context: RouteContext): void {
     handler: async (request) => {
       const { function_name: name } = request.query;
       const wanted = name === undefined ? null : functionKey(qualify(request, name));
-      const all = visibleTo(request, unwrap(backend.processTypes()), ({ task }) => task);
+      const statuses = await master.run(async ({ budgets }) => succeed(budgets.workers.statuses()));
+      const all = visibleTo(request, unwrap(statuses), ({ task }) => task);
       return {
         process_types: all
           .filter(({ task }) => wanted === null || functionKey(task) === wanted)
@@ -100,15 +114,20 @@ export function functionRoutes(app: App, context: RouteContext): void {
     response: { 200: FunctionResources, ...masterErrors(404, 409) },
     handler: async (request) => {
       const name = qualify(request, request.params.name);
-      if (request.principal?.tenant) refuseQueueTriggers(name, backend);
-      unwrap(await authorizerOf(request, name.name, context)(deletedWith(name, backend)));
-      return toJson(unwrap(await backend.deleteFunction(name)));
+      if (request.principal?.tenant) refuseQueueTriggers(name, stateStore);
+      unwrap(await authorizerOf(request, name.name, context)(deletedWith(name, stateStore)));
+      const answer = await master.runAndPropagate(async (role) => {
+        const deleted = await deleteFunction(name, stateStore, role);
+        if (deleted.ok) role.functions.service.failures.supersede(name.tenant, name.name);
+        return deleted;
+      });
+      return toJson(unwrap(answer));
     },
   });
 }
 
-function deletedWith(name: QualifiedName, backend: RouteContext['backend']): string[] {
-  const resources = backend.functionResources(name);
+function deletedWith(name: QualifiedName, stateStore: StateStore): string[] {
+  const resources = resourcesOf(stateStore, name);
   if (!resources.ok) return [];
   const { triggers, domains, schedules } = resources.value;
   return [
@@ -119,11 +138,11 @@ function deletedWith(name: QualifiedName, backend: RouteContext['backend']): str
 }
 
 /** A token that is restricted to a tenant may not remove a RabbitMQ trigger, not even together with its function. */
-function refuseQueueTriggers(name: QualifiedName, backend: RouteContext['backend']): void {
-  const resources = backend.functionResources(name);
-  const found = backend
-    .triggers()
-    .map(({ trigger }) => trigger.settings)
+function refuseQueueTriggers(name: QualifiedName, stateStore: StateStore): void {
+  const resources = resourcesOf(stateStore, name);
+  const found = stateStore.triggers
+    .all()
+    .map(({ settings }) => settings)
     .find(
       (each) => each.tenant === name.tenant && resources.ok && resources.value.triggers.includes(each.name),
     );

@@ -12,6 +12,7 @@ import { functionSubject } from '../../../calls/http/connection-shares.ts';
 import { ApiError, eventTooLarge, unwrap } from '../../../calls/http/errors.ts';
 import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
 import { traceOf } from '../../../calls/http/request-trace.ts';
+import type { SubmitRequest } from '../../../master/requests.ts';
 import { clientSignal, idempotencyKey } from '../request-state.ts';
 import { Event, InvokeAnswer, InvokeFailure } from '../schemas/deployments.ts';
 import { Accepted } from '../schemas/execution.ts';
@@ -62,17 +63,17 @@ export function invokeRoutes(app: App, context: RouteContext): void {
 async function invokeDurably(
   request: InvokeRequest,
   reply: FastifyReply,
-  { backend, clock }: RouteContext,
+  { master, stateStore, runReader, clock }: RouteContext,
 ): Promise<unknown> {
   const preferredMs = preferredWaitMs(request);
   const { principal, query } = request;
-  const callee = await admittedCallee(request, request.params.name, backend);
+  const callee = await admittedCallee(request, request.params.name, stateStore);
   if (principal?.scope === 'invoke' && (query.max_slowdown ?? query.time_limit_seconds) !== undefined)
     throw new ApiError(
       'FORBIDDEN',
       'this caller may only invoke the function, and not change its time limit or slowdown',
     );
-  const submitted = await backend.submit({
+  const asked: SubmitRequest = {
     ...callee,
     requiresHandler: true,
     parameters: request.bodyText?.trim() ?? null,
@@ -82,11 +83,11 @@ async function invokeDurably(
     idempotencyKey: ownKeyOf(principal, idempotencyKey(request)),
     ...(preferredMs !== null && { asyncEvent: {} }),
     ...traceOf(request),
-  });
-  const { id } = unwrap(submitted).spec;
+  };
+  const { id } = unwrap(await master.run(({ runs }) => runs.submit(asked))).spec;
   reply.header('fsched-run-id', id);
   const { run, value } = unwrap(
-    await backend.awaitRun(id, limitWait(request, preferredMs, clock), clientSignal(reply)),
+    await runReader.awaitEnd(id, limitWait(request, preferredMs, clock), clientSignal(reply)),
   );
   if (!isTerminal(run)) return preferredMs === null ? redirectToWait(reply, id) : accept(run, reply);
   if (run.state !== 'succeeded') {

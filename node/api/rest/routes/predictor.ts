@@ -2,6 +2,7 @@
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import type { ExplainRequest } from '../../../master/requests.ts';
+import { explainWays } from '../../service/explain.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
   drawExplanation,
@@ -18,15 +19,17 @@ import {
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
-export function predictorRoutes(app: App, { backend }: RouteContext): void {
+export function predictorRoutes(app: App, context: RouteContext): void {
+  const { master, stateStore, cluster, modelHost, statusCache } = context;
   const route = routeGroup(app, 'predictor');
+  const generosity = (): number => master.current?.generosity() ?? 0;
 
   route('GET', '/scheduler/generosity', {
     operationId: 'getGenerosity',
     summary: 'Show the generosity',
     config: { scope: 'read' },
     response: { 200: Generosity, ...masterErrors() },
-    handler: async () => ({ generosity: backend.generosity() }),
+    handler: async () => ({ generosity: generosity() }),
   });
 
   route('GET', '/predictor/model', {
@@ -36,7 +39,14 @@ export function predictorRoutes(app: App, { backend }: RouteContext): void {
       "Returns the model's version and scores, the selectable versions, and the version loaded on each node.",
     config: { scope: 'read' },
     response: { 200: Model, ...masterErrors() },
-    handler: async () => presentModel(backend.predictor()),
+    handler: async () =>
+      presentModel({
+        info: modelHost.info(),
+        generosity: generosity(),
+        models: stateStore.models,
+        members: cluster.view().members,
+        training: master.current?.trainer.view() ?? { running: null, last: null },
+      }),
   });
 
   route('POST', '/predictor/model/select', {
@@ -46,7 +56,7 @@ export function predictorRoutes(app: App, { backend }: RouteContext): void {
     body: SelectBody,
     response: { 200: Selected, ...masterErrors(404) },
     handler: async ({ body: { version } }) => {
-      unwrap(await backend.selectModel(version));
+      unwrap(await master.run((role) => role.selectModel(version)));
       return { message: `version ${version} is now current; the nodes are loading it`, current: version };
     },
   });
@@ -59,7 +69,7 @@ export function predictorRoutes(app: App, { backend }: RouteContext): void {
     config: { scope: 'operate', subject: () => 'the model' },
     response: { 202: TrainingBegun, ...masterErrors(409) },
     handler: async (_request, reply) => {
-      const { tasks, points } = unwrap(await backend.trainModel());
+      const { tasks, points } = unwrap(await master.run(async ({ trainer }) => trainer.train()));
       const message = `training started on ${points} points of ${tasks} tasks; see GET /predictor/model for the result`;
       return reply.code(202).send({ message, tasks, points });
     },
@@ -76,13 +86,14 @@ export function predictorRoutes(app: App, { backend }: RouteContext): void {
     handler: async (request, reply) => {
       const { query } = request;
       const { own, within } = tenantAccessOf(request);
+      const asked = {
+        task: whichTask(query, own),
+        within,
+        inputSize: query.input_size ?? null,
+        maxSlowdown: query.max_slowdown ?? null,
+      };
       const explained = unwrap(
-        await backend.explain({
-          task: whichTask(query, own),
-          within,
-          inputSize: query.input_size ?? null,
-          maxSlowdown: query.max_slowdown ?? null,
-        }),
+        await master.run(async (role) => explainWays(asked, { master: role, stateStore, statusCache })),
       );
       if (query.format !== 'svg') return presentExplanation(explained);
       // An SVG that is opened directly is an active document, so forbid scripts and external resources.

@@ -6,6 +6,7 @@ import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
 import { qualify } from '../../../calls/http/tenancy.ts';
 import { unknownName } from '../../../master/names.ts';
+import { viewProject } from '../../../master/projects/project-service.ts';
 import type { ProjectView } from '../../../master/projects/types.ts';
 import { authorizerOf } from '../audit.ts';
 import { idempotencyKey } from '../request-state.ts';
@@ -28,7 +29,7 @@ import { mayReadSecrets, stillDeploying, UNFINISHED } from './deployments.ts';
 
 export function projectRoutes(app: App, context: RouteContext): void {
   const route = routeGroup(app, 'projects');
-  const { backend, functionUrlOf, clock } = context;
+  const { master, stateStore, functionUrlOf, clock } = context;
   const urlOf = (project: Project): string | null => (project.hasRoutes ? functionUrlOf(project) : null);
   const present = (view: ProjectView) => presentProject(view, urlOf(view.project));
 
@@ -38,7 +39,9 @@ export function projectRoutes(app: App, context: RouteContext): void {
     config: { scope: 'read' },
     response: { 200: ProjectList, ...masterErrors() },
     handler: async (request) => ({
-      projects: visibleTo(request, backend.projects(), ({ project }) => project).map(present),
+      projects: visibleTo(request, stateStore.projects.all(), (project) => project).map((project) =>
+        present(viewProject(project, stateStore)),
+      ),
     }),
   });
 
@@ -49,11 +52,9 @@ export function projectRoutes(app: App, context: RouteContext): void {
     params: ProjectParams,
     response: { 200: ProjectAnswer, ...masterErrors(404) },
     handler: async (request) => {
-      const { tenant, name } = qualify(request, request.params.name);
-      const view = backend
-        .projects()
-        .find(({ project }) => project.tenant === tenant && project.name === name);
-      return present(view ?? unwrap(unknownName('project', { tenant, name })));
+      const name = qualify(request, request.params.name);
+      const project = stateStore.projects.named(name) ?? unwrap(unknownName('project', name));
+      return present(viewProject(project, stateStore));
     },
   });
 
@@ -81,11 +82,11 @@ export function projectRoutes(app: App, context: RouteContext): void {
       const authorize = authorizerOf(request, owner.name, context);
       const key = idempotencyKey(request) ?? request.id;
       const waitMs = limitWait(request, preferredWaitMs(request), clock);
+      const asked = { ...wanted, ...trustOf(request), authorize, mayKeepSecrets: mayReadSecrets(request) };
       const outcome = unwrap(
-        await backend.deployProject(
-          { ...wanted, ...trustOf(request), authorize, mayKeepSecrets: mayReadSecrets(request) },
-          key,
-          waitMs,
+        await master.runAndPropagate(
+          ({ functions }) => functions.deployProject(asked, key, waitMs),
+          (value) => 'project' in value,
         ),
       );
       if ('stage' in outcome) return stillDeploying(outcome, reply);
@@ -110,9 +111,11 @@ export function projectRoutes(app: App, context: RouteContext): void {
     params: ProjectParams,
     response: { 200: ProjectAnswer, ...masterErrors(404) },
     handler: async (request) => {
-      const { name } = request.params;
-      const authorize = authorizerOf(request, name, context);
-      return present(unwrap(await backend.deleteProject(qualify(request, name), authorize)));
+      const name = qualify(request, request.params.name);
+      const authorize = authorizerOf(request, name.name, context);
+      return present(
+        unwrap(await master.runAndPropagate(({ functions }) => functions.deleteProject(name, authorize))),
+      );
     },
   });
 }

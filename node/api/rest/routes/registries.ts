@@ -20,7 +20,7 @@ const keyOf = (request: FastifyRequest): LoginKey => ({
   registry: canonicalRegistry((request.params as Static<typeof RegistryParams>).registry),
 });
 
-export function registryRoutes(app: App, { backend }: RouteContext): void {
+export function registryRoutes(app: App, { master, stateStore }: RouteContext): void {
   const route = routeGroup(app, 'registries');
   const config = {
     ...OPERATES_TENANT,
@@ -33,7 +33,7 @@ export function registryRoutes(app: App, { backend }: RouteContext): void {
     config: { scope: 'read' },
     response: { 200: LoginList, ...masterErrors() },
     handler: async (request) => ({
-      registries: visibleTo(request, backend.registryLogins(), (login) => login).map(presentLogin),
+      registries: visibleTo(request, stateStore.registryLogins.all(), (login) => login).map(presentLogin),
     }),
   });
 
@@ -47,9 +47,7 @@ export function registryRoutes(app: App, { backend }: RouteContext): void {
     body: LoginBody,
     response: { 200: LoginAnswer, ...masterErrors(404, 409) },
     handler: async (request) =>
-      presentLogin(
-        unwrap(await backend.changeLogins((service) => service.put(keyOf(request), request.body))),
-      ),
+      presentLogin(unwrap(await master.run(({ logins }) => logins.put(keyOf(request), request.body)))),
   });
 
   route('DELETE', '/registries/:registry', {
@@ -60,6 +58,6 @@ export function registryRoutes(app: App, { backend }: RouteContext): void {
     params: RegistryParams,
     response: { 200: LoginAnswer, ...masterErrors(404) },
     handler: async (request) =>
-      presentLogin(unwrap(await backend.changeLogins((service) => service.delete(keyOf(request))))),
+      presentLogin(unwrap(await master.run(({ logins }) => logins.delete(keyOf(request))))),
   });
 }

@@ -23,7 +23,7 @@ import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
 export function routeSetRoutes(app: App, context: RouteContext): void {
-  const { backend, functionUrlOf, signingKeys } = context;
+  const { master, stateStore, functionUrlOf, signingKeys } = context;
   const route = routeGroup(app, 'routes');
   const present = (set: RouteSet) => presentRouteSet(set, functionUrlOf(set));
 
@@ -33,7 +33,7 @@ export function routeSetRoutes(app: App, context: RouteContext): void {
     config: { scope: 'read' },
     response: { 200: RouteSetList, ...masterErrors() },
     handler: async (request) => ({
-      route_sets: visibleTo(request, backend.routeSets(), (set) => set).map(present),
+      route_sets: visibleTo(request, stateStore.routeSets.all(), (set) => set).map(present),
     }),
   });
 
@@ -45,7 +45,7 @@ export function routeSetRoutes(app: App, context: RouteContext): void {
     response: { 200: RouteSetAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const name = qualify(request, request.params.name);
-      return present(backend.routeSet(name) ?? unwrap(unknownName('route set', name)));
+      return present(stateStore.routeSets.named(name) ?? unwrap(unknownName('route set', name)));
     },
   });
 
@@ -59,7 +59,7 @@ export function routeSetRoutes(app: App, context: RouteContext): void {
     response: { 200: RouteSetAnswer, ...masterErrors(404, 409) },
     handler: async (request) => {
       const wanted = toRouteSet(qualify(request, request.params.name), request.body);
-      const set = unwrap(await backend.changeRoutes((service) => service.put(wanted)));
+      const set = unwrap(await master.runAndPropagate(({ routes }) => routes.put(wanted)));
       const warnings = await providerWarnings(set.authorizers, signingKeys, set.tenant);
       return { ...present(set), ...(warnings.length > 0 && { warnings }) };
     },
@@ -74,9 +74,9 @@ export function routeSetRoutes(app: App, context: RouteContext): void {
     response: { 200: RouteSetAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const name = qualify(request, request.params.name);
-      const domains = backend.domains().domains.map(({ domain }) => domain);
+      const domains = stateStore.domains.all();
       unwrap(await authorizerOf(request, name.name, context)(detachedDomains(domains, name)));
-      return present(unwrap(await backend.changeRoutes((service) => service.delete(name))));
+      return present(unwrap(await master.runAndPropagate(({ routes }) => routes.delete(name))));
     },
   });
 }

@@ -7,7 +7,6 @@ import type { Run } from '../../../../protocols/schema/run.ts';
 import { ApiError, failureToError, unwrap } from '../../../calls/http/errors.ts';
 import { qualify, sees, type TenantAccess, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { expiredRun } from '../../../cluster/store/history/lookup.ts';
-import type { RestBackend } from '../backend.ts';
 import { HEARTBEAT_MS } from '../event-streams.ts';
 import { frameOutput } from '../output-framer.ts';
 import { FRAMES_TYPE } from '../output-frames.ts';
@@ -28,23 +27,28 @@ const unknownRun = (id: string) => new ApiError('NOT_FOUND', `there is no run "$
  * Returns the error for a run that was not found. Only a caller who could have seen the run is told that it has
  * expired.
  */
-export function missingRun(backend: RestBackend, reach: TenantAccess, id: string): ApiError {
-  const tenant = backend.expiredIn(id);
+export function missingRun(
+  stateStore: RouteContext['stateStore'],
+  reach: TenantAccess,
+  id: string,
+): ApiError {
+  const tenant = stateStore.archive.expiredIn(id);
   return tenant !== null && sees(reach, { tenant }) ? failureToError(expiredRun(id)) : unknownRun(id);
 }
 
 export type RunRequest = FastifyRequest<{ Params: Static<typeof RunParams> }>;
 
 /** Returns the run that the path names. Another tenant's run gives the same error as an unknown run. */
-export async function visibleRun(backend: RestBackend, request: RunRequest): Promise<Run> {
+export async function visibleRun({ history, stateStore }: RouteContext, request: RunRequest): Promise<Run> {
   const id = request.params.run_id;
-  const run = await backend.knownRun(id);
-  if (run === null || !sees(tenantAccessOf(request), run.spec))
-    throw missingRun(backend, tenantAccessOf(request), id);
+  const run = await history.run(id);
+  if (run === undefined || !sees(tenantAccessOf(request), run.spec))
+    throw missingRun(stateStore, tenantAccessOf(request), id);
   return run;
 }
 
-export function runRoutes(app: App, { backend, clock }: RouteContext): void {
+export function runRoutes(app: App, context: RouteContext): void {
+  const { master, stateStore, history, runReader, clock } = context;
   const route = routeGroup(app, 'runs');
 
   route('GET', '/runs', {
@@ -57,7 +61,7 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
       const { state = null, task_id: taskId = null, function_name: name, search, ...page } = request.query;
       const { within } = tenantAccessOf(request);
       return presentRuns(
-        await backend.runs({
+        await runReader.list({
           state,
           taskId,
           within,
@@ -77,9 +81,9 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
     response: { 200: RunDetail, ...masterErrors(404) },
     handler: async (request) => {
       const { params } = request;
-      const view = await backend.runView(params.run_id);
+      const view = await runReader.view(params.run_id);
       if (view === null || !sees(tenantAccessOf(request), view.run.spec))
-        throw missingRun(backend, tenantAccessOf(request), params.run_id);
+        throw missingRun(stateStore, tenantAccessOf(request), params.run_id);
       return presentRunDetail(view);
     },
   });
@@ -93,9 +97,9 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
     response: { 200: RunDetail, ...masterErrors(404, 409) },
     handler: async (request) => {
       const { params } = request;
-      await visibleRun(backend, request);
-      const run = unwrap(await backend.cancelRun(params.run_id));
-      return presentRunDetail((await backend.runView(params.run_id)) ?? { run, stdout: null, stderr: null });
+      await visibleRun(context, request);
+      const run = unwrap(await master.run((role) => role.cancel(params.run_id)));
+      return presentRunDetail((await runReader.view(params.run_id)) ?? { run, stdout: null, stderr: null });
     },
   });
 
@@ -110,16 +114,16 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
     response: { 200: OutputAnswer, ...masterErrors(404) },
     handler: async (request, reply) => {
       const { params, query } = request;
-      await visibleRun(backend, request);
+      await visibleRun(context, request);
       const { stream = 'stdout' } = query;
       // A HEAD request has no body, so it must not wait for the run to finish.
       const follow = query.follow === true && request.method !== 'HEAD';
       const isFramed = request.headers.accept?.includes(FRAMES_TYPE) === true;
       const isTruncated = async (): Promise<boolean> =>
-        (await backend.knownRun(params.run_id))?.result?.[stream].truncated === true;
+        (await history.run(params.run_id))?.result?.[stream].truncated === true;
       const flag = (await isTruncated()) && { 'fsched-truncated': 'true' };
       const content = unwrap(
-        await backend.output(params.run_id, stream, { follow, signal: clientSignal(reply) }),
+        await runReader.output.open(params.run_id, stream, { follow, signal: clientSignal(reply) }),
       );
       // Bypass Fastify, because the headers must be sent even if the program has written nothing yet.
       reply.hijack();

@@ -1,9 +1,12 @@
 /** Routes for cron schedules. */
 import type { FastifyRequest } from 'fastify';
+import type { ScheduleState } from '../../../../protocols/schema/schedule.ts';
 import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import { unwrap } from '../../../calls/http/errors.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { describeCommand } from '../../../master/functions/command-service.ts';
+import { resolveSchedule } from '../../../master/names.ts';
+import { viewSchedule } from '../../../master/triggers/schedule-service.ts';
 import { authorizerOf } from '../audit.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
@@ -11,6 +14,7 @@ import {
   presentSchedule,
   ScheduleAnswer,
   ScheduleBody,
+  type ScheduleJson,
   ScheduleList,
   ScheduleParams,
   toScheduleRequest,
@@ -20,8 +24,10 @@ import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
 export function scheduleRoutes(app: App, context: RouteContext): void {
-  const { backend } = context;
+  const { master, stateStore } = context;
   const route = routeGroup(app, 'schedules');
+  const present = (state: ScheduleState): ScheduleJson =>
+    presentSchedule(viewSchedule(state, stateStore, master.current?.cronRunner ?? null));
 
   /** A scheduled command needs the scope and the audit entry of a one-off command, also to resume or stop it. */
   async function authorize(request: FastifyRequest, verb: string, name: string, argv?: readonly string[]) {
@@ -29,10 +35,8 @@ export function scheduleRoutes(app: App, context: RouteContext): void {
     unwrap(await authorizerOf(request, name, context)(effects));
   }
 
-  function commandOf(name: QualifiedName): readonly string[] | undefined {
-    const found = backend.scheduleNamed(name);
-    return found.ok ? found.value.schedule.argv : undefined;
-  }
+  const commandOf = ({ name, tenant }: QualifiedName): readonly string[] | undefined =>
+    stateStore.schedules.named(name, tenant)?.schedule.argv;
 
   route('GET', '/schedules', {
     operationId: 'listSchedules',
@@ -40,7 +44,7 @@ export function scheduleRoutes(app: App, context: RouteContext): void {
     config: { scope: 'read' },
     response: { 200: ScheduleList, ...masterErrors() },
     handler: async (request) => ({
-      schedules: visibleTo(request, backend.schedules(), ({ schedule }) => schedule).map(presentSchedule),
+      schedules: visibleTo(request, stateStore.schedules.all(), ({ schedule }) => schedule).map(present),
     }),
   });
 
@@ -51,7 +55,7 @@ export function scheduleRoutes(app: App, context: RouteContext): void {
     params: ScheduleParams,
     response: { 200: ScheduleAnswer, ...masterErrors(404) },
     handler: async (request) =>
-      presentSchedule(unwrap(backend.scheduleNamed(qualify(request, request.params.name)))),
+      present(unwrap(resolveSchedule(stateStore, qualify(request, request.params.name)))),
   });
 
   route('POST', '/schedules', {
@@ -66,7 +70,9 @@ export function scheduleRoutes(app: App, context: RouteContext): void {
       const { body } = request;
       await authorize(request, 'add', body.name, body.command);
       const wanted = toScheduleRequest(body, tenantAccessOf(request).own);
-      const made = await backend.createSchedule({ ...wanted, ...trustOf(request) }, callerName(request));
+      const made = await master.run(({ schedules }) =>
+        schedules.create({ ...wanted, ...trustOf(request) }, callerName(request)),
+      );
       return reply.code(201).send(presentSchedule(unwrap(made)));
     },
   });
@@ -81,7 +87,9 @@ export function scheduleRoutes(app: App, context: RouteContext): void {
     handler: async (request) => {
       const name = qualify(request, request.params.name);
       await authorize(request, request.body.paused ? 'pause' : 'resume', name.name, commandOf(name));
-      return presentSchedule(unwrap(await backend.pauseSchedule(name, request.body.paused)));
+      return presentSchedule(
+        unwrap(await master.run(({ schedules }) => schedules.pause(name, request.body.paused))),
+      );
     },
   });
 
@@ -95,7 +103,7 @@ export function scheduleRoutes(app: App, context: RouteContext): void {
     handler: async (request) => {
       const name = qualify(request, request.params.name);
       await authorize(request, 'delete', name.name, commandOf(name));
-      return presentSchedule(unwrap(await backend.deleteSchedule(name)));
+      return presentSchedule(unwrap(await master.run(({ schedules }) => schedules.delete(name))));
     },
   });
 }

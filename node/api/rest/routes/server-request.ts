@@ -53,9 +53,9 @@ const ServerResponse = documented('ServerResponse', {
   ],
 });
 
-export function serverRequestRoutes(app: App, { backend, clock, newKey, functionUrlOf }: RouteContext): void {
+export function serverRequestRoutes(app: App, { invoker, clock, newKey, functionUrlOf }: RouteContext): void {
   const route = routeGroup(app, 'execution');
-  const dependencies = { invocations: backend.invoker, clock, random: { id: newKey } };
+  const dependencies = { invocations: invoker, clock, random: { id: newKey } };
 
   route('POST', '/functions/:name/request', {
     operationId: 'requestServer',
@@ -68,7 +68,7 @@ export function serverRequestRoutes(app: App, { backend, clock, newKey, function
     response: { 200: ServerResponse, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
       const { name } = request.params;
-      const task = unwrap(await backend.invoker.resolve(name, tenantAccessOf(request).own));
+      const task = unwrap(await invoker.resolve(name, tenantAccessOf(request).own));
       if (!isServer(task) || lacksWebProcess(task))
         throw new ApiError('CONFLICT', `${name} has no web server, so it takes no HTTP requests`);
       const { method, path, body, content_type: type } = { ...DEFAULTS, ...request.body };

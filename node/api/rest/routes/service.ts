@@ -36,7 +36,8 @@ const links = {
 /** The lines that a token still gets after `--trust-tokens-for`. The alerts for a missing master need them. */
 const MASTER_METRICS = /^(?:# \w+ )?fsched_(?:is_master|master_known) .*\n/gm;
 
-export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteContext): void {
+export function serviceRoutes(app: App, context: RouteContext): void {
+  const { localNode, metrics, nextMaster } = context;
   const route = routeGroup(app, 'node');
   const config = { local: true, scope: 'read' } as const;
   const forProbes = { local: true, scope: 'probe' } as const;
@@ -58,7 +59,7 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     config: forAnyone,
     response: { 200: HealthAnswer, ...localErrors() },
     handler: async ({ principal }) => {
-      const health = backend.localHealth();
+      const health = localNode.health();
       if (principal === null) return presentBriefly(health);
       const { tenant } = principal;
       if (tenant === null) return presentHealth(health);
@@ -90,7 +91,7 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     config: forProbes,
     response: { 200: ProbeAnswer, ...localErrors(503) },
     handler: async (_request, reply) => {
-      const { leaving } = backend.localHealth();
+      const { leaving } = localNode.health();
       if (leaving !== null) throw new ApiError('UNAVAILABLE', leaving);
       const authority = await nextMaster.known(reply);
       if (authority.kind === 'none') throw noMaster(authority.reason, authority.retryAfterSeconds);
@@ -106,7 +107,7 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     config: forProbes,
     response: { 200: ProbeAnswer, ...localErrors(503) },
     handler: async () => {
-      const error = whyNotServing(backend);
+      const error = whyNotServing(context);
       if (error !== null) throw error;
       return { status: 'ok' } as const;
     },

@@ -5,6 +5,7 @@ import { functionKey } from '../../../base/lib/function-reference.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { lostByDeletion } from '../../../master/functions/lost-volumes.ts';
+import { listTasks, viewTask } from '../../service/task-views.ts';
 import { authorizerOf } from '../audit.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { pageOf } from '../schemas/pages.ts';
@@ -31,7 +32,7 @@ const unknownTask = (id: string) =>
   new ApiError('NOT_FOUND', `there is no task "${id}"; GET /tasks lists them`);
 
 export function taskRoutes(app: App, context: RouteContext): void {
-  const { backend, options, functionUrlOf } = context;
+  const { master, stateStore, clock, options, functionUrlOf } = context;
   const route = routeGroup(app, 'tasks');
 
   // A separate Fastify scope, because this route takes a multipart form instead of JSON.
@@ -53,7 +54,7 @@ export function taskRoutes(app: App, context: RouteContext): void {
       response: { 200: TaskIdBody, ...masterErrors(404, 409, 507) },
       handler: async (request) => {
         const warnings: string[] = [];
-        const task = await receiveUpload(request, backend, options.maxUploadBytes, {
+        const task = await receiveUpload(request, master, options.maxUploadBytes, {
           onWarning: (each) => void warnings.push(each),
           authorize: authorizerOf(request, 'upload', context),
         });
@@ -69,7 +70,7 @@ export function taskRoutes(app: App, context: RouteContext): void {
     querystring: TaskQuery,
     response: { 200: TaskList, ...masterErrors() },
     handler: async (request) => {
-      const seen = visibleTo(request, backend.tasks(), (task) => task);
+      const seen = visibleTo(request, listTasks(stateStore), (task) => task);
       const newestFirst = seen.sort((a, b) => b.createdAtMs - a.createdAtMs);
       const query = { limit: Number.POSITIVE_INFINITY, ...request.query };
       const { items, ...page } = pageOf(newestFirst, query, (task) => task);
@@ -85,9 +86,9 @@ export function taskRoutes(app: App, context: RouteContext): void {
     response: { 200: TaskDetail, ...masterErrors(404) },
     handler: async (request) => {
       const id = request.params.task_id;
-      const found = backend.task(id);
-      if (found === null || !sees(tenantAccessOf(request), found.task)) throw unknownTask(id);
-      return presentTaskDetail(found, functionUrlOf);
+      const task = stateStore.task(id);
+      if (task === undefined || task.staged || !sees(tenantAccessOf(request), task)) throw unknownTask(id);
+      return presentTaskDetail(viewTask(stateStore, task, clock.nowMs()), functionUrlOf);
     },
   });
 
@@ -103,9 +104,9 @@ export function taskRoutes(app: App, context: RouteContext): void {
     handler: async (request) => {
       const id = request.params.task_id;
       const find = () =>
-        backend.tasks().find((task) => task.id === id && sees(tenantAccessOf(request), task));
+        listTasks(stateStore).find((task) => task.id === id && sees(tenantAccessOf(request), task));
       if (find() === undefined) throw unknownTask(id);
-      unwrap(await backend.limitTask(id, request.body.max_running));
+      unwrap(await master.run(({ tasks }) => tasks.limit(id, request.body.max_running)));
       const task = find();
       if (task === undefined) throw unknownTask(id);
       return presentTask(task);
@@ -123,12 +124,19 @@ export function taskRoutes(app: App, context: RouteContext): void {
     response: { 200: DeletedTask, ...masterErrors(404, 409) },
     handler: async (request) => {
       const { params, query } = request;
-      const known = backend.tasks().find(({ id }) => id === params.task_id);
+      const known = listTasks(stateStore).find(({ id }) => id === params.task_id);
       if (known && !sees(tenantAccessOf(request), known)) throw unknownTask(params.task_id);
-      const versions = backend.tasks().filter((each) => known && functionKey(each) === functionKey(known));
+      const versions = listTasks(stateStore).filter(
+        (each) => known && functionKey(each) === functionKey(known),
+      );
       const warnings = lostByDeletion(params.task_id, versions);
-      const { task, cancelledRuns } = unwrap(await backend.deleteTask(params.task_id, query.force ?? false));
-      const newest = backend.tasks().findLast((each) => functionKey(each) === functionKey(task));
+      const { task, cancelledRuns } = unwrap(
+        await master.runAndPropagate(
+          (role) => role.deleteTask(params.task_id, query.force ?? false),
+          (deleted) => deleted.task.deployment !== undefined,
+        ),
+      );
+      const newest = listTasks(stateStore).findLast((each) => functionKey(each) === functionKey(task));
       return {
         task_id: task.id,
         name: task.name,

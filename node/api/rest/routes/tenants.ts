@@ -2,6 +2,7 @@
 import type { Static } from 'typebox';
 import type { TenantLimits } from '../../../../protocols/schema/tenant.ts';
 import { unwrap } from '../../../calls/http/errors.ts';
+import { exceptionWarnings } from '../../service/rule-warnings.ts';
 import { MessageBody, masterErrors } from '../schemas/fields.ts';
 import { presentTenant, TenantAnswer, TenantBody, TenantList, TenantParams } from '../schemas/tenants.ts';
 import { visibleTo } from './caller.ts';
@@ -19,7 +20,7 @@ const toLimits = (limits: Static<typeof TenantBody>['limits']): TenantLimits => 
   storedBytes: limits?.stored_bytes ?? null,
 });
 
-export function tenantRoutes(app: App, { backend }: RouteContext): void {
+export function tenantRoutes(app: App, { master, stateStore, invoker, ruleWarnings }: RouteContext): void {
   const route = routeGroup(app, 'tenants');
 
   route('GET', '/tenants', {
@@ -28,8 +29,9 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
     config: { scope: 'read' },
     response: { 200: TenantList, ...masterErrors() },
     handler: async (request) => {
-      const seen = visibleTo(request, backend.tenants(), ({ tenant }) => ({ tenant: tenant.name }));
-      const memory = await backend.invoker.activity.memory();
+      const all = master.current?.tenants.list() ?? [];
+      const seen = visibleTo(request, all, ({ tenant }) => ({ tenant: tenant.name }));
+      const memory = await invoker.activity.memory();
       return {
         tenants: seen.map((view) => ({
           ...presentTenant(view),
@@ -48,17 +50,18 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: TenantAnswer, ...masterErrors(404, 409) },
     handler: async ({ params, body }) => {
       const { weight = 1, limits, retention, network } = body;
+      const wanted = {
+        weight,
+        limits: toLimits(limits),
+        ...(retention && { retention }),
+        ...(network !== undefined && { network }),
+      };
       const tenant = presentTenant(
-        unwrap(
-          await backend.putTenant(params.name, {
-            weight,
-            limits: toLimits(limits),
-            ...(retention && { retention }),
-            ...(network !== undefined && { network }),
-          }),
-        ),
+        unwrap(await master.run(({ tenants }) => tenants.put(params.name, wanted))),
       );
-      const warnings = network ? await backend.ruleWarnings(tenant.name, network) : [];
+      const warnings = network
+        ? [...(await ruleWarnings(network)), ...exceptionWarnings(tenant.name, network, stateStore)]
+        : [];
       return { ...tenant, ...(warnings.length > 0 && { warnings }) };
     },
   });
@@ -73,7 +76,7 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
       ...masterErrors(404, 409),
     },
     handler: async ({ params }) => {
-      unwrap(await backend.deleteTenant(params.name));
+      unwrap(await master.runAndPropagate(({ tenants }) => tenants.delete(params.name)));
       return { message: `tenant ${params.name} deleted` };
     },
   });

@@ -9,7 +9,7 @@ import { ProbeAnswer } from '../schemas/service.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
-export function tlsCheckRoutes(app: App, { backend, options }: RouteContext): void {
+export function tlsCheckRoutes(app: App, context: RouteContext): void {
   const route = routeGroup(app, 'domains');
 
   route('GET', '/tls-check', {
@@ -22,7 +22,7 @@ export function tlsCheckRoutes(app: App, { backend, options }: RouteContext): vo
     querystring: Type.Object({ domain: { ...HostName, description: 'Host name, in ASCII.' } }),
     response: { 200: ProbeAnswer, ...localErrors(404, 503) },
     handler: async ({ query }) => {
-      const host = unwrap(await describeHost(backend, options, hostNameOf(query.domain)));
+      const host = unwrap(await describeHost(context, context.options, hostNameOf(query.domain)));
       if (host.type === 'refused' && host.failure.code === 'NOT_FOUND')
         throw new ApiError('NOT_FOUND', 'nothing is served at this host name');
       return { status: 'ok' } as const;

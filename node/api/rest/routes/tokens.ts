@@ -28,7 +28,7 @@ const scope = 'admin';
 /** Responses that contain a secret must not be cached. */
 const NO_STORE = { 'cache-control': 'no-store' };
 
-export function tokenRoutes(app: App, { backend }: RouteContext): void {
+export function tokenRoutes(app: App, { master, stateStore }: RouteContext): void {
   const route = routeGroup(app, 'access');
 
   route('GET', '/tokens', {
@@ -38,7 +38,7 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: TokenList, ...masterErrors() },
     handler: async (request) => {
       const { within } = tenantAccessOf(request);
-      const tokens = backend.tokens().map(presentToken);
+      const tokens = master.current?.tokens.list().map(presentToken) ?? [];
       return {
         tokens: tokens.filter(
           ({ tenant }) => within === null || (tenant !== null && isWithin(tenant, within)),
@@ -63,8 +63,9 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     body: TokenBody,
     response: { 201: MadeAnswer, ...masterErrors(404, 409) },
     handler: async (request, reply) => {
+      const wanted = toRequest(withSelectedTenant(request));
       const made = unwrap(
-        await backend.createToken(toRequest(withSelectedTenant(request)), callerName(request)),
+        await master.runAndPropagate(({ tokens }) => tokens.create(wanted, callerName(request))),
       );
       return reply.code(201).headers(NO_STORE).send(presentMade(made));
     },
@@ -79,7 +80,9 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     params: TokenParams,
     response: { 201: MadeAnswer, ...masterErrors(404, 409) },
     handler: async (request, reply) => {
-      const made = unwrap(await backend.rotateToken(request.params.id, callerName(request)));
+      const made = unwrap(
+        await master.runAndPropagate(({ tokens }) => tokens.rotate(request.params.id, callerName(request))),
+      );
       return reply.code(201).headers(NO_STORE).send(presentMade(made));
     },
   });
@@ -92,7 +95,8 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     config: { scope, subject: ({ params }) => params.id },
     params: TokenParams,
     response: { 200: TokenAnswer, ...masterErrors(404, 409) },
-    handler: async ({ params }) => presentToken(unwrap(await backend.confirmToken(params.id))),
+    handler: async ({ params }) =>
+      presentToken(unwrap(await master.runAndPropagate(({ tokens }) => tokens.confirm(params.id)))),
   });
 
   route('DELETE', '/tokens/:id', {
@@ -102,7 +106,8 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     config: { scope, subject: ({ params }) => params.id },
     params: TokenParams,
     response: { 200: TokenAnswer, ...masterErrors(404) },
-    handler: async ({ params }) => presentToken(unwrap(await backend.revokeToken(params.id))),
+    handler: async ({ params }) =>
+      presentToken(unwrap(await master.runAndPropagate(({ tokens }) => tokens.revoke(params.id)))),
   });
 
   route('GET', '/audit', {
@@ -120,7 +125,8 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
           'BAD_REQUEST',
           '"since" is not a valid time: use a time such as 2025-01-31T12:00:00Z',
         );
-      return presentAudit(backend.auditTrail(sinceMs), query);
+      const entries = stateStore.audit().filter(({ atMs }) => sinceMs === null || atMs >= sinceMs);
+      return presentAudit(entries.reverse(), query);
     },
   });
 }

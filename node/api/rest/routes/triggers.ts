@@ -5,6 +5,7 @@
 import { unwrap } from '../../../calls/http/errors.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { unknownName } from '../../../master/names.ts';
+import type { TriggerView } from '../../../master/triggers/queue/service.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
   presentTrigger,
@@ -18,8 +19,12 @@ import { auditSubject, callerName, visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
-export function triggerRoutes(app: App, { backend }: RouteContext): void {
+export function triggerRoutes(app: App, { master, stateStore }: RouteContext): void {
   const route = routeGroup(app, 'triggers');
+  const views = (): TriggerView[] =>
+    stateStore.triggers
+      .all()
+      .map((trigger) => master.current?.triggers.view(trigger) ?? { trigger, status: null });
 
   route('GET', '/triggers', {
     operationId: 'listTriggers',
@@ -27,7 +32,7 @@ export function triggerRoutes(app: App, { backend }: RouteContext): void {
     config: { scope: 'read' },
     response: { 200: TriggerList, ...masterErrors() },
     handler: async (request) => ({
-      triggers: visibleTo(request, backend.triggers(), ({ trigger }) => trigger.settings).map(presentTrigger),
+      triggers: visibleTo(request, views(), ({ trigger }) => trigger.settings).map(presentTrigger),
     }),
   });
 
@@ -39,9 +44,9 @@ export function triggerRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: TriggerAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const { tenant, name } = qualify(request, request.params.name);
-      const view = backend
-        .triggers()
-        .find(({ trigger: { settings } }) => settings.tenant === tenant && settings.name === name);
+      const view = views().find(
+        ({ trigger: { settings } }) => settings.tenant === tenant && settings.name === name,
+      );
       return presentTrigger(view ?? unwrap(unknownName('trigger', { tenant, name })));
     },
   });
@@ -56,7 +61,8 @@ export function triggerRoutes(app: App, { backend }: RouteContext): void {
     response: { 201: TriggerAnswer, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
       const wanted = toTriggerRequest(request.body, tenantAccessOf(request).own, callerName(request));
-      return reply.code(201).send(presentTrigger(unwrap(await backend.createTrigger(wanted))));
+      const made = unwrap(await master.run(({ triggers }) => triggers.create(wanted)));
+      return reply.code(201).send(presentTrigger(made));
     },
   });
 
@@ -67,7 +73,9 @@ export function triggerRoutes(app: App, { backend }: RouteContext): void {
     config: { scope: 'operate', subject: (request) => auditSubject(request, request.params) },
     params: TriggerParams,
     response: { 200: TriggerAnswer, ...masterErrors(404) },
-    handler: async (request) =>
-      presentTrigger(unwrap(await backend.deleteTrigger(qualify(request, request.params.name)))),
+    handler: async (request) => {
+      const name = qualify(request, request.params.name);
+      return presentTrigger(unwrap(await master.run(({ triggers }) => triggers.remove(name))));
+    },
   });
 }

@@ -23,7 +23,7 @@ const AUDITED = {
   waitsFor: () => 'file transfer',
 };
 
-export function volumeRoutes(app: App, { backend }: RouteContext): void {
+export function volumeRoutes(app: App, { master }: RouteContext): void {
   const route = routeGroup(app, 'volumes');
 
   route('GET', '/volumes', {
@@ -33,7 +33,7 @@ export function volumeRoutes(app: App, { backend }: RouteContext): void {
     response: { 200: VolumeList, ...masterErrors() },
     handler: async (request) => {
       const reach = tenantAccessOf(request);
-      const views = await backend.withVolumes<VolumeView[]>(({ volumes }) =>
+      const views = await master.run<VolumeView[]>(({ volumes }) =>
         volumes.list((each) => sees(reach, each)).then((all) => succeed(all)),
       );
       return { volumes: unwrap(views).map(presentVolume) };
@@ -53,7 +53,7 @@ export function volumeRoutes(app: App, { backend }: RouteContext): void {
     },
     handler: async (request, reply) => {
       const { size, content } = unwrap(
-        await backend.withVolumes(({ volumeTransfers }) =>
+        await master.run(({ volumeTransfers }) =>
           volumeTransfers.export(nameOf(request), clientSignal(reply)),
         ),
       );
@@ -69,7 +69,7 @@ export function volumeRoutes(app: App, { backend }: RouteContext): void {
     params: VolumeParams,
     response: { 200: VolumeAnswer, ...masterErrors(404, 409) },
     handler: async (request) =>
-      presentVolume(unwrap(await backend.withVolumes(({ volumes }) => volumes.accept(nameOf(request))))),
+      presentVolume(unwrap(await master.run(({ volumes }) => volumes.accept(nameOf(request))))),
   });
 
   app.register(async (scope) => {
@@ -91,7 +91,7 @@ export function volumeRoutes(app: App, { backend }: RouteContext): void {
         const content = request.raw.iterator({ destroyOnReturn: false });
         const wanted = { ...nameOf(request), content, node, sizeBytes, force, signal: clientSignal(reply) };
         return presentVolume(
-          unwrap(await backend.withVolumes(({ volumeTransfers }) => volumeTransfers.import(wanted))),
+          unwrap(await master.run(({ volumeTransfers }) => volumeTransfers.import(wanted))),
         );
       },
     });
@@ -105,7 +105,7 @@ export function volumeRoutes(app: App, { backend }: RouteContext): void {
     params: VolumeParams,
     response: { 200: MessageBody('The volume was deleted.', 'volume deleted'), ...masterErrors(404, 409) },
     handler: async (request) => {
-      unwrap(await backend.withVolumes(({ volumes }) => volumes.delete(nameOf(request))));
+      unwrap(await master.run(({ volumes }) => volumes.delete(nameOf(request))));
       return { message: 'volume deleted' };
     },
   });

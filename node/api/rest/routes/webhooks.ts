@@ -2,6 +2,7 @@
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import type { WebhookRequest } from '../../../master/requests.ts';
+import { viewWebhooks } from '../../../master/triggers/webhook-service.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
   presentWebhook,
@@ -21,7 +22,7 @@ import { routeGroup } from './declare.ts';
  */
 const scope = 'operate';
 
-export function webhookRoutes(app: App, { backend }: RouteContext): void {
+export function webhookRoutes(app: App, { master, stateStore }: RouteContext): void {
   const route = routeGroup(app, 'webhooks');
 
   route('GET', '/webhooks', {
@@ -29,9 +30,10 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
     summary: 'List the webhooks',
     config: { scope },
     response: { 200: WebhookList, ...masterErrors() },
-    handler: async (request) => ({
-      webhooks: visibleTo(request, backend.webhooks(), ({ webhook }) => webhook).map(presentWebhook),
-    }),
+    handler: async (request) => {
+      const all = viewWebhooks(stateStore, master.current?.webhookSender ?? null);
+      return { webhooks: visibleTo(request, all, ({ webhook }) => webhook).map(presentWebhook) };
+    },
   });
 
   route('POST', '/webhooks', {
@@ -46,7 +48,7 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
       checkUrl(request.body.url);
       const wanted = toWebhookRequest(request.body, tenantAccessOf(request).within);
       checkEvents(wanted);
-      const made = await backend.createWebhook(wanted, callerName(request));
+      const made = await master.run(({ webhooks }) => webhooks.create(wanted, callerName(request)));
       return reply.code(201).send(presentWebhook(unwrap(made)));
     },
   });
@@ -58,8 +60,10 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
     config: { scope, subject: (request) => auditSubject(request, request.params) },
     params: WebhookParams,
     response: { 200: WebhookAnswer, ...masterErrors(404) },
-    handler: async (request) =>
-      presentWebhook(unwrap(await backend.deleteWebhook(qualify(request, request.params.name)))),
+    handler: async (request) => {
+      const name = qualify(request, request.params.name);
+      return presentWebhook(unwrap(await master.run(({ webhooks }) => webhooks.delete(name))));
+    },
   });
 }
 

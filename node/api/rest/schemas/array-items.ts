@@ -3,7 +3,7 @@ import Type, { type Static } from 'typebox';
 import { ITEM_STATES, MAX_ARRAY_ITEMS } from '../../../../protocols/schema/array.ts';
 import { nullable, whole } from '../../../../protocols/schema/fields.ts';
 import { type ArrayView, runIdOf } from '../../../cluster/state/array-view.ts';
-import type { RunView } from '../backend.ts';
+import type { RunView } from '../../service/run-reader.ts';
 import { documented, flag, integer, text } from './fields.ts';
 import { PageQuery } from './pages.ts';
 import { presentResult, Result } from './run-result.ts';

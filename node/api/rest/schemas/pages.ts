@@ -1,13 +1,8 @@
 /** Cursor pagination for lists that can grow. Items are ordered newest first. */
 import Type from 'typebox';
 import { nullable } from '../../../../protocols/schema/fields.ts';
+import type { Cursor } from '../../service/run-page.ts';
 import { integer, text } from './fields.ts';
-
-/** Identifies the last item of a page. */
-export interface Cursor {
-  readonly id: string;
-  readonly createdAtMs: number;
-}
 
 const DEFAULT_PAGE_SIZE = 100;
 const MAX_PAGE_SIZE = 1000;

@@ -4,6 +4,7 @@ import Type, { type Static } from 'typebox';
 import { DEFAULT_MAX_SLOWDOWN } from '../../../../predictor/choose-ways.ts';
 import { type ExplainedPicture, explainSvg } from '../../../../predictor/explain-svg.ts';
 import { BASES } from '../../../../predictor/interference.ts';
+import type { PredictorInfo } from '../../../../predictor/types.ts';
 import {
   FunctionName,
   InputSize,
@@ -19,10 +20,13 @@ import {
 } from '../../../../protocols/schema/model.ts';
 import { Mode } from '../../../../protocols/schema/run.ts';
 import { PROFILERS } from '../../../../protocols/schema/task.ts';
+import type { MemberView } from '../../../../protocols/schema/views.ts';
 import { CacheNeed, WorkerCacheNeed } from '../../../../protocols/schema/views.ts';
+import type { StateStore } from '../../../cluster/state/state-store.ts';
 import { VERDICTS } from '../../../master/profiling/findings.ts';
+import type { TrainingView } from '../../../master/sizing/trainer.ts';
 import { needFacts } from '../../health/need-text.ts';
-import type { Explanation, PredictorView } from '../backend.ts';
+import type { Explanation } from '../../service/explain.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
 import { decimal, documented, flag, integer, named, Timestamp, text, textList } from './fields.ts';
 import { Drift, meanOrNull } from './tasks.ts';
@@ -311,6 +315,15 @@ export const ExplanationAnswer = {
   },
 };
 
+interface PredictorView {
+  /** The model that this node uses. */
+  readonly info: PredictorInfo;
+  readonly generosity: number;
+  readonly models: Pick<StateStore['models'], 'current' | 'versions' | 'dropped'>;
+  readonly members: readonly MemberView[];
+  readonly training: TrainingView;
+}
+
 export const presentModel = (view: PredictorView): ModelJson => ({
   model: view.info.name,
   backend: PREDICTION_BACKEND,
@@ -318,16 +331,19 @@ export const presentModel = (view: PredictorView): ModelJson => ({
   description: view.info.description,
   generosity: view.generosity,
   sha256: view.info.sha256,
-  current: view.current,
-  versions: toJson(view.versions),
-  dropped: toJson(view.dropped),
-  nodes: view.nodes.map(({ member, alive, version }) => ({
-    id: member.id,
-    name: member.name,
-    alive,
-    version,
-    backend: version === null ? null : PREDICTION_BACKEND,
-  })),
+  current: view.models.current,
+  versions: toJson(view.models.versions),
+  dropped: toJson(view.models.dropped),
+  nodes: view.members.map(({ member, alive, capacity }) => {
+    const version = capacity?.modelVersion ?? null;
+    return {
+      id: member.id,
+      name: member.name,
+      alive,
+      version,
+      backend: version === null ? null : PREDICTION_BACKEND,
+    };
+  }),
   training: {
     running: view.training.running && {
       since: timestamp(view.training.running.sinceMs),

@@ -7,7 +7,7 @@ import { outputFiles } from '../../../../protocols/schema/run.ts';
 import { rawJson } from '../../../base/lib/json-writer.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
 import { adviseSize } from '../../../master/inputs/input-size.ts';
-import type { RunView } from '../backend.ts';
+import type { RunView } from '../../service/run-reader.ts';
 import { jsonOf } from '../json.ts';
 import { text } from './fields.ts';
 import { OutputFile, presentOutputFile } from './files.ts';

@@ -4,7 +4,7 @@ import Type, { type Static } from 'typebox';
 import { nullable } from '../../../../protocols/schema/fields.ts';
 import { isTerminal, type Run, RunState } from '../../../../protocols/schema/run.ts';
 import { nodeReason } from '../../../master/scheduler/explanation-text.ts';
-import type { RunView } from '../backend.ts';
+import type { RunView } from '../../service/run-reader.ts';
 import { jsonOf } from '../json.ts';
 import { whyWays } from '../why-ways.ts';
 import { AttemptJson, presentAttempt } from './attempts.ts';

@@ -15,7 +15,7 @@ import {
 } from '../../../../protocols/schema/run.ts';
 import { deferredText } from '../../../base/lib/json-writer.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
-import type { RunView } from '../backend.ts';
+import type { RunView } from '../../service/run-reader.ts';
 import { jsonOf, jsonProperties, toJson } from '../json.ts';
 import { reportedChoice } from '../why-ways.ts';
 import { flag, integer, named, Timestamp, text, timestampOrNull } from './fields.ts';

@@ -6,7 +6,7 @@ import { type Measurement, RUN_STATES, RunSpec, RunState } from '../../../../pro
 import { TenantName, tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { deferredList } from '../../../base/lib/json-writer.ts';
 import { isBestEffort } from '../../../master/scheduler/demand.ts';
-import type { RunPage } from '../backend.ts';
+import type { RunPage } from '../../service/run-reader.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
 import { reportedChoice } from '../why-ways.ts';
 import { documented, flag, integer, named, RawBody, Timestamp, text, timestampOrNull } from './fields.ts';

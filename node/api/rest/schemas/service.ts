@@ -7,7 +7,7 @@ import { describeProblems, MAX_LISTED_PROBLEMS } from '../../../../protocols/sch
 import { TenantName } from '../../../../protocols/schema/tenant.ts';
 import { Scope } from '../../../../protocols/schema/token.ts';
 import type { Principal } from '../../../calls/http/principal.ts';
-import type { LocalHealth } from '../backend.ts';
+import type { LocalHealth } from '../../service/local-node.ts';
 import { decimal, documented, named, text, textList } from './fields.ts';
 
 const Health = named('Health', {

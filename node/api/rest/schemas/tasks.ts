@@ -14,7 +14,7 @@ import { mean } from '../../../../protocols/schema/statistics.ts';
 import { MAX_WARM, MaxRunning, Profile, Task as TaskNoun } from '../../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { DriftView } from '../../../../protocols/schema/views.ts';
-import type { TaskView } from '../backend.ts';
+import type { TaskView } from '../../service/task-views.ts';
 import { jsonOf, jsonProperties, toJson } from '../json.ts';
 import {
   documented,

@@ -7,7 +7,7 @@ import { TenantName } from '../../../../protocols/schema/tenant.ts';
 import { Webhook, WebhookEvents, WebhookFormat, WebhookName } from '../../../../protocols/schema/webhook.ts';
 import type { WebhookRequest } from '../../../master/requests.ts';
 import type { WebhookView } from '../../../master/triggers/webhook-service.ts';
-import type { RunView } from '../backend.ts';
+import type { RunNames } from '../../service/run-list.ts';
 import { jsonProperties, timestamp, toJson } from '../json.ts';
 import { documented, integer, named, Timestamp, text } from './fields.ts';
 import { presentRun } from './runs.ts';
@@ -105,7 +105,7 @@ export const toWebhookRequest = (
 });
 
 /** The webhook payload for a finished run. */
-export const presentEvent = (run: Run, names: Pick<RunView, 'functionName' | 'schedule'>): string =>
+export const presentEvent = (run: Run, names: RunNames): string =>
   JSON.stringify({
     type: `run.${run.state}`,
     timestamp: timestamp(run.finishedAtMs ?? run.spec.createdAtMs),

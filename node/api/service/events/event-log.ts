@@ -17,7 +17,6 @@ import type { Cancel } from '../../../base/lib/ports.ts';
 import { Signal } from '../../../base/lib/signal.ts';
 import { NO_TENANT, selectByWeight, type Weights } from '../../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../../cluster/state/state-store.ts';
-import type { EventFeed } from '../../rest/backend.ts';
 import { eventOf } from './event-of.ts';
 
 /** An event takes about 200 bytes. */
@@ -25,6 +24,22 @@ export const RETAINED_EVENTS = 16_384;
 /** Maximum events scanned per read, so that a reader that is far behind does not block other readers. */
 const MAX_EVENTS_PER_READ = 256;
 const FORMER_MEMBERS = 64;
+
+/** Cluster events, as far as this node has applied the log. */
+export interface EventFeed {
+  /** This node has produced all events up to this id. */
+  readonly last: EventId;
+  /**
+   * Returns the events that follow the id `after`, oldest first, and the last id that was read. If some of those
+   * events have been discarded, the first returned event is `events-missed`.
+   */
+  read(
+    after: EventId,
+    filter: EventFilter,
+  ): { readonly events: readonly ClusterEvent[]; readonly upTo: EventId };
+  /** Calls `listener` when there may be more to read. */
+  onEvents(listener: () => void): Cancel;
+}
 
 export interface EventLogOptions {
   /** Minimum number of retained events. Up to three times as many are held. @default 16384 */

@@ -1,9 +1,28 @@
 /** Converts an applied command into an update of the run counters. Pure, like `event-of.ts`. */
 import type { Command } from '../../../../protocols/schema/command.ts';
-import { isTerminal } from '../../../../protocols/schema/run.ts';
+import { isTerminal, type Run, type RunState } from '../../../../protocols/schema/run.ts';
 import type { StateStore } from '../../../cluster/state/state-store.ts';
 import type { ApplyResult } from '../../../cluster/state/types.ts';
-import type { RunProgress } from '../../rest/backend.ts';
+
+/** A run was placed on a node or has finished. */
+export type RunProgress =
+  | {
+      readonly type: 'placed';
+      readonly purpose: Run['spec']['purpose'];
+      /**
+       * Time from the run's acceptance to its placement. Null if the run was placed before, or waited for another run.
+       */
+      readonly waitSeconds: number | null;
+    }
+  | {
+      readonly type: 'ended';
+      readonly purpose: Run['spec']['purpose'];
+      readonly state: RunState;
+      /** Wall time of the program alone. Null if the run has no result. */
+      readonly seconds: number | null;
+      /** The attempt that finished the run. Null if no speculative second attempt was started. */
+      readonly wonBy: 'first' | 'second' | null;
+    };
 
 /**
  * Returns null unless the command begins an attempt or ends a run. A speculative attempt counts as an attempt but not

@@ -14,3 +14,12 @@ export class BucketCounters {
     this.operations.set(operation, counts);
   }
 }
+
+export interface BlobStatistics {
+  /** The size of the blobs on this node's disk. Null until the blobs have been listed. */
+  readonly localBytes: number | null;
+  readonly evictions: number;
+  /** Whether the cluster's object storage bucket is reachable. Null if the cluster uses no bucket. */
+  readonly isStoreUp: boolean | null;
+  readonly counters: Pick<BucketCounters, 'operations' | 'bytes'>;
+}

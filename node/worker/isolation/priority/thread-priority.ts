@@ -1,6 +1,6 @@
 /** Sets the scheduling attributes of threads and autogroups (sched(7), sched_setattr(2)). */
 import { writeFileSync } from 'node:fs';
-import { type Ids } from '../../../base/os/act-as.ts';
+import type { Ids } from '../../../base/os/act-as.ts';
 import { readSmallFile } from '../../../base/os/procfs.ts';
 import type { ThreadAttributes } from '../../launcher/frames.ts';
 import type { LauncherClient } from '../../launcher/launcher-client.ts';

@@ -156,7 +156,7 @@ async function checkMonitor(session: Session): Promise<true> {
   const shown: string[] = (await first.api.ok('GET', '/cluster')).health.problems.map(keyOf);
   // A tenant's problems beyond its share are not reported one by one.
   for (const key of shown) expect(open.has(key) || key.includes(` ${HOG}/`), TOLD, key);
-  const known = (await cluster.master()).parts.backend.allProblems().map(keyOfProblem);
+  const known = (await cluster.master()).parts.services.cluster.allProblems().map(keyOfProblem);
   for (const key of open) expect(known.includes(key), TOLD, `${key} has no end`);
   return true;
 }
@@ -180,7 +180,7 @@ export async function checkHealth(session: Session): Promise<void> {
     const failing = ({ tenant, name }: Callable): string =>
       keyOf({ code: 'calls-failing', kind: 'function', tenant, name });
     const confirmed = (): string[] =>
-      session.cluster.up.flatMap(({ parts }) => parts.backend.problems()).map(keyOfProblem);
+      session.cluster.up.flatMap(({ parts }) => parts.master()?.notifier.confirmed ?? []).map(keyOfProblem);
     await checkTraffic(
       session,
       (callable) => openAtMonitor(session).has(failing(callable)),

@@ -97,7 +97,7 @@ export async function visit(session: Session, random: Prng): Promise<void> {
 /** A trigger on an alias or a version that cannot use the volume fails its calls, whatever the visitors get. */
 const hasFailingTrigger = ({ cluster }: Session, { tenant, name }: Callable): boolean =>
   cluster.up
-    .flatMap(({ parts }) => parts.backend.problems())
+    .flatMap(({ parts }) => parts.master()?.notifier.confirmed ?? [])
     .filter((each) => each.subject.tenant === tenant && each.functionName === name)
     .some(({ code, details }) => code === 'trigger-stalled' && details.includes('can use the volume'));
 

@@ -62,9 +62,13 @@ export function managementRoutes(app: App, context: RouteContext): void {
         request.body = await parseBody(bytes, request.principal?.tenant ?? NO_TENANT);
       },
       handler: async (request, reply) => {
+        const { master, stateStore } = context;
+        const before = stateStore.versions().tasks;
         const response = unwrap(
-          await context.backend.manageLambda(async (service) =>
-            succeed(await operation.run({ service, ...callOf(context, request) })),
+          await master.runAndPropagate(
+            async ({ lambda }) =>
+              succeed(await operation.run({ service: lambda, ...callOf(context, request) })),
+            () => stateStore.versions().tasks !== before,
           ),
         );
         if (response === undefined) return reply.code(204).send();
@@ -82,12 +86,12 @@ async function isAnsweredElsewhere(
   reply: FastifyReply,
   body: Buffer,
 ): Promise<boolean> {
-  const { backend, nextMaster, forwarder, senderOf } = context;
+  const { master, nextMaster, forwarder, senderOf } = context;
   const { request } = reply;
   const isMaster = (await nextMaster.known(reply)).kind === 'self';
   // Confirm the leadership first. A deposed master would respond from stale state, which could make even a refusal or
   // a no-op change wrong.
-  if (isMaster && (await backend.leads())) return false;
+  if (isMaster && (await master.leads())) return false;
   if (senderOf(request) !== null || (isMaster && !isRead(request.method)))
     throw noMaster('this node is no longer the master; try again');
   return (await forwarder.forward(request, reply, Readable.from([body]))) === undefined;

@@ -5,18 +5,18 @@ import { isLoopback, networkOf } from '../../../../../node/base/net/addresses.ts
 import { systemClock, systemRandom } from '../../../../../node/base/os/adapters.ts';
 import { permitFor } from '../../../../support/builders/permits.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
-import { FakeBackend } from './fake-backend.ts';
 import { fakeGateways } from './fake-gateways.ts';
 import { nobodyTrusted, sendRaw, startRest, until } from './harness.ts';
+import { StubNode } from './stub-node.ts';
 
 const dependencies = () => ({
   permitFor,
-  backend: new FakeBackend(),
+  services: new StubNode().services,
   logger: silentLogger,
   clock: systemClock,
   random: systemRandom,
   localUser: nobodyTrusted,
-  createGateways: fakeGateways(new FakeBackend(), systemClock),
+  createGateways: fakeGateways(new StubNode(), systemClock),
 });
 
 test('only loopback addresses and localhost count as loopback', () => {
@@ -84,14 +84,14 @@ test('without a token, an unknown Host (DNS rebinding) or a foreign Origin gets 
     assert.equal(reply.status, 403, origin);
     assert.match(String(reply.json.message), /cross-origin/);
   }
-  assert.deepEqual(rest.backend.submissions, []);
+  assert.deepEqual(rest.stub.submissions, []);
 });
 
 test('requests through a reverse proxy need a token, and foreign origins are still refused', async () => {
   await using rest = await startRest({ allowedHosts: ['fsched.example.org'] });
   const ask = async (headers: Record<string, string>) =>
     (await rest.call('GET', '/tasks', undefined, headers)).status;
-  const token = rest.backend.addToken('given', 'read');
+  const token = rest.stub.addToken('given', 'read');
   // The proxy terminates TLS, and may either pass on the original Host header or set its own.
   for (const host of ['fsched.example.org', `127.0.0.1:${rest.port}`]) {
     const headers = { host, origin: 'https://fsched.example.org' };
@@ -136,13 +136,13 @@ test('stopping the server lets a request finish, refuses new connections, and is
   const gate = new Promise<void>((resolve) => {
     finish = resolve;
   });
-  const original = rest.backend.onRun;
-  rest.backend.onRun = async (...asked) => {
+  const original = rest.stub.onRun;
+  rest.stub.onRun = async () => {
     await gate;
-    return original(...asked);
+    return original();
   };
   const pending = rest.call('POST', '/controller/task/run', { command: 'x', task_id: 't1', input_size: 1 });
-  await until(() => rest.backend.runRequests.length === 1);
+  await until(() => rest.stub.runRequests.length === 1);
   const stopped = rest.server.stop();
   await assert.rejects(rest.call('GET', '/healthz'));
   finish();
@@ -154,10 +154,10 @@ test('stopping the server lets a request finish, refuses new connections, and is
 
 test('stopping the server aborts requests that do not finish in time', async () => {
   const rest = await startRest({ stopTimeoutMs: 20 });
-  rest.backend.onRun = () => new Promise(() => {});
+  rest.stub.onRun = () => new Promise(() => {});
   const pending = rest.call('POST', '/controller/task/run', { command: 'x', task_id: 't1', input_size: 1 });
   const broken = assert.rejects(pending);
-  await until(() => rest.backend.runRequests.length === 1);
+  await until(() => rest.stub.runRequests.length === 1);
   await rest.server.stop();
   await broken;
 });

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { formatIso } from '../../../../../node/base/lib/format.ts';
 import { backupCluster } from '../../master/backups/fixture.ts';
-import { FakeBackend } from './fake-backend.ts';
 import { nobodyTrusted, startRest } from './harness.ts';
+import { StubNode } from './stub-node.ts';
 
 const SETTINGS = { repository: '/backups', password: 'hunter2' };
 
@@ -11,7 +11,7 @@ async function setUp() {
   const cluster = backupCluster();
   cluster.addVolume();
   const rest = await startRest();
-  rest.backend.withBackups = (use) => use(cluster);
+  Object.assign(rest.stub.master, { backups: cluster.backups, restores: cluster.restores });
   const call = (...request: Parameters<typeof rest.call>) => rest.call(...request).finally(cluster.idle);
   return { ...cluster, call, [Symbol.asyncDispose]: () => rest[Symbol.asyncDispose]() };
 }
@@ -71,13 +71,13 @@ test("restic's errors are hidden from a tenant's token", async () => {
   const cluster = backupCluster();
   await cluster.setUp();
   cluster.repository.before.catalog = () => Promise.reject(new Error('no bucket at s3.internal'));
-  const backend = new FakeBackend();
-  backend.withBackups = (use) => use(cluster);
-  await using rest = await startRest({}, backend, { trusts: nobodyTrusted });
+  const stub = new StubNode();
+  Object.assign(stub.master, { restores: cluster.restores });
+  await using rest = await startRest({}, stub, { trusts: nobodyTrusted });
   const error = async () =>
-    (await rest.call('GET', '/backups', undefined, backend.addToken('a'.repeat(32), 'read'))).text;
+    (await rest.call('GET', '/backups', undefined, stub.addToken('a'.repeat(32), 'read'))).text;
   assert.match(await error(), /s3\.internal/);
-  backend.bound = 'acme';
+  stub.bound = 'acme';
   assert.match(await error(), /operator/);
 });
 

@@ -7,7 +7,7 @@ import { MAX_EVENT_BYTES } from '../../../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aPrincipal } from '../../../../support/builders/calls.ts';
 import { type Rest, sendRaw, startFollower, startRest } from './harness.ts';
-import { startLambda } from './lambda-client.ts';
+import { startManaged } from './lambda-master.ts';
 
 const OPTIONS = { maxBodyBytes: 300_000, maxUploadBytes: 10_000_000, maxFileBytes: 20_000_000 };
 const HUGE = 30_000_000;
@@ -33,7 +33,7 @@ const assertNames = (message: unknown, limit: number, remedy: string) =>
 
 test("a body just above its route's limit, or above every limit, is refused with that route's limit", async () => {
   await using rest = await startRest(OPTIONS);
-  rest.backend.accessKey = async () => succeed({ principal: aPrincipal(), secret: 's' });
+  rest.stub.accessKey = async () => succeed({ principal: aPrincipal(), secret: 's' });
   for (const [route, sizes, limit, remedy] of [
     ['POST /submit', [300_001, HUGE], 300_000, 'POST /files'],
     ['PUT /projects/p', [300_001, HUGE], 300_000, 'split the project'],
@@ -63,7 +63,7 @@ test('a node that forwards requests names the same limits', async () => {
 });
 
 test('only the Lambda operations that take code may exceed the limit of a JSON request', async () => {
-  await using lambda = await startLambda();
+  await using lambda = await startManaged();
   const body = { ZipFile: 'A'.repeat(MAX_JSON_BYTES) };
   const isTooLarge = async (part: string) =>
     (await lambda.send('PUT', `/2015-03-31/functions/f/${part}`, body)).status === 413;

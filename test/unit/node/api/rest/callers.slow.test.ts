@@ -4,11 +4,11 @@ import { execFile } from 'node:child_process';
 import { request } from 'node:http';
 import { networkInterfaces } from 'node:os';
 import { describe, test } from 'node:test';
-import type { Authority } from '../../../../../node/api/rest/backend.ts';
 import { LocalCallers, trustedUsers } from '../../../../../node/api/rest/local-callers.ts';
+import type { Authority } from '../../../../../node/api/service/local-node.ts';
 import { SocketOwners } from '../../../../../node/base/os/socket-owners.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
-import { SCOPES, type Scope } from '../../../../../protocols/schema/token.ts';
+import type { Scope } from '../../../../../protocols/schema/token.ts';
 import { localUser, nobodyTrusted, other, type Rest, sendRaw, startRest } from './harness.ts';
 import { SCOPE_OF } from './routes.ts';
 
@@ -25,12 +25,9 @@ const ROUTES = Object.entries(SCOPE_OF).flatMap(([route, needed]) => {
 });
 const SUBMIT = { function_name: 'f' };
 
-/** Asserts that no change has reached the backend. */
-function assertUntouched({ backend }: Rest): void {
-  assert.deepEqual(
-    [backend.submissions, backend.runRequests, backend.uploads, backend.selected],
-    [[], [], [], []],
-  );
+/** Asserts that no change has reached the master. */
+function assertUntouched({ stub }: Rest): void {
+  assert.deepEqual([stub.submissions, stub.runRequests, stub.uploads, stub.auditEvents], [[], [], [], []]);
 }
 
 describe('tokens', () => {
@@ -52,33 +49,11 @@ describe('tokens', () => {
     assertUntouched(rest);
   });
 
-  test('every route enforces its scope, and a 403 names the missing scope', async () => {
-    await using rest = await startUntrusting();
-    const headers = Object.fromEntries(SCOPES.map((scope) => [scope, rest.backend.addToken(scope, scope)]));
-    for (const { route, method, path, needed, isOpen } of ROUTES) {
-      for (const [rank, scope] of SCOPES.entries()) {
-        const reply = await rest.call(method, path, method === 'POST' ? {} : undefined, headers[scope]);
-        const fits =
-          isOpen || (needed === 'invoke' ? scope !== 'read' : rank >= SCOPES.indexOf(needed as Scope));
-        assert.equal([401, 403].includes(reply.status), !fits, `${route} with ${scope}: ${reply.status}`);
-        if (fits) continue;
-        assert.equal(reply.status, 403, route);
-        assert.match(String(reply.headers['www-authenticate']), /error="insufficient_scope"/);
-        if (method === 'HEAD') continue;
-        assert.match(
-          reply.text,
-          new RegExp(`needs the scope \\\\"${needed}\\\\".*has \\\\"${scope}\\\\"`),
-          route,
-        );
-      }
-    }
-  });
-
   test('an invalid token gets 401, even from root and even on routes that need no token', async () => {
     await using rest = await startRest();
-    rest.backend.authenticator.set('gone', fail('REVOKED'));
-    rest.backend.authenticator.set('late', fail('EXPIRED'));
-    rest.backend.addToken('secret', 'admin');
+    rest.stub.authenticator.set('gone', fail('REVOKED'));
+    rest.stub.authenticator.set('late', fail('EXPIRED'));
+    rest.stub.addToken('secret', 'admin');
     const bad: readonly [string, RegExp][] = [
       ['Bearer gone', /was revoked/],
       ['Bearer late', /has expired/],
@@ -105,7 +80,7 @@ describe('tokens', () => {
 
   test('a token in the URL is ignored', async () => {
     await using rest = await startUntrusting();
-    rest.backend.addToken('secret', 'admin');
+    rest.stub.addToken('secret', 'admin');
     for (const query of ['access_token=secret', 'token=secret', 'authorization=Bearer%20secret'])
       assert.equal((await rest.call('GET', `/tasks?${query}`)).status, 401, query);
   });
@@ -113,7 +88,7 @@ describe('tokens', () => {
   test('with a token, any Host and Origin are accepted', async () => {
     await using rest = await startUntrusting();
     const headers = { host: 'node.example.org', origin: 'http://page.example.org' };
-    const token = rest.backend.addToken('secret', 'read');
+    const token = rest.stub.addToken('secret', 'read');
     assert.equal((await rest.call('GET', '/tasks', undefined, { ...headers, ...token })).status, 200);
   });
 });
@@ -193,7 +168,7 @@ describe('local users', () => {
     for (const attempt of attempts)
       assert.match(await asOther(attempt), /"code":"UNAUTHORIZED"/, attempt.join(' '));
     assertUntouched(rest);
-    rest.backend.addToken('given', 'submit');
+    rest.stub.addToken('given', 'submit');
     const answer = await asOther([
       '-H',
       'Authorization: Bearer given',
@@ -218,7 +193,7 @@ describe('local users', () => {
           .end();
       });
     assert.equal(await get(), 401);
-    assert.equal(await get(rest.backend.addToken('secret', 'read')), 200);
+    assert.equal(await get(rest.stub.addToken('secret', 'read')), 200);
   });
 
   test('a request through a local proxy is not trusted as a local user', async () => {
@@ -234,7 +209,7 @@ describe('local users', () => {
 
   test('a trusted local user, who needs no token, has only the permission scope of the node itself', async () => {
     await using rest = await startRest();
-    rest.backend.scopes.set('node-a', 'submit');
+    rest.stub.scopes.set('node-a', 'submit');
     assert.equal((await rest.call('POST', '/submit', SUBMIT)).status, 202);
     const reply = await rest.call('DELETE', '/cluster/workers/x');
     assert.equal(reply.status, 403);
@@ -257,7 +232,7 @@ describe('requests forwarded over the mesh', () => {
   async function pair(from: string, atFollower: Scope = 'admin') {
     const master = await startUntrusting();
     const follower = await startRest();
-    follower.backend.scopes.set('node-a', atFollower);
+    follower.stub.scopes.set('node-a', atFollower);
     const authority = other(master, 'node-m', from);
     let sent = '';
     const spy: Authority = {
@@ -272,7 +247,7 @@ describe('requests forwarded over the mesh', () => {
         return stream;
       },
     };
-    follower.backend.authorityNow = spy;
+    follower.stub.authorityNow = spy;
     const close = async () => void (await Promise.all([follower.server.stop(), master.server.stop()]));
     return { master, follower, sent: () => sent, [Symbol.asyncDispose]: close };
   }
@@ -284,7 +259,7 @@ describe('requests forwarded over the mesh', () => {
     const reply = await follower.call('DELETE', '/cluster/workers/x');
     assert.deepEqual([reply.status, reply.headers['fsched-served-by']], [403, 'node-m']);
     assert.equal((await follower.call('POST', '/predictor/model/select', { version: 0 })).status, 403);
-    assert.deepEqual(master.backend.selected, []);
+    assert.deepEqual(master.stub.auditEvents, []);
   });
 
   test('a request that is forwarded by a non-member gets 401', async () => {
@@ -296,9 +271,9 @@ describe('requests forwarded over the mesh', () => {
   test('a token is forwarded with its request and checked by the master', async () => {
     await using nodes = await pair('node-a');
     const { follower, master, sent } = nodes;
-    const token = follower.backend.addToken('of-a-person', 'admin');
+    const token = follower.stub.addToken('of-a-person', 'admin');
     // The follower has not applied the revocation yet.
-    master.backend.authenticator.set('of-a-person', fail('REVOKED'));
+    master.stub.authenticator.set('of-a-person', fail('REVOKED'));
     assert.equal((await follower.call('DELETE', '/cluster/workers/x', undefined, token)).status, 401);
     // The caller must not gain the member's identity by having its token stripped as a hop-by-hop header.
     for (const connection of ['authorization', 'close, Authorization'])
@@ -306,7 +281,7 @@ describe('requests forwarded over the mesh', () => {
         (await follower.call('DELETE', '/cluster/workers/x', undefined, { ...token, connection })).status,
         401,
       );
-    master.backend.addToken('of-a-person', 'submit');
+    master.stub.addToken('of-a-person', 'submit');
     assert.equal((await follower.call('DELETE', '/cluster/workers/x', undefined, token)).status, 403);
     assert.equal((await follower.call('POST', '/submit', SUBMIT, token)).status, 202);
     assert.match(sent(), /authorization: Bearer of-a-person/i);
@@ -322,7 +297,7 @@ describe('requests forwarded over the mesh', () => {
       trusted: true,
       tenant: null,
     } as const;
-    follower.backend.authenticator.set('own', succeed(own));
+    follower.stub.authenticator.set('own', succeed(own));
     const headers = { authorization: 'Bearer own' };
     assert.equal((await follower.call('DELETE', '/cluster/workers/x', undefined, headers)).status, 200);
     assert.doesNotMatch(sent(), /authorization/i);

@@ -1,7 +1,7 @@
 /** Tests the dashboard's files as `npm test` has built them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { nobodyTrusted, startRest } from './harness.ts';
+import { nobodyTrusted, noMasterAuthority, startRest } from './harness.ts';
 
 const BROWSER = { accept: 'text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8' };
 
@@ -36,6 +36,9 @@ test('the root path redirects browsers to the dashboard and gives other clients 
   assert.deepEqual([back.status, back.headers.location], [302, '../ui']);
   const links = await rest.call('GET', '/', undefined, { accept: '*/*' });
   assert.equal((links.json.links as Record<string, string>).dashboard, '/ui');
+  rest.stub.authorityNow = noMasterAuthority;
+  for (const link of Object.values(links.json.links as Record<string, string>))
+    assert.notEqual((await rest.call('GET', link)).status, 404, link);
 });
 
 test('no file outside the dashboard build is served', async () => {
@@ -49,7 +52,7 @@ test('no file outside the dashboard build is served', async () => {
 
 test('/whoami returns the identity and scope of the caller', async () => {
   await using rest = await startRest({}, undefined, { trusts: nobodyTrusted });
-  const token = rest.backend.addToken('ci', 'submit');
+  const token = rest.stub.addToken('ci', 'submit');
   assert.deepEqual((await rest.call('GET', '/whoami', undefined, token)).json, {
     who: 'bearer of submit',
     scope: 'submit',

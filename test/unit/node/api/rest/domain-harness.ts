@@ -4,12 +4,11 @@ import type { RestOptions } from '../../../../../node/calls/http/options.ts';
 import { Resolver } from '../../../../../node/calls/routing/resolver.ts';
 import type { Invoker } from '../../../../../node/calls/routing/types.ts';
 import { DomainService } from '../../../../../node/master/functions/domain-service.ts';
-import { viewDomain } from '../../../../../node/master/functions/domain-targets.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { domainState } from '../../cluster/state/domain-fixtures.ts';
-import { FakeBackend } from './fake-backend.ts';
 import { startRest } from './harness.ts';
+import { StubNode } from './stub-node.ts';
 
 export async function startDomains(level = 5, options: Partial<RestOptions> = {}) {
   const state = domainState(level);
@@ -19,14 +18,8 @@ export async function startDomains(level = 5, options: Partial<RestOptions> = {}
     clock: new FakeClock(),
     propose: async (command) => succeed(apply(command)),
   });
-  const backend = new FakeBackend();
-  backend.changeDomains = (change) => change(service);
-  backend.domains = () => ({
-    domains: stateStore.domains.all().map((domain) => viewDomain(stateStore, domain)),
-    grants: stateStore.domains.grants(),
-  });
-  backend.domain = (name) => backend.domains().domains.find(({ domain }) => domain.name === name);
-  backend.routeSet = (name) => stateStore.routeSets.named(name);
+  const stub = new StubNode(state);
+  Object.assign(stub.master, { domains: service });
   const resolve: Invoker['resolve'] = async (reference, tenant) =>
     new Resolver({ stateStore }).resolve(reference, tenant);
   const invoke: Invoker['invoke'] = async (task, { event }) => {
@@ -43,8 +36,8 @@ export async function startDomains(level = 5, options: Partial<RestOptions> = {}
     const response = { statusCode: 200, headers: { 'set-cookie': headers['x-cookie'] }, body };
     return succeed({ type: 'value', value: Buffer.from(JSON.stringify(response)), durationMs: 1 });
   };
-  Object.assign(backend.invoker, { resolve, invoke });
+  Object.assign(stub.invoker, { resolve, invoke });
   const functionUrls = { host: '127.0.0.1', port: 0, domain: 'fn.own.test' };
-  const rest = await startRest({ functionUrls, allowedHosts: ['API.own.test'], ...options }, backend);
+  const rest = await startRest({ functionUrls, allowedHosts: ['API.own.test'], ...options }, stub);
   return { ...state, ...rest };
 }

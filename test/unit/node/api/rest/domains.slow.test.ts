@@ -94,8 +94,8 @@ test("a tenant neither sees, takes nor removes another tenant's domain", async (
   rest.deploy('web#acme', { url: 'public' }, { tenant: 'acme' });
   rest.grant('a.test');
   rest.add('a.test', 'web');
-  rest.backend.bound = 'acme';
-  const token = rest.backend.addToken('a'.repeat(32), 'admin');
+  rest.stub.bound = 'acme';
+  const token = rest.stub.addToken('a'.repeat(32), 'admin');
   const put = (name: string) => rest.call('PUT', `/domains/${name}`, { target: 'web' }, token);
   const remove = (name: string) => rest.call('DELETE', `/domains/${name}`, undefined, token);
   assert.deepEqual((await rest.call('GET', '/domains', undefined, token)).json, { domains: [], grants: [] });
@@ -139,7 +139,7 @@ test("on a cluster without tenants, only an admin's valid request also grants th
   assert.equal(rest.run({ type: 'tenant-delete', name: 'acme' }), 'OK');
   rest.addTenant('default');
 
-  assert.equal(await put('a.test', rest.backend.addToken('o'.repeat(32), 'operate')), 403, 'an operator');
+  assert.equal(await put('a.test', rest.stub.addToken('o'.repeat(32), 'operate')), 403, 'an operator');
   assert.equal(await put('a.test', {}, 'missing'), 404);
   assert.deepEqual(patterns(), []);
 
@@ -148,6 +148,6 @@ test("on a cluster without tenants, only an admin's valid request also grants th
   assert.equal(await put('x.b.test'), 200);
   assert.deepEqual(patterns().sort(), ['*.b.test', 'a.test']);
 
-  rest.backend.bound = 'default';
-  assert.equal(await put('c.test', rest.backend.addToken('a'.repeat(32), 'admin')), 403, "a tenant's admin");
+  rest.stub.bound = 'default';
+  assert.equal(await put('c.test', rest.stub.addToken('a'.repeat(32), 'admin')), 403, "a tenant's admin");
 });

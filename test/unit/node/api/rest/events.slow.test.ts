@@ -5,13 +5,15 @@ import { type IncomingMessage, request } from 'node:http';
 import { describe, test } from 'node:test';
 import { HEARTBEAT_MS, streamEvents } from '../../../../../node/api/rest/event-streams.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
-import { spec } from '../../cluster/state/fixtures.ts';
-import { FakeBackend } from './fake-backend.ts';
+import { spec, stateWithTask } from '../../cluster/state/fixtures.ts';
 import { nobodyTrusted, noMasterAuthority, type Rest, startRest, until } from './harness.ts';
+import { StubNode } from './stub-node.ts';
+
+const withoutRuns = (): StubNode => new StubNode(stateWithTask());
 
 /** Queues runs, each of which produces an event. */
-const queue = ({ log }: FakeBackend, ...ids: readonly string[]): void => {
-  for (const id of ids) log.apply({ type: 'run-create', spec: spec(id), assignment: null });
+const queue = ({ apply }: StubNode, ...ids: readonly string[]): void => {
+  for (const id of ids) apply({ type: 'run-create', spec: spec(id), assignment: null });
 };
 
 /** Parses the stream as `EventSource` does. */
@@ -56,13 +58,13 @@ class EventClient {
 
 describe('the event stream', () => {
   test('the event stream sends new events even without a master, and resumes after Last-Event-ID', async () => {
-    const backend = new FakeBackend();
-    backend.authorityNow = noMasterAuthority;
-    await using rest = await startRest({}, backend);
-    queue(backend, 'r1');
+    const stub = withoutRuns();
+    stub.authorityNow = noMasterAuthority;
+    await using rest = await startRest({}, stub);
+    queue(stub, 'r1');
     const first = await EventClient.of(rest);
     assert.equal(first.response.headers['content-type'], 'text/event-stream');
-    queue(backend, 'r2');
+    queue(stub, 'r2');
     assert.deepEqual(await first.receives(1), ['r2']);
     assert.deepEqual(first.events[0], {
       type: 'run-queued',
@@ -74,7 +76,7 @@ describe('the event stream', () => {
       function_name: 'sort',
     });
     first.response.destroy();
-    queue(backend, 'r3', 'r4');
+    queue(stub, 'r3', 'r4');
     // A browser reconnects to the same URL, so the header must override the query.
     const again = await EventClient.of(rest, '?after=2', { 'last-event-id': first.lastId });
     assert.deepEqual(await again.receives(2), ['r3', 'r4']);
@@ -83,23 +85,23 @@ describe('the event stream', () => {
   });
 
   test('the event stream waits until a lagging node reaches the requested event id', async () => {
-    await using rest = await startRest();
+    await using rest = await startRest({}, withoutRuns());
     const ahead = await EventClient.of(rest, '?after=4');
-    queue(rest.backend, 'r1', 'r2', 'r3');
+    queue(rest.stub, 'r1', 'r2', 'r3');
     assert.deepEqual(await ahead.receives(1), ['r3']);
   });
 
   test('the event stream tells the client when requested events have been discarded', async () => {
-    await using rest = await startRest();
+    await using rest = await startRest({}, withoutRuns());
     const ids = Array.from({ length: 9 }, (_, index) => `r${index}`);
-    queue(rest.backend, ...ids);
+    queue(rest.stub, ...ids);
     const late = await EventClient.of(rest, '?after=1&type=run-ended');
     await late.receives(1);
     assert.deepEqual(late.events, [{ type: 'events-missed', id: 7, at: null, after: 1 }]);
   });
 
   test('the event stream refuses invalid parameters', async () => {
-    await using rest = await startRest();
+    await using rest = await startRest({}, withoutRuns());
     assert.equal((await rest.call('GET', '/events?node=host.example&task=a%20b')).status, 200);
     for (const [query, headers, message] of [
       ['?after=x', {}, /"after" must be a whole number/],
@@ -120,14 +122,14 @@ describe('the event stream', () => {
   });
 
   test('the event stream sends nothing after its token is revoked', async () => {
-    await using rest = await startRest({}, undefined, { trusts: nobodyTrusted });
-    const headers = rest.backend.addToken('given', 'read');
+    await using rest = await startRest({}, withoutRuns(), { trusts: nobodyTrusted });
+    const headers = rest.stub.addToken('given', 'read');
     const follower = await EventClient.of(rest, '', headers);
-    queue(rest.backend, 'r1');
+    queue(rest.stub, 'r1');
     await follower.receives(1);
-    rest.backend.authenticator.delete('given');
+    rest.stub.authenticator.delete('given');
     await rest.server.sync();
-    queue(rest.backend, 'r2');
+    queue(rest.stub, 'r2');
     await until(() => follower.ended, 'the end of the answer');
     assert.deepEqual(follower.runs, ['r1']);
     assert.equal((await rest.call('GET', '/events', undefined, headers)).status, 401);
@@ -135,7 +137,7 @@ describe('the event stream', () => {
 
   test('event streams are limited per caller, and a closed stream frees its slot', async () => {
     await using rest = await startRest({ maxEventStreams: 5 }, undefined, { trusts: nobodyTrusted });
-    const callers = ['a', 'b', 'c'].map((name) => rest.backend.addToken(name, 'read'));
+    const callers = ['a', 'b', 'c'].map((name) => rest.stub.addToken(name, 'read'));
     const follow = async (caller: number) => (await EventClient.of(rest, '', callers[caller])).response;
     const held = [await follow(0), await follow(0)];
     const refused = await rest.call('GET', '/events', undefined, callers[0]);
@@ -149,14 +151,14 @@ describe('the event stream', () => {
 });
 
 test("an idle event stream gets heartbeats that move the client's resume position past filtered-out events", async () => {
-  const backend = new FakeBackend();
+  const stub = withoutRuns();
   const clock = new FakeClock();
   const controller = new AbortController();
   const filter = { type: 'run-ended', run: null, task: null, node: null, within: null } as const;
   const stream = streamEvents(
     { after: null, filter },
     {
-      feed: backend.events,
+      feed: stub.services.events,
       staleMs: () => 0,
       endReason: () => null,
       clock,
@@ -165,7 +167,7 @@ test("an idle event stream gets heartbeats that move the client's resume positio
   );
   assert.equal((await stream.next()).value, 'retry: 1000\nid: 0\n\n');
   const next = stream.next();
-  queue(backend, 'r1');
+  queue(stub, 'r1');
   await settled();
   await clock.pass(HEARTBEAT_MS + 100);
   assert.equal((await next).value, ':\nid: 3\n\n');
@@ -175,17 +177,17 @@ test("an idle event stream gets heartbeats that move the client's resume positio
 });
 
 test('a node that was removed from the cluster sends its remaining events and the reason, then ends the event stream', async () => {
-  const backend = new FakeBackend();
-  await using rest = await startRest({}, backend);
+  const stub = withoutRuns();
+  await using rest = await startRest({}, stub);
   const follower = await EventClient.of(rest);
-  queue(backend, 'r1');
+  queue(stub, 'r1');
   await follower.receives(1);
-  backend.removed = 'this node was removed from its cluster';
-  queue(backend, 'r2');
+  stub.removed = 'this node was removed from its cluster';
+  queue(stub, 'r2');
   await until(() => follower.ended, 'the end of the stream');
   const [, last, end] = follower.events;
   assert.equal(last?.run_id, 'r2');
-  assert.deepEqual(end, { type: 'events-ended', id: last?.id, at: null, reason: backend.removed });
+  assert.deepEqual(end, { type: 'events-ended', id: last?.id, at: null, reason: stub.removed });
   // Browsers reconnect anyway, so the stream asks for a long delay.
   assert.match(follower.text, /retry: 60000\nid: \d+\ndata: .*events-ended/);
   const again = await EventClient.of(rest);
@@ -193,15 +195,15 @@ test('a node that was removed from the cluster sends its remaining events and th
 });
 
 test('the event stream does not wait forever for an event id that comes from a different Raft log', async () => {
-  const backend = new FakeBackend();
+  const stub = withoutRuns();
   const clock = new FakeClock();
-  queue(backend, 'r1');
+  queue(stub, 'r1');
   let stale: number | null = null;
   const filter = { type: null, run: null, task: null, node: null, within: null };
   const { signal } = new AbortController();
   const stream = streamEvents(
     { after: 99, filter },
-    { feed: backend.events, staleMs: () => stale, endReason: () => null, clock, signal },
+    { feed: stub.services.events, staleMs: () => stale, endReason: () => null, clock, signal },
   );
   await stream.next();
   const received = async () => {
@@ -213,6 +215,6 @@ test('the event stream does not wait forever for an event id that comes from a d
   assert.equal(await received(), ':\nid: 99\n\n');
   stale = 200;
   assert.equal(await received(), 'id: 3\ndata: {"type":"events-missed","id":3,"at":null,"after":99}\n\n');
-  queue(backend, 'r2');
+  queue(stub, 'r2');
   assert.match(await received(), /"run_id":"r2"/);
 });

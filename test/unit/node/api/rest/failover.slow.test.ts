@@ -13,10 +13,10 @@ const MiB = 1024 * 1024;
 /** Sends a run through the follower, and waits until it has reached the master, which never responds. */
 async function runStalledAt(master: Rest, follower: Rest) {
   const old = other(master, 'old');
-  follower.backend.authorityNow = old;
-  master.backend.onRun = () => new Promise(() => {});
+  follower.stub.authorityNow = old;
+  master.stub.onRun = () => new Promise(() => {});
   const pending = follower.call('POST', RUN, body);
-  await until(() => master.backend.runRequests.length === 1);
+  await until(() => master.stub.runRequests.length === 1);
   return { old, pending };
 }
 
@@ -25,15 +25,15 @@ test('if the master is lost before responding, the next master gets the request 
   await using second = await startRest();
   await using follower = await startRest();
   const { old, pending } = await runStalledAt(first, follower);
-  follower.backend.authorityNow = noMasterAuthority;
+  follower.stub.authorityNow = noMasterAuthority;
   old.streams[0]?.destroy();
-  const asked = follower.backend.authorityAsked;
-  await until(() => follower.backend.authorityAsked > asked + 2, 'a check for the next master');
-  follower.backend.authorityNow = other(second, 'new');
+  const asked = follower.stub.authorityAsked;
+  await until(() => follower.stub.authorityAsked > asked + 2, 'a check for the next master');
+  follower.stub.authorityNow = other(second, 'new');
   const reply = await pending;
   assert.equal(reply.status, 200);
   assert.equal(reply.headers['fsched-served-by'], 'new');
-  const keys = [first, second].map((node) => node.backend.runRequests.map((run) => run.idempotencyKey));
+  const keys = [first, second].map((node) => node.stub.runRequests.map((run) => run.idempotencyKey));
   assert.equal(keys[0]?.length, 1);
   assert.match(String(keys[0]?.[0]), /^[0-9a-f]{32}$/);
   assert.deepEqual(keys[1], keys[0]);
@@ -43,7 +43,7 @@ test('forwarding preserves the idempotency key of the client', async () => {
   await using master = await startRest();
   await using follower = await startFollower(master);
   await follower.call('POST', RUN, body, { 'idempotency-key': 'mine' });
-  assert.equal(master.backend.runRequests[0]?.idempotencyKey, 'mine');
+  assert.equal(master.stub.runRequests[0]?.idempotencyKey, 'mine');
 });
 
 test('a request to an unresponsive master is resent when another master is elected', async () => {
@@ -51,7 +51,7 @@ test('a request to an unresponsive master is resent when another master is elect
   await using next = await startRest();
   await using follower = await startRest();
   const { pending } = await runStalledAt(silent, follower);
-  follower.backend.authorityNow = other(next, 'next');
+  follower.stub.authorityNow = other(next, 'next');
   assert.equal((await pending).headers['fsched-served-by'], 'next');
 });
 
@@ -59,7 +59,7 @@ test('any request is resent to the next master if no stream to the old master co
   await using next = await startRest();
   await using follower = await startRest();
   let opened = 0;
-  follower.backend.authorityNow = {
+  follower.stub.authorityNow = {
     kind: 'other',
     master: 'gone',
     open: async () => {
@@ -71,16 +71,16 @@ test('any request is resent to the next master if no stream to the old master co
   form.set('file', new Blob(['print(1)']), 'a.py');
   const pending = follower.form(form);
   await until(() => opened > 1, 'a second try');
-  follower.backend.authorityNow = other(next);
+  follower.stub.authorityNow = other(next);
   assert.equal((await pending).status, 200);
-  assert.equal(next.backend.uploads[0]?.bytes, 8);
+  assert.equal(next.stub.uploads[0]?.bytes, 8);
 });
 
 test('a request is resent to the next master if its stream breaks before anything is sent', async () => {
   await using next = await startRest();
   await using follower = await startRest();
   let opened = 0;
-  follower.backend.authorityNow = {
+  follower.stub.authorityNow = {
     kind: 'other',
     master: 'gone',
     open: async () => {
@@ -93,7 +93,7 @@ test('a request is resent to the next master if its stream breaks before anythin
   };
   const pending = follower.call('POST', RUN, body);
   await until(() => opened > 1, 'a second try');
-  follower.backend.authorityNow = other(next);
+  follower.stub.authorityNow = other(next);
   assert.equal((await pending).status, 200);
 });
 
@@ -101,12 +101,12 @@ test('a node that becomes master while forwarding a request serves the request i
   await using first = await startRest();
   await using follower = await startRest();
   const { old, pending } = await runStalledAt(first, follower);
-  follower.backend.authorityNow = { kind: 'self' };
+  follower.stub.authorityNow = { kind: 'self' };
   old.streams[0]?.destroy();
   const reply = await pending;
   assert.equal(reply.status, 200);
   assert.equal(reply.headers['fsched-served-by'], undefined);
-  assert.deepEqual(follower.backend.runRequests, first.backend.runRequests);
+  assert.deepEqual(follower.stub.runRequests, first.stub.runRequests);
 });
 
 test('a master that is deposed during a request resends the request to the next master with the same idempotency key', async () => {
@@ -114,12 +114,12 @@ test('a master that is deposed during a request resends the request to the next 
   await using old = await startRest({ electionGraceMs: 5_000 });
   const keys: unknown[] = [];
   for (const given of [undefined, 'mine']) {
-    old.backend.authorityNow = { kind: 'self' };
-    old.backend.onSubmit = async ({ idempotencyKey }) => {
+    old.stub.authorityNow = { kind: 'self' };
+    old.stub.onSubmit = async ({ idempotencyKey }) => {
       keys.push(idempotencyKey);
       // The deposed master learns of its successor shortly after refusing the request.
       setTimeout(() => {
-        old.backend.authorityNow = other(next, 'next');
+        old.stub.authorityNow = other(next, 'next');
       }, 5);
       return fail({ code: 'NO_MASTER', message: 'not master any more' });
     };
@@ -127,8 +127,8 @@ test('a master that is deposed during a request resends the request to the next 
     const body = '{"function_name": "f", "parameters": ["é", 1.0]}';
     const reply = await old.call('POST', '/submit', body, headers);
     assert.deepEqual([reply.status, reply.headers['fsched-served-by']], [202, 'next']);
-    keys.push(next.backend.submissions.at(-1)?.idempotencyKey);
-    assert.equal(next.backend.submissions.at(-1)?.parameters, '["é", 1.0]');
+    keys.push(next.stub.submissions.at(-1)?.idempotencyKey);
+    assert.equal(next.stub.submissions.at(-1)?.parameters, '["é", 1.0]');
   }
   assert.ok(keys[0] !== null && keys[0] === keys[1]);
   assert.deepEqual(keys.slice(2), ['mine', 'mine']);
@@ -138,18 +138,18 @@ test('a request forwarded to a deposed master is resent to its successor', async
   await using deposed = await startRest();
   await using next = await startRest();
   await using follower = await startRest();
-  follower.backend.authorityNow = other(deposed, 'deposed');
-  deposed.backend.authorityNow = noMasterAuthority;
+  follower.stub.authorityNow = other(deposed, 'deposed');
+  deposed.stub.authorityNow = noMasterAuthority;
   const pending = follower.call('POST', RUN, body);
-  await until(() => deposed.backend.authorityAsked > 0);
-  follower.backend.authorityNow = other(next, 'next');
+  await until(() => deposed.stub.authorityAsked > 0);
+  follower.stub.authorityNow = other(next, 'next');
   const reply = await pending;
   assert.deepEqual([reply.status, reply.headers['fsched-served-by']], [200, 'next']);
   // The request is also resent if the master is deposed while the run is in progress.
-  follower.backend.authorityNow = other(deposed, 'deposed');
-  deposed.backend.authorityNow = { kind: 'self' };
-  deposed.backend.onRun = async () => {
-    follower.backend.authorityNow = other(next, 'next');
+  follower.stub.authorityNow = other(deposed, 'deposed');
+  deposed.stub.authorityNow = { kind: 'self' };
+  deposed.stub.onRun = async () => {
+    follower.stub.authorityNow = other(next, 'next');
     return fail({ code: 'NO_MASTER', message: 'not master any more' });
   };
   const again = await follower.call('POST', RUN, body);
@@ -160,15 +160,15 @@ test('a request forwarded to a deposed master is resent to its successor', async
 test('a master that discovers it was deposed does not serve reads from its state', async () => {
   await using deposed = await startRest();
   await using next = await startRest();
-  deposed.backend.leadsNow = async () => {
-    deposed.backend.authorityNow = other(next, 'next');
+  deposed.stub.leads = async () => {
+    deposed.stub.authorityNow = other(next, 'next');
     return false;
   };
   const reply = await deposed.call('GET', '/tasks');
   assert.deepEqual([reply.status, reply.headers['fsched-served-by']], [200, 'next']);
-  deposed.backend.authorityNow = { kind: 'self' };
-  deposed.backend.leadsNow = async () => {
-    deposed.backend.authorityNow = noMasterAuthority;
+  deposed.stub.authorityNow = { kind: 'self' };
+  deposed.stub.leads = async () => {
+    deposed.stub.authorityNow = noMasterAuthority;
     return false;
   };
   const refused = await deposed.call('GET', '/runs/r1');
@@ -180,7 +180,7 @@ test('a request gets 503 with Retry-After if no master is elected in time', asyn
   await using first = await startRest();
   await using follower = await startRest({ masterWaitMs: 40 });
   const { old, pending } = await runStalledAt(first, follower);
-  follower.backend.authorityNow = noMasterAuthority;
+  follower.stub.authorityNow = noMasterAuthority;
   old.streams[0]?.destroy();
   const reply = await pending;
   assert.deepEqual([reply.status, reply.json.code, reply.headers['retry-after']], [503, 'NO_MASTER', '1']);
@@ -190,25 +190,25 @@ test('a forwarded request that cannot be resent, such as an upload, gets 503 whe
   await using first = await startRest();
   await using follower = await startRest();
   const old = other(first);
-  follower.backend.authorityNow = old;
-  first.backend.uploadAnswer = () => new Promise(() => {});
+  follower.stub.authorityNow = old;
+  first.stub.onUpload = () => new Promise(() => {});
   const form = new FormData();
   form.set('file', new Blob([Buffer.alloc(5 * MiB)]), 'a.bin');
   const pending = follower.form(form);
-  await until(() => first.backend.uploads.length === 1);
+  await until(() => first.stub.uploads.length === 1);
   old.streams[0]?.destroy();
   const reply = await pending;
   assert.deepEqual([reply.status, reply.json.code, reply.headers['retry-after']], [503, 'NO_MASTER', '1']);
-  assert.equal(first.backend.uploads.length, 1);
+  assert.equal(first.stub.uploads.length, 1);
 });
 
 test('losing the master during a response breaks the connection instead of ending the body', async () => {
   await using first = await startRest();
   await using follower = await startRest();
   const old = other(first);
-  follower.backend.authorityNow = old;
+  follower.stub.authorityNow = old;
   const program = new PassThrough();
-  first.backend.onOutput = async () => succeed(program);
+  first.stub.onOutput = async () => succeed(program);
   const response = await fetch(`${follower.url}/runs/r1/output?follow=true`);
   const reader = (response.body as ReadableStream<Uint8Array>).getReader();
   program.write('half');
@@ -220,9 +220,9 @@ test('losing the master during a response breaks the connection instead of endin
 test('two nodes that consider each other the master do not forward a request in a loop', async () => {
   await using one = await startRest({ masterWaitMs: 40 });
   await using two = await startRest({ masterWaitMs: 40 });
-  one.backend.authorityNow = other(two, 'two');
+  one.stub.authorityNow = other(two, 'two');
   const back = other(one, 'one');
-  two.backend.authorityNow = back;
+  two.stub.authorityNow = back;
   const reply = await one.call('GET', '/tasks');
   assert.deepEqual([reply.status, reply.json.code], [503, 'NO_MASTER']);
   const form = new FormData();
@@ -240,11 +240,11 @@ test('the wait for the next master is timed from the loss of the old master, not
   await using follower = await startRest({ masterWaitMs }, undefined, { clock });
   const { old, pending } = await runStalledAt(first, follower);
   skippedMs += 2 * masterWaitMs;
-  follower.backend.authorityNow = noMasterAuthority;
+  follower.stub.authorityNow = noMasterAuthority;
   old.streams[0]?.destroy();
-  const asked = follower.backend.authorityAsked;
-  await until(() => follower.backend.authorityAsked > asked, 'a check for the next master');
-  follower.backend.authorityNow = other(second, 'new');
+  const asked = follower.stub.authorityAsked;
+  await until(() => follower.stub.authorityAsked > asked, 'a check for the next master');
+  follower.stub.authorityNow = other(second, 'new');
   assert.equal((await pending).headers['fsched-served-by'], 'new');
 });
 
@@ -254,15 +254,15 @@ test('a waiting request is sent as soon as the next master is known', async () =
   await using deposed = await startRest();
   await using silent = await startRest();
   await using next = await startRest();
-  deposed.backend.authorityNow = noMasterAuthority;
-  follower.backend.authorityNow = other(deposed, 'deposed');
+  deposed.stub.authorityNow = noMasterAuthority;
+  follower.stub.authorityNow = other(deposed, 'deposed');
   const pending = follower.call('POST', RUN, body);
-  await until(() => deposed.backend.authorityAsked > 0);
-  follower.backend.authorityNow = noMasterAuthority;
-  silent.backend.onRun = () => new Promise(() => {});
-  follower.backend.authorityNow = other(silent, 'silent');
-  await until(() => silent.backend.runRequests.length === 1);
-  follower.backend.authorityNow = other(next, 'next');
+  await until(() => deposed.stub.authorityAsked > 0);
+  follower.stub.authorityNow = noMasterAuthority;
+  silent.stub.onRun = () => new Promise(() => {});
+  follower.stub.authorityNow = other(silent, 'silent');
+  await until(() => silent.stub.runRequests.length === 1);
+  follower.stub.authorityNow = other(next, 'next');
   assert.equal((await pending).headers['fsched-served-by'], 'next');
 });
 
@@ -272,21 +272,21 @@ test('requests wait during a short election, and fail immediately during a long 
   const clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs };
   await using next = await startRest();
   await using node = await startRest({ electionGraceMs }, undefined, { clock });
-  node.backend.authorityNow = noMasterAuthority;
+  node.stub.authorityNow = noMasterAuthority;
   const waiting = [node.call('GET', '/tasks'), node.call('POST', RUN, body)];
   const form = new FormData();
   form.set('file', new Blob(['print(1)']), 'a.py');
   const uploading = node.form(form);
-  const asked = node.backend.authorityAsked;
-  await until(() => node.backend.authorityAsked >= asked + 6, 'three requests that wait');
-  node.backend.authorityNow = other(next, 'next');
+  const asked = node.stub.authorityAsked;
+  await until(() => node.stub.authorityAsked >= asked + 6, 'three requests that wait');
+  node.stub.authorityNow = other(next, 'next');
   for (const reply of await Promise.all([...waiting, uploading])) {
     assert.deepEqual([reply.status, reply.headers['fsched-served-by']], [200, 'next']);
   }
-  node.backend.authorityNow = noMasterAuthority;
+  node.stub.authorityNow = noMasterAuthority;
   skippedMs += electionGraceMs;
   assert.equal((await node.call('GET', '/tasks')).status, 503);
-  node.backend.authorityNow = { kind: 'self' };
+  node.stub.authorityNow = { kind: 'self' };
   assert.equal((await node.call('GET', '/tasks')).status, 200);
 });
 
@@ -294,25 +294,24 @@ test("a request that cannot be resent gets the old master's response, even if th
   await using old = await startRest();
   await using next = await startRest();
   await using follower = await startRest({ electionGraceMs: 60_000 });
-  follower.backend.authorityNow = other(old, 'old');
-  const { transferMaster } = old.backend;
-  old.backend.transferMaster = (to) => {
-    follower.backend.authorityNow = other(next, 'next');
-    return transferMaster.call(old.backend, to);
+  follower.stub.authorityNow = other(old, 'old');
+  old.stub.master.remove = async () => {
+    follower.stub.authorityNow = other(next, 'next');
+    return succeed({ revokedTokens: [] });
   };
-  const reply = await follower.call('POST', '/cluster/master/transfer', { to: 'node-b' });
-  assert.deepEqual([reply.status, reply.headers['fsched-served-by']], [202, 'old']);
+  const reply = await follower.call('DELETE', '/cluster/workers/node-b');
+  assert.deepEqual([reply.status, reply.headers['fsched-served-by']], [200, 'old']);
 });
 
 test('a request that cannot be resent gets 503 if the replaced master stays silent', async () => {
   await using old = await startRest();
   await using next = await startRest();
   await using follower = await startRest({ electionGraceMs: 20 });
-  follower.backend.authorityNow = other(old, 'old');
-  old.backend.transferMaster = () => {
-    follower.backend.authorityNow = other(next, 'next');
+  follower.stub.authorityNow = other(old, 'old');
+  old.stub.master.remove = () => {
+    follower.stub.authorityNow = other(next, 'next');
     return new Promise(() => {});
   };
-  const reply = await follower.call('POST', '/cluster/master/transfer', { to: 'node-b' });
+  const reply = await follower.call('DELETE', '/cluster/workers/node-b');
   assert.deepEqual([reply.status, reply.json.code], [503, 'NO_MASTER']);
 });

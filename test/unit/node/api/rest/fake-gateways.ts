@@ -1,4 +1,4 @@
-/** A real pool with one gateway in this process, whose admitted calls go to the invoker of a fake backend. */
+/** A real pool with one gateway in this process, whose admitted calls go to the invoker of a stub node. */
 
 import { tmpdir } from 'node:os';
 import type { RestDependencies } from '../../../../../node/api/rest/server.ts';
@@ -11,24 +11,23 @@ import { gatewayInDaemon } from '../../../../../node/calls/gateway/spawn-gateway
 import { BASE_LEVEL, SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import { unexpected } from '../../../../support/builders/calls.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
-import type { FakeBackend } from './fake-backend.ts';
+import type { StubNode } from './stub-node.ts';
 
 export interface GatewayChanges extends Partial<GatewayPoolDependencies> {
-  /** Whether the gateway caches the daemon's answers. Without that, it sees every change of the backend at once. */
+  /** Whether the gateway caches the daemon's answers. Without that, it sees every change of the stub at once. */
   readonly isCaching?: boolean;
   readonly overrides?: Partial<GatewayDependencies>;
   readonly wrap?: (spawn: SpawnGateway) => SpawnGateway;
 }
 
 export function fakeGateways(
-  backend: FakeBackend,
+  stub: StubNode,
   clock: Clock,
   { isCaching = false, overrides, wrap = (spawn) => spawn, ...changes }: GatewayChanges = {},
 ): RestDependencies['createGateways'] {
   const dispatcher: GatewayDependencies['dispatcher'] = {
-    invoke: (task, call, caller) => backend.invoker.invoke(task, call, () => caller.isClosed),
-    reject: (task) =>
-      backend.invoker.recordRejection(task, { code: 'QUEUE_FULL', message: 'over its share' }),
+    invoke: (task, call, caller) => stub.invoker.invoke(task, call, () => caller.isClosed),
+    reject: (task) => stub.invoker.recordRejection(task, { code: 'QUEUE_FULL', message: 'over its share' }),
   };
   const options = { gateways: 0, cpus: 1, directory: tmpdir(), tracing: null, peerTimeoutMs: 1000 };
   return (listeners) =>
@@ -39,8 +38,8 @@ export function fakeGateways(
       spawn: unexpected,
       spawnInDaemon: wrap(gatewayInDaemon({ clock, dispatcher, ...overrides })),
       invocations: {
-        lease: { remainingMs: (kind) => (isCaching ? backend.invoker.lease.remainingMs(kind) : 0) },
-        recordRefusal: (...refusal) => backend.invoker.recordRefusal(...refusal),
+        lease: { remainingMs: (kind) => (isCaching ? stub.invoker.lease.remainingMs(kind) : 0) },
+        recordRefusal: (...refusal) => stub.invoker.recordRefusal(...refusal),
         invoke: unexpected,
         serve: unexpected,
         resolveId: unexpected,
@@ -58,7 +57,7 @@ export function fakeGateways(
       mesh: { call: unexpected, peers: unexpected },
       servePassed: unexpected,
       describeNode: () => ({
-        featureLevel: backend.invoker.isSupported ? SUPPORTED_LEVEL : BASE_LEVEL,
+        featureLevel: stub.invoker.isSupported ? SUPPORTED_LEVEL : BASE_LEVEL,
         weights: new Map(),
         logsRequests: false,
       }),

@@ -1,6 +1,6 @@
 /** Sample values for the REST tests. */
 
-import type { Explanation } from '../../../../../node/api/rest/backend.ts';
+import type { Explanation } from '../../../../../node/api/service/explain.ts';
 import type { ScheduleView } from '../../../../../node/master/triggers/schedule-service.ts';
 import type { WebhookView } from '../../../../../node/master/triggers/webhook-service.ts';
 import type { ModelVersion } from '../../../../../protocols/schema/model.ts';
@@ -17,7 +17,6 @@ import {
 } from '../../../../support/builders/entities.ts';
 import { candidate } from '../../cluster/state/fixtures.ts';
 
-export const SECRET_TOKEN = `fsa_${'5'.repeat(64)}`;
 export const NOW = Date.UTC(2025, 0, 31, 12);
 
 export const aTask = (id: string, createdAtMs = NOW): Task => ({

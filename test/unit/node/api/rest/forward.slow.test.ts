@@ -5,7 +5,7 @@ import { connect } from 'node:net';
 import { type Duplex, PassThrough, Readable } from 'node:stream';
 import { test } from 'node:test';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
-import { aTask } from './fixtures.ts';
+import { aTask, queuedRun } from './fixtures.ts';
 import { other, sendRaw, startFollower, startRest, until } from './harness.ts';
 
 const RUN = '/controller/task/run';
@@ -20,11 +20,11 @@ test("a follower relays the master's response and names the master in a header",
     ['GET', '/tasks', undefined],
     ['GET', '/tasks/nope', undefined],
     ['GET', '/runs?limit=0', undefined],
-    ['DELETE', '/runs/r1', undefined],
+    ['DELETE', '/runs/nope', undefined],
     ['POST', RUN, body],
     ['POST', RUN, {}],
     ['POST', '/submit', { function_name: 'f' }],
-    ['POST', '/cluster/worker/add', { host: 'x' }],
+    ['POST', '/tokens', { kind: 'api' }],
   ] as const) {
     const direct = await master.call(method, path, input);
     const forwarded = await follower.call(method, path, input);
@@ -36,7 +36,7 @@ test("a follower relays the master's response and names the master in a header",
     assert.equal(forwarded.headers['fsched-served-by'], 'node-m');
     assert.equal(direct.headers['fsched-served-by'], undefined);
   }
-  assert.deepEqual(follower.backend.runRequests, []);
+  assert.deepEqual(follower.stub.runRequests, []);
   assert.match(
     (await follower.call('GET', '/metrics')).text,
     /forward_attempts_total\{outcome="answered"\} 8/,
@@ -47,7 +47,7 @@ test('the stream to the master is closed after each response', async () => {
   await using master = await startRest();
   await using follower = await startRest();
   const authority = other(master);
-  follower.backend.authorityNow = authority;
+  follower.stub.authorityNow = authority;
   await follower.call('GET', '/tasks');
   await follower.call('POST', RUN, body);
   await until(() => authority.streams.length === 2 && authority.streams.every((stream) => stream.destroyed));
@@ -109,7 +109,7 @@ test('a 50 MiB upload through a follower is streamed with back-pressure', async 
   });
   const hash = createHash('sha256');
   let received = 0;
-  master.backend.uploadAnswer = async ({ content, fields }) => {
+  master.stub.onUpload = async ({ content, fields }) => {
     await opened;
     for await (const chunk of content) {
       received += (chunk as Buffer).length;
@@ -141,7 +141,7 @@ test('a 50 MiB download through a follower is streamed with back-pressure', asyn
   const total = 50 * MiB;
   const chunk = Buffer.alloc(64 * 1024, 'output ');
   let produced = 0;
-  master.backend.onOutput = async () =>
+  master.stub.onOutput = async () =>
     succeed(
       Readable.from(
         (async function* () {
@@ -167,7 +167,7 @@ test('a member relays the live output of a run from the master without buffering
   await using master = await startRest();
   await using follower = await startFollower(master);
   const program = new PassThrough();
-  master.backend.onOutput = async () => succeed(program);
+  master.stub.onOutput = async () => succeed(program);
   const response = await fetch(`${follower.url}/runs/r1/output?follow=true`);
   program.write('first');
   const reader = (response.body as ReadableStream<Uint8Array>).getReader();
@@ -176,10 +176,11 @@ test('a member relays the live output of a run from the master without buffering
   assert.equal((await reader.read()).done, true);
 });
 
-test('the master notices when the client of a forwarded request disconnects', async () => {
+test('the master notices when the client of a forwarded request disconnects', async (t) => {
   await using master = await startRest();
   await using follower = await startFollower(master);
-  master.backend.onRun = () => new Promise(() => {});
+  master.stub.onRun = async () => succeed(queuedRun('q1'));
+  const wait = t.mock.method(master.stub.services.runReader, 'awaitEnd').mock;
   const controller = new AbortController();
   const pending = fetch(`${follower.url}${RUN}`, {
     method: 'POST',
@@ -187,10 +188,10 @@ test('the master notices when the client of a forwarded request disconnects', as
     body: JSON.stringify(body),
     signal: controller.signal,
   }).catch(() => null);
-  await until(() => master.backend.runRequests.length === 1);
+  await until(() => wait.callCount() === 1);
   controller.abort();
   await pending;
-  await until(() => master.backend.aborted.includes('run'), 'the abort at the master');
+  await until(() => wait.calls[0]?.arguments[2].aborted === true, 'the abort at the master');
 });
 
 test('an upload that the client aborts leaves nothing on the master', async () => {
@@ -201,9 +202,9 @@ test('an upload that the client aborts leaves nothing on the master', async () =
   socket.write(
     `POST ${NEW} HTTP/1.1\r\nHost: localhost\r\nContent-Type: multipart/form-data; boundary=b\r\nContent-Length: 1000000\r\n\r\n--b\r\nContent-Disposition: form-data; name="file"; filename="a.py"\r\n\r\n${'x'.repeat(5000)}`,
   );
-  await until(() => (master.backend.uploads[0]?.bytes ?? 0) > 0);
+  await until(() => (master.stub.uploads[0]?.bytes ?? 0) > 0);
   socket.destroy();
-  await until(() => master.backend.uploads[0]?.failed === true);
+  await until(() => master.stub.uploads[0]?.failed === true);
 });
 
 test("the master's early refusal of a large upload reaches the client", async () => {
@@ -226,7 +227,7 @@ test('hop-by-hop headers are not forwarded', async () => {
   await using follower = await startRest();
   const authority = other(master);
   let sent = '';
-  follower.backend.authorityNow = {
+  follower.stub.authorityNow = {
     ...authority,
     open: async () => {
       const stream = await authority.open();
@@ -252,7 +253,7 @@ test('headers named like Object.prototype members are forwarded and leak no stre
   await using master = await startRest();
   await using follower = await startRest();
   const authority = other(master);
-  follower.backend.authorityNow = authority;
+  follower.stub.authorityNow = authority;
   for (const name of ['constructor', '__proto__', 'toString']) {
     const received = await sendRaw(
       follower.port,

@@ -1,12 +1,12 @@
-/** A REST server with a fake backend, over real HTTP on a free port of loopback. */
+/** A REST server on a stub of its node, over real HTTP on a free port of loopback. */
 
 import { once } from 'node:events';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import { type Duplex, duplexPair } from 'node:stream';
-import type { Authority } from '../../../../../node/api/rest/backend.ts';
 import { LocalCallers, trustedUsers } from '../../../../../node/api/rest/local-callers.ts';
 import { createRestServer, type RestServer } from '../../../../../node/api/rest/server.ts';
+import type { Authority } from '../../../../../node/api/service/local-node.ts';
 import type { Clock } from '../../../../../node/base/lib/ports.ts';
 import { systemClock, systemRandom } from '../../../../../node/base/os/adapters.ts';
 import { SocketOwners } from '../../../../../node/base/os/socket-owners.ts';
@@ -14,8 +14,8 @@ import type { RestOptions } from '../../../../../node/calls/http/options.ts';
 import { permitFor } from '../../../../support/builders/permits.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
-import { FakeBackend } from './fake-backend.ts';
 import { fakeGateways, type GatewayChanges } from './fake-gateways.ts';
+import { StubNode } from './stub-node.ts';
 
 export interface Reply {
   readonly status: number;
@@ -33,7 +33,7 @@ interface RestParts {
 
 export interface Rest extends AsyncDisposable {
   readonly server: RestServer;
-  readonly backend: FakeBackend;
+  readonly stub: StubNode;
   readonly url: string;
   readonly port: number;
   call(method: string, path: string, body?: unknown, headers?: Record<string, string>): Promise<Reply>;
@@ -52,15 +52,15 @@ export const nobodyTrusted = async (): Promise<null> => null;
 
 export async function startRest(
   options: Partial<RestOptions> = {},
-  backend = new FakeBackend(),
+  stub = new StubNode(),
   { clock = systemClock, trusts = localUser(), gateways }: RestParts = {},
 ): Promise<Rest> {
-  const createGateways = fakeGateways(backend, clock, gateways);
+  const createGateways = fakeGateways(stub, clock, gateways);
   const server = createRestServer(
     { port: 0, masterRetryMs: 5, electionGraceMs: 0, stopTimeoutMs: 200, lingerMs: 500, ...options },
     {
       permitFor,
-      backend,
+      services: stub.services,
       logger: silentLogger,
       clock,
       random: systemRandom,
@@ -100,7 +100,7 @@ export async function startRest(
     });
   return {
     server,
-    backend,
+    stub,
     port,
     url: server.url,
     call: (method, path, body, headers = {}) => {
@@ -137,8 +137,8 @@ export function sendRaw(port: number, bytes: string | Buffer, until?: RegExp): P
 }
 
 /** Opens connections that cannot be evicted, because each has a request whose body is due. */
-export async function busyConnections({ port, backend }: Rest, count: number): Promise<Socket[]> {
-  backend.addToken('busy', 'submit');
+export async function busyConnections({ port, stub }: Rest, count: number): Promise<Socket[]> {
+  stub.addToken('busy', 'submit');
   const head =
     'POST /submit HTTP/1.1\r\nHost: n\r\nAuthorization: Bearer busy\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n';
   const sockets = Array.from({ length: count }, () => connect(port, '127.0.0.1').on('error', () => {}));
@@ -180,7 +180,7 @@ export function other(
 /** Starts a node that forwards its requests to `master`. */
 export async function startFollower(master: Rest, options: Partial<RestOptions> = {}): Promise<Rest> {
   const follower = await startRest(options);
-  follower.backend.authorityNow = other(master);
+  follower.stub.authorityNow = other(master);
   return follower;
 }
 

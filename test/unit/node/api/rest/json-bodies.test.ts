@@ -3,25 +3,29 @@ import { connect } from 'node:net';
 import { test } from 'node:test';
 import { RestMetrics } from '../../../../../node/api/rest/metrics.ts';
 import { Pacer } from '../../../../../node/base/lib/pacer.ts';
-import { FakeBackend } from './fake-backend.ts';
 import { aRun } from './fixtures.ts';
 import { nobodyTrusted, startRest } from './harness.ts';
+import { StubNode } from './stub-node.ts';
 
-test('a large event reaches the backend as it was written', async (t) => {
+test('a large event reaches the master as it was written', async () => {
   await using rest = await startRest();
-  const submit = t.mock.method(rest.backend, 'submit').mock;
   const event = `[ ${'{"n":1.0,"s":"ä"},'.repeat(20_000)}null ]`;
   const body = `{"parameters": ${event} ,"function_name":"f"}`;
   await (await fetch(`${rest.url}/submit`, { method: 'POST', body: Buffer.from(body) })).text();
-  assert.ok(submit.calls[0]?.arguments[0]?.parameters === event);
+  assert.ok(rest.stub.submissions[0]?.parameters === event);
 });
 
-test('a large result has its output, its unchanged value and its length', async () => {
+test('a large result has its output, its unchanged value and its length', async (t) => {
   await using rest = await startRest();
   const stdout = Buffer.from('😀'.repeat(50_000));
   const stderr = Buffer.concat([Buffer.of(0xff), stdout]);
   const value = Buffer.from(`[${'12345678901234567890,'.repeat(20_000)}0]`);
-  rest.backend.stateStore.runs.set('r', { run: aRun('r'), stdout, stderr, value });
+  t.mock.method(rest.stub.services.runReader, 'view', async () => ({
+    run: aRun('r'),
+    stdout,
+    stderr,
+    value,
+  }));
   const { json, text, headers } = await rest.call('GET', '/runs/r');
   assert.partialDeepStrictEqual(json.result, {
     stdout: stdout.toString(),
@@ -38,7 +42,7 @@ test('the event loop turns between the groups of a batch, even if all runs are r
   await using rest = await startRest();
   let hasTurned = false;
   const seen = new Set<boolean>();
-  t.mock.method(rest.backend, 'submit', async () => {
+  t.mock.method(rest.stub, 'onSubmit', async () => {
     seen.add(hasTurned);
     setImmediate(() => (hasTurned = true));
     return { ok: false, error: { code: 'NOT_FOUND', message: 'no function' } };
@@ -50,9 +54,9 @@ test('the event loop turns between the groups of a batch, even if all runs are r
 test("a tenant's request waits for the tenant's turn, and the operator's request does not", async (t) => {
   await using rest = await startRest();
   const turn = t.mock.method(Pacer.prototype, 'turn').mock;
-  const operator = rest.backend.addToken('o'.repeat(32), 'read');
-  rest.backend.bound = 'acme';
-  for (const token of [operator, rest.backend.addToken('a'.repeat(32), 'read')])
+  const operator = rest.stub.addToken('o'.repeat(32), 'read');
+  rest.stub.bound = 'acme';
+  for (const token of [operator, rest.stub.addToken('a'.repeat(32), 'read')])
     assert.equal((await rest.call('GET', '/files', undefined, token)).status, 200);
   assert.deepEqual(
     turn.calls.map((call) => call.arguments),
@@ -61,10 +65,10 @@ test("a tenant's request waits for the tenant's turn, and the operator's request
 });
 
 test('anonymous callers share a pace of their own, and not that of the operator', async (t) => {
-  await using rest = await startRest({}, new FakeBackend(), { trusts: nobodyTrusted });
+  await using rest = await startRest({}, new StubNode(), { trusts: nobodyTrusted });
   const run = t.mock.method(Pacer.prototype, 'run').mock;
   await rest.call('GET', '/healthz');
-  await rest.call('GET', '/files', undefined, rest.backend.addToken('o'.repeat(32), 'read'));
+  await rest.call('GET', '/files', undefined, rest.stub.addToken('o'.repeat(32), 'read'));
   assert.deepEqual(
     run.calls.map(({ arguments: [tenant] }) => tenant),
     ['', null],
@@ -73,8 +77,8 @@ test('anonymous callers share a pace of their own, and not that of the operator'
 
 test('a client that leaves before its turn holds no event stream', async (t) => {
   await using rest = await startRest({ maxEventStreams: 4 });
-  rest.backend.bound = 'acme';
-  const token = rest.backend.addToken('a'.repeat(32), 'read');
+  rest.stub.bound = 'acme';
+  const token = rest.stub.addToken('a'.repeat(32), 'read');
   const waiting = Promise.withResolvers<void>();
   const closed = Promise.withResolvers<void>();
   t.mock.method(RestMetrics.prototype, 'observeRequest', closed.resolve);

@@ -1,12 +1,12 @@
-/** A REST server with a fake backend, and a client that signs its requests. */
+/** A REST server on a stub node, and a client that signs its requests. */
 
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aPrincipal } from '../../../../support/builders/calls.ts';
 import { signedHeaders } from '../../../../support/lambda/sign.ts';
-import { FakeBackend } from './fake-backend.ts';
 import type { GatewayChanges } from './fake-gateways.ts';
 import { type Reply, startRest } from './harness.ts';
+import { StubNode } from './stub-node.ts';
 
 export const SIGNER = aPrincipal({ scope: 'operate', tokenId: '0123456789abcdef', who: 'ci' });
 
@@ -29,15 +29,11 @@ export function sign(
   return { ...headers, 'content-length': String(Buffer.byteLength(body)) };
 }
 
-export async function startLambda(
-  backend = new FakeBackend(),
-  servesUrls = false,
-  gateways: GatewayChanges = {},
-) {
-  backend.accessKey = async () => succeed({ principal: SIGNER, secret: 'secret' });
+export async function startLambda(stub = new StubNode(), servesUrls = false, gateways: GatewayChanges = {}) {
+  stub.accessKey = async () => succeed({ principal: SIGNER, secret: 'secret' });
   const clock = { ...systemClock, nowMs: () => NOW_MS };
   const options = servesUrls ? { functionUrls: { host: '127.0.0.1', port: 0, domain: 'fn.test' } } : {};
-  const rest = await startRest(options, backend, { clock, gateways });
+  const rest = await startRest(options, stub, { clock, gateways });
   const send = (method: string, url: string, body: object | string = '', headers: Headers = {}) => {
     const text = typeof body === 'string' ? body : JSON.stringify(body);
     return rest.call(method, url, text, sign(method, url, text, headers));

@@ -181,19 +181,19 @@ test('tags and reserved concurrency belong to the function, not to its versions'
 test('only the current master serves management requests, and audit entries omit field values', async () => {
   await using master = await startManaged();
   await using entry = await startLambda();
-  entry.backend.authorityNow = other(master);
+  entry.stub.authorityNow = other(master);
   await master.create();
   assert.equal((await entry.send('PUT', `${F}/configuration`, { Timeout: 7 })).json.Timeout, 7);
   await master.send('GET', F);
   await master.send('POST', `${F}/aliases`, { Name: 'live', FunctionVersion: '$LATEST' });
   await master.send('DELETE', `${F}/policy/s?Qualifier=live`);
-  assert.deepEqual(column(master.backend.auditEvents, 'subject'), [
+  assert.deepEqual(column(master.stub.auditEvents, 'subject'), [
     'CreateFunction in default: f (FunctionName, Role, Runtime, Handler, Code)',
     'UpdateFunctionConfiguration in default: f (Timeout)',
     'CreateAlias in default: f live (Name, FunctionVersion)',
     'RemovePermission in default: f live s',
   ]);
-  master.backend.leads = async () => false;
+  master.stub.leads = async () => false;
   assert.equal(await master.outcome('PUT', `${F}/configuration`, { Timeout: 7 }), '503 Service');
 });
 

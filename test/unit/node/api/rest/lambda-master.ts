@@ -15,8 +15,8 @@ import type { Task } from '../../../../../protocols/schema/task.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { stateAtLevel } from '../../cluster/state/fixtures.ts';
-import { FakeBackend } from './fake-backend.ts';
 import { outcomeOf, startLambda } from './lambda-client.ts';
+import { StubNode } from './stub-node.ts';
 
 export const FUNCTIONS = '/2015-03-31/functions';
 export const ARN = 'arn:aws:lambda:eu-west-1:000000000000:function';
@@ -107,9 +107,9 @@ export async function startManaged(servesUrls = false, level = SUPPORTED_LEVEL) 
     },
     deleteTask: (id, force) => deleteTask({ id, force }, { ...common, cancel: () => assert.fail() }),
   });
-  const backend = new FakeBackend();
-  backend.manageLambda = (work) => work(service);
-  const rest = await startLambda(backend, servesUrls);
+  const stub = new StubNode({ stateStore, apply });
+  Object.assign(stub.master, { lambda: service });
+  const rest = await startLambda(stub, servesUrls);
   return {
     ...rest,
     service,

@@ -8,11 +8,11 @@ import { NODE_LOST } from '../../../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aPrincipal } from '../../../../support/builders/calls.ts';
 import { requestUrl } from '../../../../support/lambda/url-request.ts';
-import { FakeBackend } from './fake-backend.ts';
 import type { GatewayChanges } from './fake-gateways.ts';
 import { aTask } from './fixtures.ts';
 import { sendRaw, startRest, until } from './harness.ts';
 import { sign } from './lambda-client.ts';
+import { StubNode } from './stub-node.ts';
 
 const PATH = '/2015-03-31/functions/f%3A1/invocations?Qualifier=1';
 /** Signed by botocore for PATH, the body `[1]` and the secret `secret`. */
@@ -31,9 +31,9 @@ const echo: Invoker['invoke'] = async (_task, { event }) => returns(event);
 async function start(invoke = echo, time = '12:04', limits: Partial<RestOptions> = {}) {
   const resolve: Invoker['resolve'] = async (name, tenant) =>
     succeed({ ...aTask('t'), name, tenant, settings: SETTINGS[name as 'open'] ?? {} });
-  const backend = new FakeBackend();
-  Object.assign(backend.invoker, { resolve, invoke });
-  backend.accessKey = async () => succeed({ principal: CALLER, secret: 'secret' });
+  const stub = new StubNode();
+  Object.assign(stub.invoker, { resolve, invoke });
+  stub.accessKey = async () => succeed({ principal: CALLER, secret: 'secret' });
   const clock = { ...systemClock, nowMs: () => Date.parse(`2025-01-31T${time}Z`) };
   /** Resolves once the gateway knows that a retry waits for one of its calls. */
   const retried = Promise.withResolvers<void>();
@@ -47,7 +47,7 @@ async function start(invoke = echo, time = '12:04', limits: Partial<RestOptions>
   };
   const rest = await startRest(
     { ...limits, functionUrls: { host: '127.0.0.1', port: 0, domain: 'fn.test' } },
-    backend,
+    stub,
     { clock, gateways: { wrap } },
   );
   return {
@@ -114,8 +114,8 @@ test('an SDK retry gets the response of the call that is still running, instead 
 
 test('the function URL listener serves only functions that enabled a URL, and trusts no local user', async () => {
   await using rest = await start();
-  rest.backend.authenticator.set('reader', succeed({ ...CALLER, scope: 'read' }));
-  rest.backend.authenticator.set('acme', succeed({ ...CALLER, tenant: 'acme' }));
+  rest.stub.authenticator.set('reader', succeed({ ...CALLER, scope: 'read' }));
+  rest.stub.authenticator.set('acme', succeed({ ...CALLER, tenant: 'acme' }));
   for (const [name, headers, status] of [
     ['open', {}, 200],
     ['open', { host: '127.0.0.1' }, 404],
@@ -216,8 +216,8 @@ test('a return value cannot break the HTTP response or affect other hosts', asyn
 
 test("after a rollback, a queued request to a function URL is authorized with the restored version's settings", async () => {
   await using rest = await start(async (task) => {
-    rest.backend.invoker.resolve = async () => succeed({ ...task, settings: SETTINGS.locked });
-    rest.backend.invoker.invoke = echo;
+    rest.stub.invoker.resolve = async () => succeed({ ...task, settings: SETTINGS.locked });
+    rest.stub.invoker.invoke = echo;
     return fail({ code: 'NOT_FOUND', message: '' });
   });
   assert.equal((await requestUrl(rest.urlOf('open'))).status, 401);
@@ -311,7 +311,7 @@ test('a function URL that needs a token also accepts an AWS signature, and names
 
 test("a URL from Lambda's API calls the function or the alias that it belongs to", async () => {
   await using rest = await start(async ({ name }) => returns(Buffer.from(JSON.stringify({ name }))));
-  rest.backend.configuredUrl = ({ name: label }) => ({
+  rest.stub.stateStore.lambdaResources.at = (_tenant, label) => ({
     tenant: 'default',
     functionName: 'f',
     alias: label === 'f' ? null : 'live',

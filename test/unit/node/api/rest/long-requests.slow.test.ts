@@ -9,7 +9,7 @@ import { silentLogger as logger } from '../../../../support/silent-logger.ts';
 import { type Rest, sendRaw, startRest } from './harness.ts';
 
 function revoke(rest: Rest): Promise<void> {
-  rest.backend.authenticator.delete('given');
+  rest.stub.authenticator.delete('given');
   return rest.server.sync();
 }
 
@@ -27,8 +27,9 @@ test('output and backups break off for a revoked token, and go on for other call
       stream.write('before');
       return succeed(stream);
     };
-    Object.assign(rest.backend, { onOutput: open, backUp: open });
-    const callers = [rest.backend.addToken('given', 'admin'), rest.backend.addToken('other', 'admin'), {}];
+    rest.stub.onOutput = open;
+    rest.stub.services.cluster.backUp = open;
+    const callers = [rest.stub.addToken('given', 'admin'), rest.stub.addToken('other', 'admin'), {}];
     const responses = await Promise.all(
       callers.map((headers) => fetch(rest.url + path, { method, headers })),
     );
@@ -45,36 +46,33 @@ test('output and backups break off for a revoked token, and go on for other call
 test('a waiting request gets 401 instead of its result, also without a change of the state', async () => {
   const clock = new FakeClock();
   await using rest = await startRest({}, undefined, { clock });
-  const { onAwait } = rest.backend;
-  rest.backend.onAwait = async (...asked) => {
-    rest.backend.authenticator.delete('given');
+  const { runReader } = rest.stub.services;
+  const awaitEnd = runReader.awaitEnd.bind(runReader);
+  runReader.awaitEnd = async (...asked) => {
+    rest.stub.authenticator.delete('given');
     clock.advance(RECHECK_MS);
     await settled();
-    return onAwait(...asked);
+    return awaitEnd(...asked);
   };
-  const headers = rest.backend.addToken('given', 'submit');
+  const headers = rest.stub.addToken('given', 'submit');
   const { status, json } = await rest.call('POST', '/submit?wait=30', { function_name: 'f' }, headers);
   assert.deepEqual([status, json.code], [401, 'UNAUTHORIZED']);
 });
 
 test('a change whose body is held back is refused, but one that has arrived gets its response', async () => {
   await using rest = await startRest();
-  const { authority } = rest.backend;
-  rest.backend.authority = () => {
+  const { localNode } = rest.stub.services;
+  const { authority } = localNode;
+  localNode.authority = () => {
     void revoke(rest);
-    return authority.call(rest.backend);
+    return authority();
   };
-  const { authorization } = rest.backend.addToken('given', 'admin');
+  const { authorization } = rest.stub.addToken('given', 'admin');
   const head = `POST /tokens HTTP/1.1\r\nHost: a\r\nAuthorization: ${authorization}\r\nContent-Length: 9\r\n\r\n`;
   assert.match(await sendRaw(rest.port, head), /^HTTP\/1.1 401/);
-  rest.backend.authority = authority;
-  rest.backend.record = async () => succeed(await revoke(rest));
-  const created = await rest.call(
-    'POST',
-    '/tokens',
-    { kind: 'api' },
-    rest.backend.addToken('given', 'admin'),
-  );
+  localNode.authority = authority;
+  rest.stub.master.record = async () => succeed(await revoke(rest));
+  const created = await rest.call('POST', '/tokens', { kind: 'api' }, rest.stub.addToken('given', 'admin'));
   assert.equal(created.status, 201);
 });
 

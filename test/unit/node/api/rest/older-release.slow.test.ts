@@ -20,7 +20,7 @@ async function followerOf(status: number, message: string) {
     master.emit('connection', far);
     return near;
   };
-  follower.backend.authorityNow = { kind: 'other', master: 'node-a', open };
+  follower.stub.authorityNow = { kind: 'other', master: 'node-a', open };
   return follower;
 }
 

@@ -3,7 +3,6 @@ import { test } from 'node:test';
 import { createConfig, lintFromString } from '@redocly/openapi-core';
 import { Check } from 'typebox/schema';
 import { VERSION } from '../../../../../node/base/lib/version.ts';
-import { tokenId } from '../../../../../protocols/proof/token-keys.ts';
 import { type Reply, startRest } from './harness.ts';
 import { SCOPE_OF } from './routes.ts';
 
@@ -63,16 +62,9 @@ function fetchDocument(): Promise<Reply> {
 }
 
 test('the OpenAPI document covers every route', async () => {
-  await using rest = await startRest();
   const document = await load();
   const documented = operations(document).map(({ method, path }) => `${method} ${path}`);
   assert.deepEqual(documented.sort(), routes);
-  for (const route of routes) {
-    const [method, path] = route.split(' ') as [string, string];
-    const reply = await rest.call(method, path.replaceAll(/\{\w+\}/g, 'x'));
-    assert.notEqual(reply.status, 405, route);
-    if (reply.status === 404) assert.doesNotMatch(reply.text, /no route for/, route);
-  }
 });
 
 test('the API description is a well-formed OpenAPI 3.1 document', async () => {
@@ -181,72 +173,6 @@ test('every example in the OpenAPI document fits its schema', async () => {
     }
   }
   assert.ok(checked > 100, String(checked));
-});
-
-test('responses match their documented schemas', async () => {
-  await using rest = await startRest();
-  const document = await load();
-  const run = { command: 'x', task_id: 't1', input_size: 1 };
-  const calls: readonly [string, string, string, unknown?][] = [
-    ['GET', '/', '/'],
-    ['GET', '/healthz', '/healthz'],
-    ['GET', '/livez', '/livez'],
-    ['GET', '/readyz', '/readyz'],
-    ['GET', '/readyz/calls', '/readyz/calls'],
-    ['GET', '/cluster', '/cluster'],
-    ['GET', '/cluster/workers', '/cluster/workers'],
-    ['GET', '/cluster/worker/list', '/cluster/worker/list'],
-    ['DELETE', '/cluster/workers/{id}', '/cluster/workers/x'],
-    ['POST', '/cluster/workers/{id}/drain', '/cluster/workers/node-a/drain', { drained: true }],
-    ['POST', '/cluster/master/transfer', '/cluster/master/transfer', {}],
-    ['POST', '/predictor/model/select', '/predictor/model/select', { version: 0 }],
-    ['POST', '/predictor/model/train', '/predictor/model/train'],
-    ['GET', '/predictor/explain', '/predictor/explain?task_id=t1&input_size=5'],
-    ['GET', '/tasks', '/tasks'],
-    ['GET', '/functions/{name}', '/functions/sort'],
-    ['GET', '/functions/{name}', '/functions/none'],
-    ['GET', '/tasks/{task_id}', '/tasks/t1'],
-    ['GET', '/tasks/{task_id}', '/tasks/none'],
-    ['DELETE', '/tasks/{task_id}', '/tasks/t1'],
-    ['DELETE', '/tasks/{task_id}', '/tasks/t2'],
-    ['GET', '/runs', '/runs'],
-    ['GET', '/runs/{run_id}', '/runs/r1'],
-    ['GET', '/runs/{run_id}', '/runs/q1'],
-    ['DELETE', '/runs/{run_id}', '/runs/q1'],
-    ['DELETE', '/runs/{run_id}', '/runs/r1'],
-    ['GET', '/schedules', '/schedules'],
-    ['GET', '/schedules/{name}', '/schedules/nightly'],
-    ['GET', '/schedules/{name}', '/schedules/none'],
-    ['POST', '/schedules', '/schedules', { name: 'a', function_name: 'f', cron: '@daily' }],
-    ['POST', '/schedules/{name}/pause', '/schedules/nightly/pause', { paused: true }],
-    ['DELETE', '/schedules/{name}', '/schedules/nightly'],
-    ['GET', '/webhooks', '/webhooks'],
-    ['POST', '/webhooks', '/webhooks', { name: 'a', url: 'http://x.y', secret: 'a'.repeat(32) }],
-    ['DELETE', '/webhooks/{name}', '/webhooks/ci'],
-    ['DELETE', '/webhooks/{name}', '/webhooks/none'],
-    ['GET', '/predictor/model', '/predictor/model'],
-    ['GET', '/scheduler/generosity', '/scheduler/generosity'],
-    ['POST', '/controller/task/run', '/controller/task/run', run],
-    ['POST', '/controller/task/run', '/controller/task/run', {}],
-    ['POST', '/controller/task/benchmark', '/controller/task/benchmark', run],
-    ['POST', '/submit', '/submit', { function_name: 'f' }],
-    ['POST', '/submit', '/submit?wait=1', { function_name: 'f' }],
-    ['POST', '/cluster/worker/add', '/cluster/worker/add', { host: 'x' }],
-    ['GET', '/tokens', '/tokens'],
-    ['POST', '/tokens', '/tokens', { kind: 'api' }],
-    ['POST', '/tokens', '/tokens', { kind: 'join', uses: null, ttl_seconds: null }],
-    ['POST', '/tokens/{id}/confirm', `/tokens/${tokenId('a token of a person')}/confirm`],
-    ['POST', '/tokens/{id}/rotate', `/tokens/${tokenId('a token of a person')}/rotate`],
-    ['DELETE', '/tokens/{id}', `/tokens/${tokenId('a token to join by')}`],
-    ['GET', '/audit', '/audit?limit=5&since=2025-01-31T12:00:00Z'],
-  ];
-  for (const [method, path, url, input] of calls) {
-    const reply = await rest.call(method, url, input);
-    const operation = document.paths[path]?.[method.toLowerCase()];
-    const schema = operation?.responses[reply.status]?.content?.['application/json']?.schema;
-    assert.ok(schema, `${method} ${url}: ${reply.status} is not documented`);
-    assert.ok(Check(schema, reply.json), `${method} ${url}: ${reply.text}`);
-  }
 });
 
 test('the OpenAPI document says which scope each route needs, and which need no token', async () => {

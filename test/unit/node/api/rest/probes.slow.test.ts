@@ -15,7 +15,7 @@ const startUntrusting = (options = {}) => startRest(options, undefined, { trusts
 
 test('the probes report a node as live in any state, but as ready only while it should get traffic', async () => {
   await using rest = await startUntrusting();
-  const { backend } = rest;
+  const { stub } = rest;
   const ask = async (path: string) => {
     const { status, json, headers } = await rest.call('GET', path);
     assert.equal((await rest.call('HEAD', path)).status, status);
@@ -24,12 +24,12 @@ test('the probes report a node as live in any state, but as ready only while it 
   const good = [200, { status: 'ok' }, undefined];
   assert.deepEqual([await ask('/livez'), await ask('/readyz')], [good, good]);
 
-  backend.leaving = 'it is being stopped';
+  stub.leaving = 'it is being stopped';
   const refusal = { message: 'it is being stopped', code: 'UNAVAILABLE' };
   assert.deepEqual([await ask('/livez'), await ask('/readyz')], [good, [503, refusal, undefined]]);
 
-  backend.leaving = null;
-  backend.authorityNow = noMasterAuthority;
+  stub.leaving = null;
+  stub.authorityNow = noMasterAuthority;
   const noMaster = { message: 'An election is going on.', code: 'NO_MASTER' };
   assert.deepEqual([await ask('/livez'), await ask('/readyz')], [good, [503, noMaster, '1']]);
 });
@@ -38,7 +38,7 @@ test('both listeners report a node as ready for calls without a master, until it
   await using rest = await startUntrusting({
     functionUrls: { host: '127.0.0.1', port: 0, domain: 'fn.test' },
   });
-  const { backend } = rest;
+  const { stub } = rest;
   const port = Number(rest.server.functionUrls?.split(':').at(-1));
   const askUrls = async (headers: string) =>
     Number((await sendRaw(port, `GET /readyz/calls HTTP/1.0\r\n${headers}\r\n`)).split(' ')[1]);
@@ -47,19 +47,19 @@ test('both listeners report a node as ready for calls without a master, until it
     await askUrls(''),
     await askUrls('Host: node-1:8400\r\n'),
   ];
-  backend.authorityNow = noMasterAuthority;
-  backend.addToken('t', 'read');
-  backend.invoker.leaseMs.tokens = 0;
+  stub.authorityNow = noMasterAuthority;
+  stub.addToken('t', 'read');
+  stub.invoker.leaseMs.tokens = 0;
   assert.deepEqual(await ask(), [200, 200, 200]);
   assert.equal(await askUrls('Host: f.fn.test\r\n'), 404, "a function's host name has no probe");
   assert.equal(
     (await rest.call('GET', '/functions/f/logs', undefined, { authorization: 'Bearer t' })).status,
     503,
   );
-  backend.leaving = 'it is drained';
+  stub.leaving = 'it is drained';
   assert.deepEqual(await ask(), [503, 503, 503]);
-  backend.leaving = null;
-  backend.invoker.leaseMs.calls = 0;
+  stub.leaving = null;
+  stub.invoker.leaseMs.calls = 0;
   assert.deepEqual(await ask(), [503, 503, 503]);
 });
 
@@ -78,11 +78,11 @@ test('health probes ignore request headers and are not rate-limited', async () =
 test('a short election does not make a node unready', async () => {
   await using rest = await startUntrusting({ electionGraceMs: 600_000 });
   await using master = await startRest();
-  rest.backend.authorityNow = noMasterAuthority;
-  const { authorityAsked } = rest.backend;
+  rest.stub.authorityNow = noMasterAuthority;
+  const { authorityAsked } = rest.stub;
   const answer = rest.call('GET', '/readyz');
-  await until(() => rest.backend.authorityAsked > authorityAsked);
-  rest.backend.authorityNow = other(master);
+  await until(() => rest.stub.authorityAsked > authorityAsked);
+  rest.stub.authorityNow = other(master);
   assert.equal((await answer).status, 200);
 });
 
@@ -107,7 +107,7 @@ test('HEAD behaves like GET without a body, even for endless streams', async () 
 
 test('a trailing slash in a path is ignored', async () => {
   await using rest = await startRest();
-  for (const path of ['/runs', '/tasks/t1', '/healthz'])
+  for (const path of ['/runs', '/tasks/task-1', '/healthz'])
     assert.equal((await rest.call('GET', `${path}/`)).text, (await rest.call('GET', path)).text, path);
   assert.equal((await rest.call('POST', '/submit/', { function_name: 'f' })).status, 202);
   assert.equal((await rest.call('TRACE', '/runs/')).headers.allow, 'GET, HEAD');

@@ -9,8 +9,8 @@ import type { Clock } from '../../../../../node/base/lib/ports.ts';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { SlowClientGuard } from '../../../../../node/calls/http/pace.ts';
 import { Authority, noCertificates } from '../../../../support/certificates.ts';
-import { FakeBackend } from './fake-backend.ts';
 import { busyConnections, nobodyTrusted, other, sendRaw, startRest, until } from './harness.ts';
+import { StubNode } from './stub-node.ts';
 
 const QUICK = { requestRateWindowMs: 200, responseRateWindowMs: 200, slowestBytesPerSecond: 500 };
 
@@ -86,9 +86,9 @@ describe('a slow request body', () => {
 
   test('a node that is forwarding a request to the master aborts the request if the body arrives too slowly', async () => {
     await using master = await startRest();
-    const backend = new FakeBackend();
-    backend.authorityNow = other(master);
-    await using rest = await startRest(QUICK, backend);
+    const stub = new StubNode();
+    stub.authorityNow = other(master);
+    await using rest = await startRest(QUICK, stub);
     const answer = await drip(connect(rest.port, '127.0.0.1'), FORM_HEAD);
     assert.match(answer, /^HTTP\/1\.1 408 /);
   });
@@ -102,13 +102,13 @@ describe('a slow request body', () => {
   });
 
   test('a request body is not aborted when the delay is caused by the node not reading', async () => {
-    const backend = new FakeBackend();
+    const stub = new StubNode();
     let take = () => {};
     const gate = new Promise<void>((resolve) => {
       take = resolve;
     });
-    const create = backend.createTask.bind(backend);
-    backend.createTask = async (upload) => {
+    const { create } = stub.master.tasks;
+    stub.master.tasks.create = async (upload) => {
       await gate;
       return create(upload);
     };
@@ -118,7 +118,7 @@ describe('a slow request body', () => {
         checks += 1;
         task();
       });
-    await using rest = await startRest(QUICK, backend, { clock: { ...systemClock, every } });
+    await using rest = await startRest(QUICK, stub, { clock: { ...systemClock, every } });
     const form = new FormData();
     form.set('file', new Blob([new Uint8Array(8 * 1024 * 1024)]), 'a.py');
     const asked = rest.form(form);
@@ -138,10 +138,10 @@ describe('a response that the client does not read', () => {
     );
 
   test('a response that the client does not read is aborted', async () => {
-    const backend = new FakeBackend();
+    const stub = new StubNode();
     const stream = endless();
-    backend.onOutput = async () => ({ ok: true, value: stream });
-    await using rest = await startRest(QUICK, backend);
+    stub.onOutput = async () => ({ ok: true, value: stream });
+    await using rest = await startRest(QUICK, stub);
     const socket = connect(rest.port, '127.0.0.1');
     socket.on('error', () => {});
     socket.pause();
@@ -151,11 +151,11 @@ describe('a response that the client does not read', () => {
   });
 
   test('an event stream that the client does not read stops reading events and is aborted', async () => {
-    const backend = new FakeBackend();
+    const stub = new StubNode();
     const about = { runId: 'r', taskId: 't', functionName: 'f'.repeat(255), purpose: 'run' } as const;
     const one = { type: 'run-queued', id: 1, atMs: null, ...about } as const;
     let read = 0;
-    backend.events = {
+    stub.services.events = {
       last: Number.POSITIVE_INFINITY,
       read: (after) => {
         read += 1;
@@ -163,7 +163,7 @@ describe('a response that the client does not read', () => {
       },
       onEvents: () => () => {},
     };
-    await using rest = await startRest({ ...QUICK, maxEventStreams: 1 }, backend);
+    await using rest = await startRest({ ...QUICK, maxEventStreams: 1 }, stub);
     const socket = connect(rest.port, '127.0.0.1');
     socket.on('error', () => {});
     socket.pause();
@@ -175,12 +175,12 @@ describe('a response that the client does not read', () => {
   });
 
   test('a response with no data to send stays open, because a run may be silent for a long time', async () => {
-    const backend = new FakeBackend();
+    const stub = new StubNode();
     let say = (_text: string | null) => {};
     const stream = new Readable({ read() {} });
     say = (text) => void stream.push(text);
-    backend.onOutput = async () => ({ ok: true, value: stream });
-    await using rest = await startRest(QUICK, backend);
+    stub.onOutput = async () => ({ ok: true, value: stream });
+    await using rest = await startRest(QUICK, stub);
     const asked = rest.call('GET', '/runs/r1/output?stream=stdout&follow=true');
     say('first ');
     await new Promise((resolve) => setTimeout(resolve, 600));
@@ -192,7 +192,7 @@ describe('a response that the client does not read', () => {
 
 describe('connections', () => {
   test('connections beyond the limit get 503, while connections within the limit are served', async () => {
-    await using rest = await startRest({ maxConnections: 3 }, new FakeBackend(), { trusts: nobodyTrusted });
+    await using rest = await startRest({ maxConnections: 3 }, new StubNode(), { trusts: nobodyTrusted });
     const held = await busyConnections(rest, 3);
     const refused = await sendRaw(
       rest.port,
@@ -201,7 +201,7 @@ describe('connections', () => {
     assert.match(refused, /^HTTP\/1\.1 503 /);
     assert.match(refused, /retry-after: 5/);
     assert.match(refused, /"code":"UNAVAILABLE"/);
-    assert.deepEqual(rest.backend.submissions, [], 'requests on a refused connection are ignored');
+    assert.deepEqual(rest.stub.submissions, [], 'requests on a refused connection are ignored');
     held[0]?.destroy();
     for (;;) {
       const answer = await sendRaw(

@@ -7,16 +7,16 @@ const allows = (directive: string) => ({ 'cache-control': directive });
 
 test('without a master, a node serves reads from local state if the client allows staleness', async () => {
   await using rest = await startRest();
-  const { backend } = rest;
-  backend.authorityNow = noMasterAuthority;
-  backend.stale = 61_900;
+  const { stub } = rest;
+  stub.authorityNow = noMasterAuthority;
+  stub.stale = 61_900;
   assert.equal((await rest.call('GET', '/runs')).status, 503);
   const old = await rest.call('GET', '/runs', undefined, allows('max-stale'));
   assert.deepEqual([old.status, old.headers.age], [200, '61']);
   assert.equal((await rest.call('GET', '/runs', undefined, allows('no-cache, max-stale=62'))).status, 200);
   for (const strict of ['max-stale=61', 'no-cache', 'max-stale=x'])
     assert.equal((await rest.call('GET', '/runs', undefined, allows(strict))).status, 503, strict);
-  backend.stale = null;
+  stub.stale = null;
   const unknown = await rest.call('GET', '/runs/r1', undefined, allows('max-stale'));
   assert.deepEqual([unknown.status, unknown.headers.age], [200, String(2 ** 31)]);
   assert.equal((await rest.call('GET', '/runs', undefined, allows('max-stale=9999999999'))).status, 503);
@@ -25,7 +25,7 @@ test('without a master, a node serves reads from local state if the client allow
 test('a follower serves a read with max-stale itself, but forwards a write with max-stale to the master', async () => {
   await using master = await startRest();
   await using follower = await startRest();
-  follower.backend.authorityNow = other(master, 'master');
+  follower.stub.authorityNow = other(master, 'master');
   const asked = await follower.call('GET', '/runs', undefined, allows('max-stale'));
   assert.equal(asked.headers['fsched-served-by'], undefined);
   const submitted = await follower.call('POST', '/submit', { function_name: 'x' }, allows('max-stale'));

@@ -7,6 +7,7 @@ import { EventStreams } from '../../../../../node/api/rest/event-streams.ts';
 import { InvocationMetrics, MAX_METRIC_FUNCTIONS } from '../../../../../node/api/rest/invocation-metrics.ts';
 import { BUDGET_BYTES, RawBodies } from '../../../../../node/api/rest/lambda/raw-body.ts';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
+import { Accounts } from '../../../../../node/calls/gateway/child/accounts.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { TASK } from '../../cluster/state/fixtures.ts';
 import { startFollower, startRest } from './harness.ts';
@@ -62,18 +63,20 @@ test("a tenant's forwarded requests do not use up the master's rate limit for an
   });
   await using follower = await startFollower(master);
   const read = async (tenant: string) => {
-    for (const { backend } of [master, follower])
-      backend.authenticator.set(tenant, succeed(callerOf(tenant)));
+    for (const { stub } of [master, follower]) stub.authenticator.set(tenant, succeed(callerOf(tenant)));
     return (await follower.call('GET', '/runs', undefined, { authorization: `Bearer ${tenant}` })).status;
   };
   for (let at = 0; at < 20; at++) await read(`a.s${at}`);
   assert.deepEqual([await read('a'), await read('b')], [429, 200]);
 });
 
-test("an audit entry is charged to the token's tenant", async (t) => {
+test("a gateway charges a relayed request to its token's tenant", async (t) => {
   await using rest = await startRest();
-  const record = t.mock.method(rest.backend, 'record');
-  rest.backend.bound = 'acme';
-  await rest.call('DELETE', '/functions/f', undefined, rest.backend.addToken('t', 'operate'));
-  assert.partialDeepStrictEqual(record.mock.calls[0]?.arguments, [{ tenant: 'acme' }]);
+  const accountOf = t.mock.method(Accounts.prototype, 'of').mock;
+  rest.stub.bound = 'acme';
+  await rest.call('GET', '/files', undefined, rest.stub.addToken('a'.repeat(32), 'read'));
+  assert.deepEqual(
+    accountOf.calls.map((call) => call.arguments),
+    [[{ tenant: 'acme', hasTarget: false }]],
+  );
 });

@@ -11,9 +11,9 @@ import { certificateWarning, loadTls } from '../../../../../node/calls/http/tls.
 import { permitFor } from '../../../../support/builders/permits.ts';
 import { Authority, noCertificates } from '../../../../support/certificates.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
-import { FakeBackend } from './fake-backend.ts';
 import { fakeGateways } from './fake-gateways.ts';
 import { localUser, sendRaw } from './harness.ts';
+import { StubNode } from './stub-node.ts';
 
 const DAY_MS = 86_400_000;
 
@@ -32,12 +32,12 @@ describe('REST over HTTPS', { skip: noCertificates }, () => {
       { port: 0, tls, stopTimeoutMs: 200, ...options },
       {
         permitFor,
-        backend: new FakeBackend(),
+        services: new StubNode().services,
         logger,
         clock: systemClock,
         random: systemRandom,
         localUser: localUser(),
-        createGateways: fakeGateways(new FakeBackend(), systemClock),
+        createGateways: fakeGateways(new StubNode(), systemClock),
       },
     );
     const { port } = await server.start();

@@ -18,7 +18,7 @@ const post = (rest: Rest, form: string) =>
   rest.call('POST', NEW, form, { 'content-type': `multipart/form-data; boundary=${BOUNDARY}` });
 const end = `--${BOUNDARY}--\r\n`;
 
-test('an upload is streamed to the backend, with fields before and after the file', async () => {
+test('an upload is streamed to the task service, with fields before and after the file', async () => {
   await using rest = await startRest();
   const content = Buffer.alloc(3 * MiB, 'abc');
   const form = new FormData();
@@ -32,7 +32,7 @@ test('an upload is streamed to the backend, with fields before and after the fil
   const reply = await rest.form(form);
   assert.equal(reply.status, 200);
   assert.equal(reply.text, '{"task_id":"task123"}');
-  assert.deepEqual(rest.backend.uploads, [
+  assert.deepEqual(rest.stub.uploads, [
     {
       fileName: 'quick sort.py',
       bytes: content.length,
@@ -55,7 +55,7 @@ test('an upload is streamed to the backend, with fields before and after the fil
 test('an upload form with only a file sets neither a name nor a command', async () => {
   await using rest = await startRest();
   assert.equal((await post(rest, filePart('a.py') + end)).status, 200);
-  assert.deepEqual([rest.backend.uploads[0]?.name, rest.backend.uploads[0]?.command], [null, null]);
+  assert.deepEqual([rest.stub.uploads[0]?.name, rest.stub.uploads[0]?.command], [null, null]);
 });
 
 test('an upload without a file or a form gets 400 with instructions', async () => {
@@ -74,7 +74,7 @@ test('an upload without a file or a form gets 400 with instructions', async () =
     assert.match(String(reply.json.message), /no file specified/);
   }
   assert.equal((await rest.call('POST', NEW)).status, 400);
-  assert.deepEqual(rest.backend.uploads, []);
+  assert.deepEqual(rest.stub.uploads, []);
 });
 
 const badNames: readonly [string, RegExp][] = [
@@ -98,25 +98,25 @@ test('an upload gets 400 if its file name is a path, has control characters, is 
     assert.equal(reply.status, 400, `${JSON.stringify(name)}: ${reply.text}`);
     assert.match(String(reply.json.message), message, JSON.stringify(name));
   }
-  assert.deepEqual(rest.backend.uploads, []);
+  assert.deepEqual(rest.stub.uploads, []);
   assert.equal((await post(rest, filePart('a%22 100%.py') + end)).status, 200);
   assert.deepEqual(
-    rest.backend.uploads.map(({ fileName }) => fileName),
+    rest.stub.uploads.map(({ fileName }) => fileName),
     ['a" 100%.py'],
     'as browsers write it',
   );
   assert.equal((await post(rest, filePart(`${'x'.repeat(252)}.py`) + end)).status, 200);
 });
 
-test('a form with several files gets 400 and leaves nothing in the backend', async () => {
+test('a form with several files gets 400 and leaves nothing behind', async () => {
   await using rest = await startRest();
   const reply = await post(rest, filePart('a.py') + filePart('b.py') + end);
   assert.equal(reply.status, 400);
   assert.match(String(reply.json.message), /one file at a time/);
-  await until(() => rest.backend.uploads[0]?.failed === true, 'the upload to fail');
+  await until(() => rest.stub.uploads[0]?.failed === true, 'the upload to fail');
 });
 
-test('invalid fields and malformed forms get 400 and leave nothing in the backend', async () => {
+test('invalid fields and malformed forms get 400 and leave nothing behind', async () => {
   await using rest = await startRest();
   const file = filePart('a.py');
   const broken = [
@@ -137,7 +137,7 @@ test('invalid fields and malformed forms get 400 and leave nothing in the backen
   }
   const noBoundary = await rest.call('POST', NEW, file + end, { 'content-type': 'multipart/form-data' });
   assert.equal(noBoundary.status, 400);
-  await until(() => rest.backend.uploads.every((upload) => upload.failed), 'the uploads to fail');
+  await until(() => rest.stub.uploads.every((upload) => upload.failed), 'the uploads to fail');
   assert.equal((await post(rest, file + end)).status, 200);
 });
 
@@ -150,7 +150,7 @@ test('an oversized Content-Length gets 413 before the body is read', async () =>
   const asked = await sendRaw(rest.port, `${head}Expect: 100-continue\r\n\r\n`, /TOO_LARGE/);
   assert.match(asked, /^HTTP\/1\.1 413 /);
   assert.match(asked, /connection: close/i);
-  assert.deepEqual(rest.backend.uploads, []);
+  assert.deepEqual(rest.stub.uploads, []);
   assert.equal((await rest.call('GET', '/healthz')).status, 200);
 });
 
@@ -198,7 +198,7 @@ test('an oversized chunked upload gets a readable 413 as soon as it passes the l
   for (let sent = 0; sent < 32; sent += 1) await send(chunk);
   await until(() => received.includes('TOO_LARGE'), 'the refusal');
   assert.match(received, /^HTTP\/1\.1 413 /);
-  await until(() => rest.backend.uploads[0]?.failed === true, 'the upload to fail');
+  await until(() => rest.stub.uploads[0]?.failed === true, 'the upload to fail');
   // After a while, the server stops reading the rest of the body and closes the connection.
   await closed;
   assert.equal((await rest.call('GET', '/healthz')).status, 200);
@@ -209,7 +209,7 @@ test('an upload of exactly the size limit is accepted, and one byte more is refu
   assert.equal((await post(rest, filePart('a.py', 'x'.repeat(1000)) + end)).status, 200);
   const over = await post(rest, filePart('a.py', 'x'.repeat(1001)) + end);
   assert.deepEqual([over.status, over.json.code], [413, 'TOO_LARGE']);
-  await until(() => rest.backend.uploads[1]?.failed === true, 'the upload to fail');
+  await until(() => rest.stub.uploads[1]?.failed === true, 'the upload to fail');
 });
 
 test('an upload that the client aborts leaves nothing behind', async () => {
@@ -219,15 +219,15 @@ test('an upload that the client aborts leaves nothing behind', async () => {
   socket.write(
     `POST ${NEW} HTTP/1.1\r\nHost: localhost\r\nContent-Type: multipart/form-data; boundary=${BOUNDARY}\r\nContent-Length: 1000000\r\n\r\n${filePart('a.py', 'x'.repeat(5000))}`,
   );
-  await until(() => (rest.backend.uploads[0]?.bytes ?? 0) > 0, 'the first bytes');
+  await until(() => (rest.stub.uploads[0]?.bytes ?? 0) > 0, 'the first bytes');
   socket.destroy();
-  await until(() => rest.backend.uploads[0]?.failed === true, 'the upload to fail');
+  await until(() => rest.stub.uploads[0]?.failed === true, 'the upload to fail');
   assert.equal((await rest.call('GET', '/healthz')).status, 200);
 });
 
-test('if the backend refuses an upload while the file is streaming, the client gets the error', async () => {
+test('if the task service refuses an upload while the file is streaming, the client gets the error', async () => {
   await using rest = await startRest();
-  rest.backend.uploadAnswer = async () => fail({ code: 'UNAVAILABLE', message: 'The disk is full.' });
+  rest.stub.onUpload = async () => fail({ code: 'UNAVAILABLE', message: 'The disk is full.' });
   const form = new FormData();
   form.set('file', new Blob([Buffer.alloc(5 * MiB)]), 'a.bin');
   const reply = await rest.form(form);
@@ -238,7 +238,7 @@ test('if the backend refuses an upload while the file is streaming, the client g
 test('reading the fields of an upload before its content has ended throws', async () => {
   await using rest = await startRest();
   let early: unknown = null;
-  rest.backend.uploadAnswer = async (upload) => {
+  rest.stub.onUpload = async (upload) => {
     try {
       upload.fields();
     } catch (error) {
@@ -250,18 +250,18 @@ test('reading the fields of an upload before its content has ended throws', asyn
   assert.match(String(early), /only once its content has ended/);
 });
 
-test('if the backend aborts an upload, as on a full disk, the client gets the backend error', async () => {
+test("if the task service aborts an upload, as on a full disk, the client gets the service's error", async () => {
   await using rest = await startRest();
   const turns = async () => {
     for (let i = 0; i < 50; i += 1) await new Promise((resolve) => setImmediate(resolve));
   };
-  rest.backend.uploadAnswer = async ({ content }) => {
+  rest.stub.onUpload = async ({ content }) => {
     for await (const _chunk of content) {
       // Wait until the copy is blocked on this reader.
       await turns();
       break;
     }
-    // Let the copy notice that the reader is gone before the backend responds.
+    // Let the copy notice that the reader is gone before the task service responds.
     await turns();
     return fail({ code: 'UNAVAILABLE', message: 'the disk of this node is full', retryAfterSeconds: 5 });
   };

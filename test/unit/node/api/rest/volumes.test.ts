@@ -8,7 +8,7 @@ import { startRest } from './harness.ts';
 test('a caller reaches only the volumes of its tenant', async () => {
   const { apply, service, transfers, stateStore } = volumeCluster();
   await using rest = await startRest();
-  rest.backend.withVolumes = (use) => use({ volumes: service, volumeTransfers: transfers });
+  Object.assign(rest.stub.master, { volumes: service, volumeTransfers: transfers });
   const statusOf = async (method: string, path: string, body?: string) =>
     (
       await rest.call(method, path, body, {
@@ -36,7 +36,7 @@ test('a caller reaches only the volumes of its tenant', async () => {
 test('an archive may exceed the limit of uploads', async () => {
   const { service, transfers } = volumeCluster();
   await using rest = await startRest({ maxUploadBytes: 1, maxFileBytes: 1 });
-  rest.backend.withVolumes = (use) => use({ volumes: service, volumeTransfers: transfers });
+  Object.assign(rest.stub.master, { volumes: service, volumeTransfers: transfers });
   const { status } = await rest.call('PUT', '/volumes/data?force=true', 'x'.repeat(2 ** 22), {
     'content-type': 'application/x-tar',
   });
@@ -46,7 +46,7 @@ test('an archive may exceed the limit of uploads', async () => {
 test('an export that fails before its first byte names the cause', async () => {
   const { apply, service, transfers, replies, refuse } = volumeCluster();
   await using rest = await startRest();
-  rest.backend.withVolumes = (use) => use({ volumes: service, volumeTransfers: transfers });
+  Object.assign(rest.stub.master, { volumes: service, volumeTransfers: transfers });
   apply(putVolume());
   replies.pack = () => ({ type: 'volume', archiveBytes: 1000 });
   refuse('read');

@@ -5,8 +5,8 @@ import { frameOutput } from '../../../../../node/api/rest/output-framer.ts';
 import { OutputReader } from '../../../../../node/api/rest/output-frames.ts';
 import { POLL_GRACE_MS, PolledJobs } from '../../../../../node/api/rest/polled-jobs.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
-import { FakeBackend } from './fake-backend.ts';
 import { sendRaw, startRest } from './harness.ts';
+import { StubNode } from './stub-node.ts';
 
 test('by default, a wait is capped only over HTTP/1.0, and not on routes that released clients use', async (t) => {
   const invoke = '/functions/f/invoke?durable=true';
@@ -18,8 +18,8 @@ test('by default, a wait is capped only over HTTP/1.0, and not on routes that re
     [null, '1.0', invoke, null],
     [20_000, '1.1', submit, 15_000],
   ] as const) {
-    await using rest = await startRest({ proxyTimeout }, new FakeBackend(), { clock: new FakeClock() });
-    const { mock } = t.mock.method(rest.backend, 'awaitRun');
+    await using rest = await startRest({ proxyTimeout }, new StubNode(), { clock: new FakeClock() });
+    const { mock } = t.mock.method(rest.stub.services.runReader, 'awaitEnd');
     const body = '{"function_name":"f"}';
     await sendRaw(
       rest.port,

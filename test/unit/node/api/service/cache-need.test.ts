@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { explainNeeds } from '../../../../../node/api/service/backend/cache-need.ts';
+import { explainNeeds } from '../../../../../node/api/service/cache-need.ts';
 import { WayPlanner } from '../../../../../node/master/sizing/way-planner.ts';
 import { programKey } from '../../../../../node/worker/observation/subject.ts';
 import type { Observation } from '../../../../../protocols/schema/observation.ts';

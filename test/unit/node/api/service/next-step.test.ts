@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { nextStepOf } from '../../../../../node/api/service/backend/next-step.ts';
+import { nextStepOf } from '../../../../../node/api/service/next-step.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 
 const { deployment = assert.fail(), ...PROGRAM } = handlerTask('f');

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Cursor } from '../../../../../node/api/rest/schemas/pages.ts';
+import type { Cursor } from '../../../../../node/api/service/run-page.ts';
 import { pageOfRuns } from '../../../../../node/api/service/run-page.ts';
 import { createRun } from '../../../../../node/cluster/state/run-lifecycle.ts';
 import type { Run, RunState } from '../../../../../protocols/schema/run.ts';

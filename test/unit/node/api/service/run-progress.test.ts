@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { RunProgress } from '../../../../../node/api/rest/backend.ts';
+import type { RunProgress } from '../../../../../node/api/service/events/run-progress.ts';
 import { progressOf } from '../../../../../node/api/service/events/run-progress.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { assignment, EXPIRE, finish, spec, stateWithTask } from '../../cluster/state/fixtures.ts';

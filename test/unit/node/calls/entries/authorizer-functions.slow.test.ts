@@ -11,9 +11,9 @@ import { aPrincipal } from '../../../../support/builders/calls.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { requestUrl } from '../../../../support/lambda/url-request.ts';
-import { FakeBackend } from '../../api/rest/fake-backend.ts';
 import { aTask } from '../../api/rest/fixtures.ts';
 import { startRest } from '../../api/rest/harness.ts';
+import { StubNode } from '../../api/rest/stub-node.ts';
 
 const API = 'arn:aws:execute-api:local:000000000000:shop';
 const TOKEN = `fsa_${'1'.repeat(64)}`;
@@ -62,14 +62,15 @@ async function start(settings: Partial<Authorizer>, options: Partial<RestOptions
     state.served++;
     return returned({ statusCode: 200, body: String(call.event) });
   };
-  const backend = new FakeBackend();
+  const stub = new StubNode();
   const clock = new FakeClock();
-  Object.assign(backend.invoker, { resolve, invoke });
-  backend.routeSet = ({ name, tenant }) => (name === 'shop' ? aRouteSet({ ...set, tenant }) : undefined);
+  Object.assign(stub.invoker, { resolve, invoke });
+  stub.stateStore.routeSets.named = ({ name, tenant }) =>
+    name === 'shop' ? aRouteSet({ ...set, tenant }) : undefined;
   const functionUrls = { host: '127.0.0.1', port: 0, domain: 'fn.test' };
   // A leap of the clock must not close the connection that the next request takes.
   const keepAliveGraceMs = Number.POSITIVE_INFINITY;
-  const rest = await startRest({ functionUrls, keepAliveGraceMs, ...options }, backend, { clock });
+  const rest = await startRest({ functionUrls, keepAliveGraceMs, ...options }, stub, { clock });
   const ask = (path: string, headers: OutgoingHttpHeaders = ALICE, host = 'shop', body?: string) =>
     requestUrl(`${rest.server.functionUrls?.replace('*', host)}${path}`, headers, body);
   const statusOf = async (...request: Parameters<typeof ask>) => (await ask(...request)).status;
@@ -220,7 +221,7 @@ test('no spelling of a path escapes a cached Deny, or widens a cached Allow', as
 test("fsched's own credentials are checked as on any route, and reach neither function", async () => {
   await using rest = await start({ type: 'request', identitySources: ['$request.header.Key'] });
   const caller = aPrincipal({ tokenId: '0123456789abcdef', who: 'ci' });
-  rest.backend.authenticator.set(TOKEN, succeed(caller));
+  rest.stub.authenticator.set(TOKEN, succeed(caller));
   const { requestContext, headers } = (await rest.ask('/2/a', { authorization: `Bearer ${TOKEN}` })).json();
   assert.deepEqual(
     [requestContext.authorizer.iam.userId, headers.authorization],
@@ -285,7 +286,7 @@ test("a refusal counts in the statistics of the route's function", async () => {
   for (const path of ['/1/a', '/open/a', '/open/..%2F1/a', '/none']) await rest.ask(path, {}, 'shop.acme');
   await rest.server.gateways.sync('reports');
   assert.deepEqual(
-    rest.backend.invoker.refusals.map(([{ tenant, reference }, status, count]) => [
+    rest.stub.invoker.refusals.map(([{ tenant, reference }, status, count]) => [
       tenant,
       reference,
       status,

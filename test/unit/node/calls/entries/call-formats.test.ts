@@ -250,7 +250,7 @@ test('CORS grants a wildcard only without credentials, and a preflight only for 
 
 test('a host label finds its alias at any double dash, and in another case only if that is unambiguous', async () => {
   const references = ['a--b@c', 'f@Live', 'f@Two', 'f@TWO', 'f@closed', '@x'];
-  const backend: Parameters<typeof resolveAliasHost>[0] = {
+  const services: Parameters<typeof resolveAliasHost>[0] = {
     invoker: {
       async resolve(id) {
         if (!references.includes(id)) return fail({ code: 'NOT_FOUND', message: '' });
@@ -261,17 +261,15 @@ test('a host label finds its alias at any double dash, and in another case only 
         });
       },
     },
-    aliases: (of) =>
-      of?.name === 'f'
-        ? ['Live', 'Two', 'TWO'].map((alias) => ({
-            alias: aliasOf('f', 't', { name: alias }),
-            version: 1,
-            canary: null,
-          }))
-        : [],
+    stateStore: {
+      aliases: {
+        ofFunction: (name) =>
+          name === 'f' ? ['Live', 'Two', 'TWO'].map((alias) => aliasOf('f', 't', { name: alias })) : [],
+      },
+    },
   };
   const find = async (name: string) =>
-    (await resolveAliasHost(backend, { name, tenant: 'default' }))?.id ?? null;
+    (await resolveAliasHost(services, { name, tenant: 'default' }))?.id ?? null;
   assert.deepEqual(await Promise.all(['a--b--c', 'f--live', 'f--two', 'f--closed', '--x'].map(find)), [
     ...['a--b@c', 'f@Live', null, null, null],
   ]);

@@ -65,9 +65,9 @@ test("a domain has the current access of its target's URL or routes", async () =
   rest.add('api.shop.test', 'routes:api');
   rest.deploy('web#2', { url: 'token' });
   assert.equal((await rest.get('live.shop.test')).json().task, 'web');
-  const own = rest.backend.addToken('a'.repeat(32), 'submit');
-  rest.backend.bound = 'acme';
-  const foreign = rest.backend.addToken('b'.repeat(32), 'submit');
+  const own = rest.stub.addToken('a'.repeat(32), 'submit');
+  rest.stub.bound = 'acme';
+  const foreign = rest.stub.addToken('b'.repeat(32), 'submit');
   for (const host of ['www.shop.test', 'api.shop.test']) {
     assert.deepEqual(await rest.statuses(host), [401, 200]);
     assert.equal((await rest.get(host, '/', foreign)).status, 403);
@@ -104,14 +104,14 @@ test("unknown names and the node's own names are not served", async () => {
 test('a node whose lease has ended serves no domain from its old state', async () => {
   await using rest = await start();
   const refuse = async () => fail({ code: 'UNAVAILABLE', message: 'cut off' });
-  Object.assign(rest.backend.invoker, { resolve: refuse, lease: { confirm: refuse } });
+  Object.assign(rest.stub.invoker, { resolve: refuse, lease: { confirm: refuse } });
   for (const name of ['www.shop.test', 'new.shop.test'])
     assert.deepEqual(await rest.statuses(name), [503, 503]);
 });
 
 test('the check needs no token, master or listener, and has no rate limit', async () => {
   await using rest = await start({ rateLimit: 1, functionUrls: null });
-  rest.backend.authority = () => assert.fail('the check asked for the master');
+  rest.stub.services.localNode.authority = () => assert.fail('the check asked for the master');
   const proxied = { via: 'proxy', host: 'elsewhere.test' };
   const check = (query: string) => rest.call('GET', `/tls-check${query}`, undefined, proxied);
   for (let index = 0; index < 20; index++) assert.equal((await check(`?domain=x${index}.test`)).status, 404);
@@ -157,7 +157,7 @@ test("a refusal does not tell a tenant's token which tenant has the domain", asy
   rest.grant('private.test', 'acme');
   rest.deploy('web#acme', { url: 'token' }, { tenant: 'acme' });
   rest.add('private.test', 'web', 'acme');
-  rest.backend.bound = 'other';
-  const { status, bytes } = await rest.get('private.test', '/', rest.backend.addToken('t', 'submit'));
+  rest.stub.bound = 'other';
+  const { status, bytes } = await rest.get('private.test', '/', rest.stub.addToken('t', 'submit'));
   assert.deepEqual([status, String(bytes).includes('acme')], [403, false]);
 });

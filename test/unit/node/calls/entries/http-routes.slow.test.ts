@@ -15,9 +15,9 @@ import type { Task } from '../../../../../protocols/schema/task.ts';
 import { aPrincipal } from '../../../../support/builders/calls.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
 import { requestUrl } from '../../../../support/lambda/url-request.ts';
-import { FakeBackend } from '../../api/rest/fake-backend.ts';
 import { aTask } from '../../api/rest/fixtures.ts';
 import { startRest } from '../../api/rest/harness.ts';
+import { StubNode } from '../../api/rest/stub-node.ts';
 
 const V1 = { payload: '1.0' } as const;
 const PAGE = 'https://app.example.com';
@@ -40,10 +40,11 @@ async function start(set: Partial<RouteSet>, settings: Task['settings'] = {}) {
     const value = Buffer.from(JSON.parse(String(event)).headers['x-return'] ?? echo);
     return succeed({ type: 'value', value, durationMs: 1 });
   };
-  const backend = new FakeBackend();
-  Object.assign(backend.invoker, { resolve, invoke });
-  backend.routeSet = ({ name, tenant }) => (name === 'shop' ? aRouteSet({ ...set, tenant }) : undefined);
-  const rest = await startRest({ functionUrls: { host: '127.0.0.1', port: 0, domain: 'fn.test' } }, backend);
+  const stub = new StubNode();
+  Object.assign(stub.invoker, { resolve, invoke });
+  stub.stateStore.routeSets.named = ({ name, tenant }) =>
+    name === 'shop' ? aRouteSet({ ...set, tenant }) : undefined;
+  const rest = await startRest({ functionUrls: { host: '127.0.0.1', port: 0, domain: 'fn.test' } }, stub);
   const ask = (line: string, headers = {}, body?: Uint8Array | string) => {
     const [, method, name = '', path] = /^(\w+) ([\w.-]+)(.*)$/.exec(line) ?? [];
     return requestUrl(`${rest.server.functionUrls?.replace('*', name)}${path}`, headers, body, method);
@@ -113,7 +114,7 @@ test('each route has its own function and access setting', async () => {
     aRoute('PUT /gone', { functionName: 'deleted', access: 'token' }),
   ];
   await using rest = await start({ routes });
-  rest.backend.authenticator.set('acme', succeed({ ...CALLER, tenant: 'acme' }));
+  rest.stub.authenticator.set('acme', succeed({ ...CALLER, tenant: 'acme' }));
   const acme = { authorization: 'Bearer acme' };
   for (const [line, headers, status] of [
     ['GET shop/open', {}, 200],
@@ -170,7 +171,7 @@ test("an HTTP request to a route becomes an event in API Gateway's payload forma
     const event = (await rest.ask('PUT shop/items/7', { 'content-type': type }, body)).json();
     assert.deepEqual([event.body, event.isBase64Encoded], [base64, true]);
   }
-  rest.backend.authenticator.set('ci', succeed(CALLER));
+  rest.stub.authenticator.set('ci', succeed(CALLER));
   const bare = (await rest.ask('GET shop/me', { Authorization: 'Bearer ci' })).json();
   assert.deepEqual([bare.body, bare.pathParameters, bare.queryStringParameters], [null, null, null]);
   assert.equal(bare.requestContext.identity.accessKey, CALLER.tokenId);
@@ -337,7 +338,7 @@ test("with url_alias, the newest version decides who may call, and an alias's ow
     const task: Task = { ...aTask('t'), name, settings: { url, urlAlias: 'live' } };
     return succeed({ ...task, ...(qualifier && { selection: { qualifier, versions: [task], url } }) });
   };
-  Object.assign(rest.backend.invoker, { resolve });
+  Object.assign(rest.stub.invoker, { resolve });
   assert.deepEqual(
     [(await rest.ask('GET url/')).status, (await rest.ask('GET url--beta/')).status],
     [401, 200],

@@ -9,7 +9,7 @@ import type { GatewayDependencies } from '../../../../../node/calls/gateway/chil
 import { MAX_RUN_EVENT_BYTES } from '../../../../../protocols/schema/async-event.ts';
 import { NODE_LOST } from '../../../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
-import { aRun, aTask } from '../../api/rest/fixtures.ts';
+import { aTask } from '../../api/rest/fixtures.ts';
 import { other } from '../../api/rest/harness.ts';
 import { outcomeOf, SIGNER, sign, startLambda } from '../../api/rest/lambda-client.ts';
 
@@ -48,14 +48,13 @@ test('Invoke refuses an invalid access key with the matching AWS exception, and 
     ['EXPIRED', '403 ExpiredToken', 'User'],
     ['UNDECIDED', '503 Service', 'Service'],
   ] as const) {
-    rest.backend.accessKey = async () => fail(fault);
+    rest.stub.accessKey = async () => fail(fault);
     const reply = await rest.send('POST', INVOKE);
     assert.deepEqual([outcomeOf(reply), reply.json.Type], [outcome, type]);
   }
-  rest.backend.accessKey = async () =>
-    succeed({ principal: { ...SIGNER, scope: 'submit' }, secret: 'secret' });
+  rest.stub.accessKey = async () => succeed({ principal: { ...SIGNER, scope: 'submit' }, secret: 'secret' });
   assert.equal(outcomeOf(await rest.send('GET', '/2015-03-31/functions')), '403 AccessDenied');
-  assert.equal(rest.backend.invoker.calls.length, 1);
+  assert.equal(rest.stub.invoker.calls.length, 1);
 });
 
 test('GetCallerIdentity responds in XML, and only to a POST that is signed for STS', async () => {
@@ -84,7 +83,7 @@ test('Invoke reports $LATEST only for an unpublished version, or for a Lambda fu
     ['unpublished', '2', '404 ResourceNotFound'],
   ] as const) {
     const task = { ...aTask('t'), version: 2, ...(state && { lambda: { ...MARK, state } }) };
-    rest.backend.invoker.resolve = async () =>
+    rest.stub.invoker.resolve = async () =>
       succeed({ ...task, ...(qualifier && { selection: { qualifier, versions: [task] } }) });
     for (const path of [INVOKE, STREAM]) {
       const reply = await rest.send('POST', path);
@@ -96,11 +95,11 @@ test('Invoke reports $LATEST only for an unpublished version, or for a Lambda fu
 test('a DryRun invocation calls no function, and a call counts as a retry only if it repeats an SDK invocation id', async () => {
   await using rest = await startLambda();
   for (const path of [INVOKE, STREAM]) {
-    rest.backend.invoker.calls.length = 0;
+    rest.stub.invoker.calls.length = 0;
     const statuses = [(await rest.send('POST', path, '', as('DryRun'))).status];
     for (const id of [null, null, 'a', 'b', 'a'])
       statuses.push((await rest.send('POST', path, '', id ? { 'amz-sdk-invocation-id': id } : {})).status);
-    assert.deepEqual([statuses, rest.backend.invoker.calls.length], [[204, 200, 200, 200, 200, 409], 4]);
+    assert.deepEqual([statuses, rest.stub.invoker.calls.length], [[204, 200, 200, 200, 200, 409], 4]);
   }
   assert.equal(outcomeOf(await rest.send('POST', STREAM, '', as('Event'))), '400 InvalidParameterValue');
 });
@@ -108,14 +107,13 @@ test('a DryRun invocation calls no function, and a call counts as a retry only i
 test("an Event invocation becomes a run with Lambda's retry policy, even when another node forwards it", async () => {
   await using master = await startLambda();
   await using entry = await startLambda();
-  entry.backend.authorityNow = other(master);
-  master.backend.onSubmit = async () => succeed(aRun('r1'));
+  entry.stub.authorityNow = other(master);
   const headers = { ...as('Event'), 'fsched-tenant': 'acme', 'amz-sdk-invocation-id': 'a' };
   for (const rest of [master, entry]) {
     const reply = await rest.send('POST', invokePath('f:live'), '[1]', headers);
     assert.deepEqual([reply.status, reply.headers['x-amzn-requestid']], [202, 'r1']);
   }
-  const [first, second] = master.backend.submissions;
+  const [first, second] = master.stub.submissions;
   assert.partialDeepStrictEqual(first, {
     tenant: 'acme',
     functionName: 'f@live',
@@ -124,20 +122,20 @@ test("an Event invocation becomes a run with Lambda's retry policy, even when an
     asyncEvent: { defaultRetries: 2 },
   });
   assert.ok(first?.idempotencyKey);
-  assert.deepEqual([second?.idempotencyKey, entry.backend.submissions], [first.idempotencyKey, []]);
+  assert.deepEqual([second?.idempotencyKey, entry.stub.submissions], [first.idempotencyKey, []]);
 
   const submit = async (name: string, bytes: number) =>
     outcomeOf(await master.send('POST', invokePath(name), '1'.repeat(bytes), as('Event')));
   assert.equal(await submit('f', MAX_RUN_EVENT_BYTES), '202');
   assert.equal(await submit('f', MAX_RUN_EVENT_BYTES + 1), '413 RequestTooLarge');
   const lambda = { ...MARK, state: 'unpublished' } as const;
-  master.backend.stateStore.tasks.push({ ...aTask('t'), name: 'draft', version: 1, lambda });
+  master.stub.apply({ type: 'task-create', task: { ...aTask('t'), name: 'draft', version: 1, lambda } });
   assert.deepEqual([await submit('draft', 1), await submit('draft:1', 1)], ['202', '404 ResourceNotFound']);
 });
 
 test('a response stream has one event for each chunk, and ends with the outcome of the call', async () => {
   await using rest = await startLambda();
-  const { invoker } = rest.backend;
+  const { invoker } = rest.stub;
   const plain = await openStream(rest.port);
   assert.deepEqual(plain.events, ['PayloadChunk [1]', 'InvokeComplete {}']);
   assert.partialDeepStrictEqual(plain.headers, {
@@ -170,13 +168,13 @@ test('a call that follows a deploy reports the version that executed it', async 
   const dispatcher: GatewayDependencies['dispatcher'] = {
     invoke(task, call, _, onFollow) {
       onFollow?.({ ...task, version: 9 });
-      return rest.backend.invoker.invoke(task, call, () => false);
+      return rest.stub.invoker.invoke(task, call, () => false);
     },
     reject: () => assert.fail(),
   };
   await using rest = await startLambda(undefined, false, { overrides: { dispatcher } });
   for (const path of [INVOKE, STREAM])
     assert.equal((await rest.send('POST', path)).headers['x-amz-executed-version'], '9');
-  rest.backend.invoker.invoke = () => Promise.reject(new Error('the outcome is unknown'));
+  rest.stub.invoker.invoke = () => Promise.reject(new Error('the outcome is unknown'));
   assert.equal((await rest.send('POST', INVOKE)).headers['x-amz-executed-version'], '9');
 });

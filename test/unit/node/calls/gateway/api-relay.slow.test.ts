@@ -178,14 +178,14 @@ describe('the REST listener', () => {
     const wire = await sendRaw(rest.port, call(1) + GET + chunked + call(2) + head('GET /nothing', CLOSE));
     assert.deepEqual(statusesOf(wire), [200, 200, 400, 200, 404]);
     assert.deepEqual(
-      rest.backend.invoker.calls.map(({ event }) => String(event)),
+      rest.stub.invoker.calls.map(({ event }) => String(event)),
       ['1', '2'],
     );
   });
 
   test('answers a client that half-closes, also over HTTP/1.0', async () => {
     await using rest = await startRest();
-    rest.backend.addToken('t', 'submit');
+    rest.stub.addToken('t', 'submit');
     const call = head('POST /functions/f/invoke', 'Authorization: Bearer t');
     for (const request of [GET, GET.replace('1.1', '1.0'), call]) {
       let received = '';

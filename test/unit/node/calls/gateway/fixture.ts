@@ -1,12 +1,12 @@
-/** A REST server on a fake backend, whose gateway runs in this process. Messages are cloned and delayed as over IPC. */
+/** A REST server on a stub node, whose gateway runs in this process. Messages are cloned and delayed as over IPC. */
 import { deserialize, serialize } from 'node:v8';
 import type { GatewayEnd, SpawnGateway } from '../../../../../node/calls/gateway/gateway-link.ts';
 import type { RestOptions } from '../../../../../node/calls/http/options.ts';
 import type { Invoker } from '../../../../../node/calls/routing/types.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
-import { FakeBackend } from '../../api/rest/fake-backend.ts';
 import { startRest } from '../../api/rest/harness.ts';
+import { StubNode } from '../../api/rest/stub-node.ts';
 
 const HANDLER = { runtime: 'node', file: 'app.js', name: 'handler' } as const;
 const SERVER = { runtime: 'http', command: 'serve' } as const;
@@ -22,12 +22,12 @@ function taskOf(name: string) {
 }
 
 export async function startNode(invoke: Invoker['invoke'], options: Partial<RestOptions> = {}) {
-  const backend = new FakeBackend();
+  const stub = new StubNode();
   const stack = new AsyncDisposableStack();
   const world = { expiresAtMs: null as number | null, change() {}, crash() {} };
   const find = (name: string) =>
     name === 'missing' ? fail({ code: 'NOT_FOUND', message: 'missing' } as const) : succeed(taskOf(name));
-  Object.assign(backend.invoker, { invoke, resolve: async (name: string) => find(name) });
+  Object.assign(stub.invoker, { invoke, resolve: async (name: string) => find(name) });
   const overIpc =
     (spawn: SpawnGateway): SpawnGateway =>
     (receive) => {
@@ -48,7 +48,7 @@ export async function startNode(invoke: Invoker['invoke'], options: Partial<Rest
     };
   const rest = await startRest(
     { ...options, functionUrls: { host: '127.0.0.1', port: 0, domain: 'fn.test' } },
-    backend,
+    stub,
     {
       gateways: {
         isCaching: true,

@@ -11,6 +11,7 @@ import type { Invoker } from '../../../../../node/calls/routing/types.ts';
 import type { CallStream, Header } from '../../../../../protocols/schema/call-stream.ts';
 import { STREAMED_VALUE } from '../../../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { sendRaw, until } from '../../api/rest/harness.ts';
 import { startNode } from './fixture.ts';
 
@@ -80,7 +81,7 @@ test('a gateway sends its responses in order, in every framing', async () => {
 
 test('a gateway admits, decodes and refuses calls to the REST listener', async () => {
   await using gateway = await startNode(echo);
-  for (const scope of ['read', 'submit'] as const) gateway.backend.addToken(scope, scope);
+  for (const scope of ['read', 'submit'] as const) gateway.stub.addToken(scope, scope);
   const token = 'Authorization: Bearer submit';
   for (const [sent, status] of [
     [invoke('f/invoke', '[1]', token), 200],
@@ -108,15 +109,15 @@ test('a gateway follows a revocation at once, and asks the daemon again when a t
   await using node = await startNode(echo);
   const status = async () =>
     (await node.call('POST', '/functions/f/invoke', {}, { authorization: 'Bearer t' })).status;
-  node.backend.addToken('t', 'submit');
+  node.stub.addToken('t', 'submit');
   assert.equal(await status(), 200);
-  node.backend.authenticator.set('t', fail('REVOKED'));
+  node.stub.authenticator.set('t', fail('REVOKED'));
   node.world.change();
   assert.equal(await status(), 401);
-  node.backend.addToken('t', 'submit');
+  node.stub.addToken('t', 'submit');
   node.world.expiresAtMs = Date.now();
   assert.equal(await status(), 200);
-  node.backend.authenticator.set('t', fail('EXPIRED'));
+  node.stub.authenticator.set('t', fail('EXPIRED'));
   assert.equal(await status(), 401);
 });
 
@@ -124,7 +125,7 @@ test('a gateway lets the daemon wait for an unknown token only while the address
   await using node = await startNode(echo, { rateLimit: 0.4 });
   const waited: string[] = [];
   const principal = { scope: 'submit', tokenId: 'id', who: '', trusted: false, tenant: null } as const;
-  node.backend.bearer = async (token, mayWait) => {
+  node.stub.bearer = async (token, mayWait) => {
     await mayWait();
     waited.push(token);
     return succeed(principal);
@@ -154,7 +155,7 @@ test('a WebSocket passes bytes both ways until its token is revoked or its node 
     return returns(STREAMED_VALUE);
   });
   const open = async (token: string) => {
-    node.backend.addToken(token, 'submit');
+    node.stub.addToken(token, 'submit');
     const headers = [
       'Host: private.fn.test',
       'Connection: Upgrade',
@@ -169,18 +170,18 @@ test('a WebSocket passes bytes both ways until its token is revoked or its node 
   };
   const revoked = await open('a');
   const other = await open('b');
-  node.backend.authenticator.set('a', fail('REVOKED'));
+  node.stub.authenticator.set('a', fail('REVOKED'));
   node.world.change();
   await once(revoked.socket, 'close');
   await other.echoes();
-  node.backend.invoker.leaseMs.tokens = 0;
+  node.stub.invoker.leaseMs.tokens = 0;
   node.world.change();
   await until(() => other.socket.closed);
 });
 
 test("credentials end with the node's lease for tokens, and public URLs go on", async () => {
   await using node = await startNode(echo);
-  node.backend.addToken('t', 'submit');
+  node.stub.addToken('t', 'submit');
   const token = 'Authorization: Bearer t';
   const visit = async (name: string, ...headers: string[]) =>
     Number(
@@ -189,9 +190,9 @@ test("credentials end with the node's lease for tokens, and public URLs go on", 
       )[1],
     );
   // No change of the state announces the end, so a gateway must not reuse what it has learned in the last moment.
-  node.backend.invoker.leaseMs.tokens = 1;
+  node.stub.invoker.leaseMs.tokens = 1;
   assert.equal(await visit('locked', token), 200);
-  node.backend.invoker.leaseMs.tokens = 0;
+  node.stub.invoker.leaseMs.tokens = 0;
   await setTimeout(5);
   const asLocalUser = (await node.call('POST', '/functions/f/invoke', {})).status;
   assert.deepEqual(
@@ -211,13 +212,13 @@ test("a revoked token's stream has ended when the server has synced", async () =
     stream.end();
     return returns(STREAMED_VALUE);
   });
-  node.backend.addToken('t', 'submit');
+  node.stub.addToken('t', 'submit');
   const socket = connect(node.urlPort, '127.0.0.1').on('error', () => {});
   let received = '';
   socket.on('data', (bytes) => (received += bytes));
   socket.write(request('GET /', ['Host: private.fn.test', 'Authorization: Bearer t', CLOSE]));
   await until(() => received.includes('before'));
-  node.backend.authenticator.set('t', fail('REVOKED'));
+  node.stub.authenticator.set('t', fail('REVOKED'));
   node.world.change();
   await node.server.sync();
   revoked.resolve();
@@ -235,7 +236,7 @@ test("waiting calls get only a share of their own listener's connections, and re
   };
   await using node = await startNode(held, { maxConnections: 32, maxUrlConnections: 16 });
   const principal = { scope: 'submit', tokenId: 'id', who: '', trusted: false, tenant: null } as const;
-  node.backend.accessKey = async () => succeed({ principal, secret: SECRET });
+  node.stub.accessKey = async () => succeed({ principal, secret: SECRET });
   const signed = (path: string) => async () =>
     (await node.call('POST', path, '1', signedHeaders(path, '1'))).status;
   const url = async () =>
@@ -291,8 +292,8 @@ test("a call uses the version that the gateway drew, and counts against the list
     },
     { maxConnections: 32 },
   );
-  const { resolve } = node.backend.invoker;
-  node.backend.invoker.resolve = async (name, tenant) => {
+  const { resolve } = node.stub.invoker;
+  node.stub.invoker.resolve = async (name, tenant) => {
     const found = await resolve(name, tenant);
     const versions = found.ok ? [found.value, { ...found.value, id: 'canary' }] : [];
     return succeed({
@@ -314,8 +315,8 @@ test('a call whose version is deleted before it starts goes to the version that 
   await using node = await startNode(async (task, call) => {
     ids.push(task.id);
     if (task.id !== 'f') return echo(task, call);
-    const { resolve } = node.backend.invoker;
-    node.backend.invoker.resolve = (_name, tenant) => resolve('older', tenant);
+    const { resolve } = node.stub.invoker;
+    node.stub.invoker.resolve = (_name, tenant) => resolve('older', tenant);
     return fail({ code: 'NOT_FOUND', message: 'deleted' } as const);
   });
   const { status } = await node.call('POST', '/functions/f/invoke', {});
@@ -326,7 +327,7 @@ test("an SDK's retry does not repeat a call that was in a gateway when it crashe
   let calls = 0;
   await using node = await startNode(() => new Promise(() => void calls++));
   const principal = { scope: 'submit', tokenId: 'id', who: '', trusted: false, tenant: null } as const;
-  node.backend.accessKey = async () => succeed({ principal, secret: SECRET });
+  node.stub.accessKey = async () => succeed({ principal, secret: SECRET });
   const attempt = async () => {
     const path = '/2015-03-31/functions/f/invocations';
     return node.call('POST', path, '1', { ...signedHeaders(path, '1'), 'amz-sdk-invocation-id': 'a' });
@@ -342,13 +343,14 @@ test("an SDK's retry does not repeat a call that was in a gateway when it crashe
 test('a gateway serves a custom domain with its cookies, and only until the domain is removed', async () => {
   const response = { statusCode: 200, cookies: ['a=1; Domain=shop.example', 'b=1; Domain=fn.test'] };
   await using node = await startNode(async () => returns(Buffer.from(JSON.stringify(response))));
+  const { apply } = node.stub;
+  apply({ type: 'task-create', task: { ...handlerTask('open'), settings: { url: 'public' } } });
+  apply({ type: 'domain-grant-put', grant: { pattern: 'shop.example', tenant: 'default', createdAtMs: 1 } });
   const target = { type: 'function', name: 'open', alias: null } as const;
-  const domain = { name: 'shop.example', tenant: 'default', target, updatedAtMs: 0 };
-  const view = { domain, host: { name: 'open', tenant: 'default' }, cookieDomains: ['shop.example'] };
-  node.backend.domain = (name) => (name === 'shop.example' ? view : undefined);
+  apply({ type: 'domain-put', domain: { name: 'shop.example', tenant: 'default', target, updatedAtMs: 0 } });
   const visit = () => sendRaw(node.urlPort, request('GET /', ['Host: Shop.Example:80', CLOSE]));
   assert.match(await visit(), /^HTTP\/1.1 200 .*a=1; Domain=shop.example\r\nset-cookie: b=1\r\n/s);
-  node.backend.domain = () => undefined;
+  apply({ type: 'domain-grant-delete', pattern: 'shop.example', force: true });
   node.world.change();
   assert.match(await visit(), /^HTTP\/1.1 404 /);
 });

@@ -4,8 +4,8 @@ import type { Cancel } from '../../../../../node/base/lib/ports.ts';
 import { ConnectionShares, halved } from '../../../../../node/calls/http/connection-shares.ts';
 import { restDefaults } from '../../../../../node/calls/http/options.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
-import { FakeBackend } from '../../api/rest/fake-backend.ts';
 import { startFollower, startRest, until } from '../../api/rest/harness.ts';
+import { StubNode } from '../../api/rest/stub-node.ts';
 
 /** Takes connections until one is refused. */
 function fill(shares: ConnectionShares, tenant: string, subject: string, address = ''): Cancel[] {
@@ -75,17 +75,19 @@ test('one tenant cannot use up the connection limit of a remote address that oth
 });
 
 test('waits for runs and output streams count against the connection limits of the node that the client connected to', async () => {
-  const backend = new FakeBackend();
+  const stub = new StubNode();
   const gate = Promise.withResolvers<void>();
   let waiting = 0;
-  const { awaitRun, output } = FakeBackend.prototype;
+  const { runReader } = stub.services;
+  const awaitEnd = runReader.awaitEnd.bind(runReader);
+  const open = runReader.output.open.bind(runReader.output);
   const wait = () => {
     waiting += 1;
     return gate.promise;
   };
-  backend.awaitRun = (...asked) => wait().then(() => awaitRun.apply(backend, asked));
-  backend.output = (...asked) => wait().then(() => output.apply(backend, asked));
-  await using master = await startRest({ maxConnections: 1 }, backend);
+  runReader.awaitEnd = (...asked) => wait().then(() => awaitEnd(...asked));
+  stub.onOutput = (...asked) => wait().then(() => open(...asked));
+  await using master = await startRest({ maxConnections: 1 }, stub);
   for (const [method, path] of [
     ['POST', '/submit?wait=30'],
     ['POST', '/functions/f/invoke?durable=true'],
@@ -109,7 +111,7 @@ test('requests that do not wait take no share of the connections', async () => {
   const gate = Promise.withResolvers<void>();
   const count = 6;
   let arrived = 0;
-  rest.backend.record = async () => {
+  rest.stub.master.record = async () => {
     if (++arrived === count) gate.resolve();
     return succeed(await gate.promise);
   };

@@ -6,14 +6,14 @@ import { Readable } from 'node:stream';
 import { describe, test } from 'node:test';
 import { connect as connectByTls } from 'node:tls';
 import { Authority, noCertificates } from '../../../../support/certificates.ts';
-import { FakeBackend } from '../../api/rest/fake-backend.ts';
 import { busyConnections, nobodyTrusted, sendRaw, startRest, until } from '../../api/rest/harness.ts';
+import { StubNode } from '../../api/rest/stub-node.ts';
 
 describe('at the connection limit', () => {
   test('at the connection limit, a trusted local user can still connect, but other local users cannot', async () => {
     let asks = 'somebody';
     const trusts = async () => (asks === 'root' ? 'root' : null);
-    await using rest = await startRest({ maxConnections: 3 }, new FakeBackend(), { trusts });
+    await using rest = await startRest({ maxConnections: 3 }, new StubNode(), { trusts });
     const held = await busyConnections(rest, 3);
     assert.equal((await rest.call('GET', '/healthz')).status, 503);
     asks = 'root';
@@ -22,7 +22,7 @@ describe('at the connection limit', () => {
   });
 
   test("at the connection limit, a health probe's new connection evicts an idle keep-alive connection", async () => {
-    await using rest = await startRest({ maxConnections: 2 }, new FakeBackend(), { trusts: nobodyTrusted });
+    await using rest = await startRest({ maxConnections: 2 }, new StubNode(), { trusts: nobodyTrusted });
     const held: Socket[] = [];
     while (held.length < 2) {
       const socket = connect(rest.port, '127.0.0.1');
@@ -54,7 +54,7 @@ describe('at the connection limit', () => {
     test('stalled TLS handshakes count towards the connection limit, and are evicted', async () => {
       using authority = new Authority();
       const options = { maxConnections: 3, tls: authority.issue() };
-      await using rest = await startRest(options, new FakeBackend(), { trusts: nobodyTrusted });
+      await using rest = await startRest(options, new StubNode(), { trusts: nobodyTrusted });
       const stalled = await stall(rest.port);
       assert.equal(await ask(rest.port, authority.ca), 'HTTP/1.1 200');
       await until(() => stalled.some(({ closed }) => closed));
@@ -64,7 +64,7 @@ describe('at the connection limit', () => {
     test('stalled TLS handshakes are closed after the header timeout', async () => {
       using authority = new Authority();
       const options = { maxConnections: 3, headersTimeoutMs: 100, tls: authority.issue() };
-      await using rest = await startRest(options, new FakeBackend(), { trusts: nobodyTrusted });
+      await using rest = await startRest(options, new StubNode(), { trusts: nobodyTrusted });
       const stalled = await stall(rest.port);
       await Promise.all(stalled.map((socket) => socket.closed || once(socket, 'close')));
     });
@@ -76,15 +76,15 @@ describe('pipelined requests', () => {
   const health = 'GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n';
 
   test('pipelined requests start one at a time, and never after their connection has closed', async () => {
-    const backend = new FakeBackend();
+    const stub = new StubNode();
     const followed: Readable[] = [];
-    backend.onOutput = async () => {
+    stub.onOutput = async () => {
       const stream = new Readable({ read() {} });
       followed.push(stream);
       stream.push('said');
       return { ok: true, value: stream };
     };
-    await using rest = await startRest({}, backend);
+    await using rest = await startRest({}, stub);
     const received = await sendRaw(rest.port, follow + follow + follow, /said/);
     assert.match(received, /^HTTP\/1\.1 200 /);
     await until(() => followed.every(({ destroyed }) => destroyed));

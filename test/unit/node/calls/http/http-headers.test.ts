@@ -46,7 +46,7 @@ test('a response that cannot be relayed fails the request without crashing the n
     far.write('HTTP/1.1 099 Whatever\r\nContent-Length: 0\r\n\r\n');
     return near;
   };
-  follower.backend.authorityNow = { kind: 'other', master: 'node-m', open };
+  follower.stub.authorityNow = { kind: 'other', master: 'node-m', open };
   await assert.rejects(follower.call('GET', '/tasks'));
   await until(() => streams.length > 0 && streams.every(({ destroyed }) => destroyed));
   assert.equal((await follower.call('GET', '/healthz')).status, 200);

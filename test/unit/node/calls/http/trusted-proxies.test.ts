@@ -3,16 +3,16 @@ import { test } from 'node:test';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { clientOf, loggedAddress } from '../../../../../node/calls/http/client.ts';
 import { clientAddress } from '../../../../../node/calls/http/trusted-proxies.ts';
-import { FakeBackend } from '../../api/rest/fake-backend.ts';
 import { other, type Rest, startRest, until } from '../../api/rest/harness.ts';
+import { StubNode } from '../../api/rest/stub-node.ts';
 
 const RANGES = ['10.0.0.0/24', '2001:db8:1::/48', '192.0.2.9'];
 const BEHIND_PROXY = { trustedProxies: ['127.0.0.1'] };
 /** With this clock, a window of the rate limit never ends. */
 const STOPPED = { ...systemClock, monotonicMs: () => 0 };
-const from = (address: string, { backend }: Rest) => ({
+const from = (address: string, { stub }: Rest) => ({
   'x-forwarded-for': address,
-  ...backend.addToken('secret', 'admin'),
+  ...stub.addToken('secret', 'admin'),
 });
 
 for (const [rule, peer, forwardedFor, expected] of [
@@ -68,15 +68,17 @@ test('the clients of a trusted proxy have their own rate limits, and are never l
 });
 
 test('the clients of a trusted proxy have their own shares of the connections', async () => {
-  const backend = new FakeBackend();
+  const stub = new StubNode();
   const gate = Promise.withResolvers<void>();
   let waiting = 0;
-  backend.awaitRun = async (...asked) => {
+  const { runReader } = stub.services;
+  const awaitEnd = runReader.awaitEnd.bind(runReader);
+  runReader.awaitEnd = async (...asked) => {
     waiting += 1;
     await gate.promise;
-    return FakeBackend.prototype.awaitRun.apply(backend, asked);
+    return awaitEnd(...asked);
   };
-  await using rest = await startRest({ ...BEHIND_PROXY, maxConnectionsPerAddress: 1 }, backend);
+  await using rest = await startRest({ ...BEHIND_PROXY, maxConnectionsPerAddress: 1 }, stub);
   const wait = (address: string) =>
     rest.call('POST', '/submit?wait=30', { function_name: 'f' }, from(address, rest));
   const admitted = [wait('198.51.100.7'), wait('198.51.100.8')];
@@ -90,15 +92,15 @@ test('the audit log has the address from a trusted proxy or else the connection,
   await using master = await startRest(BEHIND_PROXY);
   await using trusting = await startRest(BEHIND_PROXY);
   await using plain = await startRest();
-  for (const { backend } of [trusting, plain]) {
-    backend.authorityNow = other(master);
-    backend.addToken('secret', 'admin');
+  for (const { stub } of [trusting, plain]) {
+    stub.authorityNow = other(master);
+    stub.addToken('secret', 'admin');
   }
   const headers = { ...from('198.51.100.7', master), 'fsched-client-address': '203.0.113.1' };
   const change = (rest: Rest) => rest.call('POST', '/tokens', { kind: 'api' }, headers);
   for (const rest of [master, trusting, plain]) await change(rest);
   assert.deepEqual(
-    master.backend.auditEvents.map((event) => event.clientAddress),
+    master.stub.auditEvents.map((event) => event.clientAddress),
     ['198.51.100.7', '198.51.100.7', '127.0.0.1'],
   );
 });

@@ -61,7 +61,7 @@ test('a volume is restored as of a time, under its own name only by force', asyn
 test("a tenant sees and restores only its own volumes, and none of a deleted namesake's", async () => {
   const { restores, backups, apply, world, stateStore } = await setUp();
   await using rest = await startRest();
-  rest.backend.withBackups = (use) => use({ restores, backups });
+  Object.assign(rest.stub.master, { restores, backups });
   const call = (method: string, path: string, body?: object) =>
     rest.call(method, path, body, { 'fsched-tenant': 'acme' });
   const listed = async () =>
@@ -87,8 +87,8 @@ test("a tenant's token is not shown restic's error, which names the repository",
   const { restores, backups, repository } = await setUp();
   repository.before.read = () => Promise.reject(new Error('s3:bucket is damaged'));
   await using rest = await startRest();
-  rest.backend.withBackups = (use) => use({ restores, backups });
-  rest.backend.authenticator.set('own', succeed(aPrincipal({ scope: 'admin', tenant: 'acme' })));
+  Object.assign(rest.stub.master, { restores, backups });
+  rest.stub.authenticator.set('own', succeed(aPrincipal({ scope: 'admin', tenant: 'acme' })));
   const restore = (headers: Record<string, string>) =>
     rest.call('POST', '/volumes/books/restore', { as: 'copy' }, headers);
   const { status, text } = await restore({ authorization: 'Bearer own' });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { RunFilter } from '../../../../../../node/api/rest/backend.ts';
 import { listRuns } from '../../../../../../node/api/service/run-list.ts';
+import type { RunFilter } from '../../../../../../node/api/service/run-page.ts';
 import { TASK } from '../../state/fixtures.ts';
 import { setUp } from './rig.ts';
 

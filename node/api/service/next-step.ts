@@ -1,10 +1,10 @@
 /** Chooses the one step that improves a function's cache need, or lets its work get those ways. Pure. */
-import { isServer } from '../../../../protocols/schema/function.ts';
-import type { Profile, Task } from '../../../../protocols/schema/task.ts';
-import { DEFAULT_TENANT, tenantOf } from '../../../../protocols/schema/tenant.ts';
-import type { CacheNeed } from '../../../../protocols/schema/views.ts';
-import { shellLine } from '../../../base/lib/shell-quote.ts';
-import { whyNotSimulated } from '../../../master/profiling/profiler-choice.ts';
+import { isServer } from '../../../protocols/schema/function.ts';
+import type { Profile, Task } from '../../../protocols/schema/task.ts';
+import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { CacheNeed } from '../../../protocols/schema/views.ts';
+import { shellLine } from '../../base/lib/shell-quote.ts';
+import { whyNotSimulated } from '../../master/profiling/profiler-choice.ts';
 
 /** A benchmark says little about inputs that are more than this many times as large. */
 const NEAR_SIZE = 4;

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterBackend } from '../../../../../node/api/service/backend/cluster.ts';
-import type { BackendDependencies } from '../../../../../node/api/service/backend/dependencies.ts';
-import type { MasterAccess } from '../../../../../node/api/service/backend/master-access.ts';
+import {
+  ClusterService,
+  type ClusterServiceDependencies,
+} from '../../../../../node/api/service/cluster-service.ts';
 import { emptyStatus } from '../../../../../node/cluster/consensus/status-view.ts';
 import { ofFunction, type Problem, THE_CLUSTER } from '../../../../../protocols/schema/problem.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
@@ -25,8 +26,8 @@ function codesShown({ own = [], found = [], confirmed = [] }: Problems) {
       notifier: { confirmed },
     }),
   };
-  const backend = clusterBackend(dependencies as unknown as BackendDependencies, {} as MasterAccess);
-  return backend.cluster().health.problems?.map(({ code }) => code);
+  const service = new ClusterService(dependencies as unknown as ClusterServiceDependencies);
+  return service.view().health.problems?.map(({ code }) => code);
 }
 
 test('the view has a tentative problem only if it was confirmed earlier', () => {

@@ -1,20 +1,20 @@
 /** Reports how much cache a function needs, what that prediction rests on, or why there is none. */
-import { chooseWays, DEFAULT_MAX_SLOWDOWN } from '../../../../predictor/choose-ways.ts';
-import { type CacheGeometry, type Prediction, seesCache } from '../../../../predictor/types.ts';
-import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
-import type { Observation } from '../../../../protocols/schema/observation.ts';
-import type { Task } from '../../../../protocols/schema/task.ts';
-import { tenantOf } from '../../../../protocols/schema/tenant.ts';
-import type { CacheNeed, WorkerCacheNeed } from '../../../../protocols/schema/views.ts';
-import { WORKERS } from '../../../cluster/state/blocks.ts';
-import type { StateStore } from '../../../cluster/state/state-store.ts';
-import { predictedSize } from '../../../master/inputs/input-size.ts';
-import { neededWays, type PredictedWork } from '../../../master/sizing/call-curve.ts';
-import { runTimesOf } from '../../../master/sizing/forecasts.ts';
-import { slowdownLimit, wayQuotas } from '../../../master/sizing/guarantee-needs.ts';
-import { observedAt } from '../../../master/sizing/observed-size.ts';
-import type { WayPlan, WayPlanner, WayRequest } from '../../../master/sizing/way-planner.ts';
-import { programKey } from '../../../worker/observation/subject.ts';
+import { chooseWays, DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
+import { type CacheGeometry, type Prediction, seesCache } from '../../../predictor/types.ts';
+import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
+import type { Observation } from '../../../protocols/schema/observation.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { CacheNeed, WorkerCacheNeed } from '../../../protocols/schema/views.ts';
+import { WORKERS } from '../../cluster/state/blocks.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { predictedSize } from '../../master/inputs/input-size.ts';
+import { neededWays, type PredictedWork } from '../../master/sizing/call-curve.ts';
+import { runTimesOf } from '../../master/sizing/forecasts.ts';
+import { slowdownLimit, wayQuotas } from '../../master/sizing/guarantee-needs.ts';
+import { observedAt } from '../../master/sizing/observed-size.ts';
+import type { WayPlan, WayPlanner, WayRequest } from '../../master/sizing/way-planner.ts';
+import { programKey } from '../../worker/observation/subject.ts';
 import { nextStepOf } from './next-step.ts';
 
 interface NeedDependencies {

@@ -1,11 +1,11 @@
 /** Runs requests on the master role of this node. */
 
-import { type Answer, type ApiFailure, fail } from '../../../../protocols/schema/outcome.ts';
-import type { Master } from '../../../master/master.ts';
-import { propagate } from '../propagation.ts';
-import type { BackendDependencies } from './dependencies.ts';
+import { type Answer, type ApiFailure, fail } from '../../../protocols/schema/outcome.ts';
+import type { Consensus } from '../../cluster/consensus/types.ts';
+import type { Master } from '../../master/master.ts';
+import { type PropagationDependencies, propagate } from './propagation.ts';
 
-export const NO_MASTER: ApiFailure = {
+const NO_MASTER: ApiFailure = {
   code: 'NO_MASTER',
   message: 'this node is no longer the master; try again',
   retryAfterSeconds: 1,
@@ -13,14 +13,24 @@ export const NO_MASTER: ApiFailure = {
 
 type Work<T> = (master: Master) => Promise<Answer<T>>;
 
-export class MasterAccess {
-  readonly #deps: BackendDependencies;
+export interface MasterAccessDependencies extends PropagationDependencies {
+  readonly master: () => Master | null;
+  readonly consensus: Pick<Consensus<unknown>, 'status' | 'confirmLeadership'>;
+}
 
-  constructor(dependencies: BackendDependencies) {
+export class MasterAccess {
+  readonly #deps: MasterAccessDependencies;
+
+  constructor(dependencies: MasterAccessDependencies) {
     this.#deps = dependencies;
   }
 
-  /** Confirms with a quorum that this node is still the leader. */
+  /** The master role, for reads that have a fallback on other nodes. Null unless this node is the master. */
+  get current(): Master | null {
+    return this.#deps.master();
+  }
+
+  /** Confirms with a quorum that this node is still the leader, so that reads from its state are up to date. */
   async leads(): Promise<boolean> {
     return (await this.#deps.consensus.confirmLeadership()).ok;
   }
