@@ -53,7 +53,11 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/worker/volumes/{seed-marker,snapshot,stored-volumes,tool-errors,volume-checks}.ts',
       'protocols/schema/volume{,-advice}.ts',
     ],
-    moreTests: ['node/api/rest/metrics', 'node/cluster/state/volumes', 'node/master/runs/scheduling-volumes'],
+    moreTests: [
+      '../model/cluster/rest/metrics',
+      'node/cluster/state/volumes',
+      'node/master/runs/scheduling-volumes',
+    ],
   },
   backups: {
     sources: [
@@ -69,7 +73,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   observation: {
     sources: [
-      'node/api/service/backend/next-step.ts',
+      'node/api/service/next-step.ts',
       'node/base/lib/peak-size.ts',
       'node/cluster/state/observations.ts',
       'node/master/sizing/{call-curve,observation-service,observed-forecasts,observed-size,timed-forecasts}.ts',
@@ -145,7 +149,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'protocols/schema/trust.ts',
     ],
     moreTests: [
-      'node/api/rest/{effects,exec}',
+      '../model/cluster/rest/effects',
       'node/cluster/state/tenant-references',
       'node/master/functions/permissions',
       'node/master/projects/effects',
@@ -204,7 +208,11 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   requests: {
     sources: ['node/api/rest/{body-limits,key-hooks}.ts', 'node/calls/http/{request-trace,unknown-keys}.ts'],
-    moreTests: ['node/api/rest/{body-limits,submit.slow,upload.slow}', 'node/calls/http/unknown-keys.slow'],
+    moreTests: [
+      '../model/cluster/rest/{execution,submit}',
+      'node/api/rest/{body-limits,upload.slow}',
+      'node/calls/http/unknown-keys.slow',
+    ],
   },
   listeners: {
     sources: ['node/api/rest/{api-server,certificate}.ts'],
@@ -222,7 +230,11 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/master/functions/{domain-service,domain-targets,url-alias}.ts',
       'protocols/schema/domain.ts',
     ],
-    moreTests: ['node/api/rest/domains.slow', 'node/calls/entries/domain-hosts.slow'],
+    moreTests: [
+      '../model/cluster/rest/tenants',
+      'node/api/rest/domains.slow',
+      'node/calls/entries/domain-hosts.slow',
+    ],
   },
   bucket: {
     sources: [
@@ -418,7 +430,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/api/rest/source-metrics.ts',
       'node/api/ui/shared/{routes,trigger-rows}.ts',
     ],
-    moreTests: ['cli/exec.slow', 'node/api/rest/{event-sources,exec,tenant-routes}'],
+    moreTests: ['cli/exec.slow', '../model/cluster/rest/{effects,tenants,triggers}'],
   },
   builds: {
     sources: [
@@ -567,7 +579,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       mentioning: /tenant/i,
     },
     moreTests: [
-      'node/api/rest/tenants',
+      '../model/cluster/rest/tenants',
       'node/api/service/event-log.slow',
       'node/cluster/state/*',
       'node/master/{accounting.slow,tenant-deletion,tenant-reuse}',
@@ -754,7 +766,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
     moreTests: [
       'cli/{chosen-objects,function,program}',
-      'node/api/rest/function-summaries',
+      '../model/cluster/rest/functions',
       'node/calls/routing/cluster-activity',
     ],
   },
