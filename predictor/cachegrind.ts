@@ -2,10 +2,6 @@
 import type { ProcessCensus } from '../protocols/schema/run.ts';
 import { printable } from '../protocols/schema/text.ts';
 
-/**
- * The value of `--I1` and `--D1`: a typical L1 cache. It is the same on every machine, so that curves are comparable.
- */
-export const L1_CACHE = '32768,8,64';
 export const LINE_BYTES = 64;
 
 /** Cachegrind's total counts for one process. */
@@ -25,9 +21,6 @@ export const CYCLES_PER_SECOND = 1e9;
 
 /** The command is truncated to this length for display. */
 const MAX_COMMAND_CHARACTERS = 120;
-
-/** The cost formula as text, for the data set's sidecar file. */
-export const FORMULA = `exec_time = (I refs + ${L1_MISS_CYCLES} * L1 misses + ${LL_MISS_CYCLES} * LL misses) / 1e9; misses are those of instructions, reads and writes`;
 
 export interface CycleEstimate {
   readonly seconds: number;

@@ -7,7 +7,7 @@ import type { CacheGeometry } from '../types.ts';
 export const DEFAULT_GEOMETRY: CacheGeometry = { ways: 16, wayBytes: 128 * 1024 };
 
 /** Page counts by function and input size. */
-export type Footprints = Readonly<Record<string, Readonly<Record<string, number>>>>;
+type Footprints = Readonly<Record<string, Readonly<Record<string, number>>>>;
 
 interface CurveFacts {
   readonly geometry: CacheGeometry;

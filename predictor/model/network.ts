@@ -4,7 +4,6 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import type * as core from '@tensorflow/tfjs-core';
-import { normalFrom } from '../random.ts';
 import type { DenseLayer, Network } from './weights-file.ts';
 
 type Tf = typeof core;
@@ -16,19 +15,6 @@ export interface Matrix {
   readonly values: Float32Array;
   /** The number of leading columns that are the same in all rows. @default 0 */
   readonly shared?: number;
-}
-
-/**
- * Returns a network with He initialisation (He et al., 2015), which preserves the signal variance through ReLU layers.
- */
-export function randomNetwork(sizes: readonly number[], random: () => number): Network {
-  const normal = normalFrom(random);
-  return sizes.slice(1).map((outputs, depth): DenseLayer => {
-    const inputs = sizes[depth] ?? 0;
-    const scale = Math.sqrt(2 / inputs);
-    const weights = Float32Array.from({ length: inputs * outputs }, () => scale * normal());
-    return { inputs, outputs, weights, bias: new Float32Array(outputs) };
-  });
 }
 
 export interface FitOptions {

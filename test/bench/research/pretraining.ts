@@ -4,12 +4,7 @@
  */
 import { type Family, toTrainingData } from '../../../predictor/model/examples.ts';
 import { FEATURE_COUNT, FEATURE_VERSION, upgraded } from '../../../predictor/model/features.ts';
-import {
-  type FitOptions,
-  fitNetwork,
-  randomNetwork,
-  type TrainingData,
-} from '../../../predictor/model/network.ts';
+import { type FitOptions, fitNetwork, type TrainingData } from '../../../predictor/model/network.ts';
 import { WEIGHTS_FILE } from '../../../predictor/model/shipped.ts';
 import type { TensorBackend } from '../../../predictor/model/tensor-backend.ts';
 import { THRESHOLDS } from '../../../predictor/model/thresholds.ts';
@@ -23,6 +18,7 @@ import {
 } from '../../../predictor/model/trainer.ts';
 import type { ModelWeights } from '../../../predictor/model/weights-file.ts';
 import { hash, randomFrom } from '../../../predictor/random.ts';
+import { randomNetwork } from './random-network.ts';
 
 /** The weights after training on synthetic functions alone. Nodes do not need them, so builds omit this file. */
 export const PRIOR_FILE = new URL('prior.weights', WEIGHTS_FILE);

@@ -1,8 +1,14 @@
 /** Writes the data set's CSV file and its sidecar. Pure. */
-import { FORMULA, L1_CACHE } from '../../../../predictor/cachegrind.ts';
 import { byNameAndSize, COLUMNS } from '../../../../predictor/curves/csv.ts';
-import type { Footprints } from '../../../../predictor/curves/sidecar.ts';
 import type { CurveSet } from '../../../../predictor/curves/types.ts';
+
+/**
+ * The value of `--I1` and `--D1`: a typical L1 cache. It is the same on every machine, so that curves are comparable.
+ */
+export const L1_CACHE = '32768,8,64';
+
+const FORMULA =
+  'exec_time = (I refs + 10 * L1 misses + 100 * LL misses) / 1e9; misses are those of instructions, reads and writes';
 
 /**
  * Formats curves as CSV, with the rows sorted by name, input size and ways. Seconds have nine decimals, which is exact
@@ -68,7 +74,7 @@ export function formatSidecar(
   return `${JSON.stringify(sidecar, null, 2)}\n`;
 }
 
-function footprintsOf(curves: CurveSet['curves']): Footprints {
+function footprintsOf(curves: CurveSet['curves']) {
   const known = curves.filter(({ pages }) => pages !== undefined);
   return Object.fromEntries(
     [...Map.groupBy(known, ({ name }) => name)].map(([name, own]) => [

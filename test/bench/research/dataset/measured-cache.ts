@@ -5,8 +5,8 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { L1_CACHE } from '../../../../predictor/cachegrind.ts';
 import type { Tools } from './curve-files.ts';
+import { L1_CACHE } from './curve-files.ts';
 import { type Counts, ENVIRONMENT, type Execution, STACKS } from './measure.ts';
 import { GCC_FLAGS } from './toolchain.ts';
 

@@ -2,7 +2,7 @@
 
 import { LINE_BYTES } from '../../../../predictor/cachegrind.ts';
 import { DEFAULT_GEOMETRY } from '../../../../predictor/curves/sidecar.ts';
-import { fitNetwork, type Matrix, randomNetwork } from '../../../../predictor/model/network.ts';
+import { fitNetwork, type Matrix } from '../../../../predictor/model/network.ts';
 import type { TensorBackend } from '../../../../predictor/model/tensor-backend.ts';
 import { THRESHOLDS } from '../../../../predictor/model/thresholds.ts';
 import type { ModelWeights } from '../../../../predictor/model/weights-file.ts';
@@ -13,6 +13,7 @@ import { BUCKETS_PER_DOUBLING } from '../../../../predictor/onepass/counts.ts';
 import { normalFrom, pick, randomFrom } from '../../../../predictor/random.ts';
 import type { FootprintSample } from '../../../../protocols/schema/observation.ts';
 import { bytesOf, SERVERS } from '../dataset/servers.ts';
+import { randomNetwork } from '../random-network.ts';
 import { type Case, caseOf, type ObservedExecution } from './cases.ts';
 
 const CASES = 20_000;

@@ -1,8 +1,9 @@
 /** The schedule sets a protected field of TensorFlow's optimizer. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { fitNetwork, randomNetwork } from '../../../../predictor/model/network.ts';
+import { fitNetwork } from '../../../../predictor/model/network.ts';
 import { openBackend } from '../../../../predictor/model/tensor-backend.ts';
+import { randomNetwork } from '../../../bench/research/random-network.ts';
 
 test('the first training step uses a twentieth of the peak learning rate', async () => {
   const { tf } = await openBackend('cpu');

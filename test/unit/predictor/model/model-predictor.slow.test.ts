@@ -4,7 +4,6 @@ import * as fc from 'fast-check';
 import { chooseWays, exceedProbabilities } from '../../../../predictor/choose-ways.ts';
 import { featuresOf } from '../../../../predictor/model/features.ts';
 import { ModelPredictor } from '../../../../predictor/model/model-predictor.ts';
-import { randomNetwork } from '../../../../predictor/model/network.ts';
 import { PlainNetworks } from '../../../../predictor/model/plain-network.ts';
 import { chooseReferenceCurves } from '../../../../predictor/model/reference-curves.ts';
 import { shippedFamilies, shippedWeights } from '../../../../predictor/model/shipped.ts';
@@ -12,6 +11,7 @@ import { openBackend } from '../../../../predictor/model/tensor-backend.ts';
 import { decodeWeights, type ModelWeights, type Network } from '../../../../predictor/model/weights-file.ts';
 import { randomFrom } from '../../../../predictor/random.ts';
 import type { MeasuredCurve, Prediction } from '../../../../predictor/types.ts';
+import { randomNetwork } from '../../../bench/research/random-network.ts';
 import { LoadedNetworks } from '../../../support/loaded-networks.ts';
 import { curveOf, GEOMETRY, timeOf } from './fixtures.ts';
 

@@ -4,12 +4,12 @@ import { chooseWays } from '../../../../predictor/choose-ways.ts';
 import { DISTANCE_COLUMNS } from '../../../../predictor/model/by-distances.ts';
 import { unprofiledRun } from '../../../../predictor/model/examples.ts';
 import { FEATURE_COUNT_2, FEATURE_COUNT_3 } from '../../../../predictor/model/features.ts';
-import { randomNetwork } from '../../../../predictor/model/network.ts';
 import { NeuralModel } from '../../../../predictor/model/neural-model.ts';
 import { shippedWeights } from '../../../../predictor/model/shipped.ts';
 import { decodeWeights, encodeWeights, type ModelWeights } from '../../../../predictor/model/weights-file.ts';
 import { randomFrom } from '../../../../predictor/random.ts';
 import type { MeasuredCurve } from '../../../../predictor/types.ts';
+import { randomNetwork } from '../../../bench/research/random-network.ts';
 import { curveOf, GEOMETRY } from './fixtures.ts';
 
 const curve = curveOf(50_000, (size) => 16 * size, [1, 4, 16]);

@@ -18,10 +18,10 @@ function parse(text: string, verbatim?: VerbatimParts) {
   return parsed.ok ? parsed.value?.value : parsed.error;
 }
 
-test('bytes are JSON if they are UTF-8 whose text JSON.parse accepts', () => {
+test('bytes are JSON if they are UTF-8 whose text JSON.parse accepts', async () => {
   const pieces = piecesOf('22', '22', '5c', '31', '20', 'c3a9', 'c2a0', 'e280a8', 'efbbbf', 'c3', 'ff');
   const verdicts = new Set<boolean>();
-  fc.assert(
+  await fc.assert(
     fc.property(pieces, fc.constantFrom('', '22'), (hex, quote) => {
       const bytes = Buffer.from(quote + hex + quote, 'hex');
       verdicts.add(isJson(bytes));

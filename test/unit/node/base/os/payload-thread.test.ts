@@ -38,7 +38,8 @@ test('a payload of medium size does not queue behind a large one', async () => {
 
 test('a job that ends its thread fails alone', async () => {
   const unlisted = () => true;
-  const [failed, next] = [runJob('a', unlisted, MEDIUM), runJob('b', isJson, MEDIUM)];
+  const failed = runJob('a', unlisted, MEDIUM);
+  const next = runJob('b', isJson, MEDIUM);
   await assert.rejects(async () => failed, /unlisted is not a job/);
   assert.equal(await next, true);
 });
