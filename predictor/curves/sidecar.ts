@@ -6,9 +6,6 @@ import type { CacheGeometry } from '../types.ts';
 /** The cache that is assumed for a table without a sidecar. */
 export const DEFAULT_GEOMETRY: CacheGeometry = { ways: 16, wayBytes: 128 * 1024 };
 
-/** Page counts by function and input size. */
-type Footprints = Readonly<Record<string, Readonly<Record<string, number>>>>;
-
 interface CurveFacts {
   readonly geometry: CacheGeometry;
   readonly mostWays: number;

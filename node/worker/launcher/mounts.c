@@ -1,6 +1,6 @@
 /*
- * Builds a sandbox's file system from the bubblewrap options (bwrap(1)) that sandbox.ts generates. The sandbox is thus
- * defined in one place, whether the launcher or bubblewrap builds it. Only the launcher has these options:
+ * Builds a sandbox's file system from the bubblewrap options (bwrap(1)) that sandbox.ts generates. These options are
+ * the launcher's own:
  *
  *     --layer SOURCE DIRECTORY   mounts a writable layer (layers.c), which a later --bind shows
  *     --volume SOURCE PATH       mounts a volume (volumes.c) after all else, and --ro-volume does so read-only

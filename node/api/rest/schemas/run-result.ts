@@ -144,7 +144,7 @@ export const resultExample: ResultJson = {
     user: '60800',
     own_user: true,
     limits: 'prlimit',
-    sandbox: 'bubblewrap',
+    sandbox: 'launcher',
     seccomp: true,
     network: false,
     pinned: true,
