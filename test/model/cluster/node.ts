@@ -1,4 +1,5 @@
 /** A simulated machine. It runs the product's daemon on simulated ports, and keeps its disk across crashes. */
+import './runtime/install.ts';
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
