@@ -76,6 +76,9 @@ test('workers follow deploys, rollbacks, the loss of their node and the deletion
     async () => (await api.ok('GET', '/runs?state=running')).runs[0],
   );
   assert.match((await api.request('DELETE', '/functions/shop')).text, /deployment of shop is in progress/);
+  const staged = release.task_id ?? assert.fail('the release names no task');
+  assert.equal((await api.request('GET', `/tasks/${staged}`)).status, 404, 'a staged version is not shown');
+  assert.deepEqual((await api.ok('GET', '/tasks')).tasks, [], 'a staged version is not listed');
   await api.ok('POST', '/runs/cancel', { run_ids: [release.run_id] });
   await deploying;
 });
