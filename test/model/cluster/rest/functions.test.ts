@@ -96,6 +96,10 @@ test('a failed deploy degrades only its own function until the next deploy, and 
     assert.equal(await healthOf(own), health, stage);
     t.mock.reset();
   }
+  await assert.rejects(own.deploy('shop', BROKEN), /422/);
+  await own.ok('DELETE', '/functions/shop');
+  const { failed_deployments } = await own.ok('GET', '/deployments/failed');
+  assert.deepEqual(column(failed_deployments, 'superseded'), [true, true], 'a deletion supersedes a failure');
 });
 
 test("a tenant's token sees and deletes only its own functions, and no RabbitMQ trigger", async () => {
