@@ -28,10 +28,15 @@ test('a release command that fails runs once', async (t) => {
   assert.deepEqual(await deploy(SERVER, { release: 'migrate' }), ['UNPROCESSABLE', 'release']);
 });
 
-test('a server that does not start is not deployed', async (t) => {
-  const { deploy, stateStore } = setUp(t);
+test('a server that does not start is not deployed, and the error names a likely cause', async (t) => {
+  const { deploy, update, said, stateStore } = setUp(t);
   assert.deepEqual(await deploy(SERVER, { ...FAILS, release: 'migrate' }), ['UNPROCESSABLE', 'release']);
   assert.deepEqual(stateStore.versionsOf('f', 'default'), []);
+  await deploy({ ...SERVER, 'bin/post_compile': 'true' }, FAILS);
+  assert.match(said(), /did not start.*bin\/post_compile is not run/s);
+  await deploy({ ...SERVER, Gemfile: '' }, {});
+  await update({ ...FAILS, serve: 'node ./a.js' });
+  assert.match(said(), /did not start.*Gemfile is not used/s);
 });
 
 test('a given build command that fails runs once', async (t) => {
@@ -142,10 +147,14 @@ test('runtime.txt is obeyed if a node has its version, or it is newer, or the fu
 });
 
 test('a handler that does not load on a newer Python than it names is not deployed', async (t) => {
-  const { deploy, said, stateStore } = setUp(t, '', ['3.11.2']);
+  const { deploy, update, said, stateStore } = setUp(t, '', ['3.11.2']);
   assert.deepEqual(await deploy(pinned('3.6.9'), FAILS), ['UNPROCESSABLE']);
   assert.match(said(), /^f fails to load.*Python 3\.6/);
   assert.ok(!stateStore.tasks().some(({ name }) => name === 'f'));
+  const files = { ...pinned('3.6.9'), 'other.py': HANDLER['app.py'] };
+  assert.deepEqual(await deploy(files, { ...FAILS, handler: 'app.handler' }, { verify: false }), [1]);
+  assert.deepEqual(await update({ handler: 'other.handler' }), ['UNPROCESSABLE']);
+  assert.match(said(), /fails to load.*Python 3\.6/);
 });
 
 test('no client is told to try a Dockerfile that would leave production mode', async (t) => {
