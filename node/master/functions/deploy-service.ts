@@ -60,7 +60,7 @@ import type { PublicGuard } from './public-guard.ts';
 import type { AccessChange } from './public-ways.ts';
 import type { ReleaseService, ReleaseServiceDependencies } from './release-service.ts';
 import type { SandboxSurvey } from './sandbox-survey.ts';
-import { standingOf, TEMPORARY_START, withStartStatus } from './start-status.ts';
+import { answeredGuess, standingOf, TEMPORARY_START, withStartStatus } from './start-status.ts';
 import { openSecrets } from './version-secrets.ts';
 
 /** The maximum number of times that a request is prepared while other deployments keep changing the function. */
@@ -223,8 +223,11 @@ export class DeployService {
 
     const base = baseOf(request, task.name, stateStore);
     const repeats = base && this.#deps.unanswered?.has(base.id);
-    const guess = guessedServer(task, { guess: built.value.guess, ...(newImage && { newImage }) }, repeats);
     const standing = await standingOf(task, pending, this.#deps);
+    const inherited =
+      standing === 'answered' && isNew ? await this.#inheritedGuess(task, request) : undefined;
+    const known = { guess: built.value.guess ?? inherited, ...(newImage && { newImage }) };
+    const guess = guessedServer(task, known, repeats);
     const finishProbe = guess && (await this.#beginProbe(task, guess, pending));
     const reportWaits: OnProgress = (progress) => {
       const awaitedRuns = awaitedRunsOf(task, stateStore);
@@ -242,7 +245,10 @@ export class DeployService {
       ...remarksOf([...ofFiles, ...ofData], 'cause'),
     ];
     if (!verdict.ok) {
-      const message = withLines(verdict.error.message, causesOf({ ...draft, remarks }, verdict.error));
+      const causes = causesOf({ ...draft, remarks }, verdict.error);
+      const release = commandRuns.findLast(({ stage }) => stage === 'release');
+      if (release) causes.push(`the release command has succeeded (run ${release.runId}), and is not undone`);
+      const message = withLines(verdict.error.message, causes);
       return withHeadline(withCandidates({ ...verdict.error, message }, guess), volumeWarnings);
     }
     const { verification, probe, warnings } = verdict.value;
@@ -366,6 +372,13 @@ export class DeployService {
     const staged = await this.#stage(task, pending);
     const onRun = (runId: string | null): void => onProgress({ stage: 'release', runId });
     return staged.ok ? this.#deps.releases.release(task, { command, jobId: request.jobId, onRun }) : staged;
+  }
+
+  /** An update is checked as the deploy of its code was. A rollback is never refused for its front page. */
+  async #inheritedGuess(task: Task, request: VersionRequest): Promise<Guess | undefined> {
+    if (!('changes' in request) || request.verify === false) return undefined;
+    const guess = await answeredGuess(task, this.#deps);
+    return guess && request.from !== undefined ? { ...guess, isDeclared: true } : guess;
   }
 
   async #beginProbe(task: Task, guess: Guess, pending: Pending): Promise<FinishProbe | undefined> {

@@ -16,7 +16,7 @@ import { patchConfig } from './deploy-changes.ts';
 import { type CodeDependencies, detectEarlier } from './deploy-code.ts';
 import { askPrevious, type ProbeStepDependencies } from './deploy-probe.ts';
 import { baseOf } from './deploy-revision.ts';
-import type { Pending } from './deploy-types.ts';
+import type { Guess, Pending } from './deploy-types.ts';
 import type { Verdict } from './deploy-verification.ts';
 import { kindOf } from './detection/candidate.ts';
 import { hasPages } from './detection/explain.ts';
@@ -53,18 +53,23 @@ async function provesItself(task: Task, deps: Dependencies): Promise<boolean> {
   return isUsable && !(status === 404 && hasPages(earlier?.paths ?? []));
 }
 
-/** Sends `GET /` to a server on one node. Returns null unless its start is one that has answered a deploy's. */
-export async function repeatProbe(task: Task, node: NodeId, deps: Dependencies): Promise<Probe | null> {
-  if (task.startStatus !== 'answered' || !isServer(task) || lacksWebProcess(task)) return null;
+/** Returns the guess behind a start that has answered a deploy's `GET /`. Any other start has none. */
+export async function answeredGuess(task: Task, deps: Dependencies): Promise<Guess | undefined> {
+  if (task.startStatus !== 'answered' || !isServer(task) || lacksWebProcess(task)) return undefined;
   // A start from fsched.json or a single Fetch handler has that status too, although it gets no request.
   const { serve, fetch } = patchConfig(task, {});
   const { candidates = [] } =
     serve !== undefined && !task.deployment?.image ? await detectEarlier(task, deps) : {};
-  const wasAsked =
-    isBuiltImage(task) ||
-    (fetch !== undefined && isPlatformProject(fetch)) ||
-    candidates.some(({ evidence, settings }) => evidence !== 'given' && settings.serve === serve);
-  return wasAsked && deps.probe ? deps.probe(task, deps.stopped, node) : null;
+  const origin = candidates.find(
+    ({ evidence, settings }) => evidence !== 'given' && settings.serve === serve,
+  );
+  const wasAsked = origin || isBuiltImage(task) || (fetch !== undefined && isPlatformProject(fetch));
+  return wasAsked ? { isDeclared: origin?.evidence === 'procfile', others: [] } : undefined;
+}
+
+/** Sends `GET /` to a server on one node. Returns null unless its start is one that has answered a deploy's. */
+export async function repeatProbe(task: Task, node: NodeId, deps: Dependencies): Promise<Probe | null> {
+  return (await answeredGuess(task, deps)) && deps.probe ? deps.probe(task, deps.stopped, node) : null;
 }
 
 /** Call this before the release command runs, which takes the volumes from the previous version. */

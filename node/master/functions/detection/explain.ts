@@ -172,9 +172,10 @@ export function guessOf(
 ): Guess | undefined {
   if (chosen === undefined) return undefined;
   const { fetch } = chosen.settings;
-  // A request could make a single function do its work. The platforms request a project's front page themselves.
+  // A request could make a single function do its work. The platforms request a project's front page themselves,
+  // and an application that could also start as a server would get the request as one.
   if (fetch !== undefined)
-    return isPlatformProject(fetch)
+    return isPlatformProject(fetch) || candidates.some(({ kind }) => kind === 'server')
       ? { isDeclared: false, hasPages: hasPages(paths), others: [] }
       : undefined;
   const isGiven = chosen.evidence === 'given';

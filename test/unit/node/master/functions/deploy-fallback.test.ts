@@ -34,6 +34,8 @@ test('a server that does not start is not deployed, and the error names a likely
   assert.deepEqual(stateStore.versionsOf('f', 'default'), []);
   await deploy({ ...SERVER, 'bin/post_compile': 'true' }, FAILS);
   assert.match(said(), /did not start.*bin\/post_compile is not run/s);
+  await deploy(SERVER, { ...FAILS, release: 'migrate' });
+  assert.match(said(), /did not start.*the release command has succeeded/s);
   await deploy({ ...SERVER, Gemfile: '' }, {});
   await update({ ...FAILS, serve: 'node ./a.js' });
   assert.match(said(), /did not start.*Gemfile is not used/s);

@@ -37,7 +37,8 @@ test('only a server whose command was not given gets a request', async (t) => {
   assert.deepEqual(asked(), [1], 'a start script');
   await deploy(DETECTED, { health_path: '/up' }, { keepsSettings: true });
   assert.deepEqual(asked(), [2], 'with kept settings and a health path');
-  await update(returning(500));
+  assert.deepEqual(await update(returning(500)), ['UNPROCESSABLE']);
+  assert.deepEqual(asked(), [3, 2], 'an update, and then the version that it would replace');
   await deploy(DETECTED, returning(501), { verify: false });
   await deploy(DETECTED, { serve: 'node a.js' });
   await deploy({ ...DETECTED, 'fsched.json': '{"serve": "node ./a.js"}' }, {});
@@ -46,6 +47,33 @@ test('only a server whose command was not given gets a request', async (t) => {
   assert.deepEqual(asked(), []);
   await deploy(DETECTED, { name: 'copied', serve: 'npm start' });
   assert.deepEqual(asked(), [1], "a candidate's command that the user copied");
+});
+
+test("an update of a Procfile's server is reported, and one of a given command gets no request", async (t) => {
+  const { deploy, update, asked, said } = setUp(t);
+  await deploy(PROCFILE, {});
+  assert.deepEqual(await update(returning(500)), [2]);
+  assert.match(said(), /is live, but does not answer/);
+  await deploy({ ...DETECTED, 'fsched.json': '{"serve": "node ./a.js"}' }, returning(200));
+  asked();
+  assert.deepEqual([await update(returning(500)), asked()], [[4], []]);
+});
+
+test('a rollback is reported, but not refused, if its front page fails by now', async (t) => {
+  const { deploy, functions, live } = setUp(t);
+  await deploy(DETECTED, {});
+  await deploy(DETECTED, returning(500), { verify: false });
+  const from = live().id;
+  await deploy(DETECTED, returning(200));
+  const { name } = live();
+  const back = await functions.service.deploy({
+    tenant: 'default',
+    name,
+    from,
+    changes: {},
+    mayKeepSecrets: true,
+  });
+  assert.match(back.ok ? back.value.warnings.join() : back.error.message, /is live, but does not answer/);
 });
 
 test('a server gets its request after a derived, a given or a skipped build', async (t) => {

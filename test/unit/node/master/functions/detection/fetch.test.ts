@@ -111,12 +111,14 @@ test('whatever started before still does, and the unused functions are named', a
 });
 
 test("only a project's front page is requested, and not a single function", async () => {
-  const isRequested = async (files: Record<string, string>) => {
-    const { candidates, chosen } = await detected(files);
+  const isRequested = async (files: Record<string, string>, config = {}) => {
+    const { candidates, chosen } = await detected(files, config);
     return guessOf(candidates, chosen) !== undefined;
   };
   assert.equal(await isRequested({ 'a.js': RESPONDS }), false);
   assert.equal(await isRequested({ 'api/a.js': NODE }), true);
+  const app = { 'a.js': 'const app = express(); module.exports = app', Procfile: 'web: node www' };
+  assert.equal(await isRequested(app, { fetch: 'a.js' }), true, 'an application that is also a server');
 });
 
 test('Fetch handlers are a server with Node, and exclude other starts', async () => {
