@@ -34,10 +34,9 @@ function* checkKeys(request: FastifyRequest, part: 'query' | 'body'): Generator<
   const isLambda = config.signedBody !== undefined;
   if (request.is404 || (isLambda && part === 'body')) return;
   const described = part === 'query' ? schema?.querystring : schema?.body;
-  const isNeedlessBody = part === 'body' && described === undefined;
   // Monitors add a key to get past caches, and links to the dashboard collect keys for tracking.
   const isVisited = config.scope === 'probe' || /^\/(?:ui.*|healthz|metrics|openapi\.json)?$/.test(url);
-  const isTolerant = isLambda || isNeedlessBody || isVisited || isOriginal(request);
+  const isTolerant = isLambda || isVisited || isOriginal(request);
   for (const { key, known } of unknownKeys(described ?? NO_KEYS, request[part])) {
     if (!isTolerant) throw refusalOf(key, known, part);
     yield warningOf(key, part);

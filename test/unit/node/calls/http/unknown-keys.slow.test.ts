@@ -54,6 +54,8 @@ test('an unknown key in the body is refused', async () => {
   });
   assert.equal(reply.status, 400);
   assert.match(String(reply.json.message), /"typo" in the body/);
+  const needless = await rest.call('DELETE', '/functions/f', { dry_run: true }, { 'content-length': '16' });
+  assert.match(String(needless.json.message), /"dry_run" in the body/);
 });
 
 test('a new route refuses unknown query keys without declaring anything', async () => {
@@ -74,10 +76,8 @@ test('a warning survives a streamed response, and joins the warnings of the resp
   assert.deepEqual((await app.inject('/cluster/workers?typo=1')).json(), { warnings: ['own', WARNING] });
 });
 
-test('a body for a route that takes none, and an unknown form field, give a warning', async () => {
+test('an unknown form field gives a warning', async () => {
   await using rest = await startRest();
-  const cancelled = await rest.call('POST', '/arrays/a/cancel', { typo: 1 });
-  assert.equal(warningOf(cancelled), 'ignored unknown key "typo" in the body');
   const form = new FormData();
   for (const field of ['name', 'typo']) form.set(field, 'f');
   form.set('file', new Blob(['print(1)']), 'a.py');
