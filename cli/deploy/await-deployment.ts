@@ -120,7 +120,9 @@ export function summarize({
         ]
       : []),
     ...(isCutOff && version === 1
-      ? ['no network access by default: if it connects to a database or any other host, add --network']
+      ? [
+          'a sandbox has no network access by default: if it connects to a database or any other host, add --network',
+        ]
       : []),
     ...warnings.filter((warning) => warning !== probe?.warning).map((warning) => `warning: ${warning}`),
   ];

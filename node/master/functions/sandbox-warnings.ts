@@ -17,7 +17,8 @@ import {
 const MAX_NAMED = 5;
 const CONSEQUENCES = {
   writableLayer: 'its files are read-only',
-  privatePort: "other programs and functions can reach its server's port without a token",
+  privatePort:
+    "other programs and functions can reach its server's port without a token, as can other machines unless it listens only on loopback",
   opt: 'its layers are searched, but paths under /opt do not exist',
 };
 

@@ -290,7 +290,9 @@ export class ProcessExecutor implements Executor {
     const { memory, warning } = isolator.limitStatus;
     for (const note of isolator.notes)
       logger.warn(memory === 'sampled' && note === warning ? { event: 'no-cgroups' } : {}, note);
-    logger.info({ isolation: isolator.describe(null), event: 'isolated' }, 'programs are isolated');
+    const described = isolator.describe(null);
+    const message = described.sandbox === 'none' ? 'programs run without a sandbox' : 'programs are isolated';
+    logger.info({ isolation: described, event: 'isolated' }, message);
   }
 
   /**
