@@ -1,6 +1,7 @@
 /** Reads a project file of any format into a checked plan. Pure: other files come through `inputs.read`. */
 
 import { join } from 'node:path/posix';
+import { parseExactly } from '../../node/base/lib/exact-json.ts';
 import { readJson } from '../../protocols/input/text.ts';
 import { explain, isValid } from '../../protocols/schema/check.ts';
 import { FunctionConfig } from '../../protocols/schema/function-config.ts';
@@ -88,7 +89,7 @@ function readPlan(bytes: Uint8Array, reading: Reading): ProjectPlan {
   if ((stage ?? region) !== undefined) throw new ProjectError(`--stage and --region do not apply to ${file}`);
   const json = readJson(bytes);
   if (!json.ok) throw new ProjectError(`${file} ${json.error}`);
-  return readNative(json.value.value, reading);
+  return readNative(parseExactly(json.value.text), reading);
 }
 
 /** Validates the plan locally. The master does the same checks, but only after the uploads, and never in a dry run. */

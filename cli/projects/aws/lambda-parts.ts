@@ -1,6 +1,7 @@
 /** The parts of a plan that SAM and the Serverless Framework describe alike. */
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
+import { parseExactly } from '../../../node/base/lib/exact-json.ts';
 import { parseJson } from '../../../protocols/input/text.ts';
 import type { Cors } from '../../../protocols/schema/cors.ts';
 import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
@@ -114,7 +115,7 @@ export function readCron(section: Section): string {
 export function readInput(section: Section): unknown {
   if (typeof section.value !== 'string') return section.json() ?? undefined;
   const json = parseJson(section.required());
-  return json.ok ? json.value.value : section.refuse(`it ${json.error}`);
+  return json.ok ? parseExactly(json.value.text) : section.refuse(`it ${json.error}`);
 }
 
 export function routeOf(section: Section, written: string, path: string): Pick<Route, 'method' | 'path'> {

@@ -1,4 +1,5 @@
 /** The values of a project file, after parsing and before any reference is resolved. */
+import { parseExactly } from '../../../node/base/lib/exact-json.ts';
 
 /** The file cannot be deployed as it is. The message names the place and the remedy. */
 export class ProjectError extends Error {
@@ -21,9 +22,9 @@ export class Spelling {
     this.ambiguousAt = ambiguousAt;
   }
 
-  toJSON(): number | boolean {
-    if (typeof this.value === 'number') textOf(this);
-    return this.value;
+  toJSON(): unknown {
+    if (typeof this.value === 'boolean') return this.value;
+    return parseExactly(textOf(this).replace(/^\+/, ''));
   }
 }
 

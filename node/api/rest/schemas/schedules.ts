@@ -5,7 +5,9 @@ import { ArgumentVector } from '../../../../protocols/schema/function.ts';
 import { RunState } from '../../../../protocols/schema/run.ts';
 import { Schedule, ScheduleName } from '../../../../protocols/schema/schedule.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../../protocols/schema/tenant.ts';
+import { MAX_DEPTH } from '../../../base/lib/json.ts';
 import { depthOf } from '../../../base/lib/json-source.ts';
+import { rawJson } from '../../../base/lib/json-writer.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
 import type { ScheduleRequest } from '../../../master/requests.ts';
 import type { ScheduleView } from '../../../master/triggers/schedule-service.ts';
@@ -138,7 +140,7 @@ export function presentSchedule(view: ScheduleView): ScheduleJson {
   } = schedule;
   return {
     ...toJson({ ...rest, tenant: tenantOf(schedule) }),
-    parameters: parameters === null ? null : JSON.parse(parameters),
+    parameters: parameters === null ? null : rawJson(parameters),
     ...(eventBridge && { event_bridge: true }),
     ...(argv && { command: [...argv] }),
     ...(timeLimitMs !== undefined && { time_limit_seconds: timeLimitMs / 1000 }),
@@ -165,10 +167,8 @@ export const toScheduleRequest = (body: Static<typeof ScheduleBody>, tenant: str
   ...(tenant !== DEFAULT_TENANT && { tenant }),
 });
 
-const MAX_NESTING = 5000;
-
-/** Responses include a schedule's parameters, and printing a deeper value would overflow a client's stack. */
+/** Responses include a schedule's parameters, and the indented form of a deep value is huge. */
 export function checkNesting(json: string, what: string): string {
-  if (depthOf(json) <= MAX_NESTING) return json;
-  throw new ApiError('BAD_REQUEST', `${what} is nested too deeply: the limit is ${MAX_NESTING} levels`);
+  if (depthOf(json) <= MAX_DEPTH) return json;
+  throw new ApiError('BAD_REQUEST', `${what} is nested too deeply: the limit is ${MAX_DEPTH} levels`);
 }

@@ -5,7 +5,7 @@ import type { Authorizer } from '../../../../protocols/schema/authorizer.ts';
 import { check } from '../../../../protocols/schema/check.ts';
 import { listOf, nullable } from '../../../../protocols/schema/fields.ts';
 import { describeFailure, type ExecutedCall } from '../../../../protocols/schema/invocation.ts';
-import { parseExactly, textOf } from './exact-json.ts';
+import { parseExactly, textOf } from '../../../base/lib/exact-json.ts';
 import type { Fields } from './grant.ts';
 import { policyProblem, Statement } from './policy.ts';
 import { authorizerFailed, invalidToken } from './refusals.ts';

@@ -1,6 +1,6 @@
 /** What an authorizer knows about a caller that it admitted, and the forms in which functions receive it. Pure. */
 import type { PayloadFormat } from '../../../../protocols/schema/function-url.ts';
-import { textOf } from './exact-json.ts';
+import { textOf } from '../../../base/lib/exact-json.ts';
 
 /** Web servers get the grant in this header. */
 export const GRANT_HEADER = 'X-Fsched-Authorizer';

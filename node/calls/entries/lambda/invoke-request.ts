@@ -40,7 +40,7 @@ export async function parseInvoke(
     throw new LambdaError(
       'BAD_REQUEST',
       'InvalidRequestContentException',
-      'the payload is not valid JSON in UTF-8; with AWS CLI version 2, add --cli-binary-format raw-in-base64-out',
+      'the payload is not valid JSON in UTF-8 without a byte order mark; with AWS CLI version 2, add --cli-binary-format raw-in-base64-out',
     );
   return { reference: referenceOf(functionName, qualifier), type, wantsLogTail, event };
 }

@@ -59,10 +59,14 @@ test('a malformed schedule is refused and never reaches the service', async (t) 
   }
   const nested = (depth: number) =>
     `{"name":"a","function_name":"f","cron":"@daily","parameters":${'['.repeat(depth)}${']'.repeat(depth)}}`;
-  for (const depth of [5001, 20_000])
+  for (const depth of [101, 20_000])
     assert.equal((await api.request('POST', '/schedules', nested(depth))).status, 400);
   assert.deepEqual(askedOf(create), []);
-  assert.equal((await api.request('POST', '/schedules', nested(5000))).status, 201);
+  assert.equal((await api.request('POST', '/schedules', nested(100))).status, 201);
+  const exact = nested(1)
+    .replace('[]', '9007199254740993')
+    .replace(/"name": ?"\w+"/, '"name":"exact"');
+  assert.match((await api.request('POST', '/schedules', exact)).text, /"parameters":9007199254740993/);
   // The limit on a body's values does not count those of the event, which has only a limit in bytes.
   const wide = { ...SCHEDULE, name: 'wide', parameters: Array(110_000).fill(0) };
   assert.match((await api.request('POST', '/schedules', wide)).json.message, /at most \d+ KiB as JSON/);

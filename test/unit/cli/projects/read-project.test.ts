@@ -1,6 +1,7 @@
 /** The parts of a plan, and its checks, that all formats share. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { eventFieldsOf } from '../../../../cli/projects/deploy/plan-view.ts';
 import { planOf, read, refusal, sam, samWith } from './read.ts';
 import { listedIn, ref, resource, samFunction, template } from './templates.ts';
 
@@ -22,6 +23,17 @@ test('a value that cannot be deployed is refused with its place', () => {
   ] as const)
     assert.throws(() => read(text), refusal(message));
   assert.throws(() => read('', { read: () => null }), refusal(/^there is no file project\.yaml$/));
+});
+
+test("a schedule's event keeps the digits of a large integer in every format", () => {
+  const event = '{"id":9007199254740993}';
+  const native = `{"functions":{"f":{"path":".","schedules":{"a":{"cron":"@daily","event":${event}}}}}}`;
+  for (const plan of [
+    planOf(scheduled(`Schedule: rate(1 day), Input: '${event}'`)),
+    planOf(scheduled('Schedule: rate(1 day), Input: {id: 9007199254740993}')),
+    planOf(native, { file: 'fsched.json' }),
+  ])
+    assert.equal(JSON.stringify(eventFieldsOf(plan).schedules?.[0]?.event), event);
 });
 
 test('reserved concurrency limits runs, and instances up to their maximum', () => {

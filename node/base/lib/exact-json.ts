@@ -1,4 +1,4 @@
-/** Keeps all digits of large integers, because rounding a 64-bit user id would name another user. Pure. */
+/** Keeps all digits of large integers, because a rounded 64-bit id would name something else. Pure. */
 const { rawJSON } = JSON as JSON & { rawJSON(text: string): unknown };
 
 /** Parses valid JSON. An integer that a number cannot hold becomes a value that `JSON.stringify` writes unchanged. */
