@@ -5,8 +5,10 @@ import { MAX_METRIC_FUNCTIONS } from '../../node/api/rest/invocation-metrics.ts'
 import { BUDGET_BYTES } from '../../node/api/rest/lambda/raw-body.ts';
 import { RETAINED_EVENTS } from '../../node/api/service/events/event-log.ts';
 import { plural, formatBytes as size } from '../../node/base/lib/format.ts';
+import { MAX_DEPTH as MAX_DEPTH_OF_JSON, MAX_VALUES as MAX_JSON_VALUES } from '../../node/base/lib/json.ts';
 import { SHARE as LOOP_SHARE } from '../../node/base/lib/pacer.ts';
 import { LOOKUP_LIMIT_MS, LOOKUPS_PER_TENANT } from '../../node/base/net/lookup.ts';
+import { MAX_INLINE_BYTES, MAX_MEDIUM_BYTES } from '../../node/base/os/payload-thread.ts';
 import { NARROW_RUN_UIDS, type UidRange, WIDE_RUN_UIDS } from '../../node/base/os/uid-range.ts';
 import { MAX_QUEUED_SPANS } from '../../node/base/tracing/tracing.ts';
 import { MAX_CACHED_BYTES } from '../../node/calls/entries/authorizers/authorizers.ts';
@@ -252,7 +254,12 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
       `${MAX_LOADS_PER_TENANT} at a time per top-level tenant`,
     ],
     [
-      'Parsing JSON requests and reading logs',
+      `Parsing an event, a return value or a request over ${size(MAX_INLINE_BYTES)}, per process`,
+      'turns',
+      `One up to ${size(MAX_MEDIUM_BYTES)} and one larger at a time, each in a thread`,
+    ],
+    [
+      'Validating requests, writing JSON responses and reading logs',
       'tenant',
       `${100 * LOOP_SHARE} % of the event loop, after a burst`,
     ],
@@ -264,7 +271,11 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
       'object',
       size(MAX_PARAMETERS_BYTES),
     ],
-    ['Event of a schedule', 'object', size(MAX_SCHEDULED_PARAMETERS_BYTES)],
+    [
+      'Event of a schedule',
+      'object',
+      `${size(MAX_SCHEDULED_PARAMETERS_BYTES)}, in ${MAX_DEPTH_OF_JSON} levels`,
+    ],
     ['Runs of a schedule', 'object', `${MAX_COPIES_PER_CPU} in progress per CPU, and ${MAX_BACKLOG} queued`],
     ['Event that is also passed in `FSCHED_PARAMETERS`', 'object', size(MAX_PARAMETERS_VARIABLE_BYTES)],
     [
@@ -367,7 +378,11 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
       'object',
       `${size(TASK_ARCHIVE.maxBytes)}, ${count(TASK_ARCHIVE.maxMembers)} entries and ${TASK_ARCHIVE.maxDepth} levels`,
     ],
-    ['Other JSON request, such as a project without its code', 'object', size(restDefaults.maxBodyBytes)],
+    [
+      'Other JSON request, such as a project without its code',
+      'object',
+      `${size(restDefaults.maxBodyBytes)}. Apart from its events, ${MAX_JSON_VALUES.toLocaleString('en')} values in ${MAX_DEPTH_OF_JSON} levels`,
+    ],
     [
       'Project file',
       'object',

@@ -9,7 +9,7 @@ import { TenantMutex } from '../lib/tenant-shares.ts';
 
 export const MAX_INLINE_BYTES = 32 * 1024;
 /** Larger payloads have a thread of their own, so that smaller ones never wait long. */
-const MAX_MEDIUM_BYTES = 512 * 1024;
+export const MAX_MEDIUM_BYTES = 512 * 1024;
 
 /** A pure function, whose further arguments and result can be cloned. ../../daemon/payload-jobs.ts must list it. */
 export type Job<Args extends unknown[], Result> = (bytes: Buffer, ...args: Args) => Result;
