@@ -10,7 +10,7 @@ import {
   type Tenant,
   tenantOf,
 } from '../../../protocols/schema/tenant.ts';
-import { KeyedMutex } from '../../base/lib/mutex.ts';
+import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import { parseNetworkRule } from '../../base/net/network-rules.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { dayOf } from '../../cluster/state/tenants.ts';
@@ -50,7 +50,7 @@ export interface TenantServiceDependencies extends ServiceDependencies {
 
 export class TenantService {
   readonly #deps: TenantServiceDependencies;
-  readonly #turns = new KeyedMutex<string>();
+  readonly #turns = new TenantMutex();
 
   constructor(dependencies: TenantServiceDependencies) {
     this.#deps = dependencies;
@@ -65,7 +65,7 @@ export class TenantService {
     return [...first, ...known].map((tenant) => this.#view(tenant, bytesOf(tenant.name)));
   }
 
-  /** Changes of one tenant take turns, because each keeps the settings that it does not name. */
+  /** Changes take turns, because each counts the tenants, and keeps the settings that it does not name. */
   put(name: string, settings: TenantSettings): Promise<Answer<TenantView>> {
     return this.#turns.take(name, () => this.#put(name, settings));
   }

@@ -64,10 +64,8 @@ test('the number of tenants is limited', async () => {
   const { tenants, lost, common } = setUp();
   for (let at = 0; at < 999; at++)
     await common.propose({ type: 'tenant-put', tenant: { name: `t${at}`, ...PLAIN, createdAtMs: 7 } });
-  assert.deepEqual(
-    [codeOf(await tenants.put('default', PLAIN)), codeOf(await tenants.put('red', PLAIN))],
-    ['OK', 'CONFLICT'],
-  );
+  const atOnce = await Promise.all(['default', 'red'].map((name) => tenants.put(name, PLAIN)));
+  assert.deepEqual(atOnce.map(codeOf), ['OK', 'CONFLICT']);
   const value = { tenant: { createdAtMs: 7 }, endedRuns: 0, calls: 0, callMs: 0, wayMs: 0 };
   assert.partialDeepStrictEqual(await tenants.put('t0', PLAIN), { value });
   assert.equal(tenants.list().length, 1000);
