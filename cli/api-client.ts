@@ -8,6 +8,7 @@ import type { RequestOptions as HttpsRequestOptions } from 'node:https';
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
+import { parseExactly } from '../node/base/lib/exact-json.ts';
 import { orNull } from '../node/base/lib/or-null.ts';
 import { readSmallFileSync } from '../node/base/os/small-file.ts';
 import { explainProxyError } from '../node/calls/http/proxy-errors.ts';
@@ -146,10 +147,10 @@ export class ApiClient {
   }
 
   #requester<M extends Method>(method: M): Requester<M> {
-    return async (path, ...requestOptions) => {
+    return async <P extends PathOf<M>>(path: P, ...requestOptions: RequestArgs<M, P>) => {
       const whole = await this.#text(await this.open(method, path, ...requestOptions));
       try {
-        return JSON.parse(whole);
+        return parseExactly(whole) as ResponseOf<M, P>;
       } catch (cause) {
         throw noNode(this.url, 'the response is not JSON', cause);
       }

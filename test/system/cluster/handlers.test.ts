@@ -37,6 +37,8 @@ test("a handler's return value is passed on exactly, separately from its logs", 
   const { stdout, stderr } = await user.run('invoke', 'echo', '@event.json');
   assert.equal(stdout, `${event}\n`);
   assert.match(stderr, /a log line/);
+  const durable = await user.run('invoke', 'echo', event, '--durable', '--json');
+  assert.match(durable.stdout, /"value": \{\s+"id": 9007199254740993\s/);
   for (const body of [event, 'null', '"$&"', 'false']) {
     const request = { method: 'POST', body, headers: { 'content-type': 'application/json' } };
     assert.equal(await (await node.fetch('/functions/echo/invoke', request)).text(), body);
