@@ -123,7 +123,7 @@ export class Forwarder {
     if (config.repeatable !== true) return { request, reply, body: payload, repeatable: false, key: null };
     const given = request.headers['idempotency-key'];
     const key = typeof given === 'string' ? given : this.#deps.random.id();
-    const body = await collect(request, payload, this.#options.maxBodyBytes);
+    const body = await collect(request, payload);
     return { request, reply, body, repeatable: true, key };
   }
 
@@ -243,7 +243,7 @@ const unreachable = (master: Other): ApiError =>
     `lost the connection to the master (${master.master}) before it responded; try again after the election`,
   );
 
-async function collect(request: FastifyRequest, payload: Readable, limit: number): Promise<Buffer> {
+async function collect(request: FastifyRequest, payload: Readable): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let size = 0;
   // Use listeners, because leaving a `for await` loop early would destroy the request and lose the error response.
@@ -251,7 +251,7 @@ async function collect(request: FastifyRequest, payload: Readable, limit: number
     const onData = (chunk: Buffer) => {
       size += chunk.length;
       chunks.push(chunk);
-      if (size <= limit) return;
+      if (size <= request.routeOptions.bodyLimit) return;
       payload.off('data', onData);
       reject(jsonTooLarge(request));
     };

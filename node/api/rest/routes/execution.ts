@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import { MAX_RUN_EVENT_BYTES } from '../../../../protocols/schema/async-event.ts';
 import { MAX_COMMAND_BYTES } from '../../../../protocols/schema/fields.ts';
 import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
 import { isTerminal, type Run } from '../../../../protocols/schema/run.ts';
@@ -220,6 +221,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
     description:
       'Runs the newest version of the function, or the one given as NAME@VERSION or NAME@ALIAS. Responds when the run is committed or, with `wait`, when it finishes. Repeating a request with the same Idempotency-Key returns the same run.',
     config: { ...config, waitsFor: waitsWith('wait', 'POST /submit?wait') },
+    options: { bodyLimit: MAX_RUN_EVENT_BYTES + context.options.maxBodyBytes },
     body: SubmitBody,
     querystring: SubmitQuery,
     response: { 200: RunDetail, 202: Accepted, ...masterErrors(404, 409, 422) },

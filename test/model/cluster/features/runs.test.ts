@@ -4,6 +4,7 @@ import { chmodSync, existsSync, globSync, readFileSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
+import { MAX_RUN_EVENT_BYTES } from '../../../../protocols/schema/async-event.ts';
 import { formOf, RAW } from '../caller.ts';
 import { SimulatedCluster } from '../cluster.ts';
 import { runOf, SLEEPER, untilHas, untilWarns, WAIT } from './steps.ts';
@@ -185,4 +186,17 @@ test('an archived run is served by later members after a failover, until it expi
     assert.equal((await api.request('GET', `/runs/${id}/${path}`)).json.code, 'EXPIRED');
   assert.equal((await api.request('POST', '/submit', { function_name: 'flaky', after: id })).status, 404);
   assert.equal((await next.as({ actsFor: 'other' }).request('GET', `/runs/${id}`)).json.code, 'NOT_FOUND');
+});
+
+test("every node takes a handler's largest event in a submission, and names the limit of a larger one", async () => {
+  using cluster = await SimulatedCluster.of(2);
+  await cluster.first.api.deploy('echo', 'exports.handler = (event) => event.length;');
+  for (const { api } of cluster.nodes) {
+    const submit = (bytes: number) =>
+      api.request('POST', '/submit', { function_name: 'echo', parameters: 'x'.repeat(bytes - 2) });
+    assert.equal((await submit(MAX_RUN_EVENT_BYTES)).status, 202);
+    const refused = await submit(MAX_RUN_EVENT_BYTES + 1);
+    assert.equal(refused.status, 413);
+    assert.match(refused.json.message, /at most 1024 KiB/);
+  }
 });

@@ -11,6 +11,7 @@ import { startManaged } from './lambda-master.ts';
 
 const OPTIONS = { maxBodyBytes: 300_000, maxUploadBytes: 10_000_000, maxFileBytes: 20_000_000 };
 const HUGE = 30_000_000;
+const SUBMISSION = OPTIONS.maxBodyBytes + MAX_RUN_EVENT_BYTES;
 
 /** A gateway identifies the signer of a call before it looks at the body, which it needs to check the signature. */
 function signature(): string {
@@ -35,7 +36,7 @@ test("a body just above its route's limit, or above every limit, is refused with
   await using rest = await startRest(OPTIONS);
   rest.stub.accessKey = async () => succeed({ principal: aPrincipal(), secret: 's' });
   for (const [route, sizes, limit, remedy] of [
-    ['POST /submit', [300_001, HUGE], 300_000, 'POST /files'],
+    ['POST /submit', [SUBMISSION + 1, HUGE], SUBMISSION, 'POST /files'],
     ['PUT /projects/p', [300_001, HUGE], 300_000, 'split the project'],
     ['POST /functions/f/invoke', [MAX_EVENT_BYTES + 1, HUGE], MAX_EVENT_BYTES, 'less data'],
     ['POST /functions/f/invoke?durable=true', [MAX_EVENT_BYTES + 1, HUGE], MAX_RUN_EVENT_BYTES, 'input file'],
@@ -51,12 +52,12 @@ test("a body just above its route's limit, or above every limit, is refused with
 test('a node that forwards requests names the same limits', async () => {
   await using master = await startRest(OPTIONS);
   await using follower = await startFollower(master, OPTIONS);
-  for (const [method, path, limit, remedy] of [
-    ['POST', '/submit', 300_000, 'POST /files'],
-    ['PUT', '/projects/p', 300_000, 'split the project'],
-    ['POST', '/functions/f/invoke?durable=true', MAX_RUN_EVENT_BYTES, 'input file'],
+  for (const [method, path, bytes, limit, remedy] of [
+    ['POST', '/submit', SUBMISSION, SUBMISSION, 'POST /files'],
+    ['PUT', '/projects/p', 300_000, 300_000, 'split the project'],
+    ['POST', '/functions/f/invoke?durable=true', MAX_EVENT_BYTES, MAX_RUN_EVENT_BYTES, 'input file'],
   ] as const) {
-    const { status, json } = await follower.call(method, path, { text: 'x'.repeat(300_000) });
+    const { status, json } = await follower.call(method, path, { text: 'x'.repeat(bytes) });
     assert.equal(status, 413);
     assertNames(json.message, limit, remedy);
   }
