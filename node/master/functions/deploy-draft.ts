@@ -187,8 +187,8 @@ async function fromStored(
   const { tenant, name, from, code, changes } = request;
   const base = from === undefined ? newest : deps.stateStore.task(from);
   if (newest === undefined || base?.name !== name || base.staged || tenantOf(base) !== tenant) {
-    const message = `there is no function ${JSON.stringify(name)} in tenant ${tenant}; give its name without a version or alias`;
-    return notFound(message);
+    const remedy = name.includes('@') ? 'give its name without a version or alias' : 'deploy it first';
+    return notFound(`there is no function ${JSON.stringify(name)} in tenant ${tenant}; ${remedy}`);
   }
   const kept = keptSecrets(newest.secrets, request);
   if (from === undefined && kept.length > 0 && !request.mayKeepSecrets) return fail(secretsForbidden(name));

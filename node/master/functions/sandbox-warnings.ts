@@ -5,6 +5,7 @@ import { type Answer, conflict, succeed } from '../../../protocols/schema/outcom
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { networkAdvice, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { isTrusted } from '../../../protocols/schema/trust.ts';
 import type { TenantTable } from '../../cluster/state/tenants.ts';
 import {
   isOnNetwork,
@@ -15,6 +16,7 @@ import {
 } from '../scheduler/filters/platform.ts';
 
 const MAX_NAMED = 5;
+const UNSANDBOXED = 'it runs without a sandbox, unlike on the other nodes; "fsched doctor" there says why';
 const CONSEQUENCES = {
   writableLayer: 'its files are read-only',
   privatePort:
@@ -22,7 +24,7 @@ const CONSEQUENCES = {
   opt: 'its layers are searched, but paths under /opt do not exist',
 };
 
-type Node = NetworkOffer & Pick<CapacityNotice, 'name'>;
+type Node = NetworkOffer & Pick<CapacityNotice, 'name' | 'trustedOnly'>;
 type Tenants = Pick<TenantTable, 'hasNetworkRules'>;
 
 /** Refuses a function to which no node can give the connections that it needs. */
@@ -48,7 +50,9 @@ export function sandboxWarnings(task: Task, nodes: readonly Node[], tenants: Ten
   const hosts = nodes.filter((node) => causeOf(node) === null);
   const exposing = hosts.filter((node) => isOnNetwork(task, node, tenants));
   const closed = `it has no network access, because --sandbox-network is not for its tenant: ${networkAdvice(tenantOf(task))}`;
+  const isMixed = isTrusted(task) && hosts.some(({ trustedOnly }) => !trustedOnly);
   return [
+    ...byCause(isMixed ? hosts : [], ({ trustedOnly }) => (trustedOnly ? UNSANDBOXED : null)),
     ...warnAbout('writableLayer', wantsLayer(task) ? hosts : []),
     ...warnAbout('privatePort', isServer(task) && hasBehaviour(task, 'privatePort') ? exposing : []),
     ...byCause(task.settings?.network === undefined ? hosts : [], (node) =>

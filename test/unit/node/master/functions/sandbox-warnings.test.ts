@@ -37,6 +37,15 @@ test('handlers and earlier revisions get no warning about what they would not us
   assert.deepEqual([warned('node', { network: true }), warned('http', { network: true }, 2)], [[], []]);
 });
 
+test('a deploy names the nodes without a sandbox, if others have one and the function may run on both', () => {
+  const bare = { name: 'bare', trustedOnly: true as const };
+  const task = handlerTask('f');
+  const mixed = [{ name: 'able' }, bare];
+  assert.match(sandboxWarnings(task, mixed, NO_RULES).join(), /^on bare, it runs without a sandbox/);
+  assert.deepEqual(sandboxWarnings(task, [bare], NO_RULES), []);
+  assert.deepEqual(sandboxWarnings({ ...task, tenant: 'shop' }, mixed, NO_RULES), []);
+});
+
 const WITH_RULES = { hasNetworkRules: () => true };
 const ON_NETWORK = { ...handlerTask('f'), tenant: 'shop', settings: { network: true } };
 const NOBODY: string[] = [];
