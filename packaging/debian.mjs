@@ -145,7 +145,6 @@ function setModes() {
   const programs = new Set([
     'usr/bin/fsched',
     'usr/lib/fsched/bin/node',
-    `usr/lib/fsched/${FUNCTIONS_NODE}`,
     'DEBIAN/postinst',
     'DEBIAN/prerm',
     'DEBIAN/postrm',
