@@ -8,7 +8,11 @@ import { plural, formatBytes as size } from '../../node/base/lib/format.ts';
 import { MAX_DEPTH as MAX_DEPTH_OF_JSON, MAX_VALUES as MAX_JSON_VALUES } from '../../node/base/lib/json.ts';
 import { SHARE as LOOP_SHARE } from '../../node/base/lib/pacer.ts';
 import { LOOKUP_LIMIT_MS, LOOKUPS_PER_TENANT } from '../../node/base/net/lookup.ts';
-import { MAX_INLINE_BYTES, MAX_MEDIUM_BYTES } from '../../node/base/os/payload-thread.ts';
+import {
+  MAX_INLINE_BYTES,
+  MAX_MEDIUM_BYTES,
+  MAX_PAYLOAD_HEAP_MIB,
+} from '../../node/base/os/payload-thread.ts';
 import { NARROW_RUN_UIDS, type UidRange, WIDE_RUN_UIDS } from '../../node/base/os/uid-range.ts';
 import { MAX_QUEUED_SPANS } from '../../node/base/tracing/tracing.ts';
 import { MAX_CACHED_BYTES } from '../../node/calls/entries/authorizers/authorizers.ts';
@@ -256,7 +260,7 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     [
       `Parsing an event, a return value or a request over ${size(MAX_INLINE_BYTES)}, per process`,
       'turns',
-      `One up to ${size(MAX_MEDIUM_BYTES)} and one larger at a time, each in a thread`,
+      `One up to ${size(MAX_MEDIUM_BYTES)} and one larger at a time, each in a thread with a heap of ${MAX_PAYLOAD_HEAP_MIB} MiB`,
     ],
     [
       'Validating requests, writing JSON responses and reading logs',

@@ -116,6 +116,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/base/lib/{bytes,json}.ts',
       'node/base/os/payload-thread.ts',
       'node/calls/entries/urls/{event-body,response}.ts',
+      'node/calls/gateway/sample-size.ts',
       'node/code/runtimes/{event-size,exception,protocol}.ts',
     ],
     moreTests: ['node/calls/entries/large-payloads'],

@@ -10,6 +10,8 @@ import { TenantMutex } from '../lib/tenant-shares.ts';
 export const MAX_INLINE_BYTES = 32 * 1024;
 /** Larger payloads have a thread of their own, so that smaller ones never wait long. */
 export const MAX_MEDIUM_BYTES = 512 * 1024;
+/** The worst event needs 172 MiB. Without a limit, the garbage of several such events stays in memory. */
+export const MAX_PAYLOAD_HEAP_MIB = 256;
 
 /** A pure function, whose further arguments and result can be cloned. ../../daemon/payload-jobs.ts must list it. */
 export type Job<Args extends unknown[], Result> = (bytes: Buffer, ...args: Args) => Result;
@@ -43,7 +45,9 @@ class PayloadThread {
   #start(): Worker {
     // In a build, the compiled worker is next to the bundle.
     const file = import.meta.url.endsWith('.ts') ? '../../daemon/payload-worker.ts' : './payload-worker.js';
-    const worker = new Worker(new URL(file, import.meta.url), { execArgv: [], env: {}, name: 'payload' });
+    const resourceLimits = { maxOldGenerationSizeMb: MAX_PAYLOAD_HEAP_MIB };
+    const options = { execArgv: [], env: {}, name: 'payload', resourceLimits };
+    const worker = new Worker(new URL(file, import.meta.url), options);
     worker.unref();
     return worker;
   }
