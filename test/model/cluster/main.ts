@@ -1,10 +1,11 @@
 /**
- * Plays seeds of the swarm test, or of the storms. It stops at the first failure, and shortens the swarm's steps.
+ * Plays seeds of the swarm test, or of the storms. It stops at the first failure.
  *
  *     npm run simulate -- swarm|storms --seeds N [--from S]
  *     npm run simulate -- swarm|storms --new N      the same, from a random seed
- *     npm run simulate -- swarm|storms --seed S     one seed, whose steps it prints
- *     --list                                        lists all seeds that fail, and shortens none
+ *     npm run simulate -- swarm|storms --seed S     one seed; it prints the steps, and the fewest that fail
+ *     --list                                        lists all seeds that fail
+ *     --features A,B                                turns on these features of the swarm, and draws none
  */
 import { fork } from 'node:child_process';
 import { randomInt } from 'node:crypto';
@@ -25,8 +26,8 @@ interface Result {
 
 const text = { type: 'string' } as const;
 const { values, positionals } = readArguments(
-  'npm run simulate -- swarm|storms --seed S | --seeds N [--from S] | --new N [--list]',
-  { seed: text, seeds: text, from: text, new: text, list: { type: 'boolean' } },
+  'npm run simulate -- swarm|storms --seed S | --seeds N [--from S] | --new N [--list] [--features A,B]',
+  { seed: text, seeds: text, from: text, new: text, features: text, list: { type: 'boolean' } },
 );
 const from = Number(values.seed ?? (values.new ? randomInt(1e6, 1e9) : (values.from ?? 1)));
 const count = Number(values.seed ? 1 : (values.new ?? values.seeds ?? 100));
@@ -45,16 +46,19 @@ async function playSeed(seed: number): Promise<Result> {
   }
   const { describeFailure, planOf, play } = await import('./swarm/play.ts');
   const { DRAWN } = await import('./swarm/routes.ts');
-  const { violation, served } = await play(planOf(seed), trace);
+  const plan = planOf(seed, values.features?.split(','));
+  const { violation, served } = await play(plan, trace);
   const failure =
-    violation && (values.list ? violation.message : await describeFailure(planOf(seed), violation));
+    violation && (values.seed && !values.list ? await describeFailure(plan, violation) : violation.message);
   return { seed, failure, unserved: DRAWN.filter((route) => !served.has(route)) };
 }
 
 async function playBatch(first: number): Promise<Result[]> {
   const seeds = String(Math.min(BATCH, from + count - first));
   const range = values.seed ? ['--seed', values.seed] : ['--from', String(first), '--seeds', seeds];
-  const child = fork(import.meta.filename, [...positionals, ...range, ...(values.list ? ['--list'] : [])]);
+  const features = values.features ? ['--features', values.features] : [];
+  const list = values.list ? ['--list'] : [];
+  const child = fork(import.meta.filename, [...positionals, ...range, ...features, ...list]);
   const results: Result[] = [];
   const [status] = await once(
     child.on('message', (result: Result) => results.push(result)),

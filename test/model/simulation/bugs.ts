@@ -9,7 +9,7 @@ import { MUTANTS } from './mutants.ts';
 import { MutantWorkspace } from './plant.ts';
 
 /** Each bug must be found within this many seeds. */
-const SEEDS = { swarm: 200, others: 1000 };
+const SEEDS = { swarm: 25, others: 1000 };
 
 const words = process.argv.slice(2).join(' ');
 await using workspace = await MutantWorkspace.open();

@@ -16,6 +16,8 @@ export interface Mutant {
   readonly hostility?: Hostility;
   /** The test of the simulated cluster that must find it. @default the simulator of consensus */
   readonly on?: 'swarm' | 'storms';
+  /** The features of the swarm that must meet, separated by commas. @default each seed draws its own */
+  readonly features?: string;
   /** Further changes, if several lines guard against the bug. */
   readonly also?: readonly Pick<Mutant, 'file' | 'find' | 'replace'>[];
   /**
@@ -33,6 +35,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'node/master/triggers/cron-runner.ts',
     find: '...(tenant !== undefined && { tenant }),',
     replace: '',
+    from: 18,
   },
   {
     name: "a function's deletion leaves the schedules of its aliases",
@@ -44,6 +47,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a rollback brings back the old values of secrets',
     on: 'swarm',
+    features: 'secrets',
     file: 'node/master/functions/deploy-draft.ts',
     find: 'refusal ?? openSecrets({ id: newest.id, secrets: kept }, deps);',
     replace: 'refusal ?? openSecrets({ id: base.id, secrets: keptSecrets(base.secrets, request) }, deps);',
@@ -51,6 +55,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a project's deploy keeps an alias's canary",
     on: 'swarm',
+    features: 'projects',
     file: 'node/master/projects/project-entry.ts',
     find: '  const { canary, ...stored } = stateStore.aliases.get(key) ?? { canary: undefined, taskId: null };\n',
     replace:
@@ -59,6 +64,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a new alias inherits the routes of a deleted one',
     on: 'swarm',
+    features: 'domains',
     file: 'node/cluster/state/apply/aliases.ts',
     find: '    state.aliases.delete(key);\n    state.lambdaResources.delete(resourceOfAlias(key));\n    markDeletedQualifier(state, { tenant: key.tenant, name: referenceOf(key) });\n',
     replace:
@@ -67,6 +73,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a new route set inherits the domain of a deleted one',
     on: 'swarm',
+    features: 'domains',
     file: 'node/cluster/state/apply/route-sets.ts',
     find: '    if (!state.routeSets.delete(name)) return NOT_FOUND;\n    detachDomains(state);\n',
     replace: '    detachDomains(state);\n    if (!state.routeSets.delete(name)) return NOT_FOUND;\n',
@@ -74,6 +81,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a destination is called in the default tenant',
     on: 'swarm',
+    features: 'failed-events',
     file: 'node/master/async-events/courier.ts',
     find: '    const submitted = await runs.submit({\n      tenant,\n',
     replace: '    const submitted = await runs.submit({\n',
@@ -81,6 +89,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a replay forgets the alias of its event',
     on: 'swarm',
+    features: 'failed-events',
     file: 'node/master/runs/event-spec.ts',
     find: '  const alias = /^\\d*$/.test(qualifier) ? null : qualifier;',
     replace: '  const alias = /^\\w*$/.test(qualifier) ? null : qualifier;',
@@ -88,6 +97,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a volume counts as used by another tenant's function",
     on: 'swarm',
+    features: 'volumes',
     file: 'node/cluster/state/volumes.ts',
     find: '  { tenant, name }: Name,\n  tasks: readonly Task[],\n  newestOf: (task: Task) => Task | undefined,\n): Task | undefined {\n  const users = tasks.filter(\n    (task) => task.settings?.volumes?.some((each) => each.name === name) && tenantOf(task) === tenant,\n  );\n',
     replace:
@@ -96,6 +106,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a worker keeps running with a replaced secret',
     on: 'swarm',
+    features: 'servers,secrets',
     file: 'node/master/budgets/workers/fingerprint.ts',
     find: '    secretsFrom = id,\n',
     replace: "    none: secretsFrom = '',\n",
@@ -103,6 +114,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a snapshot loses a webhook's pending events",
     on: 'swarm',
+    features: 'webhooks,runs,outages',
     file: 'node/cluster/state/webhooks.ts',
     find: 'splits && at < state.pending.length; at += MAX_PENDING_EVENTS',
     replace: 'splits && at + MAX_PENDING_EVENTS <= state.pending.length; at += MAX_PENDING_EVENTS',
@@ -110,6 +122,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "an invoke-only token reaches a deleted function's namesake",
     on: 'swarm',
+    features: 'tokens',
     file: 'node/cluster/state/apply/deleted-names.ts',
     find: 'calls.join() === token.calls?.join()',
     replace: 'calls.length === token.calls?.length',
@@ -117,14 +130,23 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a long warning makes the status too long to encode',
     on: 'swarm',
+    features: 'backups',
     file: 'protocols/schema/problem.ts',
     find: 'shortened(head + details + more, MAX_PROBLEM_LENGTH)',
     replace: 'head + details + more',
-    also: [{ file: 'protocols/wire/codec.ts', find: 'fit(schema, value)', replace: 'check(schema, value)' }],
+    also: [
+      { file: 'protocols/wire/codec.ts', find: 'fit(schema, value)', replace: 'check(schema, value)' },
+      {
+        file: 'node/cluster/recovery/repository/restic-error.ts',
+        find: ', MAX_COMPLAINT_LENGTH)',
+        replace: ', 9999)',
+      },
+    ],
   },
   {
     name: 'the next tenant of a name inherits its consent',
     on: 'swarm',
+    features: 'tenants,domains',
     file: 'node/cluster/state/apply/tenant-references.ts',
     find: "if (state.versions.supports('tenantReferences')) endReferences(state, (tenant) => tenant === name);",
     replace: '',
@@ -132,6 +154,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a project's deploy deletes a trigger without the scope for that",
     on: 'swarm',
+    features: 'projects,event-sources',
     file: 'node/master/projects/project-effects.ts',
     find: '(kept.has(name) ? []',
     replace: '(true ? []',
@@ -139,6 +162,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a repeated setup of backups resets their retention',
     on: 'swarm',
+    features: 'backups',
     file: 'node/master/backups/plan.ts',
     find: 'Math.max(old?.keepSeconds ?? DEFAULT_KEEP_SECONDS, foundKeepSeconds)',
     replace: 'DEFAULT_KEEP_SECONDS',
@@ -146,9 +170,17 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a failed backup prunes',
     on: 'swarm',
+    features: 'backups',
     file: 'node/master/backups/upkeep.ts',
     find: 'isStateComplete ? await repository.catalog() : null',
     replace: 'await repository.catalog()',
+    also: [
+      {
+        file: 'node/master/backups/backup-service.ts',
+        find: 'if (!taken.isReadable) return taken;',
+        replace: '',
+      },
+    ],
   },
   {
     name: 'placements that are proposed but not yet applied reserve no ways',

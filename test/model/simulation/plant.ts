@@ -28,6 +28,7 @@ export class MutantWorkspace implements AsyncDisposable {
   /** Returns the simulator's failure output, or null if it did not find the mutant within `seeds`. */
   async hunt(mutant: Mutant, seeds: number): Promise<string | null> {
     const hostile = mutant.hostility === undefined ? [] : ['--hostile', mutant.hostility];
+    const features = mutant.features === undefined ? [] : ['--features', mutant.features];
     const from = ['--from', String(mutant.from ?? 1)];
     const main = mutant.on ? ['test/model/cluster/main.ts', mutant.on] : ['test/model/simulation/main.ts'];
     await using planted = new AsyncDisposableStack();
@@ -40,7 +41,7 @@ export class MutantWorkspace implements AsyncDisposable {
     }
     try {
       // Node runs TypeScript natively here, because tsx would double the start-up time.
-      const hunt = [...main, '--seeds', String(seeds), ...from, ...hostile];
+      const hunt = [...main, '--seeds', String(seeds), ...from, ...hostile, ...features];
       await run(process.execPath, hunt, { cwd: this.#directory });
       return null;
     } catch (error) {

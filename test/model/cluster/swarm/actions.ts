@@ -129,8 +129,13 @@ export const ACTIONS: Readonly<Record<string, Readonly<Record<string, Action>>>>
   secrets: { 'replace a node': replaceNode, 'rotate all secrets': rotateSecrets },
   backups: {
     'await a backup': awaitBackup,
-    'await backups': async (session, { random }) => {
-      for (let left = random.between(2, 4); left > 0; left--) await awaitBackup(session);
+    'await backups': async (session, draw, backups) => {
+      for (let left = draw.random.between(2, 4); left > 0; left--) await awaitBackup(session);
+      if (draw.random.chance(0.7)) return;
+      // They all expire, and the next one cannot be read back.
+      session.resticFault = { command: 'dump', text: draw.text() };
+      await fault(({ cluster }) => cluster.time.suspend(45 * 24 * HOUR_MS))(session, draw, backups);
+      await awaitBackup(session);
     },
   },
   disasters: {

@@ -88,16 +88,15 @@ const WRITES = DRAWN.filter((route) => !route.startsWith('GET'));
 const READS = DRAWN.filter((route) => route.startsWith('GET'));
 const FEATURES = [...new Set([...WRITES.map(featureOf), ...Object.keys(ACTIONS), 'servers', 'races'])];
 
-export function planOf(seed: number): Plan {
+/** @param only replaces the features that the seed draws */
+export function planOf(seed: number, only?: readonly string[]): Plan {
   const random = prng(seed);
   const share = random.pick([0.12, 0.25, 0.5]);
-  const features = new Set([
-    'functions',
-    random.pick(CAUSES),
-    random.pick(CAUSES),
-    ...FEATURES.filter(() => random.chance(share)),
-  ]);
-  if (random.chance(0.08)) features.add('hog');
+  const drawn = [random.pick(CAUSES), random.pick(CAUSES), ...FEATURES.filter(() => random.chance(share))];
+  if (random.chance(0.08)) drawn.push('hog');
+  const unknown = only?.find((feature) => feature !== 'hog' && !FEATURES.includes(feature));
+  if (unknown !== undefined) throw new Error(`${unknown} is none of the features ${FEATURES.join(', ')}`);
+  const features = new Set(['functions', ...(only ?? drawn)]);
   for (const feature of features) for (const each of NEEDS[feature] ?? []) features.add(each);
   // Creations outweigh deletions, so that there is something to combine.
   const menus = [...features].flatMap((feature) => {
