@@ -74,11 +74,14 @@ const FAILING: Partial<Record<Subject['kind'], ProblemCode>> = {
   certificate: 'certificate-failing',
 };
 
+/** The stored cause of a start that the receiver may or may not have got. */
+export const unsure = (code: ProblemCode): string => `${code}?`;
+
 /** Releases up to 0.6.1 stored the cause `failing`, or the start of a text. */
 export function codesOf({ subject, causes }: ReportedProblem): ProblemCode[] {
   const codeOf = (cause: string): ProblemCode =>
     isProblemCode(cause) ? cause : (cause === 'failing' && FAILING[subject.kind]) || 'other';
-  return [...new Set(causes.map(codeOf))];
+  return [...new Set(causes.map((cause) => codeOf(cause.replace(/\?$/, ''))))];
 }
 
 export const ListedProblem = Type.Object({

@@ -1,7 +1,8 @@
 /**
  * Tells webhooks of problems and their end, and sends heartbeats. There is no queue: the replicated state has what each
  * webhook was told, and the master sends the difference to what it finds. So a new master repeats at most the message
- * that was in flight, and a receiver that was down learns the present.
+ * that was in flight, and a receiver that was down learns the present. A start is recorded as `unsure` before it is
+ * sent, so that its end follows even if this master is replaced before it has recorded the delivery.
  */
 
 import { hash } from 'node:crypto';
@@ -12,14 +13,25 @@ import {
   keyOfSubject,
   type Problem,
   type ReportedProblem,
+  unsure,
 } from '../../../../protocols/schema/problem.ts';
 import { type BackOffRange, backOff } from '../../../base/lib/back-off.ts';
+import { pause } from '../../../base/lib/pause.ts';
 import type { Cancel, Clock, Logger } from '../../../base/lib/ports.ts';
 import type { StateStore } from '../../../cluster/state/state-store.ts';
 import type { Propose } from '../../propose.ts';
 import type { Delivery, WebhookSender } from '../webhook-sender.ts';
 import { type ClusterName, messageOf, type Notification } from './messages.ts';
-import { beyondShare, isStart, type Known, recordAfter, type Step, stepsOf } from './steps.ts';
+import {
+  beyondShare,
+  type Change,
+  isStart,
+  isUnsure,
+  type Known,
+  recordAfter,
+  type Step,
+  stepsOf,
+} from './steps.ts';
 import { ProblemTracker } from './tracker.ts';
 
 export const PERIOD_MS = 10_000;
@@ -31,6 +43,8 @@ const RETRY: BackOffRange = { firstMs: PERIOD_MS / 2, longestMs: MINUTE_PAUSE_MS
 export const WARNED_FAILURES = 3;
 /** The commits in progress for one message. */
 const COMMITS = 16;
+/** A master whose log is stuck must still be able to say so. */
+const WRITE_AHEAD_MS = PERIOD_MS / 2;
 const WITHOUT_CAUSE = 'the receiver did not take the message with its cause';
 
 export interface ProblemNotifierDependencies {
@@ -58,6 +72,8 @@ interface Memory {
   failed: readonly string[];
   /** What it was told beyond the room in the log, by `keyOfSubject`. */
   readonly unrecorded: Map<string, ReportedProblem>;
+  /** The starts that this master has recorded as `unsure` and not delivered, by `keyOfProblem`. They need no end. */
+  readonly unsent: Map<string, Pick<Problem, 'code' | 'subject'>>;
 }
 
 export class ProblemNotifier {
@@ -135,7 +151,12 @@ export class ProblemNotifier {
     const state = stateStore.webhooks.get(id);
     if (state === undefined) return true;
     if (state.lastSentAtMs === null && !(await this.#announce(id, 'webhook.created'))) return false;
-    const { failed } = this.#memoryOf(id);
+    const { failed, unsent } = this.#memoryOf(id);
+    for (const [key, change] of unsent) {
+      if (!this.#tracker.hasEnded(change.subject, change.code)) continue;
+      if (!(await this.#amend(id, recordAfter(this.#knownBy(id), change)))) return false;
+      unsent.delete(key);
+    }
     // A message that keeps failing must not block the others.
     const rankOf = ([first]: Step): number => failed.indexOf(keyOfProblem(first));
     const steps = stepsOf(state.webhook, this.#knownBy(id), this.#tracker).sort(
@@ -155,7 +176,13 @@ export class ProblemNotifier {
   }
 
   #memoryOf(id: string): Memory {
-    return this.#memories.getOrInsert(id, { atMs: 0, failures: 0, failed: [], unrecorded: new Map() });
+    return this.#memories.getOrInsert(id, {
+      atMs: 0,
+      failures: 0,
+      failed: [],
+      unrecorded: new Map(),
+      unsent: new Map(),
+    });
   }
 
   #knownBy(id: string): Known {
@@ -171,11 +198,14 @@ export class ProblemNotifier {
   /** @param isUp whether the receiver has just taken another message, so that a failure may be due to the text */
   async #tell(id: string, step: Step, isUp: boolean): Promise<boolean> {
     const { stateStore, explain } = this.#deps;
-    const { unrecorded } = this.#memoryOf(id);
+    const { unrecorded, unsent } = this.#memoryOf(id);
     const known = this.#knownBy(id);
     const records = step.map((change) => recordAfter(known, change));
     const added = step.flatMap(({ subject }) => (known.has(keyOfSubject(subject)) ? [] : subject));
     const excess = new Set(beyondShare(stateStore.webhooks.get(id)?.reported ?? [], added));
+    const hasRoom = ({ subject }: Pick<Change, 'subject'>): boolean =>
+      !excess.has(subject) && !unrecorded.has(keyOfSubject(subject));
+    await this.#writeAhead(id, step.filter(isStart).filter(hasRoom), known);
     const [first] = step;
     const others = step.slice(1).map(({ subject }) => subject);
     const start = (problem: Problem): Promise<Delivery> =>
@@ -188,15 +218,27 @@ export class ProblemNotifier {
       delivery = await start({ ...first, details: `${first.code}; ${WITHOUT_CAUSE}` });
     if (delivery !== 'delivered') return false;
 
+    for (const change of step) unsent.delete(keyOfProblem(change));
     const stored = records.filter((record) => {
+      if (hasRoom(record)) return true;
       const key = keyOfSubject(record.subject);
-      if (!excess.has(record.subject) && !unrecorded.has(key)) return true;
       if (record.causes.length > 0) unrecorded.set(key, record);
       else unrecorded.delete(key);
       return false;
     });
     const commit = (record: ReportedProblem | null): Promise<boolean> => this.#record(id, record);
     return (await pMap(stored.length > 0 ? stored : [null], commit, { concurrency: COMMITS })).every(Boolean);
+  }
+
+  async #writeAhead(id: string, starts: readonly Problem[], known: Known): Promise<void> {
+    const added = starts.filter((start) => !isUnsure(known, start));
+    const { unsent } = this.#memoryOf(id);
+    for (const { subject, code } of added) unsent.set(keyOfProblem({ subject, code }), { subject, code });
+    const write = (start: Problem): Promise<boolean> =>
+      this.#amend(id, recordAfter(known, start, unsure(start.code)));
+    const done = new AbortController();
+    const written = pMap(added, write, { concurrency: COMMITS }).finally(() => done.abort());
+    await Promise.race([written, pause(this.#deps.clock, WRITE_AHEAD_MS, done.signal)]);
   }
 
   async #send(
@@ -214,9 +256,17 @@ export class ProblemNotifier {
     return sender.notify(webhook, messageId, message);
   }
 
-  async #record(id: string, problem: ReportedProblem | null): Promise<boolean> {
-    const { propose, clock } = this.#deps;
-    const outcome = await propose({ type: 'webhook-notified', id, atMs: clock.nowMs(), problem });
+  /** Changes a record without a message, so the time of the last message stays. */
+  #amend(id: string, problem: ReportedProblem): Promise<boolean> {
+    return this.#record(id, problem, this.#deps.stateStore.webhooks.get(id)?.lastSentAtMs ?? 0);
+  }
+
+  async #record(
+    id: string,
+    problem: ReportedProblem | null,
+    atMs = this.#deps.clock.nowMs(),
+  ): Promise<boolean> {
+    const outcome = await this.#deps.propose({ type: 'webhook-notified', id, atMs, problem });
     return outcome.ok && outcome.value.ok;
   }
 }

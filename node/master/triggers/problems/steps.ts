@@ -8,6 +8,7 @@ import {
   type Problem,
   type ReportedProblem,
   type Subject,
+  unsure,
 } from '../../../../protocols/schema/problem.ts';
 import { topTenantOf } from '../../../../protocols/schema/tenant.ts';
 import type { Webhook } from '../../../../protocols/schema/webhook.ts';
@@ -41,10 +42,16 @@ function causesOf(known: Known, subject: Subject): Problem['code'][] {
   return record ? codesOf(record) : [];
 }
 
-/** Returns what the webhook knows of the subject after the change. */
-export function recordAfter(known: Known, change: Change): ReportedProblem {
-  const others = causesOf(known, change.subject).filter((code) => code !== change.code);
-  return { subject: change.subject, causes: isStart(change) ? [...others, change.code] : others };
+export const isUnsure = (known: Known, { subject, code }: Change): boolean =>
+  known.get(keyOfSubject(subject))?.causes.includes(unsure(code)) ?? false;
+
+/** Returns what the webhook knows of the subject after the change, or with `cause` in place of its start. */
+export function recordAfter(known: Known, change: Change, cause: string = change.code): ReportedProblem {
+  const { subject } = change;
+  const others = causesOf(known, subject)
+    .filter((code) => code !== change.code)
+    .map((code) => (isUnsure(known, { subject, code }) ? unsure(code) : code));
+  return { subject, causes: isStart(change) ? [...others, cause] : others };
 }
 
 function startsOf(webhook: Webhook, known: Known, tracker: ProblemTracker): Problem[] {
@@ -52,7 +59,7 @@ function startsOf(webhook: Webhook, known: Known, tracker: ProblemTracker): Prob
   return tracker.confirmed.filter((problem) => {
     if (!isFor(webhook, problem)) return false;
     const causes = causesOf(told, problem.subject);
-    if (causes.length === MAX_CAUSES || causes.includes(problem.code)) return false;
+    if (causes.includes(problem.code) ? !isUnsure(told, problem) : causes.length === MAX_CAUSES) return false;
     // The next success may end a problem that the webhook has missed so far.
     if (problem.isTentative && !problem.isWithoutSuccess) return false;
     told.set(keyOfSubject(problem.subject), recordAfter(told, problem));

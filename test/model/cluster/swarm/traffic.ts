@@ -1,4 +1,6 @@
 /** Visitors call the functions, and the owner must hear of what they saw, and of nothing else. */
+
+import type { Problem } from '../../../../protocols/schema/problem.ts';
 import type { Prng } from '../../simulation/prng.ts';
 import { type Reply, URL_PORT } from '../caller.ts';
 import { drawStamp, HOG, VICTIM } from './draw.ts';
@@ -94,12 +96,16 @@ export async function visit(session: Session, random: Prng): Promise<void> {
   }
 }
 
-/** A trigger on an alias or a version that cannot use the volume fails its calls, whatever the visitors get. */
-const hasFailingTrigger = ({ cluster }: Session, { tenant, name }: Callable): boolean =>
+const problemsOf = ({ cluster }: Session, { tenant, name }: Callable): Problem[] =>
   cluster.up
     .flatMap(({ parts }) => parts.master()?.notifier.confirmed ?? [])
-    .filter((each) => each.subject.tenant === tenant && each.functionName === name)
-    .some(({ code, details }) => code === 'trigger-stalled' && details.includes('can use the volume'));
+    .filter((each) => each.subject.tenant === tenant && each.functionName === name);
+
+/** A trigger on an alias or a version that cannot use the volume fails its calls, whatever the visitors get. */
+const hasFailingTrigger = (session: Session, callable: Callable): boolean =>
+  problemsOf(session, callable).some(
+    ({ code, details }) => code === 'trigger-stalled' && details.includes('can use the volume'),
+  );
 
 /**
  * Breaks some functions and calls all of them, until `isReported` agrees with each function's latest calls. Calls also
@@ -120,7 +126,8 @@ export async function checkTraffic(
       if (works && hasFailingTrigger(session, callable)) return void unsettled.delete(callable);
       if (works !== since.works) since = { works, atMs: time.monotonicMs(), wasReported: true };
       const lastedMs = time.monotonicMs() - since.atMs;
-      const what = `${callable.tenant}/${callable.name} has answered like this for ${lastedMs} ms: ${status} ${text}`;
+      const problems = JSON.stringify(problemsOf(session, callable));
+      const what = `${callable.tenant}/${callable.name} has answered like this for ${lastedMs} ms: ${status} ${text}; its problems: ${problems}`;
       const reported = isReported(callable);
       expect(works || reported || lastedMs < PROMISED_MS, 'an outage is reported in two minutes', what);
       expect(!works || !reported || since.wasReported, 'no problem starts while calls succeed', what);

@@ -60,13 +60,16 @@ function setUp(...hooks: Partial<Webhook>[]) {
     hangs: false,
     fails: false,
     canCommit: true,
+    commitsHang: false,
     isSilent: false,
     answer: (_body: string): Delivery => 'delivered',
     onSend: async (): Promise<void> => {},
   };
   const sent: { hook: string; id: string; line: string }[] = [];
-  const propose: Propose = async (command) =>
-    world.canCommit ? succeed(apply(command)) : fail({ code: 'INVALID', reason: 'no quorum' });
+  const propose: Propose = async (command) => {
+    if (world.commitsHang) await new Promise(() => {});
+    return world.canCommit ? succeed(apply(command)) : fail({ code: 'INVALID', reason: 'no quorum' });
+  };
   const elect = () => {
     const notifier = new ProblemNotifier({
       stateStore,
@@ -252,6 +255,61 @@ test('a new master repeats nothing, and reports the end of what the old one repo
   assert.deepEqual(next.confirmed, [SHOP]);
   assert.deepEqual(await pass(QUIET.firstMs - PERIOD_MS), []);
   assert.deepEqual(await pass(QUIET.firstMs), ['problem.ended mail']);
+});
+
+/** The master is replaced after the receiver has taken the start of SHOP, and before that is committed. */
+async function loseDelivery() {
+  const all = setUp({});
+  const { world, pass, notifier, elect } = all;
+  await pass(PERIOD_MS);
+  world.problems = [SHOP];
+  world.onSend = async () => {
+    world.canCommit = false;
+    notifier.stop();
+  };
+  assert.deepEqual(await pass(CONFIRMED_MS), ['problem.started shop']);
+  Object.assign(world, { canCommit: true, onSend: async () => {} });
+  elect();
+  return all;
+}
+
+test('a new master reports the end of a problem whose start was in flight', async () => {
+  const { world, pass } = await loseDelivery();
+  world.problems = [];
+  assert.deepEqual(await pass(QUIET.longestMs), ['problem.ended shop']);
+});
+
+test('a new master repeats a start that was in flight once, with the same id', async () => {
+  const { pass, sent } = await loseDelivery();
+  assert.deepEqual(await pass(QUIET.longestMs), ['problem.started shop']);
+  assert.equal(sent.at(-1)?.id, sent.at(-2)?.id);
+});
+
+test('a start that was never delivered has no end, and leaves no record', async () => {
+  const { world, pass, stateStore } = setUp({});
+  await pass(PERIOD_MS);
+  const greeted = stateStore.webhooks.get('w0');
+  Object.assign(world, { isDown: true, problems: [SHOP] });
+  await pass(CONFIRMED_MS);
+  Object.assign(world, { isDown: false, problems: [] });
+  assert.deepEqual(await pass(QUIET.longestMs), []);
+  assert.deepEqual(stateStore.webhooks.get('w0'), greeted);
+});
+
+test('the start of one problem does not count as that of another, whose message has failed', async () => {
+  const { world, pass } = setUp({});
+  world.problems = [SHOP, problem('shop', 'acme', 'events-failing')];
+  world.answer = (body) => (body.includes(SHOP.code) ? 'failed' : 'delivered');
+  await pass(QUIET.longestMs);
+  world.answer = () => 'delivered';
+  assert.deepEqual(await pass(QUIET.longestMs), ['problem.started shop']);
+});
+
+test('a master whose log is stuck still reports a problem', async () => {
+  const { world, pass } = setUp({});
+  await pass(PERIOD_MS);
+  Object.assign(world, { commitsHang: true, problems: [SHOP] });
+  assert.deepEqual(await pass(CONFIRMED_MS + PERIOD_MS), ['problem.started shop']);
 });
 
 test('a tenant hears only of itself and its sub-tenants, and a function only of itself', async () => {
