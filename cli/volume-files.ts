@@ -59,12 +59,11 @@ async function isInUse({ path, isImage, stored }: VolumeSource, list: ListVolume
   if (isImage && (await DiskImage.isAttached(path))) return true;
   if (stored === null || (await nodeIn(join(stored.home, '../..'))) === null) return false;
   const id = basename(stored.home);
-  // An earlier release lists no ids.
-  const isSame = (each: ListedVolume): boolean =>
-    each.id ? each.id === id : each.name === stored.name && each.tenant === stored.tenant;
   const listed = await list().catch(() => null);
   return (
-    listed === null || listed.some((each) => isSame(each) && each.status !== 'node-removed') || isMounted(id)
+    listed === null ||
+    listed.some((each) => each.id === id && each.status !== 'node-removed') ||
+    isMounted(id)
   );
 }
 

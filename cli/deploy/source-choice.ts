@@ -40,7 +40,7 @@ export function whyDockerfile(
   if (settings.image_mode !== undefined) return 'an image mode is given';
   if (!previous?.isImage) return null;
   if (previous.fileName === archiveNameOf(dockerfile)) return 'the previous version was built from it';
-  // Scripts for earlier releases replace other images with source code.
+  // Any other image was chosen by a flag, which lasts only with --keep-settings.
   return settings.keep_settings ? 'the previous version is an image' : null;
 }
 

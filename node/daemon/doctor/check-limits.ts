@@ -45,7 +45,6 @@ export async function checkLimits(
   return [finding('cgroups', 'missing', message)];
 }
 
-/** A node of an earlier release reports neither field. */
 export function describePaging({
   swap_bytes: bytes,
   plain_swap: isPlain,
