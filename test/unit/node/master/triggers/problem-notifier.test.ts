@@ -187,11 +187,12 @@ test('a webhook that has missed a problem is told later, unless calls have succe
 });
 
 test('a tentative problem lasts, but does not start', async () => {
-  const { world, pass } = setUp({});
+  const { world, pass, notifier } = setUp({});
   world.problems = [SHOP];
   await pass(PERIOD_MS);
   world.problems = [{ ...SHOP, isTentative: true }];
   assert.deepEqual(await pass(HOLD_MS), []);
+  assert.deepEqual(notifier.confirmed, []);
   world.problems = [SHOP];
   assert.deepEqual(await pass(PERIOD_MS), ['problem.started shop']);
 });
@@ -279,6 +280,14 @@ test('a new master reports the end of a problem whose start was in flight', asyn
   assert.deepEqual(await pass(QUIET.longestMs), ['problem.ended shop']);
 });
 
+test('it also reports that end if its own attempts to repeat the start have failed', async () => {
+  const { world, pass } = await loseDelivery();
+  world.isDown = true;
+  await pass(CONFIRMED_MS);
+  Object.assign(world, { isDown: false, problems: [] });
+  assert.deepEqual(await pass(QUIET.longestMs), ['problem.ended shop']);
+});
+
 test('a new master repeats a start that was in flight once, with the same id', async () => {
   const { pass, sent } = await loseDelivery();
   assert.deepEqual(await pass(QUIET.longestMs), ['problem.started shop']);
@@ -298,9 +307,11 @@ test('a start that was never delivered has no end, and leaves no record', async 
 
 test('the start of one problem does not count as that of another, whose message has failed', async () => {
   const { world, pass } = setUp({});
-  world.problems = [SHOP, problem('shop', 'acme', 'events-failing')];
   world.answer = (body) => (body.includes(SHOP.code) ? 'failed' : 'delivered');
-  await pass(QUIET.longestMs);
+  for (const added of [SHOP, problem('shop', 'acme', 'events-failing')]) {
+    world.problems.push(added);
+    await pass(QUIET.longestMs);
+  }
   world.answer = () => 'delivered';
   assert.deepEqual(await pass(QUIET.longestMs), ['problem.started shop']);
 });
