@@ -92,7 +92,6 @@ export class ApiFailure extends CliError {
   functionName: unknown;
   /** Why a deployment failed, such as `START_FAILED`. */
   readonly reason: unknown;
-  /** The other ways to start the project of a failed deployment. */
   constructor(status: number, code: unknown, message: string, functionName?: unknown, reason?: unknown) {
     super(exitCodeOf(status, code), message);
     this.code = code;
