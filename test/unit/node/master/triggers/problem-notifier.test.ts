@@ -7,15 +7,21 @@ import {
   ProblemNotifier,
   WARNED_FAILURES,
 } from '../../../../../node/master/triggers/problems/notifier.ts';
-import { MAX_SEPARATE, TENANTS_SUBJECTS } from '../../../../../node/master/triggers/problems/steps.ts';
+import {
+  MAX_SEPARATE,
+  recordAfter,
+  TENANTS_SUBJECTS,
+} from '../../../../../node/master/triggers/problems/steps.ts';
 import { ProblemTracker, QUIET } from '../../../../../node/master/triggers/problems/tracker.ts';
 import type { Delivery } from '../../../../../node/master/triggers/webhook-sender.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import {
+  keyOfSubject,
   MAX_CAUSES,
   MAX_REPORTED_PROBLEMS,
   type Problem,
   THE_CLUSTER,
+  unsure,
 } from '../../../../../protocols/schema/problem.ts';
 import {
   HOLD_MS,
@@ -305,15 +311,11 @@ test('a start that was never delivered has no end, and leaves no record', async 
   assert.deepEqual(stateStore.webhooks.get('w0'), greeted);
 });
 
-test('the start of one problem does not count as that of another, whose message has failed', async () => {
-  const { world, pass } = setUp({});
-  world.answer = (body) => (body.includes(SHOP.code) ? 'failed' : 'delivered');
-  for (const added of [SHOP, problem('shop', 'acme', 'events-failing')]) {
-    world.problems.push(added);
-    await pass(QUIET.longestMs);
-  }
-  world.answer = () => 'delivered';
-  assert.deepEqual(await pass(QUIET.longestMs), ['problem.started shop']);
+test("the start of one problem leaves that of the subject's other problem unsure", () => {
+  const { subject, code } = SHOP;
+  const known = new Map([[keyOfSubject(subject), { subject, causes: [unsure(code)] }]]);
+  const { causes } = recordAfter(known, problem('shop', 'acme', 'events-failing'));
+  assert.deepEqual(causes, [unsure(code), 'events-failing']);
 });
 
 test('a master whose log is stuck still reports a problem', async () => {
