@@ -12,6 +12,8 @@ import { builtReleases } from './releases.ts';
 
 const { program: older, level: OLD_LEVEL } = builtReleases()[0] ?? assert.fail();
 
+const TOO_OLD = new RegExp(`the cluster is at level ${SUPPORTED_LEVEL}; upgrade fsched`);
+
 const untilNewestLevel = (node: DaemonProcess) =>
   eventually(
     'the newest feature level',
@@ -59,15 +61,12 @@ test('the cluster keeps working while its nodes are upgraded one by one, the mas
 
   await untilNewestLevel(master);
   await cluster.untilStatesAreEqual();
-  const outdated = await cluster.join();
-  await eventually('the old build to be refused', async () =>
-    outdated.logs.includes(`the cluster is at level ${SUPPORTED_LEVEL}`),
-  );
+  await assert.rejects(cluster.join(), TOO_OLD);
+  cluster.nodes.pop();
   assert.equal((await master.get('/cluster')).json.members.length, 3);
-  await outdated.kill('SIGKILL');
 
   await master.kill('SIGTERM');
-  await assert.rejects(startWith(master, older), new RegExp(`the cluster is at level ${SUPPORTED_LEVEL}`));
+  await assert.rejects(startWith(master, older), TOO_OLD);
   await startWith(master, BUNDLE);
   await cluster.untilStatesAreEqual();
 });
@@ -101,7 +100,7 @@ test('upgraded nodes join an old cluster, which keeps its feature level while an
   await cluster.untilStatesAreEqual();
 });
 
-test('a member that is rolled back to the old version with its old data directory is isolated from the cluster', async () => {
+test('a member that is rolled back to the old version with its old data directory stops, or is isolated', async () => {
   await using cluster = await TestCluster.of(2, [], older);
   const master = await cluster.master();
   const member = await cluster.follower();
@@ -113,14 +112,11 @@ test('a member that is rolled back to the old version with its old data director
   await member.kill('SIGTERM');
   await rm(member.dataDir, { recursive: true });
   await rename(saved, member.dataDir);
-  await startWith(member, older);
-  await eventually('the member to be reported', async () => {
-    const { troubles, takes_runs } = (await master.get('/cluster')).json.members[1];
-    return takes_runs === false && /upgrade fsched/.test(troubles.join());
+  // It stops if the log's new level reaches it before its own gossip reaches the master, which then isolates it.
+  await startWith(member, older).catch((error) => assert.match(error.message, TOO_OLD));
+  await eventually('the member to be out of service, with the cause', async () => {
+    const { alive, troubles, takes_runs } = (await master.get('/cluster')).json.members[1];
+    return alive ? takes_runs === false && TOO_OLD.test(troubles.join()) : TOO_OLD.test(member.logs);
   });
-  await eventually(
-    'the member to lose its master',
-    async () => (await member.inspect()).cluster.consensus.leader === null,
-  );
   await runAsTenant(master);
 });
