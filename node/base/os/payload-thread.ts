@@ -10,7 +10,7 @@ import { TenantMutex } from '../lib/tenant-shares.ts';
 export const MAX_INLINE_BYTES = 32 * 1024;
 /** Larger payloads have a thread of their own, so that smaller ones never wait long. */
 export const MAX_MEDIUM_BYTES = 512 * 1024;
-/** The worst event needs 172 MiB. Without a limit, the garbage of several such events stays in memory. */
+/** It holds 6 MiB of nested arrays, which take 172 MiB. A payload that needs more fails, and the thread is replaced. */
 export const MAX_PAYLOAD_HEAP_MIB = 256;
 
 /** A pure function, whose further arguments and result can be cloned. ../../daemon/payload-jobs.ts must list it. */
