@@ -41,7 +41,7 @@ export function addJsonBodies(app: FastifyInstance, clock: Clock): void {
     const { config, schema } = request.routeOptions;
     const described = schema?.body as Described | undefined;
     const verbatim = verbatimParts.getOrInsertComputed(described, () => verbatimPartsOf(described ?? {}));
-    const parsed = await runJob(payerOf(request) ?? NO_TENANT, parseRequest, body, verbatim);
+    const parsed = await runJob({ tenant: payerOf(request) ?? NO_TENANT }, parseRequest, body, verbatim);
     if (!parsed.ok) throw unreadable(parsed.error);
     // The validation of a large body takes time on the event loop too.
     if (body.length > MAX_INLINE_BYTES) await pacer.turn(payerOf(request));

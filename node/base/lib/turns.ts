@@ -30,6 +30,8 @@ export interface Pace {
   later(job: () => void): void;
   /** See `Turns.gather`. */
   gather?(socket: Corkable): void;
+  /** Charges the work's account for the time until another thread has its result. */
+  chargeFor?<Result>(elsewhere: Promise<Result>): Promise<Result>;
 }
 
 type Corkable = Pick<Writable, 'cork' | 'uncork'>;
@@ -149,8 +151,7 @@ export class Turns {
   charge(next: Account | null): number {
     const nowMs = this.#deps.clock.monotonicMs();
     const usedMs = nowMs - this.#chargedAtMs;
-    if (this.#running !== null) this.#running.usedMs += usedMs;
-    if (this.#running?.isPausable) this.pausableMs += usedMs;
+    if (this.#running !== null) this.addUsage(this.#running, usedMs);
     for (let each = this.#running; each?.parent; each = each.parent) {
       limitCredit(each, each.parent);
       each.virtualMs += usedMs / each.weight;
@@ -161,6 +162,12 @@ export class Turns {
     this.#chargedAtMs = nowMs;
     if (!this.#isOpen && next !== null) this.#open(nowMs, this.#deps.idleMs());
     return nowMs;
+  }
+
+  /** Counts time as the account's, also if another thread has used it. The order of turns stays as it is. */
+  addUsage(account: Account, usedMs: number): void {
+    account.usedMs += usedMs;
+    if (account.isPausable) this.pausableMs += usedMs;
   }
 
   #open(nowMs: number, idleMs: number): void {
@@ -281,6 +288,11 @@ export class MeteredPace implements Pace {
 
   gather(socket: Corkable): void {
     this.#turns.gather(socket);
+  }
+
+  chargeFor<Result>(elsewhere: Promise<Result>): Promise<Result> {
+    const sinceMs = this.#clock.monotonicMs();
+    return elsewhere.finally(() => this.#turns.addUsage(this.account, this.#clock.monotonicMs() - sinceMs));
   }
 
   /** Goes on as another account's work. Returns a promise if that has to wait for its turn. */

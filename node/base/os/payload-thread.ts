@@ -4,8 +4,10 @@
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
+import { topTenantOf } from '../../../protocols/schema/tenant.ts';
+import { KeyedMutex, Mutex } from '../lib/mutex.ts';
 import { readWhole } from '../lib/read-whole.ts';
-import { TenantMutex } from '../lib/tenant-shares.ts';
+import { nextTurn, type Pace } from '../lib/turns.ts';
 
 export const MAX_INLINE_BYTES = 32 * 1024;
 /** Larger payloads have a thread of their own, so that smaller ones never wait long. */
@@ -16,6 +18,12 @@ export const MAX_PAYLOAD_HEAP_MIB = 256;
 /** A pure function, whose further arguments and result can be cloned. ../../daemon/payload-jobs.ts must list it. */
 export type Job<Args extends unknown[], Result> = (bytes: Buffer, ...args: Args) => Result;
 
+export interface JobOwner {
+  readonly tenant: string;
+  /** In a gateway, the job waits for this pace's turns and pauses, and its account pays for the thread's time. */
+  readonly pace?: Pace | undefined;
+}
+
 export interface JobRequest {
   readonly name: string;
   readonly bytes: Uint8Array;
@@ -23,23 +31,33 @@ export interface JobRequest {
 }
 
 class PayloadThread {
-  readonly #turns = new TenantMutex();
+  readonly #tenants = new KeyedMutex<string>();
+  readonly #thread = new Mutex();
   #worker: Worker | null = null;
 
-  run(tenant: string, { bytes, ...request }: JobRequest): Promise<unknown> {
-    return this.#turns.take(tenant, async () => {
-      const copy = await readWhole([bytes]);
-      this.#worker ??= this.#start();
-      const worker = this.#worker;
-      worker.postMessage({ ...request, bytes: copy }, [copy.buffer as ArrayBuffer]);
-      try {
-        const [result] = await once(worker, 'message');
-        return result;
-      } catch (error) {
-        this.#worker = null;
-        throw error;
-      }
+  /** The copy is made first, so that the thread does not idle while a busy tenant waits for its turns. */
+  async run({ tenant, pace }: JobOwner, request: JobRequest): Promise<unknown> {
+    const result = await this.#tenants.take(topTenantOf(tenant), async () => {
+      const bytes = await readWhole([request.bytes], pace);
+      return this.#thread.take(() => {
+        const performing = this.#perform({ ...request, bytes });
+        return pace?.chargeFor?.(performing) ?? performing;
+      });
     });
+    if (pace) await nextTurn(pace);
+    return result;
+  }
+
+  async #perform(request: JobRequest): Promise<unknown> {
+    this.#worker ??= this.#start();
+    this.#worker.postMessage(request, [request.bytes.buffer as ArrayBuffer]);
+    try {
+      const [result] = await once(this.#worker, 'message');
+      return result;
+    } catch (error) {
+      this.#worker = null;
+      throw error;
+    }
   }
 
   #start(): Worker {
@@ -58,12 +76,12 @@ const THREADS = { medium: new PayloadThread(), large: new PayloadThread() };
 
 /** The bytes must not change until the job has ended. A `Buffer` in the result may come back as a `Uint8Array`. */
 export function runJob<Args extends unknown[], Result>(
-  tenant: string,
+  owner: JobOwner,
   job: Job<Args, Result>,
   bytes: Buffer,
   ...args: Args
 ): Result | Promise<Result> {
   if (bytes.length <= MAX_INLINE_BYTES) return job(bytes, ...args);
   const thread = bytes.length <= MAX_MEDIUM_BYTES ? THREADS.medium : THREADS.large;
-  return thread.run(tenant, { name: job.name, bytes, args }) as Promise<Result>;
+  return thread.run(owner, { name: job.name, bytes, args }) as Promise<Result>;
 }

@@ -5,7 +5,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { printable } from '../../../protocols/schema/text.ts';
 import { isJson, jsonTextOf } from '../../base/lib/json.ts';
-import { runJob } from '../../base/os/payload-thread.ts';
+import { type JobOwner, runJob } from '../../base/os/payload-thread.ts';
 import { ApiError, notJson } from './errors.ts';
 import { hasBody } from './http-headers.ts';
 
@@ -30,10 +30,10 @@ export function checkEncoding(message: { readonly headers: IncomingHttpHeaders }
 export const unreadable = (problem: string): ApiError => new ApiError('BAD_REQUEST', `the body ${problem}`);
 
 /** Returns the body as valid JSON in UTF-8, or null for a blank body. @throws ApiError */
-export async function readJsonBody(body: Buffer, tenant: string): Promise<Buffer | null> {
+export async function readJsonBody(body: Buffer, owner: JobOwner): Promise<Buffer | null> {
   if (body.length === 0) return null;
-  if (await runJob(tenant, isJson, body)) return body;
-  const text = await runJob(tenant, jsonTextOf, body);
+  if (await runJob(owner, isJson, body)) return body;
+  const text = await runJob(owner, jsonTextOf, body);
   if (!text.ok) throw unreadable(text.error);
   return text.value === null ? null : Buffer.from(text.value);
 }

@@ -134,23 +134,26 @@ export class HandlerProcess {
     this.#onUse = dependencies.onUse;
     this.#rest = new ProcessRest(this, dependencies);
     this.#usedAtMs = createdAtMs;
-    this.session = new Session(workload.policy.tenant?.name ?? DEFAULT_TENANT, {
-      onReady: () => {
-        this.#usedAtMs = clock.monotonicMs();
-        this.#apply({ type: 'ready', startupMs: clock.monotonicMs() - createdAtMs });
-        this.#endLoading?.();
-        gate.leave(this);
-        onReady(this);
-        this.#owner?.onReady(this);
-        this.#settle();
+    this.session = new Session(
+      { tenant: workload.policy.tenant?.name ?? DEFAULT_TENANT },
+      {
+        onReady: () => {
+          this.#usedAtMs = clock.monotonicMs();
+          this.#apply({ type: 'ready', startupMs: clock.monotonicMs() - createdAtMs });
+          this.#endLoading?.();
+          gate.leave(this);
+          onReady(this);
+          this.#owner?.onReady(this);
+          this.#settle();
+        },
+        onRetire: () => this.retire(),
+        onBusy: (isBusy) => this.noteBusy(isBusy),
+        onExecuting: (change) => this.#countExecuting(change),
+        hasOtherWork: () => isServer(workload.process) && this.#uses.call > 1,
+        onFault: (fault) => this.kill(fault),
+        onOutput: (stream, bytes) => this.#owner?.onOutput(this, stream, bytes),
       },
-      onRetire: () => this.retire(),
-      onBusy: (isBusy) => this.noteBusy(isBusy),
-      onExecuting: (change) => this.#countExecuting(change),
-      hasOtherWork: () => isServer(workload.process) && this.#uses.call > 1,
-      onFault: (fault) => this.kill(fault),
-      onOutput: (stream, bytes) => this.#owner?.onOutput(this, stream, bytes),
-    });
+    );
     this.volumeUser = workload.process.volumes && new ResidentVolumeUser(this, clock);
     this.user = dependencies.admit(residentName(id), this.#kill.signal);
     this.#kill.signal.addEventListener('abort', () => gate.leave(this), { once: true });

@@ -3,7 +3,7 @@ import type { OutputStream } from '../../../protocols/schema/attempt.ts';
 import type { HandlerException } from '../../../protocols/schema/function.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { isJson } from '../../base/lib/json.ts';
-import { runJob } from '../../base/os/payload-thread.ts';
+import { type JobOwner, runJob } from '../../base/os/payload-thread.ts';
 import { readException } from '../../code/runtimes/exception.ts';
 import {
   type Call,
@@ -67,16 +67,16 @@ export const protocolError = (message: string): HandlerException => ({
 });
 
 /** A returned value is valid UTF-8 JSON, byte for byte as the runtime wrote it. */
-function decode({ kind, body }: Frame, tenant: string): Decoded | Promise<Decoded> {
+function decode({ kind, body }: Frame, owner: JobOwner): Decoded | Promise<Decoded> {
   const decodeValue = (isValid: boolean): Decoded =>
     isValid ? succeed({ value: body }) : invalid('is not valid JSON');
   const decodeException = (read: Outcome<HandlerException, string>): Decoded =>
     read.ok ? succeed({ exception: read.value }) : invalid(read.error);
   if (kind === 'value') {
-    const isValid = runJob(tenant, isJson, body);
+    const isValid = runJob(owner, isJson, body);
     return isValid instanceof Promise ? isValid.then(decodeValue) : decodeValue(isValid);
   }
-  const read = runJob(tenant, readException, body);
+  const read = runJob(owner, readException, body);
   return read instanceof Promise ? read.then(decodeException) : decodeException(read);
 }
 
@@ -85,7 +85,7 @@ export class Session implements ProcessListener {
   served = 0;
   /** Whether V8 has said that its heap is full. V8 then aborts, before the process reaches its memory limit. */
   hasFullHeap = false;
-  readonly #tenant: string;
+  readonly #owner: JobOwner;
   readonly #events: SessionEvents;
   readonly #reader = new FrameReader();
   readonly #calls = new Map<string, Exchange>();
@@ -107,8 +107,8 @@ export class Session implements ProcessListener {
   #sentBytes = 0;
 
   /** @param state `ready` for a process that has loaded its handler under another session */
-  constructor(tenant: string, events: SessionEvents, state: 'loading' | 'ready' = 'loading') {
-    this.#tenant = tenant;
+  constructor(owner: JobOwner, events: SessionEvents, state: 'loading' | 'ready' = 'loading') {
+    this.#owner = owner;
     this.#events = events;
     this.#state = state;
   }
@@ -248,7 +248,7 @@ export class Session implements ProcessListener {
       if (!isExpected) return invalid('has an unexpected stream frame');
     } else {
       if (kind === 'ready' || !this.#offsets.has(id)) return invalid('belongs to no call in progress');
-      const response = decode(frame, this.#tenant);
+      const response = decode(frame, this.#owner);
       if (!(response instanceof Promise || response.ok)) return response;
       this.#events.onExecuting?.(-1);
       // Output that the call wrote before its response may still be in the stdout and stderr pipes.

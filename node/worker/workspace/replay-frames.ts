@@ -23,15 +23,18 @@ export async function replayFrames(
 ): Promise<HandlerResponse | null> {
   const seen = { response: null as HandlerResponse | null, isBroken: false, otherFrames: 0 };
   const count = (): void => void seen.otherFrames++;
-  const session = new Session(tenant, {
-    onReady: ignore,
-    onRetire: count,
-    onOutput: count,
-    onFault({ error }) {
-      seen.response = { exception: error };
-      seen.isBroken = true;
+  const session = new Session(
+    { tenant },
+    {
+      onReady: ignore,
+      onRetire: count,
+      onOutput: count,
+      onFault({ error }) {
+        seen.response = { exception: error };
+        seen.isBroken = true;
+      },
     },
-  });
+  );
   // The process already received the call on its standard input.
   session.connect({ send: ignore, drainOutput: ignore, unreadBytes: () => 0 });
   session.submit({

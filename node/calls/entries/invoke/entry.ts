@@ -2,6 +2,7 @@
 
 import type { IncomingHttpHeaders } from 'node:http';
 import { type ExecutedCall, MAX_EVENT_BYTES } from '../../../../protocols/schema/invocation.ts';
+import type { JobOwner } from '../../../base/os/payload-thread.ts';
 import { identify, needsToken } from '../../http/auth.ts';
 import { calleeOf } from '../../http/callees.ts';
 import { type ApiError, eventTooLarge, unwrap } from '../../http/errors.ts';
@@ -70,7 +71,8 @@ export class InvokeEntry implements Entry {
       const early = await lookUpCallee(this.#control, principal, callee);
       await this.#control.charge(this.#exchange, early.ok ? payerOf(early.value) : null);
     }
-    const event = await eventOf(await this.#exchange.readBody(), callee.tenant);
+    const body = await this.#exchange.readBody();
+    const event = await eventOf(body, { tenant: callee.tenant, pace: this.#exchange.pace });
     this.#input = { event, wantsLogTail: Object.keys(query).length > 0 && wantsLogs(query) };
     const found = await lookUpCallee(this.#control, principal, callee);
     if (!found.ok) validated(InvokeParams, { name }, 'path');
@@ -114,8 +116,8 @@ function wantsLogs(query: Query): boolean {
 }
 
 /** The body is the event, unless it must be converted from another encoding. @throws ApiError */
-export async function eventOf(body: Buffer, tenant: string): Promise<Buffer> {
-  const event = (await readJsonBody(body, tenant)) ?? EMPTY_EVENT;
+export async function eventOf(body: Buffer, owner: JobOwner): Promise<Buffer> {
+  const event = (await readJsonBody(body, owner)) ?? EMPTY_EVENT;
   if (event.length > MAX_EVENT_BYTES) throw eventTooLarge();
   return event;
 }

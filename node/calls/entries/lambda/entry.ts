@@ -103,6 +103,7 @@ export class LambdaEntry implements Entry {
       query.Qualifier?.toString(),
       caller,
       await this.#exchange.readBody(),
+      this.#exchange.pace,
     );
     const { reference, type } = this.#asked;
     if (type === 'Event')
@@ -145,7 +146,7 @@ export class LambdaEntry implements Entry {
     const stream = this.#call?.stream;
     const response =
       stream instanceof CollectedStream
-        ? presentResult(await stream.resultOf(result), this.#factsOf(task))
+        ? presentResult(await stream.resultOf(result, this.#exchange.pace), this.#factsOf(task))
         : null;
     const type = this.#exchange.isClosed ? 'abandoned' : 'delivered';
     if (this.#claimed !== null) this.#control.retries.settle(this.#claimed, { type, response });

@@ -3,6 +3,7 @@ import { hash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { isUnpublished } from '../../../../protocols/schema/lambda.ts';
 import { isJson } from '../../../base/lib/json.ts';
+import type { Pace } from '../../../base/lib/turns.ts';
 import { runJob } from '../../../base/os/payload-thread.ts';
 import { ApiError } from '../../http/errors.ts';
 import { LambdaError } from '../../http/lambda/errors.ts';
@@ -29,6 +30,7 @@ export async function parseInvoke(
   qualifier: string | undefined,
   { headers, principal }: { readonly headers: IncomingHttpHeaders; readonly principal: Principal | null },
   body: Buffer,
+  pace?: Pace,
 ): Promise<InvokeRequest> {
   const type = choice('InvocationType', headers['x-amz-invocation-type'], INVOCATION_TYPES);
   const wantsLogTail = choice('LogType', headers['x-amz-log-type'], ['None', 'Tail']) === 'Tail';
@@ -36,7 +38,7 @@ export async function parseInvoke(
   if (headers['x-amz-client-context'] && type !== 'Event')
     throw new ApiError('BAD_REQUEST', 'ClientContext is not supported; pass the data in the payload');
   const event = body.length === 0 ? Buffer.from('{}') : body;
-  if (!(await runJob(tenantAccessOf({ headers, principal }).own, isJson, event)))
+  if (!(await runJob({ tenant: tenantAccessOf({ headers, principal }).own, pace }, isJson, event)))
     throw new LambdaError(
       'BAD_REQUEST',
       'InvalidRequestContentException',

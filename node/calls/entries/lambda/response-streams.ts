@@ -6,7 +6,7 @@ import type { ExecutedCall } from '../../../../protocols/schema/invocation.ts';
 import { asBuffer, BULK_BYTES, slicesOf } from '../../../base/lib/bytes.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
 import { readWhole } from '../../../base/lib/read-whole.ts';
-import { nextTurn } from '../../../base/lib/turns.ts';
+import { nextTurn, type Pace } from '../../../base/lib/turns.ts';
 import type { Exchange } from '../../http/exchange.ts';
 import type { encodeEvent } from './event-encoding.ts';
 import { type CallFacts, completionOf } from './invoke-result.ts';
@@ -81,13 +81,16 @@ export class CollectedStream extends HandlerOutput {
     this.#filled += chunk.length;
   }
 
-  async resultOf(call: ExecutedCall): Promise<ExecutedCall> {
+  async resultOf(call: ExecutedCall, pace?: Pace): Promise<ExecutedCall> {
     if (this.#bytes > MAX_VALUE_BYTES) {
       const message = `the response is over the limit of ${MAX_VALUE_BYTES} bytes; use InvokeWithResponseStream`;
       return failed(call, 'Function.ResponseSizeTooLarge', message);
     }
     if (call.type === 'error' || this.state !== 'ended') return this.checked(call);
-    return { ...call, value: await readWhole([...this.#fullBlocks, this.#block.subarray(0, this.#filled)]) };
+    return {
+      ...call,
+      value: await readWhole([...this.#fullBlocks, this.#block.subarray(0, this.#filled)], pace),
+    };
   }
 }
 

@@ -271,7 +271,7 @@ class UrlEntry implements Entry {
       body: await this.#exchange.readBody(),
       nowMs: this.#control.clock.nowMs(),
     };
-    const event = await encodeEvent(request, facts, endpoint.tenant);
+    const event = await encodeEvent(request, facts, { tenant: endpoint.tenant, pace: this.#exchange.pace });
     if (event.length > MAX_EVENT_BYTES) throw eventTooLarge();
     return event;
   }
@@ -284,7 +284,8 @@ class UrlEntry implements Entry {
     }
     const { tenant, type } = this.#endpoint;
     const value = asBuffer(result.value);
-    const response = await runJob(tenant, decodeHttpResponse, value, this.#payloadOf(task), type === 'route');
+    const owner = { tenant, pace: this.#exchange.pace };
+    const response = await runJob(owner, decodeHttpResponse, value, this.#payloadOf(task), type === 'route');
     return response.ok ? response.value : this.#invalidResponse(response.error);
   }
 

@@ -4,7 +4,7 @@
  */
 import type { PayloadFormat } from '../../../../protocols/schema/function-url.ts';
 import { DEFAULT_ROUTE, routeKeyOf } from '../../../../protocols/schema/route-set.ts';
-import { runJob } from '../../../base/os/payload-thread.ts';
+import { type JobOwner, runJob } from '../../../base/os/payload-thread.ts';
 import type { Principal } from '../../http/principal.ts';
 import { authorizerContextOf, type Grant } from '../authorizers/grant.ts';
 import { matchesIgnoringCase } from './cors.ts';
@@ -37,11 +37,11 @@ export const eventOf = (request: HttpRequest, facts: Omit<EventFacts, 'body'>): 
 export function encodeEvent(
   request: HttpRequest,
   facts: EventFacts,
-  tenant: string,
+  owner: JobOwner,
 ): Uint8Array | Promise<Uint8Array> {
   const event = eventOf(request, facts);
   if (facts.body.length > 0)
-    return runJob(tenant, withBody, facts.body, JSON.stringify(event), mayBeText(request, facts));
+    return runJob(owner, withBody, facts.body, JSON.stringify(event), mayBeText(request, facts));
   if (facts.payload === '1.0') event.body = null;
   event.isBase64Encoded = false;
   return Buffer.from(JSON.stringify(event));

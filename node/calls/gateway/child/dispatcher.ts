@@ -79,7 +79,7 @@ export class Dispatcher {
     tally.count(-1, clock.monotonicMs());
     if (result === null) return this.#queue(task, call, caller, sinceMs, onFollow);
     if (mayHaveSize(task, call.event)) {
-      const inputSize = await sampleSizeAside(task, call.event);
+      const inputSize = await sampleSizeAside(task, call.event, caller.pace);
       reports.of(task.id).addSize(inputSize);
     }
     reports.addPath(local === null ? 'sent' : 'borrowed');
@@ -96,7 +96,7 @@ export class Dispatcher {
     sinceMs: number,
     onFollow?: OnFollow,
   ): Promise<Answer<ExecutedCall>> {
-    const inputSize = await sampleSizeAside(task, call.event);
+    const inputSize = await sampleSizeAside(task, call.event, caller.pace);
     // The daemon could start the call before it learns that the client has gone.
     if (caller.isClosed) return fail({ code: 'UNAVAILABLE', message: 'the client has disconnected' });
     // A shorter time is no wait for a slot, but the gateway's own work.

@@ -34,7 +34,7 @@ export class BorrowedProcess extends Borrowed implements CallProcess {
     const { send, ports, clock } = dependencies;
     this.#pace = dependencies.newPace();
     this.session = new Session(
-      tenantOf(dependencies.task),
+      { tenant: tenantOf(dependencies.task), pace: this.#pace },
       {
         onReady: () => undefined,
         onRetire: () => this.retire(),

@@ -194,7 +194,7 @@ export abstract class Borrowed {
     const onHead = measurement ? () => measurement.noteHead() : undefined;
     const running = this.#run(call, { timeLimitMs, limitsInactivity, onHead, initOutput: NO_OUTPUT });
     const endSize = mayHaveSize(this.deps.task, call.event)
-      ? this.tally.addSize((await sampleSizeAside(this.deps.task, call.event)) ?? 0)
+      ? this.tally.addSize((await sampleSizeAside(this.deps.task, call.event, this.deps.newPace())) ?? 0)
       : null;
     const { result, handlerMs } = await running;
     endSize?.();
@@ -381,7 +381,7 @@ export abstract class Borrowed {
   }
 
   async #addSample(event: Uint8Array, cpuMs: number, cache: FinishedCache): Promise<void> {
-    const inputSize = await sampleSizeAside(this.deps.task, event);
+    const inputSize = await sampleSizeAside(this.deps.task, event, this.deps.newPace());
     this.tally.sample = { inputSize, cpuMs, cache };
   }
 

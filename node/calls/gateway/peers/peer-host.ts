@@ -133,7 +133,7 @@ export class PeerHost {
       borrower.invoke(task, child, true),
     );
     if (result !== null) return { ...result, ...this.#loadOf(task.id, known) };
-    const inputSize = await sampleSizeAside(task, call.event);
+    const inputSize = await sampleSizeAside(task, call.event, pace);
     const answer = await waiting.queue(task, call, { isFromClient: false, inputSize }).answer;
     return answer.ok ? answer.value : notStarted(answer.error.message);
   }

@@ -44,7 +44,7 @@ export async function parseBody(bytes: Buffer, tenant: string): Promise<ParsedBo
   const [start, end] = findLargeZip(bytes) ?? [0, 0];
   if (bytes.length - (end - start) > MAX_JSON_BYTES) throw requestTooLarge(MAX_JSON_BYTES);
   const json = Buffer.concat([bytes.subarray(0, start), bytes.subarray(end)]);
-  const parsed = await runJob(tenant, parseRequest, json, undefined);
+  const parsed = await runJob({ tenant }, parseRequest, json, undefined);
   const text = parsed.ok ? (parsed.value?.text.trim() ?? '{}') : '';
   if (!text.startsWith('{'))
     throw new LambdaError('BAD_REQUEST', 'InvalidRequestContentException', 'the body must be a JSON object');

@@ -250,3 +250,17 @@ test('a pause stops only pausable accounts, whose jobs then go on in their order
   turns.resume();
   assert.deepEqual([await run(5), turns.pausableMs], ['ab', 2]);
 });
+
+test("another thread's time counts as usage, also if its work fails", async () => {
+  const { turns, work, account, paceOf } = newLoop();
+  const heavy = Object.assign(account(), { isPausable: true });
+  const elsewhere = Promise.withResolvers<void>();
+  work(3);
+  const charged = paceOf(heavy).chargeFor(elsewhere.promise);
+  work(7);
+  elsewhere.reject(new Error('out of memory'));
+  await assert.rejects(charged, /out of memory/);
+  assert.equal(heavy.usedMs, 7);
+  assert.equal(turns.pausableMs, 7);
+  assert.equal(heavy.virtualMs, 0);
+});

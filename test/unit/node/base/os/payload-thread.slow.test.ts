@@ -7,8 +7,8 @@ import { MAX_EVENT_BYTES } from '../../../../../protocols/schema/invocation.ts';
 const nested = (bytes: number) => Buffer.from('['.repeat(bytes / 2) + ']'.repeat(bytes / 2));
 
 test("the thread's heap is bounded, and holds the most deeply nested event", async () => {
-  const tooLarge = runJob('a', isJson, nested(2 * MAX_EVENT_BYTES));
-  const largest = runJob('b', isJson, nested(MAX_EVENT_BYTES));
+  const tooLarge = runJob({ tenant: 'a' }, isJson, nested(2 * MAX_EVENT_BYTES));
+  const largest = runJob({ tenant: 'b' }, isJson, nested(MAX_EVENT_BYTES));
   await assert.rejects(async () => tooLarge, { code: 'ERR_WORKER_OUT_OF_MEMORY' });
   assert.equal(await largest, true);
 });

@@ -46,7 +46,7 @@ const event = (payload: '1.0' | '2.0', request: ReturnType<typeof requestOf>, fa
           grant: null,
           ...facts,
         },
-        'default',
+        { tenant: 'default' },
       ),
     ),
   );

@@ -318,10 +318,13 @@ test('a body is refused for its encoding only if it exists, and the parser does 
   checkEncoding({ headers: { 'content-encoding': 'Identity', 'content-length': '1' } });
   const headers = { 'content-encoding': 'x'.repeat(200), 'content-length': '1' };
   assert.throws(() => checkEncoding({ headers }), /: x{100};/);
-  await assert.rejects(readJsonBody(Buffer.from('[secret'), 'a'), {
+  await assert.rejects(readJsonBody(Buffer.from('[secret'), { tenant: 'a' }), {
     message: /^the body is not valid JSON(?!.*(secret|null))/,
   });
-  await assert.rejects(readJsonBody(Buffer.from("{'a': 1}"), 'a'), /not valid JSON \(line 1 column 2\)/);
+  await assert.rejects(
+    readJsonBody(Buffer.from("{'a': 1}"), { tenant: 'a' }),
+    /not valid JSON \(line 1 column 2\)/,
+  );
 });
 
 test('a window grants a hundredth of its limit at a time, and starts anew after five seconds', () => {

@@ -28,7 +28,7 @@ function encode(body: Buffer, payload: '1.0' | '2.0' = '2.0') {
     rawHeaders: ['Content-Type', 'text/plain'],
   };
   const facts = { urlId: 'f', payload, match: null, requestId: 'r', nowMs: 0, body, grant: null };
-  return encodeEvent(describeRequest({ head, client: aClient() }, null), facts, 'a');
+  return encodeEvent(describeRequest({ head, client: aClient() }, null), facts, { tenant: 'a' });
 }
 
 test('an event has the bytes that JSON.stringify writes', async () => {
@@ -52,7 +52,7 @@ test('a response has the body that JSON.parse reads', async () => {
       const body = Buffer.from(JSON.parse(source));
       const sent = isBase64 ? JSON.stringify(body.toString('base64').replace(/.{76}/g, '$&\n')) : source;
       const json = ` {"body": 1, "b\\u006fdy": ${sent}, "isBase64Encoded": ${isBase64}} `;
-      const response = await runJob('a', decodeHttpResponse, Buffer.from(json), '1.0', false);
+      const response = await runJob({ tenant: 'a' }, decodeHttpResponse, Buffer.from(json), '1.0', false);
       assert.deepEqual(response.ok && asBuffer(response.value.body), body);
     }),
     seeded(300),
@@ -63,12 +63,15 @@ test("an invocation's event is its JSON in UTF-8, whatever encoding its byte ord
   for (const json of ['["é😀", 12345678901234567890]', `["${large('x')}é"]`]) {
     const utf16 = () => Buffer.from(`\ufeff${json}`, 'utf16le');
     for (const body of [Buffer.from(json), Buffer.from(`\ufeff${json}`), utf16(), utf16().swap16()])
-      assert.equal(String(await eventOf(body, 'a')), json);
-    await assert.rejects(eventOf(Buffer.from(json, 'latin1'), 'a'), /the body is not UTF-8 text/);
-    await assert.rejects(eventOf(Buffer.from(json, 'utf16le'), 'a'), /the body is not UTF-8 text/);
-    await assert.rejects(eventOf(Buffer.from(`${json}]`), 'a'), /the body is not valid JSON/);
+      assert.equal(String(await eventOf(body, { tenant: 'a' })), json);
+    await assert.rejects(eventOf(Buffer.from(json, 'latin1'), { tenant: 'a' }), /the body is not UTF-8 text/);
+    await assert.rejects(
+      eventOf(Buffer.from(json, 'utf16le'), { tenant: 'a' }),
+      /the body is not UTF-8 text/,
+    );
+    await assert.rejects(eventOf(Buffer.from(`${json}]`), { tenant: 'a' }), /the body is not valid JSON/);
   }
-  assert.equal(String(await eventOf(Buffer.from(large(' ')), 'a')), '{}');
+  assert.equal(String(await eventOf(Buffer.from(large(' ')), { tenant: 'a' })), '{}');
 });
 
 /** A pace that counts the turns. */

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
+import { unaccounted } from '../../../../../node/base/lib/turns.ts';
 import { sampleSizeAside } from '../../../../../node/calls/gateway/sample-size.ts';
 import {
   mayHaveSize,
@@ -47,7 +48,11 @@ test('a direct call has the size that a run with its event would have', async ()
 
 test('a gateway measures a large size field in a thread', async () => {
   for (const json of [`"${large('\\n')}"`, `[${large('1,').slice(0, -1)}]`]) {
-    const size = sampleSizeAside({ settings: { sizeFrom: 'n' } }, Buffer.from(`{"n":${json}}`));
+    const size = sampleSizeAside(
+      { settings: { sizeFrom: 'n' } },
+      Buffer.from(`{"n":${json}}`),
+      unaccounted({ soon: setImmediate }),
+    );
     assert.ok(size instanceof Promise);
     assert.equal(await size, LARGE_BYTES / 2);
   }

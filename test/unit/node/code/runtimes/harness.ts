@@ -53,15 +53,18 @@ const DEADLINE_MS = Date.now() + 600_000;
 function converse(child: ChildProcess, calls: Call[], concurrency: number): HandlerResponse[] {
   const input = (child.stdio.at(CALLS_DESCRIPTOR) as Duplex).on('error', () => {}).resume();
   const responses: HandlerResponse[] = [];
-  const session = new Session('default', {
-    onReady() {},
-    onOutput() {},
-    onRetire: () => void calls.splice(0),
-    onFault({ error }) {
-      responses.push({ exception: error });
-      input.end();
+  const session = new Session(
+    { tenant: 'default' },
+    {
+      onReady() {},
+      onOutput() {},
+      onRetire: () => void calls.splice(0),
+      onFault({ error }) {
+        responses.push({ exception: error });
+        input.end();
+      },
     },
-  });
+  );
   const submitNext = (): void => {
     const call = calls.shift();
     if (call === undefined) input.end();

@@ -23,7 +23,7 @@ function withCall() {
   const note = (event: unknown) => void events.push(event);
   const onFault = ({ failure }: { failure: string }) => note(failure);
   const session = new Session(
-    'default',
+    { tenant: 'default' },
     { onReady: unused, onRetire: unused, onFault, onOutput: unused },
     'ready',
   );
@@ -88,7 +88,7 @@ describe('runtime protocol', () => {
     const events: unknown[] = [];
     const note = (event: unknown) => void events.push(event);
     const session = new Session(
-      'default',
+      { tenant: 'default' },
       {
         onReady: unused,
         onRetire: () => note('retired'),
@@ -116,7 +116,7 @@ describe('runtime protocol', () => {
   test('a large event is written after its header, without a copy', () => {
     const unused = () => undefined;
     const session = new Session(
-      'default',
+      { tenant: 'default' },
       { onReady: unused, onRetire: unused, onFault: unused, onOutput: unused },
       'ready',
     );

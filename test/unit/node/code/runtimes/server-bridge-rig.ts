@@ -94,18 +94,21 @@ export function start(source = SERVER, program = process.execPath, env = {}, opt
   const retired = Promise.withResolvers<void>();
   let isRetired = false;
   const faults: string[] = [];
-  const session = new Session('default', {
-    onReady: () => started.resolve(null),
-    onFault({ error }) {
-      faults.push(error.type);
-      started.resolve(error);
+  const session = new Session(
+    { tenant: 'default' },
+    {
+      onReady: () => started.resolve(null),
+      onFault({ error }) {
+        faults.push(error.type);
+        started.resolve(error);
+      },
+      onRetire() {
+        isRetired = true;
+        retired.resolve();
+      },
+      onOutput() {},
     },
-    onRetire() {
-      isRetired = true;
-      retired.resolve();
-    },
-    onOutput() {},
-  });
+  );
   const calls = (child.stdio.at(CALLS_DESCRIPTOR) as Duplex).on('error', () => {}).resume();
   session.connect({ send: (frame) => calls.write(frame), drainOutput() {}, unreadBytes: () => 0 });
   child.stdio.at(RESPONSES_DESCRIPTOR)?.on('data', (bytes) => session.onResponse(bytes));
