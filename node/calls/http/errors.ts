@@ -109,13 +109,14 @@ export const notJson = (type: string): ApiError =>
     `the body must be JSON, but its Content-Type is ${JSON.stringify(printable(type).slice(0, 100))}: ${SEND_JSON}`,
   );
 
-const fastifyErrors: Readonly<Record<string, readonly [ApiErrorCode, string]>> = {
+const LIBRARY_ERRORS: Readonly<Record<string, readonly [ApiErrorCode, string]>> = {
   FST_ERR_CTP_INVALID_MEDIA_TYPE: [
     'UNSUPPORTED_MEDIA_TYPE',
     `invalid Content-Type header: the body must be JSON, so ${SEND_JSON}`,
   ],
   FST_ERR_CTP_INVALID_CONTENT_LENGTH: ['BAD_REQUEST', 'the body length does not match Content-Length'],
   FST_ERR_MAX_PARAM_LENGTH: ['NOT_FOUND', 'not found: the id in the path is too long'],
+  ERR_WORKER_OUT_OF_MEMORY: ['TOO_LARGE', 'the JSON needs too much memory to parse; nest it less deeply'],
   FST_ERR_BAD_URL: ['BAD_REQUEST', 'the path is not a valid URL path; percent-encode special characters'],
 };
 
@@ -126,7 +127,7 @@ export function toApiError(error: unknown): ApiError | null {
     return failureToError({ code: 'UNAVAILABLE', message: error.message });
   if (!(error instanceof Error)) return null;
   const { code, statusCode } = error as Error & { code?: unknown; statusCode?: unknown };
-  const known = typeof code === 'string' ? fastifyErrors[code] : undefined;
+  const known = typeof code === 'string' ? LIBRARY_ERRORS[code] : undefined;
   if (known !== undefined) return new ApiError(known[0], known[1]);
   // Fastify gives a 4xx status to errors that the client caused, such as an aborted or malformed body.
   if (typeof statusCode === 'number' && statusCode >= 400 && statusCode < 500) {
