@@ -185,11 +185,13 @@ async function fromStored(
   deps: DraftDependencies,
 ): Promise<Answer<Sketch>> {
   const { tenant, name, from, code, changes } = request;
-  const base = from === undefined ? newest : deps.stateStore.task(from);
-  if (newest === undefined || base?.name !== name || base.staged || tenantOf(base) !== tenant) {
+  if (newest === undefined) {
     const remedy = name.includes('@') ? 'give its name without a version or alias' : 'deploy it first';
     return notFound(`there is no function ${JSON.stringify(name)} in tenant ${tenant}; ${remedy}`);
   }
+  const base = from === undefined ? newest : deps.stateStore.task(from);
+  if (base?.name !== name || base.staged || tenantOf(base) !== tenant)
+    return notFound(`${name} has no such version`);
   const kept = keptSecrets(newest.secrets, request);
   if (from === undefined && kept.length > 0 && !request.mayKeepSecrets) return fail(secretsForbidden(name));
   const refusal = from === undefined ? null : checkRollback(base, newest, request.mayKeepSecrets);

@@ -397,3 +397,12 @@ test("a rollback that takes another caller's secrets takes their mark too", asyn
   assert.equal(secretNames().length, 1);
   assert.equal(live().untrusted, true);
 });
+
+test("a rollback to another function's version does not advise a deploy", async (t) => {
+  const { deploy, update, stateStore, said } = setUp(t);
+  await deploy(HANDLER, {});
+  await deploy(HANDLER, {}, { fileName: 'g.zip' });
+  const other = stateStore.taskNamed('g', 'default') ?? assert.fail();
+  assert.deepEqual(await update({}, { from: other.id }), ['NOT_FOUND']);
+  assert.match(said(), /^f has no such version/);
+});
