@@ -385,7 +385,7 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     [
       'Other JSON request, such as a project without its code',
       'object',
-      `${size(restDefaults.maxBodyBytes)}. Apart from its events, ${MAX_JSON_VALUES.toLocaleString('en')} values in ${MAX_DEPTH_OF_JSON} levels`,
+      `${size(restDefaults.maxBodyBytes)}, and an event more for \`/submit\`. Apart from its events, ${MAX_JSON_VALUES.toLocaleString('en')} values in ${MAX_DEPTH_OF_JSON} levels`,
     ],
     [
       'Project file',
