@@ -92,7 +92,7 @@ export function describeExplanation(explained: Explanation): readonly string[] {
     ]);
   pairs.push(['generosity', figure(explained.generosity)]);
   // The mode describes only benchmarks and times, so it would deny an observed curve.
-  if (!explained.cache_need?.observed) pairs.push(['mode', describeMode(explained.mode)]);
+  if (!explained.cache_need.observed) pairs.push(['mode', describeMode(explained.mode)]);
   pairs.push(['model', `${model.name}${version}`], ['evidence', describeEvidence(explained)]);
   if (explained.calibration != null) pairs.push(['miss cost', describePrice(explained.calibration)]);
   if (drift !== null) pairs.push(['drift', `since ${drift.since} ${drift.message}`]);
@@ -132,6 +132,6 @@ function describeEvidence({ measured, cache_need: need }: Explanation): string {
     const counts = weight < 1 ? `, weight ${percent(weight)}` : '';
     return `${plural(points.length, 'point')} at ${input_size} by ${what}${profiler === 'cachegrind' ? ' (simulated)' : ''}${counts}`;
   });
-  if (need?.observed) parts.unshift(`${plural(need.observed.samples, 'sample')} of live work`);
+  if (need.observed) parts.unshift(`${plural(need.observed.samples, 'sample')} of live work`);
   return parts.join('; ') || 'nothing';
 }

@@ -1397,7 +1397,7 @@ export type Explanation = {
     } | null;
   } | undefined;
   /** The predicted cache need and its origin. */
-  cache_need?: {
+  cache_need: {
     ways: number | null;
     /** The requested slowdown target, else the function's, else the default. */
     max_slowdown: number;
@@ -1422,7 +1422,7 @@ export type Explanation = {
     next_step?: string | undefined;
     sensitivity: number | null;
     pressure: number | null;
-  } | undefined;
+  };
   /** The cache need of each type of worker. */
   workers?: Array<{
     process_type: string;

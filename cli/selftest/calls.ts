@@ -97,7 +97,7 @@ export async function testCalls(options: CallsOptions): Promise<CallsReport> {
       path: own?.path ?? null,
       rounds,
       maxSlowdown: evidence.maxSlowdown,
-      neededWays: evidence.prediction.cache_need?.ways ?? null,
+      neededWays: evidence.prediction.cache_need.ways,
       cpuShares: evidence.cpuShares,
       maskWriteMs,
       ...findingsOf(evidence),

@@ -3,7 +3,7 @@ import type { Explanation } from '../../../client/index.ts';
 import { describeWidening } from '../../../predictor/choose-ways.ts';
 import { formatBytes, plural } from '../../base/lib/format.ts';
 
-type Need = NonNullable<Explanation['cache_need']>;
+type Need = Explanation['cache_need'];
 type Fact = readonly [label: string, text: string];
 
 const OBSTACLES: Record<NonNullable<Need['obstacle']>, string> = {
@@ -46,11 +46,9 @@ function factsOf(need: Need, cache: Explanation['cache']): Fact[] {
 }
 
 /** The ways that a chart marks. The response's `ways` also includes the spare ways that a run would get now. */
-export const markedWays = ({ cache_need: need, needed }: Explanation): number | null => need?.ways ?? needed;
+export const markedWays = ({ cache_need: need, needed }: Explanation): number | null => need.ways ?? needed;
 
-/** Empty for the response of an older master. */
-export const needFacts = ({ cache_need: need, cache }: Explanation): Fact[] =>
-  need === undefined ? [] : factsOf(need, cache);
+export const needFacts = ({ cache_need: need, cache }: Explanation): Fact[] => factsOf(need, cache);
 
 /** One list of facts for each type of worker. */
 export const workerFacts = ({ workers = [], cache }: Explanation): Fact[][] =>

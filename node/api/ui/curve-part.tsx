@@ -8,7 +8,6 @@ import { drawCurve } from './curve.ts';
 import { BenchmarkForm } from './forms.tsx';
 import { useRuns } from './function-data.ts';
 import { useDefaultSize } from './function-runs.tsx';
-import { describeCacheNeed } from './shared/mode-text.ts';
 import { maySubmit } from './state.ts';
 import { dark } from './theme.tsx';
 import { POLL_MS, useApi } from './use-api.ts';
@@ -93,11 +92,7 @@ function Explained({ explained }: { readonly explained: Explanation }) {
   }, [JSON.stringify(explained), isDark]);
   return (
     <>
-      <NeedFacts
-        facts={
-          explained.cache_need ? needFacts(explained) : [['cache need', describeCacheNeed(explained.mode)]]
-        }
-      />
+      <NeedFacts facts={needFacts(explained)} />
       <p class="soft">{why}</p>
       {slowdown.length > 0 && (
         <>
@@ -107,7 +102,7 @@ function Explained({ explained }: { readonly explained: Explanation }) {
             role="img"
             aria-label={`Slowdown with 1 to ${cache.ways} ways: ${why}`}
           />
-          {!explained.cache_need?.observed &&
+          {!explained.cache_need.observed &&
             explained.measured.some(({ profiler }) => profiler === 'cachegrind') && (
               <p class="soft">This curve is based on simulated times from valgrind.</p>
             )}

@@ -259,7 +259,7 @@ const ExplanationBody = named('Explanation', {
   ),
   drift: Drift,
   interference: Type.Optional(PredictedInterference),
-  cache_need: Type.Optional(jsonOf(CacheNeed)),
+  cache_need: jsonOf(CacheNeed),
   workers: Type.Optional(
     Type.Array(jsonOf(WorkerCacheNeed), {
       description: 'The cache need of each type of worker.',
@@ -281,6 +281,17 @@ const explanationExample: ExplanationJson = {
   at_most: 1.04,
   max_slowdown: 1.05,
   generosity: -0.1,
+  cache_need: {
+    ways: 2,
+    max_slowdown: 1.05,
+    target_unreachable: false,
+    source: 'benchmark',
+    observed: null,
+    benchmark_outdated: false,
+    obstacle: null,
+    sensitivity: null,
+    pressure: null,
+  },
   cache: { ways: 4, way_bytes: 1048576 },
   model: { name: 'fsched', version: 1, backend: PREDICTION_BACKEND },
   full_cache_seconds: 0.015,

@@ -97,7 +97,7 @@ describe('model', () => {
     });
     assert.match(
       stdout,
-      /^sort at input size 1000\nways +1 of 4 × 1 MiB\nwhy +the task was never benchmarked\n/,
+      /^sort at input size 1000\ncache need +unknown: too few samples.*\nways +1 of 4 × 1 MiB\nwhy +the task was never benchmarked\n/,
     );
     assert.match(stdout, /^evidence +nothing$/m);
   });

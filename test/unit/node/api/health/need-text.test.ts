@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Explanation } from '../../../../../client/index.ts';
-import { needFacts, workerFacts } from '../../../../../node/api/health/need-text.ts';
+import { needFacts } from '../../../../../node/api/health/need-text.ts';
 
 const cache = { ways: 16, way_bytes: 2 ** 20 };
 const NONE = {
@@ -45,9 +45,4 @@ test('a pressure of zero differs from an unknown one', () => {
   const { sensitivity, pressure } = factsOf({ sensitivity: 1.5, pressure: 0 });
   assert.match(`${sensitivity}, ${pressure}`, /^1\.50x.*, 0\.00 /);
   assert.equal(factsOf({ source: 'benchmark' }).pressure, 'unknown');
-});
-
-test('an older master gives no facts', () => {
-  const older = { cache } as Explanation;
-  assert.deepEqual([needFacts(older), workerFacts(older)], [[], []]);
 });
