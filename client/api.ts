@@ -625,6 +625,13 @@ export type DeletedAlias = Alias & {
   warnings?: Array<string> | undefined;
 };
 
+export type DeletedStage = {
+  /** The deleted functions. */
+  functions: Array<string>;
+  /** Volume names. */
+  kept_volumes: Array<string>;
+};
+
 export type DeletedTask = {
   task_id: string;
   name: string;
@@ -696,6 +703,8 @@ export type DeployRequest = {
   sha256?: string | undefined;
   /** Name of the uploaded file. A .zip, .tar, .tar.gz or .tgz is unpacked. */
   file_name?: string | undefined;
+  /** In place of `sha256`: a version of another stage, whose built code and packages are used as they are. Needs the scope `deploy`. */
+  promote?: string | undefined;
   /** Function name. Default: the file name without its extension. */
   name?: string | undefined;
   /** Module and function, such as app.handler. Default: the only candidate. */
@@ -750,6 +759,8 @@ export type DeployRequest = {
   runtime?: string | undefined;
   /** A shell command that runs once in the build sandbox. Its result is the code of the version. */
   build?: string | undefined;
+  /** The stored secrets of its tenant or stage that the function gets as variables. */
+  use_secrets?: Array<string> | undefined;
   /** Names of the secrets and secret variables that the build command gets. Default: none. */
   build_secrets?: Array<string> | undefined;
   /** A shell command that must succeed before a new version goes live. */
@@ -1842,6 +1853,7 @@ export type FunctionUpdate = {
   volumes?: Array<string> | null | undefined;
   runtime?: string | null | undefined;
   build?: string | null | undefined;
+  use_secrets?: Array<string> | null | undefined;
   build_secrets?: Array<string> | null | undefined;
   release?: string | null | undefined;
   args?: string | null | undefined;
@@ -2360,6 +2372,8 @@ export type ProjectDeployment = {
   /** The first part of the host name. */
   name: string;
   url: string | null;
+  /** The number of the release. It stays if nothing has changed. */
+  release?: number | undefined;
   functions: Array<{
     /** Id of the task. */
     task_id: string;
@@ -2458,6 +2472,8 @@ export type ProjectDeployment = {
       runtime?: string | undefined;
       /** A shell command that runs once in the build sandbox. Its result is the code of the version. */
       build?: string | undefined;
+      /** The stored secrets of its tenant or stage that the function gets as variables. */
+      use_secrets?: Array<string> | undefined;
       /** Names of the secrets and secret variables that the build command gets. Default: none. */
       build_secrets?: Array<string> | undefined;
       /** A shell command that must succeed before a new version goes live. */
@@ -2585,6 +2601,8 @@ export type ProjectRequest = {
     sha256?: string | undefined;
     /** Name of the uploaded file. A .zip, .tar, .tar.gz or .tgz is unpacked. */
     file_name?: string | undefined;
+    /** In place of `sha256`: a version of another stage, whose built code and packages are used as they are. Needs the scope `deploy`. */
+    promote?: string | undefined;
     name: string;
     /** Module and function, such as app.handler. Default: the only candidate. */
     handler?: string | undefined;
@@ -2638,6 +2656,8 @@ export type ProjectRequest = {
     runtime?: string | undefined;
     /** A shell command that runs once in the build sandbox. Its result is the code of the version. */
     build?: string | undefined;
+    /** The stored secrets of its tenant or stage that the function gets as variables. */
+    use_secrets?: Array<string> | undefined;
     /** Names of the secrets and secret variables that the build command gets. Default: none. */
     build_secrets?: Array<string> | undefined;
     /** A shell command that must succeed before a new version goes live. */
@@ -2717,6 +2737,8 @@ export type ProjectRequest = {
     timezone?: string | undefined;
     /** The event of each run. Default: EventBridge's scheduled event. */
     event?: unknown | undefined;
+    /** Runs in the function's environment instead of a call. Adding or changing one needs the scope `operate`. */
+    command?: Array<string> | undefined;
     paused?: boolean | undefined;
   }> | undefined;
   event_sources?: Array<{
@@ -2845,10 +2867,21 @@ export type ProjectRequest = {
       header_claims?: Array<string> | undefined;
     }> | undefined;
   } | undefined;
+  /** The git commit of the code, with -dirty if files differed from it. */
+  commit?: string | undefined;
   /** Resolve the dependencies again, even if their declaration is unchanged. */
   upgrade?: boolean | undefined;
   /** Load the handler before the version goes live. Default: true. */
   verify?: boolean | undefined;
+};
+
+export type ProjectRollback = {
+  /** The number of the release to bring back. */
+  release: number;
+  /** Load the handler before the version goes live. Default: true. */
+  verify?: boolean | undefined;
+  /** Let the version go live without running its release command. Default: false. */
+  skip_release?: boolean | undefined;
 };
 
 export type Promotion = {
@@ -2894,6 +2927,28 @@ export type RegistryLogin = {
 
 export type RegistryLoginList = {
   registries: Array<RegistryLogin>;
+};
+
+export type Release = {
+  /** Starts at 1. */
+  number: number;
+  /** Who deployed it. */
+  by: string;
+  at: string;
+  commit: string | null;
+  origin: string | null;
+  functions: Array<{
+    name: string;
+    /** Id of the task. */
+    task_id: string;
+    version: number | null;
+  }>;
+  /** The routes and URLs that a rollback to it would open to more callers. */
+  opens: Array<string>;
+};
+
+export type ReleaseList = {
+  releases: Array<Release>;
 };
 
 export type RemovedWorker = {
@@ -3549,6 +3604,24 @@ export type ScheduleRequest = {
   overlap?: "allow" | "skip" | undefined;
 };
 
+export type SecretChanges = {
+  /** Secrets, as plain text, to set, or with null to remove. The others stay. */
+  secrets?: { [key: string]: string | null } | undefined;
+};
+
+export type SecretList = {
+  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
+  tenant: string;
+  secrets: Array<{
+    name: string;
+    updated_at: string;
+    /** Who set the value. */
+    updated_by: string;
+    /** The functions that get it. A preview's are named as TENANT/NAME. */
+    used_by: Array<string>;
+  }>;
+};
+
 export type ServerRequest = {
   method?: "GET" | "HEAD" | "POST" | "PUT" | "PATCH" | "DELETE" | "OPTIONS" | undefined;
   /** The path and query. */
@@ -3569,6 +3642,30 @@ export type ServerResponse = {
   body: string;
   /** Whether the body was long, broke off, or did not end within 2 s. */
   truncated: boolean;
+};
+
+export type Stage = {
+  /** As `--stage` takes it: a name, or preview/BRANCH. */
+  name: string;
+  /** The sub-tenant that holds the stage. */
+  tenant: string;
+  /** The tenant whose stage it is. */
+  production: string;
+  /** Function names. */
+  functions: Array<string>;
+  created_at: string;
+  expires_at: string | null;
+};
+
+export type StageList = {
+  stages: Array<Stage>;
+};
+
+export type StageRequest = {
+  /** The branch of a preview. */
+  branch?: string | undefined;
+  /** When to delete a preview. Default: unchanged. */
+  expires_in_seconds?: number | undefined;
 };
 
 export type StillWaiting = {
@@ -3781,6 +3878,8 @@ export type Task = {
     runtime?: string | undefined;
     /** A shell command that runs once in the build sandbox. Its result is the code of the version. */
     build?: string | undefined;
+    /** The stored secrets of its tenant or stage that the function gets as variables. */
+    use_secrets?: Array<string> | undefined;
     /** Names of the secrets and secret variables that the build command gets. Default: none. */
     build_secrets?: Array<string> | undefined;
     /** A shell command that must succeed before a new version goes live. */
@@ -4689,6 +4788,40 @@ export type Paths = {
       responses: {
         200: JsonBody<Project>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/projects/{name}/releases": {
+    /** List the releases of a project. */
+    get: {
+      parameters: {
+        path: {
+          /** The first part of the host name. */
+          name: string;
+        };
+      };
+      responses: {
+        200: JsonBody<ReleaseList>;
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/projects/{name}/rollback": {
+    /** Roll a project back. Brings back the functions, routes, schedules and event sources of a release, as a new release: all of them or none. Secrets keep their values. It needs the same scopes as PUT /projects/{name}, and is polled like it. */
+    post: {
+      parameters: {
+        path: {
+          /** The first part of the host name. */
+          name: string;
+        };
+        header?: {
+          /** A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again. */
+          "Idempotency-Key"?: string | undefined;
+        } | undefined;
+      };
+      requestBody: JsonBody<ProjectRollback>;
+      responses: {
+        200: JsonBody<ProjectDeployment>;
+        202: JsonBody<DeployProgress>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503 | 507>;
     };
   };
   "/controller/task/run": {
@@ -5856,6 +5989,59 @@ export type Paths = {
       responses: {
         200: JsonBody<RegistryLogin>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/secrets": {
+    /** List the stored secrets. */
+    get: {
+      parameters: {};
+      responses: {
+        200: JsonBody<SecretList>;
+      } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
+    };
+    /** Set and delete stored secrets. Changes all of them or none. The processes that have an old value finish their calls and are replaced. A secret that a serving version names in `use_secrets` cannot be deleted. */
+    patch: {
+      parameters: {};
+      requestBody: JsonBody<SecretChanges>;
+      responses: {
+        200: JsonBody<SecretList>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/stages": {
+    /** List stages and previews. */
+    get: {
+      parameters: {};
+      responses: {
+        200: JsonBody<StageList>;
+      } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/stages/{tenant}": {
+    /** Create a stage or a preview, unless it exists. Select it in later requests with the header Fsched-Tenant. The tenant of a preview is PRODUCTION.preview.LABEL, and the error for another names the label of its branch. */
+    put: {
+      parameters: {
+        path: {
+          /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
+          tenant: string;
+        };
+      };
+      requestBody: JsonBody<StageRequest>;
+      responses: {
+        200: JsonBody<Stage>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+    /** Delete a stage or a preview. Deletes its projects, functions and secrets. A preview also loses its volumes. Any other stage keeps them, and needs the scope `operate`. If the request fails, repeat it. */
+    delete: {
+      parameters: {
+        path: {
+          /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
+          tenant: string;
+        };
+      };
+      responses: {
+        200: JsonBody<DeletedStage>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/deployments/failed": {

@@ -37,6 +37,7 @@ const CHANGES_CALLS: Readonly<Record<Command['type'], boolean>> = {
   'routes-put': true,
   'schedule-delete': true,
   'schedule-put': true,
+  'secrets-put': true,
   'task-create': true,
   'task-delete': true,
   'task-environment': true,

@@ -33,6 +33,7 @@ import {
 import { RegistryLoginService } from './access/registry-login-service.ts';
 import { withoutSecrets } from './access/run-secrets.ts';
 import { SecretService } from './access/secret-service.ts';
+import { SecretStoreService } from './access/secret-store-service.ts';
 import { TenantService } from './access/tenant-service.ts';
 import { TokenService } from './access/token-service.ts';
 import { Archiver, type ArchiverOptions } from './archive/archiver.ts';
@@ -78,6 +79,7 @@ import { ProblemFinder, type ProblemFinderDependencies } from './problems/finder
 import { BackgroundProfiler, type BackgroundProfilerOptions } from './profiling/background-profiler.ts';
 import { BenchmarkService } from './profiling/benchmark-service.ts';
 import { createFunctions, type Functions } from './projects/deploy-services.ts';
+import { StageService } from './projects/stage-service.ts';
 import { type Propose, proposeTo, unavailable } from './propose.ts';
 import type { AuditEvent } from './requests.ts';
 import { Dispatcher, type DispatcherDependencies } from './runs/dispatcher.ts';
@@ -183,6 +185,8 @@ export class Master {
   readonly backups: BackupService;
   readonly restores: VolumeRestores;
   readonly logins: RegistryLoginService;
+  readonly stages: StageService;
+  readonly storedSecrets: SecretStoreService;
   readonly files: FileService;
   readonly blobs: Blobs;
   readonly functions: Functions;
@@ -300,6 +304,8 @@ export class Master {
       propose,
     };
     this.benchmarks = new BenchmarkService(options, forBenchmarks);
+    this.storedSecrets = new SecretStoreService({ ...dependencies, secretService, propose });
+    this.stages = new StageService({ ...dependencies, propose, owners: this });
     this.logins = new RegistryLoginService({ ...dependencies, secretService, propose });
     const forImages = { files: this.files, secretService, ...shares, propose };
     const imageKeeper = new ImageKeeper(options, { ...dependencies, ...forImages });
@@ -323,7 +329,7 @@ export class Master {
           .flatMap(({ source: { settings }, status }) =>
             status?.excepted ? { settings, refusal: status.excepted } : [],
           ),
-      variablesOf: (task, names) => variablesOf(task, names, { secretService }),
+      variablesOf: (task, names) => variablesOf(task, names, { ...dependencies, secretService }),
     });
     this.functions = createFunctions(options, {
       excluded: this.excluded,
@@ -475,7 +481,7 @@ export class Master {
       this.functions,
       this.lambda,
       new ArrayController(forArrays),
-      ...unlessRehearsal(this.triggers, this.excluded),
+      ...unlessRehearsal(this.triggers, this.excluded, this.stages),
     ];
   }
 

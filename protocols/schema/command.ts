@@ -46,6 +46,7 @@ import { ROUTE_COMMANDS } from './route-set.ts';
 import { Assignment, KeptRun, ReportedState, RunResult, RunSpec, VersionFields } from './run.ts';
 import { Schedule, ScheduleId } from './schedule.ts';
 import { KeyId, SealedSecrets } from './secret.ts';
+import { SecretsPut } from './secret-store.ts';
 import { MaxRunning, Profile, Task } from './task.ts';
 import { Tenant, TenantName } from './tenant.ts';
 import { ApiToken, AuditEntry, JoinToken, TokenId } from './token.ts';
@@ -261,6 +262,7 @@ export const Command = Type.Union([
   ...TRIGGER_COMMANDS,
   ...ROUTE_COMMANDS,
   ...LOGIN_COMMANDS,
+  SecretsPut,
   ...PROJECT_COMMANDS,
   ...ALIAS_COMMANDS,
   ...LAMBDA_COMMANDS,

@@ -25,6 +25,9 @@ export const FEATURES = {
   heldTriggers: { level: 11, title: 'triggers that wait for the promotion of a restored cluster' },
   unconfirmedTokens: { level: 11, title: 'tokens that need confirmation after a restore' },
   partialBackups: { level: 12, title: 'backups that are judged for each function' },
+  storedSecrets: { level: 12, title: 'stored secrets' },
+  stages: { level: 12, title: 'stages and previews' },
+  releases: { level: 12, title: 'releases of projects' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 

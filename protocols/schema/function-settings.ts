@@ -43,6 +43,7 @@ import {
 } from './process-types.ts';
 import { RuntimeRevision } from './runtime-revision.ts';
 import { RuntimeName } from './runtime-version.ts';
+import { VariableName } from './secret.ts';
 import { secondsSetting, setting, storedFields } from './setting-kinds.ts';
 import { PLAIN_TEXT } from './text.ts';
 import {
@@ -222,6 +223,20 @@ export const VERSION_SETTINGS = {
         help: "build the code on the cluster, such as 'go build -o server'",
       },
       label: 'build',
+    },
+  ),
+  use_secrets: setting(
+    'useSecrets',
+    listOf(VariableName, 128, {
+      description: 'The stored secrets of its tenant or stage that the function gets as variables.',
+    }),
+    {
+      flag: {
+        usage: '--use-secret <name>',
+        kind: 'texts',
+        help: 'pass a secret from "fsched secret set" as a variable; repeatable',
+      },
+      label: 'uses secrets',
     },
   ),
   build_secrets: setting(

@@ -23,6 +23,12 @@ export const SecretName = Type.String({
   examples: ['DB_PASSWORD'],
 });
 
+export const VARIABLE_RULE = 'only letters, digits and "_", and does not start with a digit, FSCHED_ or LD_';
+export const VariableName = Type.String({
+  pattern: '^(?!FSCHED_|LD_)[A-Za-z_][A-Za-z0-9_]{0,127}$',
+  'x-expected': VARIABLE_RULE,
+});
+
 export const MAX_SECRET_VARIABLES = 256;
 const VARIABLE_PREFIX = 'env:';
 /** A task's secret named `env:NAME` becomes the environment variable NAME instead of a file. */
@@ -49,7 +55,7 @@ export const ClusterKey = bytes(KEY_BYTES, KEY_BYTES);
 export const KeyId = Type.String({ pattern: '^[0-9a-f]{32}$', 'x-expected': 'the id of a cluster key' });
 export type KeyId = Value<typeof KeyId>;
 
-const SealedSecret = Type.Object({
+export const SealedSecret = Type.Object({
   name: StoredName,
   size: whole({ maximum: MAX_SECRET_BYTES }),
   /**

@@ -27,7 +27,7 @@ import { Deployment } from './function.ts';
 import { FunctionSettings } from './function-settings.ts';
 import { Interference, TrialCount } from './interference.ts';
 import { LambdaVersion } from './lambda.ts';
-import { SealedSecrets } from './secret.ts';
+import { SealedSecrets, VariableName } from './secret.ts';
 import { HandlerCalls, Hierarchy, Reuse } from './simulation.ts';
 import { TenantName } from './tenant.ts';
 import { PLAIN_PATH } from './text.ts';
@@ -51,12 +51,8 @@ export const ArchivePath = Type.String({
  * them.
  */
 export const MAX_VARIABLES_BYTES = 32 * 1024;
-export const VARIABLE_RULE = 'only letters, digits and "_", and does not start with a digit, FSCHED_ or LD_';
 export const Variable = Type.Object({
-  name: Type.String({
-    pattern: '^(?!FSCHED_|LD_)[A-Za-z_][A-Za-z0-9_]{0,127}$',
-    'x-expected': VARIABLE_RULE,
-  }),
+  name: VariableName,
   value: Type.String({
     maxLength: 8192,
     pattern: '^[^\\u0000]*$',

@@ -50,6 +50,12 @@ export const NetworkRules = listOf(name(300), MAX_NETWORK_RULES, {
   examples: [['public', '127.0.0.1:5432', '10.0.3.0/24', 'db.internal:6379']],
 });
 
+/** Marks a sub-tenant that a deploy has created. A preview has a branch, and also gets its parent's stored secrets. */
+export const Stage = Type.Object({
+  branch: Type.Optional(name(255, { description: 'The branch of a preview.' })),
+  expiresAtMs: Type.Optional(moment()),
+});
+
 export const Tenant = Type.Object({
   name: TenantName,
   weight: whole({
@@ -60,6 +66,7 @@ export const Tenant = Type.Object({
   limits: TenantLimits,
   retention: Type.Optional(TenantRetention),
   network: Type.Optional(NetworkRules),
+  stage: Type.Optional(Stage),
   createdAtMs: moment(),
 });
 export type Tenant = Value<typeof Tenant>;
@@ -101,6 +108,8 @@ export function lineageOf(name: string): readonly string[] {
   const parts = name.split('.');
   return parts.map((_, index) => parts.slice(0, index + 1).join('.'));
 }
+
+export const parentOf = (name: string): string | undefined => lineageOf(name).at(-2);
 
 /** The top-level tenant: `acme` for `acme.web`. */
 export function topTenantOf(name: string): string {

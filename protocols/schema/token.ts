@@ -45,7 +45,7 @@ export type Scope = Value<typeof Scope>;
 
 const KEY_BYTES = 32;
 /** A display name for the caller. */
-const Actor = name(255, { description: 'The caller that performed the action.' });
+export const Actor = name(255, { description: 'The caller that performed the action.' });
 
 const common = {
   id: TokenId,

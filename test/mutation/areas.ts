@@ -781,7 +781,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   stages: {
     sources: [
       'node/base/lib/system-platform.ts',
-      'node/cluster/state/releases.ts',
+      'node/cluster/state/release-commands.ts',
       'node/code/bundle/digest.ts',
       'node/code/environments/command/toolchains.ts',
       'node/code/runtimes/javascript/web-application.ts',

@@ -70,8 +70,10 @@ import { registryRoutes } from './routes/registries.ts';
 import { routeSetRoutes } from './routes/route-sets.ts';
 import { runRoutes } from './routes/runs.ts';
 import { scheduleRoutes } from './routes/schedules.ts';
+import { secretRoutes } from './routes/secrets.ts';
 import { serverRequestRoutes } from './routes/server-request.ts';
 import { serviceRoutes } from './routes/service.ts';
+import { stageRoutes } from './routes/stages.ts';
 import { taskRoutes } from './routes/tasks.ts';
 import { tenantRoutes } from './routes/tenants.ts';
 import { tlsCheckRoutes } from './routes/tls-check.ts';
@@ -166,6 +168,8 @@ export function buildApp(context: AppContext): App {
       backupRoutes,
       tlsCheckRoutes,
       registryRoutes,
+      secretRoutes,
+      stageRoutes,
       failedDeployRoutes,
       failedEventRoutes,
       blobStoreRoutes,

@@ -8,6 +8,7 @@ import { loggedAddress } from '../../calls/http/client.ts';
 import { unwrap } from '../../calls/http/errors.ts';
 import { isRead } from '../../calls/http/http-headers.ts';
 import type { Principal } from '../../calls/http/principal.ts';
+import { tenantAccessOf } from '../../calls/http/tenancy.ts';
 import type { Authorize } from '../../master/access/effects.ts';
 import type { AuditEvent } from '../../master/requests.ts';
 import { auditSubject } from './routes/caller.ts';
@@ -15,13 +16,13 @@ import type { App, RouteContext } from './routes/context.ts';
 
 const MAX_NAMED_EFFECTS = 5;
 
-type AuditContext = Pick<RouteContext, 'master' | 'localNode' | 'clientOf'>;
+type AuditContext = Pick<RouteContext, 'master' | 'localNode' | 'clientOf' | 'stateStore'>;
 
 /** Throws if a route omits its scope or audit subject, which would leave it unprotected or unaudited. */
 export function checkConfig({ method, url, config: { scope, subject } = {} }: RouteOptions): void {
   if (scope === undefined) throw new Error(`${method} ${url} does not declare a scope`);
   const isAudited = (scope === 'operate' || scope === 'admin') && !isRead(String(method));
-  if (isAudited !== (subject !== undefined))
+  if (scope !== 'deploy' && isAudited !== (subject !== undefined))
     throw new Error(`${method} ${url} ${isAudited ? 'must' : 'must not'} declare an audit subject`);
 }
 
@@ -45,11 +46,13 @@ export function authorizerOf(request: FastifyRequest, name: string, context: Aud
   // A deployment outlives its request, whose socket then has no address.
   const event = auditEventOf(request, principal, name, context);
   const prefix = auditSubject(request, { name });
+  // Whoever may delete a preview may also give it aliases and triggers.
+  const isPreview = context.stateStore.tenants.get(tenantAccessOf(request).own)?.stage?.branch !== undefined;
   const allowed = new Set<string>();
   return async (wanted) => {
     const effects = wanted.filter((effect) => !allowed.has(effect));
     if (effects.length === 0) return succeed(undefined);
-    const problem = scopeProblem(principal, 'operate');
+    const problem = scopeProblem(principal, isPreview ? 'deploy' : 'operate');
     if (problem !== null) {
       const named = effects.slice(0, MAX_NAMED_EFFECTS).join(', ');
       const more = effects.length - MAX_NAMED_EFFECTS;
@@ -80,7 +83,7 @@ function subjectsOf(prefix: string, effects: readonly string[]): string[] {
 const boundedSubject = (subject: string): string =>
   printable(subject).slice(0, MAX_SUBJECT).toWellFormed() || 'nothing';
 
-function auditEventOf(
+export function auditEventOf(
   request: FastifyRequest,
   { who, tokenId, tenant }: Principal,
   subject: string,

@@ -47,6 +47,8 @@ export function registerOpenApi(app: App, version: string): void {
         { name: 'arrays', description: 'Many runs of one function, managed together.' },
         { name: 'files', description: 'Input and output files of runs.' },
         { name: 'projects', description: 'Functions, routes and schedules that are deployed together.' },
+        { name: 'secrets', description: 'Secrets that are stored once, for the functions that name them.' },
+        { name: 'stages', description: 'Stages and previews, which are sub-tenants.' },
         { name: 'registries', description: 'Credentials for image registries.' },
         { name: 'routes', description: 'HTTP methods and paths that lead to functions.' },
         { name: 'backups', description: 'Scheduled backups of the cluster and its volumes.' },

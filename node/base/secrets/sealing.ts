@@ -20,6 +20,7 @@ export type Owner =
   | `webhook ${string}`
   | `array ${string}`
   | `trigger ${string}`
+  | `tenant ${string}`
   | `registry ${string}`
   | `certificate ${string}`
   | `account ${string}`

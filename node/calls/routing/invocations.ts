@@ -17,8 +17,9 @@ import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import { type Tracing, tracedCall } from '../../base/tracing/tracing.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import { changesFunctions } from '../../cluster/state/references.ts';
-import { versionsInRelease } from '../../cluster/state/releases.ts';
+import { versionsInRelease } from '../../cluster/state/release-commands.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { findUsed } from '../../cluster/state/stored-secrets.ts';
 import { isOpen } from '../host/budget.ts';
 import { FunctionHost, type HostDependencies, type HostedProcesses } from '../host/host.ts';
 import type { CallMaster } from '../host/placed-site.ts';
@@ -140,7 +141,14 @@ export class Invocations implements DirectInvocations {
         const measured = stateStore.profiles(taskId).map(({ measuredAtMs }) => measuredAtMs);
         if (task === undefined) return undefined;
         const weights = stateStore.tenants.weightsOf(tenantOf(task));
-        const revision = [task, measured.join(), weights.join(), stateStore.observations.of(taskId)];
+        const stores = findUsed(stateStore, task).map(({ store }) => `${store.tenant} ${store.revision}`);
+        const revision = [
+          task,
+          measured.join(),
+          weights.join(),
+          stores.join(),
+          stateStore.observations.of(taskId),
+        ];
         const rules = { ...policyOf(stateStore, task), isDrained: stateStore.isDrained(mesh.id) };
         return { task, rules, revision };
       },
@@ -225,7 +233,7 @@ export class Invocations implements DirectInvocations {
           this.outcomes.forget(command.taskId);
         if (command.type === 'run-finish') this.outcomes.recordRun(stateStore.run(command.runId));
         if (command.type === 'instance-put') this.#followSoon(command.instance);
-        else if (/^(instance|task|tenant|profile|observations|feature)-/.test(command.type))
+        else if (/^(instance|task|tenant|secrets|profile|observations|feature)-/.test(command.type))
           this.#followSoon();
       }),
       stateStore.onReplaced(() => {

@@ -22,6 +22,7 @@ import { ModelTable } from './models.ts';
 import { NetworkExceptionTable } from './network-exceptions.ts';
 import { ObservationTable } from './observations.ts';
 import { ProfileTable } from './profiles.ts';
+import { ReleaseTable } from './project-releases.ts';
 import { RunTimeTable } from './run-times.ts';
 import { RunTable } from './runs.ts';
 import { ScheduleTable } from './schedules.ts';
@@ -95,6 +96,12 @@ export function createState() {
     restoration: new SingleRecord('restoration', 'restoration'),
     endedReferences: new EndedReferenceTable(),
     networkExceptions: new NetworkExceptionTable(),
+    secretStores: new RecordsByKey(
+      'secret-store',
+      'store',
+      ({ tenant }: { readonly tenant: string }) => tenant,
+    ),
+    releases: new ReleaseTable(),
   } satisfies Record<string, Table>;
 }
 

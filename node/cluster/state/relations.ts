@@ -239,6 +239,7 @@ const DECLARATIONS: {
     },
     isUserData: true,
   }),
+  releases: over(nothing, { secrets: 'none', ofTenant: 'emptied', references: 'kept', isUserData: true }),
   domains: over(({ domains }) => domains.all().filter(({ target }) => target.type === 'function'), {
     secrets: 'none',
     ofTenant: 'emptied',
@@ -256,6 +257,19 @@ const DECLARATIONS: {
         revision,
         secrets,
       }),
+    },
+    ofTenant: 'emptied',
+    references: 'none',
+    isUserData: true,
+  }),
+  secretStores: over(({ secretStores }) => secretStores.all(), {
+    secrets: {
+      owner: ({ tenant }) => `tenant ${tenant}`,
+      label: ({ tenant }) => `the stored secrets of ${tenant}`,
+      reseal: (store, resealed) => {
+        const secrets = store.secrets.map((each, at) => ({ ...each, ...resealed[at] }));
+        return { type: 'secrets-put', store: revised(store, secrets) };
+      },
     },
     ofTenant: 'emptied',
     references: 'none',

@@ -38,13 +38,14 @@ import { LambdaResource } from '../../../protocols/schema/lambda.ts';
 import { Member } from '../../../protocols/schema/member.ts';
 import { DroppedModel, ModelVersion } from '../../../protocols/schema/model.ts';
 import { Observation } from '../../../protocols/schema/observation.ts';
-import { Project } from '../../../protocols/schema/project.ts';
+import { Project, Release } from '../../../protocols/schema/project.ts';
 import { RegistryLogin } from '../../../protocols/schema/registry-login.ts';
 import { Restoration } from '../../../protocols/schema/restoration.ts';
 import { RouteSet } from '../../../protocols/schema/route-set.ts';
 import { KeptRun, RunTime } from '../../../protocols/schema/run.ts';
 import { ScheduleState } from '../../../protocols/schema/schedule.ts';
 import { KeyId } from '../../../protocols/schema/secret.ts';
+import { SecretStore } from '../../../protocols/schema/secret-store.ts';
 import { Profile, Task } from '../../../protocols/schema/task.ts';
 import { Tenant, TenantAccount, TenantName } from '../../../protocols/schema/tenant.ts';
 import { ApiToken, AuditEntry, JoinToken, TokenId } from '../../../protocols/schema/token.ts';
@@ -116,6 +117,8 @@ export const Row = Type.Union([
   variant('route-set', { routeSet: RouteSet }),
   variant('domain', { domain: Domain }),
   variant('domain-grant', { grant: DomainGrant }),
+  variant('release', { release: Release }),
+  variant('secret-store', { store: SecretStore }),
   variant('registry-login', { login: RegistryLogin }),
   variant('lambda-resource', { resource: LambdaResource }),
   variant('project', { project: Project }),
@@ -178,6 +181,8 @@ function weightOf(each: Row): number {
     (each.type === 'lambda-resource' && each.resource.eventConfigs !== undefined) ||
     each.type === 'route-set' ||
     each.type === 'registry-login' ||
+    each.type === 'secret-store' ||
+    each.type === 'release' ||
     each.type === 'backup-plan' ||
     each.type === 'restoration' ||
     each.type === 'project'

@@ -82,6 +82,8 @@ export class StateStore implements StateMachine<ApplyResult> {
   readonly certificates: Pick<State['certificates'], 'all' | 'get'> = this.#state.certificates;
   readonly endedReferences: Pick<State['endedReferences'], 'of'> = this.#state.endedReferences;
   readonly projects: Pick<State['projects'], 'all' | 'named'> = this.#state.projects;
+  readonly releases: Pick<State['releases'], 'of'> = this.#state.releases;
+  readonly secretStores: Pick<State['secretStores'], 'all' | 'get'> = this.#state.secretStores;
   readonly registryLogins: Pick<State['registryLogins'], 'all' | 'get'> = this.#state.registryLogins;
   readonly routeSets: Pick<State['routeSets'], 'all' | 'named'> = this.#state.routeSets;
   readonly triggers: Pick<State['triggers'], 'get' | 'all' | 'named'> = this.#state.triggers;

@@ -1,5 +1,6 @@
 /** Creates, changes and deletes tenants, and reports their usage. */
 
+import { isDeepStrictEqual } from 'node:util';
 import { type Answer, badRequest, conflict, succeed } from '../../../protocols/schema/outcome.ts';
 import { isRehearsal } from '../../../protocols/schema/restoration.ts';
 import {
@@ -34,7 +35,7 @@ export interface TenantView {
   readonly wayMsToday: number;
 }
 
-export interface TenantSettings extends Pick<Tenant, 'weight' | 'limits' | 'retention'> {
+export interface TenantSettings extends Pick<Tenant, 'weight' | 'limits' | 'retention' | 'stage'> {
   /** Null removes the network rules. If absent, they are unchanged. */
   readonly network?: Tenant['network'] | null;
 }
@@ -68,6 +69,23 @@ export class TenantService {
   /** Changes take turns, because each counts the tenants, and keeps the settings that it does not name. */
   put(name: string, settings: TenantSettings): Promise<Answer<TenantView>> {
     return this.#turns.take(name, () => this.#put(name, settings));
+  }
+
+  /**
+   * Creates a tenant, or changes only its stage.
+   * @param stageOf decides in the tenant's turn. The tenant stays as it is if its stage does.
+   */
+  ensure(
+    name: string,
+    stageOf: (known: Tenant | undefined) => Answer<Tenant['stage']>,
+  ): Promise<Answer<unknown>> {
+    return this.#turns.take(name, async () => {
+      const known = this.#deps.stateStore.tenants.get(name);
+      const stage = stageOf(known);
+      if (!stage.ok || (known && isDeepStrictEqual(known.stage, stage.value))) return stage;
+      const { weight, limits } = known ?? IMPLICIT_DEFAULT_TENANT;
+      return this.#put(name, { weight, limits, ...(stage.value && { stage: stage.value }) });
+    });
   }
 
   async #put(name: string, { network: rules, ...wanted }: TenantSettings): Promise<Answer<TenantView>> {

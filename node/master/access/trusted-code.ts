@@ -4,6 +4,7 @@ import { type Answer, conflict, fail, succeed } from '../../../protocols/schema/
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { isTrusted, SANDBOX_REMEDY, TRUSTED_ONLY, type Trust } from '../../../protocols/schema/trust.ts';
+import { secretNamesOf } from '../../cluster/state/stored-secrets.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 
 type Version = Pick<Task, 'name' | 'tenant' | 'untrusted'>;
@@ -61,7 +62,7 @@ export function shapesCode(task: Task, { untrusted, command, inputs = [], secret
   // A handler's command cannot be changed.
   const hasCommand = !task.deployment?.handler && (command ?? task.command) !== task.command;
   const hasFiles = inputs.length > 0 && task.settings?.inputs === undefined;
-  return hasCommand || hasFiles || secrets.some(({ name }) => task.secrets.some((own) => own.name === name));
+  return hasCommand || hasFiles || secrets.some(({ name }) => secretNamesOf(task).includes(name));
 }
 
 /**

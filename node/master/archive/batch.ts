@@ -4,7 +4,7 @@ import type { Run } from '../../../protocols/schema/run.ts';
 import { sumOf } from '../../../protocols/schema/statistics.ts';
 import { tenantOf, topTenantOf } from '../../../protocols/schema/tenant.ts';
 import { recordBytes } from '../../cluster/state/record-size.ts';
-import { unconfirmedUntilMs } from '../../cluster/state/releases.ts';
+import { unconfirmedUntilMs } from '../../cluster/state/release-commands.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { memoryBytes } from '../../cluster/store/history/segment.ts';
 

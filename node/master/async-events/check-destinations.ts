@@ -2,6 +2,7 @@
 import { variableOf } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { destinationsOf, type EventSettings } from '../../cluster/state/event-settings.ts';
+import { secretNamesOf } from '../../cluster/state/stored-secrets.ts';
 
 const NEEDED = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'];
 
@@ -19,7 +20,7 @@ export function destinationProblem(name: string, settings: EventSettings | undef
 export function destinationWarnings(task: Task, exists: (reference: string) => boolean): string[] {
   const variables = [
     ...(task.environment ?? []).map(({ name }) => name),
-    ...task.secrets.map(({ name }) => variableOf(name)),
+    ...secretNamesOf(task).map(variableOf),
   ];
   return destinationsOf(task.settings).flatMap(({ key, target }) => {
     if (!target.ok) return [];

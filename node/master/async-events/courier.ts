@@ -28,7 +28,10 @@ import { variablesOf } from '../sources/credentials.ts';
 import { deadLetterOf, messageOfJson, type Outcome, recordOf } from './records.ts';
 
 export interface CourierDependencies {
-  readonly stateStore: Pick<StateStore, 'task' | 'taskNamed' | 'versionsOf' | 'lambdaResources'>;
+  readonly stateStore: Pick<
+    StateStore,
+    'task' | 'taskNamed' | 'versionsOf' | 'lambdaResources' | 'tenants' | 'secretStores'
+  >;
   readonly history: Pick<RunHistory, 'run' | 'withKeys'>;
   readonly events: Pick<EventStore, 'read' | 'readBlob'>;
   readonly runs: Pick<RunService, 'submit'>;

@@ -14,7 +14,6 @@ const describe = ({ authorizer, scopes }: Route): string =>
     : `open to the users of the authorizer ${authorizer}${scopes ? ` with the scope ${scopes.join(' or ')}` : ''}`;
 
 export function routeChanges(before: Routes = { routes: [] }, after: Routes = { routes: [] }): string[] {
-  const previous = new Map(before.routes.map((route) => [shapeOf(route), route]));
   const kept = new Set(after.routes.map(shapeOf));
   const open = after.routes.filter(isOpen);
   const removed = before.routes
@@ -26,7 +25,12 @@ export function routeChanges(before: Routes = { routes: [] }, after: Routes = { 
         : '';
       return `the route ${routeKeyOf(route)} was removed${effect}`;
     });
-  const opened = open.flatMap((route) => {
+  return [...removed, ...openedRoutes(before, after)];
+}
+
+export function openedRoutes(before: Routes = { routes: [] }, after: Routes = { routes: [] }): string[] {
+  const previous = new Map(before.routes.map((route) => [shapeOf(route), route]));
+  return after.routes.filter(isOpen).flatMap((route) => {
     const old = previous.get(shapeOf(route));
     if (old === undefined) return `the new route ${routeKeyOf(route)} is ${describe(route)}`;
     if (old.access === 'public') return [];
@@ -38,7 +42,6 @@ export function routeChanges(before: Routes = { routes: [] }, after: Routes = { 
       ? []
       : `the route ${routeKeyOf(route)} may admit other users, because its authorizer ${route.authorizer} changed`;
   });
-  return [...removed, ...opened];
 }
 
 /** A caller needs any one of a route's scopes, and none if it has none. */

@@ -16,6 +16,8 @@ import { type Answer, badRequest, conflict, notFound, succeed } from '../../../p
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import { isShutOut, reaches } from '../../calls/routing/successor.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { SecretTables } from '../../cluster/state/stored-secrets.ts';
+import { describeMissing } from '../access/used-secrets.ts';
 import type { LoadOptions } from '../budgets/version-loader.ts';
 import { unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
@@ -51,7 +53,9 @@ export interface AliasView {
 }
 
 export interface AliasServiceDependencies {
-  readonly stateStore: HostState & Pick<StateStore, 'versionsOf' | 'task' | 'taskNamed' | 'aliases'>;
+  readonly stateStore: HostState &
+    SecretTables &
+    Pick<StateStore, 'versionsOf' | 'task' | 'taskNamed' | 'aliases'>;
   readonly propose: Propose;
   readonly load: (taskId: string, options: LoadOptions) => Promise<unknown>;
   readonly clock: Pick<Clock, 'nowMs' | 'after'>;
@@ -150,6 +154,10 @@ export class AliasService {
       return conflict(
         `${functionName}@${closed.version} takes no calls, because only the newest version can use a volume; choose latest without a canary, after "fsched rollback ${functionName} ${closed.version}" if you want that code`,
       );
+    const missing = versions.flatMap(
+      (task) => (reaches(target.value, task) && describeMissing(stateStore, task)) || [],
+    );
+    if (missing[0] !== undefined && movesTraffic) return conflict(missing[0]);
     const { description = stored?.description ?? '', url = stored?.url } = change;
     if (url !== 'none' && (stored === undefined || stored.url === 'none')) {
       const own = { kind: 'alias', name: referenceOf(key) } as const;

@@ -29,7 +29,8 @@ export interface ResourceOwners extends VersionOwners {
 }
 
 /** An object that a concurrent request has already deleted is no failure. */
-const hasFailed = (answer: Answer<unknown>): boolean => !answer.ok && answer.error.code !== 'NOT_FOUND';
+export const hasFailed = (answer: Answer<unknown>): boolean =>
+  !answer.ok && answer.error.code !== 'NOT_FOUND';
 
 export function beingDeployed({ name }: QualifiedName): Answer<never> {
   const message = `a deployment of ${name} is in progress; wait for it, or stop its build or release with "fsched cancel RUN"`;

@@ -7,7 +7,9 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { SecretTables } from '../../cluster/state/stored-secrets.ts';
 import { userOf } from '../../cluster/state/volumes.ts';
+import { describeMissing } from '../access/used-secrets.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { revivedBy } from './lost-volumes.ts';
 import { hasSameSecrets } from './version-secrets.ts';
@@ -21,10 +23,8 @@ const MAX_ROUNDS = 5;
 const CANCEL_BATCH_SIZE = 64;
 
 export interface DeleteTaskDependencies {
-  readonly stateStore: Pick<
-    StateStore,
-    'task' | 'activeRuns' | 'aliasesUsing' | 'versionsOf' | 'tasks' | 'taskNamed'
-  >;
+  readonly stateStore: SecretTables &
+    Pick<StateStore, 'task' | 'activeRuns' | 'aliasesUsing' | 'versionsOf' | 'tasks' | 'taskNamed'>;
   readonly propose: Propose;
   readonly cancel: (runId: string) => Promise<Answer<Run>>;
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -71,6 +71,8 @@ export function requireNoAlias(stateStore: DeleteTaskDependencies['stateStore'],
 function revivalRefusal(stateStore: DeleteTaskDependencies['stateStore'], task: Task): Answer<never> | null {
   const revived = revivedBy(task.id, stateStore.versionsOf(task.name, tenantOf(task)));
   if (revived === undefined) return null;
+  const missing = describeMissing(stateStore, revived);
+  if (missing !== null) return conflict(`version ${revived.version} would serve again, but ${missing}`);
   const opens = revived.settings?.url === 'public' && task.settings?.url !== 'public';
   return opens || !hasSameSecrets(revived, task)
     ? conflict(

@@ -14,17 +14,20 @@ import {
   MAX_SECRET_VARIABLES,
   MAX_SECRETS,
   MAX_SECRETS_BYTES,
+  type SealedSecret,
   type Secret,
   secretNameOf,
   variableOf,
 } from '../../../protocols/schema/secret.ts';
 import { flagNameOf } from '../../../protocols/schema/setting-kinds.ts';
 import { MAX_VARIABLES_BYTES, type Task } from '../../../protocols/schema/task.ts';
+import { usedNames } from '../../cluster/state/stored-secrets.ts';
 import { modeImpliedBy } from '../../code/images/start.ts';
 import { LANGUAGES } from '../../code/runtimes/registry.ts';
 import type { Derived, UpdateRequest } from './deploy-types.ts';
 
 type Named = readonly { readonly name: string }[];
+type Sized = Pick<SealedSecret, 'name' | 'size'>;
 
 const withoutNulls = <T extends object>(values: T) =>
   Object.fromEntries(Object.entries(values).filter(([, value]) => value !== null && value !== undefined)) as {
@@ -184,18 +187,18 @@ export function needlessRemovals(base: Task, { changes, removedSecrets = [] }: U
 
 /** Returns the task without the plain variables that a secret variable of the same name replaces. */
 export function withoutShadowed(task: Task, secrets: Named): Task {
-  const names = new Set(secrets.map(({ name }) => variableOf(name)));
+  const names = new Set([...secrets.map(({ name }) => variableOf(name)), ...usedNames(task)]);
   const { environment = [], ...rest } = task;
   const plain = environment.filter(({ name }) => !names.has(name));
   return { ...rest, ...(plain.length > 0 && { environment: plain }) };
 }
 
 /** Checks the limits on all secrets of a version together, because updates can add secrets in several requests. */
-export function checkSecrets(secrets: readonly Secret[]): Outcome<void, string> {
+export function checkSecrets(secrets: readonly Sized[]): Outcome<void, string> {
   const { files = [], variables = [] } = Object.groupBy(secrets, ({ name }) =>
     variableOf(name) === null ? 'files' : 'variables',
   );
-  const bytes = (list: readonly Secret[]): number => list.reduce((sum, { value }) => sum + value.length, 0);
+  const bytes = (list: readonly Sized[]): number => list.reduce((sum, { size }) => sum + size, 0);
   if (files.length > MAX_SECRETS || bytes(files) > MAX_SECRETS_BYTES)
     return fail(`a function may have ${MAX_SECRETS} secrets with ${MAX_SECRETS_BYTES} bytes in total`);
   if (variables.length > MAX_SECRET_VARIABLES || bytes(variables) > MAX_VARIABLES_BYTES)
@@ -211,10 +214,10 @@ function describeSecret(name: string): string {
 }
 
 function partsOf(task: Task, secrets: Named): string[] {
-  const { environment = {}, max_running: _inherited, ...config } = configOf(task);
+  const { environment = {}, use_secrets: _names, max_running: _inherited, ...config } = configOf(task);
   return [
     ...secrets.map(({ name }) => describeSecret(name)),
-    ...Object.keys(environment).map((name) => `variable ${name}`),
+    ...[...Object.keys(environment), ...usedNames(task)].map((name) => `variable ${name}`),
     ...settingsIn(config).map(([, setting]) => flagNameOf(setting).slice(2)),
   ];
 }

@@ -15,6 +15,7 @@ import { isNamed } from './deploy-changes.ts';
 import type { Draft, DraftDependencies } from './draft-types.ts';
 import { platformsFor } from './platform-builds.ts';
 import { withBuiltCode } from './sketch-code.ts';
+import { withUsedSecrets } from './version-secrets.ts';
 
 export type CodeBuildDependencies = DraftDependencies &
   DeployBuildDependencies & {
@@ -42,7 +43,9 @@ export async function buildCode(
   const installed = await buildDependencies(draft, options, deps);
   if (!installed.ok) return installed;
   const dependencies = installed.value;
-  const secrets = draft.secrets.filter((each) =>
+  const all = withUsedSecrets(source, draft.secrets, deps);
+  if (!all.ok) return all;
+  const secrets = all.value.filter((each) =>
     source.settings?.buildSecrets?.some((name) => isNamed(each, name)),
   );
   const inputs = [digest, command, source.environment, dependencies?.lock, source.deployment.revision];

@@ -35,6 +35,11 @@ export const OUTDATED: ApiFailure = {
   message: 'the function changed while this version was prepared, so nothing was deployed; try again',
 };
 
+export const SIBLING_FAILED: ApiFailure = {
+  code: 'CONFLICT',
+  message: 'another function of the project has failed',
+};
+
 export interface CommitDependencies {
   readonly stateStore: StateStore;
   readonly nodes: () => readonly CapacityNotice[];

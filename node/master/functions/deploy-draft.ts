@@ -5,14 +5,14 @@
 import { supports } from '../../../protocols/schema/features.ts';
 import { isHostLabel } from '../../../protocols/schema/function-url.ts';
 import { type Answer, badRequest, fail, notFound, succeed } from '../../../protocols/schema/outcome.ts';
-import type { Secret } from '../../../protocols/schema/secret.ts';
+import { type Secret, secretNameOf } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { findUsed, usedNames } from '../../cluster/state/stored-secrets.ts';
 import { volumeAdvice } from '../../code/images/volume-advice.ts';
 import { remarksOf, textsWith, withLines } from '../../code/plans/remark.ts';
 import { withTrust } from '../access/trusted-code.ts';
 import { destinationProblem } from '../async-events/check-destinations.ts';
-import { findUpload } from '../inputs/run-inputs.ts';
 import {
   changesBuild,
   changesStart,
@@ -33,12 +33,13 @@ import { baseOf, revisionWarnings, withRevision } from './deploy-revision.ts';
 import type { Code, DeployRequest, UpdateRequest, VersionRequest } from './deploy-types.ts';
 import { withVolumes } from './deploy-volumes.ts';
 import type { Draft, DraftDependencies, Sketch } from './draft-types.ts';
-import { givenAfter, recordOf } from './kept-settings.ts';
+import { givenAfter, partOfSecret, recordOf } from './kept-settings.ts';
 import { lostMounts, lostVolumes } from './lost-volumes.ts';
+import { findCode, findPromoted } from './promotion.ts';
 import { checkSettings } from './read-config.ts';
 import { serverSettingsProblem } from './server-settings.ts';
 import { sketchCode } from './sketch-code.ts';
-import { checkRollback, openSecrets } from './version-secrets.ts';
+import { checkRollback, checkUsedSecrets, openSecrets, usesAfterRollback } from './version-secrets.ts';
 
 export async function draftVersion(request: VersionRequest, deps: DraftDependencies): Promise<Answer<Draft>> {
   if ('changes' in request) {
@@ -72,7 +73,13 @@ export async function draftComplete(
     ? fromStored(request, previous, deps)
     : fromUpload(request, deps));
   if (!sketch.ok) return sketch;
-  const { secrets, remarks } = sketch.value;
+  const { remarks } = sketch.value;
+  const usable = checkUsedSecrets(sketch.value.task, request, kept, deps);
+  if (!usable.ok) return usable;
+  // A stored secret replaces the function's own of that name, which would otherwise outlast every rotation.
+  const used = usedNames(sketch.value.task).map(secretNameOf);
+  const replacedParts = used.map((name) => partOfSecret({ name }));
+  const secrets = sketch.value.secrets.filter(({ name }) => !used.includes(name));
   const own = withoutShadowed(withRevision(sketch.value.task, request, deps.stateStore), secrets);
   const { given: _ofBase, ...amended } = request.amend?.(own) ?? own;
   const detaches =
@@ -107,9 +114,10 @@ export async function draftComplete(
   return succeed({
     ...sketch.value,
     task,
+    secrets,
     previous,
     dropped: droppedSince(replaced, task, secrets, sketch.value.pendingBuild?.expected),
-    kept: keepsVolumes ? [...kept, 'volumes'] : kept,
+    kept: [...kept.filter((part) => !replacedParts.includes(part)), ...(keepsVolumes ? ['volumes'] : [])],
     lostVolumes: previous === undefined ? uncovered : lost,
     remarks: [...remarks, ...remarksOf(warnings)],
   });
@@ -118,10 +126,19 @@ export async function draftComplete(
 async function fromUpload(request: DeployRequest, deps: DraftDependencies): Promise<Answer<Sketch>> {
   const { tenant, sha256, fileName, config, secrets, untrusted, ignoresConfigFile = false } = request;
   const code = sha256 !== undefined && fileName !== undefined ? { sha256, fileName } : undefined;
+  const promoted =
+    request.promoted === undefined ? undefined : findPromoted(request.promoted, deps.stateStore);
+  if (promoted?.ok === false) return promoted;
+  if (promoted && (config.image === undefined) !== (promoted.value.deployment?.image === undefined))
+    return badRequest('only one of the two stages runs an image, so there is nothing to promote');
+  if (promoted?.value.deployment?.image) {
+    const own = { ...request, config: { ...config, image: promoted.value.settings?.image ?? '' } };
+    return sketchImage(own, storedImage(promoted.value, promoted.value.deployment.image), deps);
+  }
   if (config.image !== undefined) return fromImage(request, config.image, code, deps);
   if (code === undefined)
     return badRequest('give the uploaded code as "sha256" and "file_name", or an "image"');
-  const file = findUpload(deps.stateStore, tenant, code.sha256);
+  const file = findCode(request, code.sha256, deps.stateStore);
   if (!file.ok) return file;
   const stored = { ...file.value, fileName: code.fileName };
   return sketchCode({ tenant, config, secrets, untrusted }, stored, { ignoresConfigFile }, deps);
@@ -171,13 +188,16 @@ async function updateImage(
     return badRequest(`${base.name} is an image: deploy code to replace it`);
   if (image === undefined || (changes.image ?? code) !== undefined)
     return fromImage(request, request.config.image, code, deps);
-  const { sha256, size, fileName, name: defaultName } = base;
-  return sketchImage(
-    request,
-    { image, file: { sha256, size, fileName }, defaultName, manifest: null, warnings: [] },
-    deps,
-  );
+  return sketchImage(request, storedImage(base, image), deps);
 }
+
+const storedImage = ({ sha256, size, fileName, name }: Task, image: FoundImage['image']): FoundImage => ({
+  image,
+  file: { sha256, size, fileName },
+  defaultName: name,
+  manifest: null,
+  warnings: [],
+});
 
 async function fromStored(
   request: UpdateRequest,
@@ -198,7 +218,10 @@ async function fromStored(
   const opened = refusal ?? openSecrets({ id: newest.id, secrets: kept }, deps);
   if (!opened.ok) return opened;
   const secrets = [...opened.value, ...(request.secrets ?? [])].sort((a, b) => (a.name < b.name ? -1 : 1));
-  const config = patchConfig(base, changes);
+  const config = patchConfig(
+    base,
+    from === undefined ? changes : { ...usesAfterRollback(base, newest), ...changes },
+  );
   const {
     version: _version,
     settings,
@@ -266,16 +289,20 @@ async function fromStored(
 
 function validate(task: Task, secrets: readonly Secret[], deps: DraftDependencies): Answer<void> {
   const { name, settings, deployment, warm } = task;
-  const bounded = checkSecrets(secrets);
+  const all = [
+    ...secrets.map((each) => ({ name: each.name, size: each.value.length })),
+    ...findUsed(deps.stateStore, task).map(({ secret }) => secret),
+  ];
+  const bounded = checkSecrets(all);
   if (!bounded.ok) return badRequest(bounded.error);
   if (deployment === undefined && secrets.length > 0 && (warm !== undefined || task.command === null))
     return badRequest(`${name} is pre-warmed or has no command, so it cannot have secrets: upload it again`);
   if (deployment === undefined && settings?.release !== undefined)
     return badRequest(`${name} was uploaded and not deployed, so it cannot have a release command`);
-  const unknown = settings?.buildSecrets?.find((wanted) => !secrets.some((each) => isNamed(each, wanted)));
+  const unknown = settings?.buildSecrets?.find((wanted) => !all.some((each) => isNamed(each, wanted)));
   if (unknown !== undefined)
     return badRequest(
-      `the build secret ${unknown} is no secret of ${name}: give it with --secret or --secret-env`,
+      `the build secret ${unknown} is no secret of ${name}: give it with --use-secret, --secret or --secret-env`,
     );
   if (settings?.urlAlias !== undefined && settings.url === undefined)
     return badRequest(`${name} has url_alias but no URL; add --url, or remove url_alias`);

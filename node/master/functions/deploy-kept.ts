@@ -8,7 +8,6 @@ import { covers, partsIn } from '../../../protocols/schema/setting-parts.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { readerOf } from '../../code/bundle/files.ts';
 import type { BundleFiles } from '../../code/bundle/types.ts';
-import { findUpload } from '../inputs/run-inputs.ts';
 import { functionNameOf } from '../inputs/submission.ts';
 import { keptSecrets, secretsForbidden } from './deploy-changes.ts';
 import { readCode } from './deploy-code.ts';
@@ -17,6 +16,7 @@ import type { DeployRequest } from './deploy-types.ts';
 import type { DraftDependencies } from './draft-types.ts';
 import { originOf } from './inferred-origin.ts';
 import { keptSettings, type Origin, partOfSecret, withKept } from './kept-settings.ts';
+import { findCode } from './promotion.ts';
 import { readConfigFile } from './read-config.ts';
 import { lastingVersion } from './start-status.ts';
 import { openSecrets } from './version-secrets.ts';
@@ -132,13 +132,13 @@ function doubtAboutAccess(
 
 /** Calls `read` with the uploaded code. An image has none, and yields `otherwise`. */
 async function readUpload<T>(
-  { tenant, sha256, fileName, config }: DeployRequest,
+  { tenant, sha256, fileName, config, promoted }: DeployRequest,
   deps: DraftDependencies,
   read: (files: Pick<BundleFiles, 'read'>) => Promise<Outcome<T, string>>,
   otherwise: T,
 ): Promise<Answer<T>> {
   if (config.image !== undefined || sha256 === undefined || fileName === undefined) return succeed(otherwise);
-  const file = findUpload(deps.stateStore, tenant, sha256);
+  const file = findCode({ tenant, promoted }, sha256, deps.stateStore);
   if (!file.ok) return file;
   return readCode({ tenant, sha256, fileName }, deps, async (directory) =>
     read(readerOf(await realpath(directory))),

@@ -56,12 +56,13 @@ import { withFoundPort } from './found-port.ts';
 import { hookWarnings, profileWarnings, readHerokuFiles } from './heroku-files.ts';
 import { hiddenFiles } from './hidden-files.ts';
 import { aliasesOfRollback, leftPublic } from './pinned-aliases.ts';
+import { checkSamePackages, findPromoted, takeBuild } from './promotion.ts';
 import type { PublicGuard } from './public-guard.ts';
 import type { AccessChange } from './public-ways.ts';
 import type { ReleaseService, ReleaseServiceDependencies } from './release-service.ts';
 import type { SandboxSurvey } from './sandbox-survey.ts';
 import { answeredGuess, standingOf, TEMPORARY_START, withStartStatus } from './start-status.ts';
-import { openSecrets } from './version-secrets.ts';
+import { openSecrets, withUsedSecrets } from './version-secrets.ts';
 
 /** The maximum number of times that a request is prepared while other deployments keep changing the function. */
 const MAX_ROUNDS = 5;
@@ -207,6 +208,8 @@ export class DeployService {
 
     const built = await this.#build(draft, request, report);
     if (!built.ok) return built;
+    const mayGoOn = (await request.afterBuild?.()) ?? succeed(undefined);
+    if (!mayGoOn.ok) return mayGoOn;
     const own = withFoundPort(built.value.task, previous, draft.foundPort);
     cleanup.defer(async () => void (stateStore.task(own.id)?.staged && (await this.#discard(own.id))));
     const isNew = !isUnchanged(previous, own, { request, secrets }, this.#deps);
@@ -339,13 +342,21 @@ export class DeployService {
       },
     };
     const secretKey = request.mayKeepSecrets ? this.#secretKey : null;
-    const code = await buildCode({ ...draft, task: pulled.value }, { ...options, secretKey }, this.#deps);
+    const id = 'promoted' in request ? request.promoted : undefined;
+    const promoted = id === undefined ? undefined : findPromoted(id, this.#deps.stateStore);
+    if (promoted?.ok === false) return promoted;
+    const source = { ...draft, task: pulled.value };
+    const code = await (promoted
+      ? takeBuild(source, promoted.value, this.#deps)
+      : buildCode(source, { ...options, secretKey }, this.#deps));
     if (!code.ok) return withHeadline(code.error, causesOf(draft, code.error));
     const { task, declared } = code.value;
     const isUpgraded = draft.pendingBuild !== undefined && declared?.manifest === draft.declared?.manifest;
     const upgrade = options.upgrade && !isUpgraded;
     const found = await buildDependencies(code.value, { ...options, upgrade }, this.#deps);
     if (!found.ok) return found;
+    const same = promoted && checkSamePackages(found.value, promoted.value);
+    if (same?.ok === false) return same;
     const base = baseOf(request, task.name, this.#deps.stateStore);
     const layered = await withLayerCopies(task, base, this.#deps);
     if (!layered.ok) return layered;
@@ -387,10 +398,17 @@ export class DeployService {
     // Only the stored row has the version's number, by which its output is found.
     const numbered = ({ id }: Task): Task | undefined =>
       stateStore.versionsOf(task.name, tenantOf(task)).find((each) => each.id === id) ?? stateStore.task(id);
-    return beginProbe(task, guess, pending, {
-      ...this.#deps,
-      probe: (version, signal) => probe(numbered(version) ?? version, signal),
-    });
+    const secrets = withUsedSecrets(task, pending.secrets, this.#deps);
+    if (!secrets.ok) return async () => secrets;
+    return beginProbe(
+      task,
+      guess,
+      { ...pending, secrets: secrets.value },
+      {
+        ...this.#deps,
+        probe: (version, signal) => probe(numbered(version) ?? version, signal),
+      },
+    );
   }
 
   async #verify(

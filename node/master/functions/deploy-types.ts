@@ -32,6 +32,8 @@ interface CommonRequest extends Trust {
   readonly jobId?: string | undefined;
   /** Allows a change of the concurrency limit, and lets a rollback move the aliases that need its volume. */
   readonly authorize?: Authorize;
+  /** Awaited before the version takes its volumes. Its failure is that of the preparation. */
+  readonly afterBuild?: () => Promise<Answer<void>>;
 }
 
 /** New code. It keeps the secrets and settings that flags and updates gave, unless it mentions them. */
@@ -44,6 +46,8 @@ export interface DeployRequest extends CommonRequest {
   /** Resolve the dependencies again although their declaration is unchanged. */
   readonly upgrade: boolean;
   readonly ignoresConfigFile?: true;
+  /** The id of a version, usually of another stage, whose built code and packages this one gets. */
+  readonly promoted?: string | undefined;
   /** True also keeps a start that a flag chose. False keeps only the volumes and the concurrency limit. */
   readonly keepsSettings?: boolean | undefined;
   /** The parts of the request that the client has read from a file. The next deploy does not keep them. */

@@ -14,7 +14,7 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 import { incarnationOf } from '../../cluster/state/tenants.ts';
 import { isTenant } from '../access/tenants.ts';
 import { functionNameOf } from '../inputs/submission.ts';
-import { OUTDATED } from './deploy-commit.ts';
+import { OUTDATED, SIBLING_FAILED } from './deploy-commit.ts';
 import { DeployService, type DeployServiceDependencies } from './deploy-service.ts';
 import type { Deployed, DeployProgress, OnProgress, Prepared, VersionRequest } from './deploy-types.ts';
 
@@ -142,7 +142,8 @@ export class RecordingDeployService extends DeployService {
     };
     const prepared = await super.prepare({ ...request, amend }, report, sequence);
     // A request that names no function or upload, or that lacks a scope, says nothing about the function's health.
-    if (!prepared.ok && prepared.error.code !== 'NOT_FOUND' && prepared.error.code !== 'FORBIDDEN')
+    const isOwn = !prepared.ok && prepared.error !== SIBLING_FAILED;
+    if (isOwn && prepared.error.code !== 'NOT_FOUND' && prepared.error.code !== 'FORBIDDEN')
       this.failures.add(
         { tenant: request.tenant, functionName, stage: reached.stage, runId: reached.runId },
         prepared.error,

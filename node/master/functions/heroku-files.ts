@@ -7,6 +7,7 @@ import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import { type Secret, variableOf } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { singleQuoted } from '../../base/lib/shell-quote.ts';
+import { usedNames } from '../../cluster/state/stored-secrets.ts';
 import { readerOf } from '../../code/bundle/files.ts';
 import { decodeText } from '../../code/bundle/text.ts';
 import { type CodeDependencies, readCode } from './deploy-code.ts';
@@ -62,6 +63,7 @@ export function profileWarnings({ profiles }: HerokuFiles, task: Task, secrets: 
   const given = new Set([
     ...(task.environment ?? []).map(({ name }) => name),
     ...secrets.flatMap(({ name }) => variableOf(name) ?? []),
+    ...usedNames(task),
   ]);
   return [...profiles].flatMap(([path, text]) => {
     const names = [...overriddenIn(text).intersection(given)];

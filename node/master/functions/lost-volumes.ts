@@ -3,6 +3,7 @@ import { resolve } from 'node:path/posix';
 import { variableOf } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { formatMount, type VolumeMount } from '../../../protocols/schema/volume.ts';
+import { usedNames } from '../../cluster/state/stored-secrets.ts';
 import { targetOf } from '../../worker/isolation/volume-paths.ts';
 
 type Version = Pick<Task, 'name' | 'settings' | 'deployment' | 'environment'>;
@@ -55,7 +56,8 @@ function lostVariables(live: Version, next: Version, secrets: Secrets): string[]
   return (live.environment ?? []).flatMap(({ name, value }) => {
     const mount = mountsOf(live).find((each) => leadsInto(value, each, live));
     const own = kept.find((each) => each.name === mount?.name);
-    if (own === undefined || secrets.some((each) => variableOf(each.name) === name)) return [];
+    const isSecret = usedNames(next).includes(name) || secrets.some((each) => variableOf(each.name) === name);
+    if (own === undefined || isSecret) return [];
     const now = next.environment?.find((each) => each.name === name)?.value;
     if (now === value || (now !== undefined && leadsInto(now, own, next))) return [];
     return `the variable ${name} no longer leads into the volume ${own.name}, so ${live.name} may not find its data; the files stay in the volume`;

@@ -10,7 +10,8 @@ import {
   toTaskParts,
 } from '../../../protocols/schema/function-config.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { MAX_VARIABLES_BYTES, VARIABLE_RULE, Variables } from '../../../protocols/schema/task.ts';
+import { VARIABLE_RULE } from '../../../protocols/schema/secret.ts';
+import { MAX_VARIABLES_BYTES, Variables } from '../../../protocols/schema/task.ts';
 import type { BundleFiles } from '../../code/bundle/types.ts';
 import { siteSettingsProblem } from '../../code/runtimes/static/detect.ts';
 

@@ -11,7 +11,7 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { pause } from '../../base/lib/pause.ts';
 import { type Clock, certainMs, type Random } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
-import { unconfirmedUntilMs } from '../../cluster/state/releases.ts';
+import { unconfirmedUntilMs } from '../../cluster/state/release-commands.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { logTail } from '../runs/run-log-tail.ts';
 import { hashOf } from './build-products.ts';

@@ -17,6 +17,7 @@ import type { Clock, Random } from '../../base/lib/ports.ts';
 import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { secretNamesOf } from '../../cluster/state/stored-secrets.ts';
 import { parseVersion } from '../../cluster/state/task-versions.ts';
 import { definesOnlyHandler } from '../../code/runtimes/detect.ts';
 import { isArchive, unpack } from '../../worker/archive.ts';
@@ -198,7 +199,10 @@ export class TaskService {
       return conflict(
         `${draft.name} has a volume, which an uploaded task cannot mount: use "fsched deploy", or first run "fsched update ${draft.name} --unset volume"`,
       );
-    if (newest?.deployment !== undefined && (newest.settings?.url !== undefined || newest.secrets.length > 0))
+    if (
+      newest?.deployment !== undefined &&
+      (newest.settings?.url !== undefined || secretNamesOf(newest).length > 0)
+    )
       return conflict(
         `${draft.name} was deployed with a URL or secrets, which an upload would drop: use "fsched deploy", or another name`,
       );

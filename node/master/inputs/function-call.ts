@@ -9,6 +9,7 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { onlyWorkers } from '../../calls/routing/resolver.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { secretNamesOf } from '../../cluster/state/stored-secrets.ts';
 import { expandTemplate, parseTemplate } from './argument-template.ts';
 import { sizeCall } from './input-size.ts';
 import { admitInputs, type InputRequest, isBelow, stageInputs } from './run-inputs.ts';
@@ -125,7 +126,7 @@ function argumentsOf(task: Task, call: FunctionCall): Outcome<readonly string[] 
  * paths, a caller could plant a module that prints the function's secrets, or collect the secrets as an output.
  */
 function whyUndeclared(task: Task, { inputs = [], outputs = [] }: FunctionCall): string | null {
-  const hasSecrets = task.secrets.length > 0;
+  const hasSecrets = secretNamesOf(task).length > 0;
   const accepted = task.settings?.inputs ?? (hasSecrets ? [] : null);
   const input = inputs.find(({ name }) => accepted?.some((path) => isBelow(name, path)) === false);
   if (input !== undefined)
@@ -137,7 +138,7 @@ function whyUndeclared(task: Task, { inputs = [], outputs = [] }: FunctionCall):
 }
 
 function commandOf(task: Task, asked: string | null): Outcome<string, string> {
-  const { id, command, deployment, secrets } = task;
+  const { id, command, deployment } = task;
   if (asked === null)
     return fail(
       `no command is known for ${task.fileName}; upload it again with the field command, or with a #! line`,
@@ -148,7 +149,7 @@ function commandOf(task: Task, asked: string | null): Outcome<string, string> {
     return fail(`${task.name} is a handler, so its command cannot be changed: give ${command}`);
   }
   // A task with secrets runs only its own command, because another program could print the secrets.
-  if (secrets.length === 0) return succeed(asked);
+  if (secretNamesOf(task).length === 0) return succeed(asked);
   return fail(
     `task ${id} has secrets, which are for its own command only (${command}): give that one, or upload the file again with another`,
   );

@@ -10,11 +10,13 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { shortened } from '../../../protocols/schema/text.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { SecretTables } from '../../cluster/state/stored-secrets.ts';
 import { hiderOf, LEFT_OUT, secretsOfRun } from '../access/run-secrets.ts';
 import type { SecretService } from '../access/secret-service.ts';
+import { hasRotatedSince, openUsed } from '../access/used-secrets.ts';
 
 export interface ExplainDependencies {
-  readonly stateStore: Pick<StateStore, 'task' | 'versionsOf' | 'run'>;
+  readonly stateStore: Pick<StateStore, 'task' | 'versionsOf' | 'run'> & SecretTables;
   readonly secretService: Pick<SecretService, 'open'>;
   /** Returns the newest entries of the function's log on all nodes, in their order. */
   readonly readLog: (
@@ -29,6 +31,8 @@ export interface ExplainDependencies {
 const LOGGED: readonly ProblemCode[] = ['calls-failing', 'crash-loop', 'workers-short'];
 /** An older exception may have nothing to do with the problem. */
 export const RECENT_MS = 120_000;
+/** For this long, a problem's text or the log may quote the value that a stored secret had before. */
+const ROTATED_MS = 10 * 60_000;
 /** Bounds the search for secrets. The versions of a function mostly have the same ones, which count once. */
 const MAX_SEARCHED_BYTES = 2 * MAX_SECRETS_BYTES;
 const SEARCHED_CHARACTERS = 64 * 1024;
@@ -45,14 +49,16 @@ export function causeIn(output: string, hasEnded: boolean): string {
 /** Callers can name any version, and a program can quote an earlier secret that it has stored. */
 async function secretsOfVersions(
   versions: readonly Task[],
-  { secretService }: ExplainDependencies,
+  deps: ExplainDependencies,
 ): Promise<Secret[] | null> {
   const distinct = new Map<string, Secret>();
   let bytes = 0;
-  for (const { id, secrets } of versions) {
-    const opened = secretService.open(`task ${id}`, secrets);
-    if (!opened.ok) return null;
-    for (const secret of opened.value) {
+  for (const task of versions) {
+    const own = deps.secretService.open(`task ${task.id}`, task.secrets);
+    const used = openUsed(task, deps);
+    if (!own.ok || !used.ok) return null;
+    const secrets = [...own.value, ...used.value];
+    for (const secret of secrets) {
       const key = Buffer.from(secret.value).toString('latin1');
       if (!distinct.has(key)) bytes += key.length;
       distinct.set(key, secret);
@@ -76,7 +82,8 @@ export async function explain(problem: Problem, deps: ExplainDependencies): Prom
   const run = runId === undefined ? undefined : stateStore.run(runId);
   const ofRun = runId === undefined ? [] : run && secretsOfRun(run, deps);
   const ofVersions = await secretsOfVersions(versions, deps);
-  if (!ofRun || !ofVersions) return leftOut;
+  if (!ofRun || !ofVersions || hasRotatedSince(stateStore, newest, deps.clock.nowMs() - ROTATED_MS))
+    return leftOut;
   const hide = hiderOf([...ofRun, ...ofVersions]);
   // The secrets of a deleted version are gone, but its output is not.
   const known = new Set(versions.map(({ version }) => version));

@@ -10,7 +10,7 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 import { limitRefusal } from '../access/cluster-limits.ts';
 import { type HostOwner, requireFreeHost } from '../functions/host-names.ts';
 import { tooManyRouteSets } from '../functions/route-service.ts';
-import { checkSchedule } from '../triggers/schedule-service.ts';
+import { checkCommandSchedule, checkSchedule } from '../triggers/schedule-service.ts';
 import { sourceConflictOf } from './project-sources.ts';
 import type { ProjectRequest } from './types.ts';
 
@@ -73,7 +73,7 @@ function inconsistencyOf(
   if (stray !== undefined)
     return badRequest(`${stray.name}: ${stray.functionName} is not a function or alias of the project`);
   for (const schedule of schedules) {
-    const fault = checkSchedule(schedule, nowMs);
+    const fault = checkSchedule(schedule, nowMs) ?? checkCommandSchedule(schedule);
     if (fault?.ok === false)
       return fail({ ...fault.error, message: `${schedule.name}: ${fault.error.message}` });
   }

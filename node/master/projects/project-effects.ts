@@ -1,6 +1,7 @@
 /** Finds the effects of a project's deployment that need the scope `operate`. Pure. */
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { aliasEffect, detachedDomains } from '../access/effects.ts';
+import { isSameSchedule } from './project-entry.ts';
 import { isUnchangedSource } from './project-sources.ts';
 import type { ProjectRequest } from './types.ts';
 
@@ -9,8 +10,14 @@ import type { ProjectRequest } from './types.ts';
  * not undo.
  */
 export function projectEffects(
-  request: Pick<ProjectRequest, 'tenant' | 'name' | 'functions' | 'eventSources' | 'http'>,
-  { projects, eventSources, domains }: Pick<StateStore, 'projects' | 'eventSources' | 'domains'>,
+  request: Pick<ProjectRequest, 'tenant' | 'name' | 'functions' | 'eventSources' | 'http'> &
+    Partial<Pick<ProjectRequest, 'schedules'>>,
+  {
+    projects,
+    eventSources,
+    domains,
+    schedules,
+  }: Pick<StateStore, 'projects' | 'eventSources' | 'domains' | 'schedules'>,
 ): string[] {
   const { functions, eventSources: wanted = [], http } = request;
   const stored = new Map(eventSources.ofProject(request).map((source) => [source.settings.name, source]));
@@ -23,6 +30,12 @@ export function projectEffects(
       const old = stored.get(name);
       if (old === undefined) return `create the trigger ${name}`;
       return isUnchangedSource(old, source) ? [] : `change the trigger ${name}`;
+    }),
+    ...(request.schedules ?? []).flatMap((each) => {
+      const old = each.argv && schedules.named(each.name, request.tenant)?.schedule;
+      return each.argv === undefined || (old && isSameSchedule(old, each))
+        ? []
+        : `schedule the command ${each.name}`;
     }),
     ...functions.flatMap(({ name, alias }) =>
       alias === null ? [] : aliasEffect({ functionName: name, name: alias }),

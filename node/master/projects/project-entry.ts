@@ -3,8 +3,10 @@
  * state.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import type { Alias } from '../../../protocols/schema/alias.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
+import { supports } from '../../../protocols/schema/features.ts';
 import type { Project } from '../../../protocols/schema/project.ts';
 import type { Schedule } from '../../../protocols/schema/schedule.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -17,7 +19,10 @@ import type { ProjectRequest, ProjectSchedule } from './types.ts';
 type Entry = Extract<Command, { type: 'project-put' }>;
 
 export interface EntryContext {
-  readonly stateStore: Pick<StateStore, 'projects' | 'schedules' | 'aliases' | 'eventSources'>;
+  readonly stateStore: Pick<
+    StateStore,
+    'projects' | 'schedules' | 'aliases' | 'eventSources' | 'featureLevel'
+  >;
   readonly nowMs: number;
   readonly newId: () => string;
 }
@@ -33,17 +38,19 @@ export function projectEntry(
   tasks: readonly Task[],
   context: EntryContext,
 ): Entry {
-  const { tenant, name, http } = request;
+  const { tenant, name, http, commit, origin } = request;
+  const audit = request.auditEvent?.();
   const { stateStore, nowMs, newId } = context;
   const previous = stateStore.projects.named(request);
   const created: Schedule[] = [];
   const schedules = request.schedules.map(({ paused, ...wanted }) => {
     const stored = stateStore.schedules.named(wanted.name, tenant)?.schedule;
     const listed = previous?.schedules.find(({ id }) => id === stored?.id);
-    if (stored && listed?.paused === paused && isSame(stored, wanted)) return listed;
+    if (stored && listed?.paused === paused && isSameSchedule(stored, wanted)) return listed;
     const id = newId();
     created.push({
       ...wanted,
+      ...(wanted.argv && request.untrusted && tenant === DEFAULT_TENANT && { untrusted: true }),
       id,
       maxSlowdown: null,
       missed: 'once',
@@ -72,13 +79,22 @@ export function projectEntry(
     aliases: functions.flatMap((version) => movedAlias(request, version, context) ?? []),
     routeSet: http && { ...http, tenant, name, updatedAtMs: nowMs },
     ...(request.eventSources?.length && { eventSources: projectSources(request, stateStore, context) }),
+    ...(audit &&
+      supports(stateStore.featureLevel, 'releases') && {
+        release: {
+          audit: { ...audit, atMs: nowMs },
+          aliases: request.functions.map(({ alias }) => alias),
+          ...(commit !== undefined && { commit }),
+          ...(origin !== undefined && { origin }),
+        },
+      }),
   };
   return { ...entry, ifRevisions: storedRevisions(stateStore, entry) };
 }
 
-const isSame = (stored: Schedule, wanted: Omit<ProjectSchedule, 'paused'>): boolean =>
-  (['functionName', 'cron', 'timezone', 'parameters', 'eventBridge'] as const).every(
-    (key) => stored[key] === wanted[key],
+export const isSameSchedule = (stored: Schedule, wanted: Omit<ProjectSchedule, 'paused'>): boolean =>
+  (['functionName', 'cron', 'timezone', 'parameters', 'eventBridge', 'argv'] as const).every((key) =>
+    isDeepStrictEqual(stored[key], wanted[key]),
   );
 
 /**

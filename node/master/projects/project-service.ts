@@ -4,16 +4,9 @@
  * fails.
  */
 
-import pMap from 'p-map';
 import type { EventSource } from '../../../protocols/schema/event-source.ts';
 import { configOf } from '../../../protocols/schema/function-config.ts';
-import {
-  type Answer,
-  type ApiFailure,
-  fail,
-  succeed,
-  withHeadline,
-} from '../../../protocols/schema/outcome.ts';
+import { type Answer, fail, succeed, withHeadline } from '../../../protocols/schema/outcome.ts';
 import type { Project } from '../../../protocols/schema/project.ts';
 import { calleesOf } from '../../../protocols/schema/route-set.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -31,11 +24,11 @@ import { unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import type { SourceService } from '../sources/service.ts';
 import { checkProject } from './check-project.ts';
+import { prepareFunctions } from './prepare-functions.ts';
 import { projectEffects } from './project-effects.ts';
 import { projectEntry } from './project-entry.ts';
 import type { DeployedProject, ProjectRequest, ProjectView } from './types.ts';
 
-const PREPARED_AT_ONCE = 4;
 /** The size limit of a project's log entry, which stays below the limit for any log entry. */
 const MAX_ENTRY_BYTES = 1_000_000;
 
@@ -65,7 +58,12 @@ export class ProjectService {
     const previous = stateStore.projects.named(request);
     const previousSources = stateStore.eventSources.ofProject(request);
     await using uncommitted = new AsyncDisposableStack();
-    const { prepared, failures } = await this.#prepare(request, uncommitted, onProgress);
+    const { prepared, failures } = await prepareFunctions(request, {
+      stateStore,
+      deploys,
+      uncommitted,
+      onProgress,
+    });
     const volumeWarnings = prepared.flatMap((each) => each.volumeWarnings);
     const [failure, ...others] = failures;
     if (failure !== undefined) {
@@ -89,6 +87,7 @@ export class ProjectService {
     if (project === undefined) throw new Error('the versions were committed without the project');
     return succeed({
       project,
+      release: stateStore.releases.of(request).at(-1)?.number ?? null,
       functions: committed.value,
       warnings: [
         ...changes,
@@ -118,44 +117,6 @@ export class ProjectService {
     const view = viewProject(project, stateStore);
     const outcome = await propose({ type: 'project-delete', tenant, name });
     return outcome.ok ? succeed(view) : unavailable(outcome.error);
-  }
-
-  /**
-   * Prepares every function. After a failure no further preparation starts, but those in progress are awaited so that
-   * their versions can be discarded.
-   */
-  async #prepare(
-    request: ProjectRequest,
-    uncommitted: AsyncDisposableStack,
-    onProgress?: OnProgress,
-  ): Promise<{ readonly prepared: readonly Prepared[]; readonly failures: readonly ApiFailure[] }> {
-    const { tenant, upgrade, verify, jobId, authorize, untrusted, mayKeepSecrets = false } = request;
-    const common = {
-      tenant,
-      upgrade,
-      verify,
-      jobId,
-      authorize,
-      mayKeepSecrets,
-      ...(untrusted && { untrusted }),
-    };
-    const failures: ApiFailure[] = [];
-    const prepared = await pMap(
-      request.functions,
-      async ({ name, alias: _, config, ...code }) => {
-        if (failures.length > 0) return [];
-        const order = { ...code, ...common, config: { ...config, name } };
-        const outcome = await this.#deps.deploys.prepare(order, onProgress);
-        if (outcome.ok) return [uncommitted.use(outcome.value)];
-        failures.push({ ...outcome.error, functionName: name });
-        return [];
-      },
-      // With verification, a finished build stays available in its staged version, where later functions reuse it.
-      // Without verification, functions can share a build only while the build runs, so all functions are prepared at
-      // once.
-      { concurrency: verify === false ? Infinity : PREPARED_AT_ONCE, stopOnError: false },
-    );
-    return { prepared: prepared.flat(), failures };
   }
 
   async #write(
@@ -210,6 +171,7 @@ function checkCalls(
         message: `${task.name} is a plain program, but a route or a trigger needs a handler`,
       });
     for (const schedule of schedules.filter(isOwn)) {
+      if (schedule.argv !== undefined) continue;
       const call = prepareCall(stateStore, task, schedule);
       if (!call.ok) return fail({ ...call.error, message: `${schedule.name}: ${call.error.message}` });
     }
@@ -252,11 +214,17 @@ function leftBehind(
   });
 }
 
+export const versionOf = (
+  { name, taskId }: Project['functions'][number],
+  tenant: string,
+  stateStore: StateStore,
+): number | null => stateStore.versionsOf(name, tenant).find(({ id }) => id === taskId)?.version ?? null;
+
 export const viewProject = (project: Project, stateStore: StateStore): ProjectView => ({
   project,
-  functions: project.functions.map(({ name, taskId }) => ({
-    name,
-    version: stateStore.versionsOf(name, project.tenant).find(({ id }) => id === taskId)?.version ?? null,
+  functions: project.functions.map((each) => ({
+    name: each.name,
+    version: versionOf(each, project.tenant, stateStore),
   })),
   schedules: project.schedules.flatMap(({ id }) => stateStore.schedules.get(id)?.schedule.name ?? []),
 });

@@ -5,19 +5,25 @@ import type { RouteSet } from '../../../protocols/schema/route-set.ts';
 import type { Schedule } from '../../../protocols/schema/schedule.ts';
 import type { Authorize } from '../access/effects.ts';
 import type { Deployed, DeployRequest } from '../functions/deploy-types.ts';
+import type { AuditEvent } from '../requests.ts';
 
 export interface ProjectFunction
   extends Pick<
     DeployRequest,
-    'sha256' | 'fileName' | 'config' | 'secrets' | 'keepsSettings' | 'declared' | 'removed'
+    'sha256' | 'fileName' | 'config' | 'secrets' | 'keepsSettings' | 'declared' | 'removed' | 'promoted'
   > {
   readonly name: string;
   /** The alias to create, or to move to the deployed version. */
   readonly alias: string | null;
+  /** In a rollback, the id of the version to copy. `config` then has its settings. */
+  readonly from?: string;
 }
 
 export interface ProjectSchedule
-  extends Pick<Schedule, 'name' | 'functionName' | 'cron' | 'timezone' | 'parameters' | 'eventBridge'> {
+  extends Pick<
+    Schedule,
+    'name' | 'functionName' | 'cron' | 'timezone' | 'parameters' | 'eventBridge' | 'argv'
+  > {
   readonly paused: boolean;
 }
 
@@ -28,7 +34,10 @@ export interface ProjectSource {
 
 /** The whole project. Anything that only an earlier deployment had is removed, except for functions. */
 export interface ProjectRequest
-  extends Pick<DeployRequest, 'tenant' | 'upgrade' | 'verify' | 'jobId' | 'mayKeepSecrets' | 'untrusted'> {
+  extends Pick<
+    DeployRequest,
+    'tenant' | 'upgrade' | 'verify' | 'jobId' | 'mayKeepSecrets' | 'untrusted' | 'skipsRelease'
+  > {
   readonly name: string;
   readonly functions: readonly ProjectFunction[];
   readonly schedules: readonly ProjectSchedule[];
@@ -37,10 +46,16 @@ export interface ProjectRequest
   /** The caller's display name, which is recorded in the schedules. */
   readonly by: string;
   readonly authorize: Authorize;
+  /** A function, because a repeated request must compare equal although it may come through another node. */
+  readonly auditEvent?: () => AuditEvent;
+  readonly commit?: string | undefined;
+  readonly origin?: string | undefined;
 }
 
 export interface DeployedProject {
   readonly project: Project;
+  /** The number of the project's last release. */
+  readonly release: number | null;
   /** The deployed functions, in the order of the request. */
   readonly functions: readonly Deployed[];
   readonly warnings: readonly string[];

@@ -7,8 +7,10 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { findUsed } from '../../cluster/state/stored-secrets.ts';
 import { openLogin } from '../access/registry-login-service.ts';
 import type { SecretService } from '../access/secret-service.ts';
+import { describeMissing, openUsed } from '../access/used-secrets.ts';
 import { dispatchFields } from '../inputs/function-call.ts';
 import { isBestEffort } from '../scheduler/demand.ts';
 
@@ -23,20 +25,23 @@ export function baseDispatch(
   assignment: Assignment,
   dependencies: Dependencies,
 ): Outcome<Dispatch, { readonly code: string; readonly message: string }> {
-  const { stateStore, secretService, clock } = dependencies;
+  const { stateStore, clock } = dependencies;
   const task = stateStore.task(spec.taskId);
   if (task === undefined) return fail({ code: 'INVALID', message: 'the function was deleted' });
   const fields = dispatchFields(stateStore, task, spec);
   if (!fields.ok) return fail({ code: 'INVALID', message: fields.error });
   // The task of a build command has only the secrets that were named for the build.
   const isBuild = buildsDependencies(spec);
-  const secrets = isBuild ? succeed([]) : secretsOf(spec, task, secretService);
+  const secrets = isBuild ? succeed([]) : secretsOf(spec, task, dependencies);
   if (!secrets.ok) return secrets;
   const { source: { registry } = {}, stored } = task.deployment?.image ?? {};
   const login =
     registry === undefined ? succeed(null) : openLogin({ tenant: tenantOf(task), registry }, dependencies);
   // A stored image starts without credentials, which a cluster that was restored without its key cannot decrypt.
   if (!login.ok && stored === undefined) return login;
+  const isUntrusted = [task, spec, ...findUsed(stateStore, task).map(({ secret }) => secret)].some(
+    (each) => each.untrusted,
+  );
   const dispatch: Dispatch = {
     runId: spec.id,
     attempt: assignment.attempt,
@@ -60,7 +65,7 @@ export function baseDispatch(
     ...(spec.needs?.cpus !== undefined && { cpuLimit: spec.needs.cpus }),
     ...(task.entry !== undefined && { entry: task.entry }),
     ...(task.environment !== undefined && !isBuild && { environment: task.environment }),
-    ...((task.untrusted ?? spec.untrusted) && { untrusted: true }),
+    ...(isUntrusted && { untrusted: true }),
     ...fields.value,
     ...tenantSettings(spec, stateStore),
   };
@@ -87,15 +92,18 @@ function tenantSettings(spec: RunSpec, stateStore: StateStore): Pick<Dispatch, '
 }
 
 /** Decrypts the secrets. A run's secret overrides the task's secret of the same name. */
-function secretsOf(
-  spec: RunSpec,
-  task: Task,
-  secretService: Pick<SecretService, 'open'>,
-): ReturnType<SecretService['open']> {
+function secretsOf(spec: RunSpec, task: Task, dependencies: Dependencies): ReturnType<typeof openUsed> {
+  const { stateStore, secretService } = dependencies;
   const own = secretService.open(`run ${spec.id}`, spec.secrets);
   if (!own.ok) return own;
   const names = new Set(own.value.map(({ name }) => name));
   const others = task.secrets.filter(({ name }) => !names.has(name));
   const shared = secretService.open(`task ${task.id}`, others);
-  return shared.ok ? succeed([...shared.value, ...own.value]) : shared;
+  if (!shared.ok) return shared;
+  // A build command gets only its build secrets, which were sealed into its task.
+  if (spec.build !== undefined) return succeed([...shared.value, ...own.value]);
+  const missing = describeMissing(stateStore, task);
+  if (missing !== null) return fail({ code: 'INVALID', message: missing });
+  const used = openUsed(task, dependencies);
+  return used.ok ? succeed([...shared.value, ...used.value, ...own.value]) : used;
 }

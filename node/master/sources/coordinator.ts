@@ -26,7 +26,10 @@ export const MAX_CREDENTIAL_BYTES = MAX_FRAME_BYTES / 2;
 const SEALED = `the credentials cannot be unsealed; ${RESTORE_KEY}, or add the trigger again`;
 
 export interface CoordinatorDependencies extends CredentialDependencies {
-  readonly stateStore: Pick<StateStore, 'taskNamed' | 'eventSources' | 'member' | 'isDrained' | 'tenants'>;
+  readonly stateStore: Pick<
+    StateStore,
+    'taskNamed' | 'eventSources' | 'member' | 'isDrained' | 'tenants' | 'secretStores'
+  >;
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }

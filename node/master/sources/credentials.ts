@@ -3,10 +3,12 @@ import { CREDENTIALS, type EventSource, kindOf } from '../../../protocols/schema
 import { type Secret, variableOf } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { type SecretTables, usedNames } from '../../cluster/state/stored-secrets.ts';
 import type { SecretService } from '../access/secret-service.ts';
+import { openUsed, type UsedSecretsReader } from '../access/used-secrets.ts';
 
 export interface CredentialDependencies {
-  readonly stateStore: Pick<StateStore, 'taskNamed'>;
+  readonly stateStore: Pick<StateStore, 'taskNamed'> & SecretTables;
   readonly secretService: Pick<SecretService, 'open'>;
 }
 
@@ -16,15 +18,20 @@ export type Variables = Readonly<Record<string, string>>;
 export function variablesOf(
   task: Task | undefined,
   names: readonly string[],
-  { secretService }: Pick<CredentialDependencies, 'secretService'>,
+  dependencies: UsedSecretsReader,
 ): Variables | null {
   if (task === undefined) return {};
   const sealed = task.secrets.filter(({ name }) => names.includes(variableOf(name) ?? ''));
-  const opened = secretService.open(`task ${task.id}`, sealed);
-  if (!opened.ok) return null;
+  const opened = dependencies.secretService.open(`task ${task.id}`, sealed);
+  const useSecrets = usedNames(task).filter((name) => names.includes(name));
+  const used = openUsed({ ...task, settings: { useSecrets } }, dependencies);
+  if (!opened.ok || !used.ok) return null;
   return Object.fromEntries([
     ...(task.environment ?? []).flatMap(({ name, value }) => (names.includes(name) ? [[name, value]] : [])),
-    ...opened.value.map(({ name, value }) => [variableOf(name), Buffer.from(value).toString()]),
+    ...[...opened.value, ...used.value].map(({ name, value }) => [
+      variableOf(name),
+      Buffer.from(value).toString(),
+    ]),
   ]);
 }
 

@@ -154,12 +154,12 @@ export function checkSchedule(
   return null;
 }
 
-function checkCommandSchedule({
+export function checkCommandSchedule({
   argv,
   parameters,
   maxSlowdown,
   options,
-}: ScheduleRequest): Answer<never> | null {
+}: Partial<ScheduleRequest>): Answer<never> | null {
   if (argv === undefined) return null;
   if ((parameters ?? maxSlowdown ?? options) !== undefined) {
     const message =

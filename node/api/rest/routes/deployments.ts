@@ -1,13 +1,21 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
+import type { Task } from '../../../../protocols/schema/task.ts';
+import { isTrusted } from '../../../../protocols/schema/trust.ts';
 import { functionKey } from '../../../base/lib/function-reference.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
 import { includes } from '../../../calls/http/principal.ts';
-import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
-import type { DeployProgress as Progress, VersionRequest } from '../../../master/functions/deploy-types.ts';
+import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import type { StateStore } from '../../../cluster/state/state-store.ts';
+import type {
+  DeployRequest,
+  DeployProgress as Progress,
+  VersionRequest,
+} from '../../../master/functions/deploy-types.ts';
 import { lostByDeletion } from '../../../master/functions/lost-volumes.ts';
+import { findPromoted, uploadOf } from '../../../master/functions/promotion.ts';
 import { findFunction, listTasks } from '../../service/task-views.ts';
 import { authorizerOf } from '../audit.ts';
 import { idempotencyKey } from '../request-state.ts';
@@ -38,6 +46,27 @@ import { routeGroup } from './declare.ts';
 export const mayReadSecrets = ({ principal }: FastifyRequest): boolean =>
   principal !== null && includes(principal.scope, 'deploy');
 
+/** Gives a request the code of the version that it promotes. The header selects the target, so the token decides. */
+export function withPromoted<Wanted extends Pick<DeployRequest, 'promoted' | 'sha256'>>(
+  wanted: Wanted,
+  request: FastifyRequest,
+  stateStore: StateStore,
+): Wanted {
+  if (wanted.promoted === undefined) return wanted;
+  if (wanted.sha256 !== undefined)
+    throw new ApiError('BAD_REQUEST', 'give "promote" or "sha256", but not both');
+  if (!mayReadSecrets(request))
+    throw new ApiError('FORBIDDEN', 'a build may contain secrets, so a promotion needs the scope deploy');
+  const access = tenantAccessOf({ headers: {}, principal: request.principal });
+  const visible = (id: string): Task | undefined => {
+    const task = stateStore.task(id);
+    return task && sees(access, task) ? task : undefined;
+  };
+  const task = unwrap(findPromoted(wanted.promoted, { task: visible }));
+  const { sha256, fileName } = uploadOf(task);
+  return { ...wanted, sha256, fileName, ...(!isTrusted(task) && { untrusted: true }) };
+}
+
 /** The responses of a deployment that has not succeeded, or not yet. */
 export const UNFINISHED = { 202: DeployProgress, 307: StillWaiting, ...masterErrors(404, 409, 422, 507) };
 
@@ -67,7 +96,7 @@ export function deploymentRoutes(app: App, context: RouteContext): void {
   }
 
   const versionOf = (request: FastifyRequest, body: Static<typeof DeployBody>): VersionRequest => ({
-    ...toDeployRequest(tenantAccessOf(request).own, body),
+    ...withPromoted(toDeployRequest(tenantAccessOf(request).own, body), request, stateStore),
     mayKeepSecrets: mayReadSecrets(request),
     authorize: authorizerOf(request, body.name ?? body.file_name ?? 'image', context),
   });

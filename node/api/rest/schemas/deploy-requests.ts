@@ -3,11 +3,23 @@
 import Type, { type Static } from 'typebox';
 import { isValid } from '../../../../protocols/schema/check.ts';
 import { type CorsFields, corsProblem, toCors } from '../../../../protocols/schema/cors.ts';
-import { FileName, FunctionName, nullable, Sha256, whole } from '../../../../protocols/schema/fields.ts';
+import {
+  FileName,
+  FunctionName,
+  nullable,
+  Sha256,
+  TaskId,
+  whole,
+} from '../../../../protocols/schema/fields.ts';
 import { FunctionConfig, SettingsPatch } from '../../../../protocols/schema/function-config.ts';
-import { type Secret, secretNameOf, secretVariable } from '../../../../protocols/schema/secret.ts';
+import {
+  type Secret,
+  secretNameOf,
+  secretVariable,
+  VARIABLE_RULE,
+} from '../../../../protocols/schema/secret.ts';
 import { isPart } from '../../../../protocols/schema/setting-parts.ts';
-import { SettingParts, VARIABLE_RULE, Variable } from '../../../../protocols/schema/task.ts';
+import { SettingParts, Variable } from '../../../../protocols/schema/task.ts';
 import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
 import type { DeployRequest, UpdateRequest } from '../../../master/functions/deploy-types.ts';
@@ -31,7 +43,7 @@ const SecretVariables = textMap({
   'x-expected': 'an object whose values are strings',
 });
 
-const changesOf = (description: string) =>
+export const changesOf = (description: string) =>
   Type.Optional(
     Type.Unsafe<Changes>({
       type: 'object',
@@ -51,6 +63,11 @@ export const DeployBody = documented('DeployRequest', {
     file_name: Type.Optional({
       ...FileName,
       description: 'Name of the uploaded file. A .zip, .tar, .tar.gz or .tgz is unpacked.',
+    }),
+    promote: Type.Optional({
+      ...TaskId,
+      description:
+        'In place of `sha256`: a version of another stage, whose built code and packages are used as they are. Needs the scope `deploy`.',
     }),
     ...FunctionConfig.properties,
     secrets: Type.Optional(SecretsField),
@@ -113,11 +130,11 @@ const toSet = (changes: Changes = {}): Record<string, string> =>
   Object.fromEntries(
     Object.entries(changes).flatMap(([name, value]) => (value === null ? [] : [[name, value]])),
   );
-const toRemove = (changes: Changes = {}): string[] =>
+export const toRemove = (changes: Changes = {}): string[] =>
   Object.keys(changes).filter((name) => changes[name] === null);
 
 /** Returns the secrets sorted by name. Errors never include a value. */
-function allSecrets(files?: Changes, variables?: Changes, plain?: Changes | null): Secret[] {
+export function allSecrets(files?: Changes, variables?: Changes, plain?: Changes | null): Secret[] {
   const secret = Object.entries(toSet(variables)).map(([name, value]) => {
     const shown = `the secret variable ${JSON.stringify(name.slice(0, 64))}`;
     if (!isValid(Variable, { name, value }))
@@ -148,6 +165,7 @@ export function toDeployRequest(tenant: string, body: Static<typeof DeployBody>)
     unset: removed,
     declared,
     verify,
+    promote: promoted,
     ...config
   } = body;
   const unknown = removed?.find((part) => !isPart(part));
@@ -164,6 +182,7 @@ export function toDeployRequest(tenant: string, body: Static<typeof DeployBody>)
     ...(keepsSettings !== undefined && { keepsSettings }),
     ...(removed && { removed }),
     ...(declared && { declared }),
+    ...(promoted !== undefined && { promoted }),
     secrets: allSecrets(secrets, variables, config.environment),
   };
 }

@@ -3,8 +3,10 @@
 import Type, { type Static } from 'typebox';
 import { AliasName } from '../../../../protocols/schema/alias.ts';
 import { MAX_EVENT_SOURCES } from '../../../../protocols/schema/event-source.ts';
-import { FunctionName, nullable } from '../../../../protocols/schema/fields.ts';
+import { FunctionName, nullable, TaskId, whole } from '../../../../protocols/schema/fields.ts';
+import { ArgumentVector } from '../../../../protocols/schema/function.ts';
 import {
+  Commit,
   MAX_PROJECT_FUNCTIONS,
   MAX_PROJECT_SCHEDULES,
   Project,
@@ -14,10 +16,10 @@ import { partsIn } from '../../../../protocols/schema/setting-parts.ts';
 import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import type { ProjectRequest, ProjectView } from '../../../master/projects/types.ts';
 import { timestamp } from '../json.ts';
-import { DeployBody, toDeployRequest } from './deploy-requests.ts';
+import { DeployBody, RollbackBody, toDeployRequest } from './deploy-requests.ts';
 import { DeployAnswer, deploymentExample } from './deployments.ts';
 import { ProjectSourceBody, settingsOf } from './event-sources.ts';
-import { documented, integer, named, Timestamp, text, Verbatim } from './fields.ts';
+import { documented, integer, named, Timestamp, text, textList, Verbatim } from './fields.ts';
 import { RouteSetBody, toRouteSet } from './route-sets.ts';
 import { checkNesting } from './schedules.ts';
 
@@ -43,6 +45,11 @@ const ScheduleBody = Type.Object({
   event: Type.Optional(
     Verbatim({ description: "The event of each run. Default: EventBridge's scheduled event." }),
   ),
+  command: Type.Optional({
+    ...ArgumentVector,
+    description:
+      "Runs in the function's environment instead of a call. Adding or changing one needs the scope `operate`.",
+  }),
   paused: Type.Optional(Type.Boolean()),
 });
 
@@ -52,6 +59,7 @@ export const ProjectBody = documented('ProjectRequest', {
     schedules: Type.Optional(Type.Array(ScheduleBody, { maxItems: MAX_PROJECT_SCHEDULES })),
     event_sources: Type.Optional(Type.Array(ProjectSourceBody, { maxItems: MAX_EVENT_SOURCES })),
     http: Type.Optional(Type.Object(RouteSetBody.properties)),
+    commit: Type.Optional(Commit),
     upgrade,
     verify,
   },
@@ -100,10 +108,44 @@ export const ProjectDeployment = documented('ProjectDeployment', {
   properties: {
     name,
     url,
+    release: Type.Optional(integer('The number of the release. It stays if nothing has changed.')),
     functions: Type.Array(Type.Object(DeployAnswer.properties)),
     warnings: Type.Array(Type.String()),
   },
   examples: [{ name: example.name, url: example.url, functions: [deploymentExample], warnings: [] }],
+});
+
+export const ReleaseList = documented('ReleaseList', {
+  description: 'The recent releases, newest first.',
+  properties: {
+    releases: Type.Array(
+      named('Release', {
+        number: integer('Starts at 1.'),
+        by: text('Who deployed it.'),
+        at: Timestamp,
+        commit: nullable(Commit),
+        origin: nullable(text('Set for a rollback or a promotion.')),
+        functions: Type.Array(
+          Type.Object({
+            name: FunctionName,
+            task_id: TaskId,
+            version: nullable(integer('Null if the version was deleted.')),
+          }),
+        ),
+        opens: textList('The routes and URLs that a rollback to it would open to more callers.'),
+      }),
+    ),
+  },
+  examples: [{ releases: [] }],
+});
+
+export const ProjectRollback = documented('ProjectRollback', {
+  properties: {
+    release: whole({ minimum: 1, description: 'The number of the release to bring back.' }),
+    verify,
+    skip_release: RollbackBody.properties.skip_release,
+  },
+  examples: [{ release: 1 }],
 });
 
 export function toProjectRequest(
@@ -116,19 +158,21 @@ export function toProjectRequest(
     by,
     upgrade: body.upgrade ?? false,
     verify: body.verify,
+    commit: body.commit,
     functions: body.functions.map(({ alias = null, ...fields }) => {
       const request = toDeployRequest(owner.tenant, fields);
       return { ...request, name: fields.name, alias, declared: request.declared ?? partsIn(request.config) };
     }),
     schedules: (body.schedules ?? []).map(
-      ({ name, function_name, cron, timezone = 'UTC', event, paused = false }) => ({
+      ({ name, function_name, cron, timezone = 'UTC', event, command, paused = false }) => ({
         name,
         functionName: function_name,
         cron,
         timezone,
         paused,
+        ...(command && { argv: command }),
         ...(event === undefined
-          ? { parameters: null, eventBridge: true }
+          ? { parameters: null, ...(!command && { eventBridge: true }) }
           : { parameters: checkNesting(event, 'the event of a schedule') }),
       }),
     ),

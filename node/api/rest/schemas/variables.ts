@@ -1,11 +1,7 @@
 /** A task's environment variables in REST: `{"NAME": "value"}`. */
 import { isValid } from '../../../../protocols/schema/check.ts';
-import {
-  MAX_VARIABLES_BYTES,
-  VARIABLE_RULE,
-  type Variable,
-  Variables,
-} from '../../../../protocols/schema/task.ts';
+import { VARIABLE_RULE } from '../../../../protocols/schema/secret.ts';
+import { MAX_VARIABLES_BYTES, type Variable, Variables } from '../../../../protocols/schema/task.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
 import { textMap } from './fields.ts';

@@ -23,6 +23,7 @@ import { MEMBER_HANDLERS } from './members.ts';
 import { PROJECT_HANDLERS } from './projects.ts';
 import { ROUTE_HANDLERS } from './route-sets.ts';
 import { RUN_HANDLERS } from './runs.ts';
+import { SECRET_HANDLERS } from './secrets.ts';
 import { TASK_HANDLERS } from './tasks.ts';
 import { REFERENCE_HANDLERS } from './tenant-references.ts';
 import { missingOwner, TENANT_HANDLERS } from './tenants.ts';
@@ -40,6 +41,7 @@ const HANDLERS: Handlers = {
   ...LAMBDA_HANDLERS,
   ...MEMBER_HANDLERS,
   ...PROJECT_HANDLERS,
+  ...SECRET_HANDLERS,
   ...REFERENCE_HANDLERS,
   ...ROUTE_HANDLERS,
   ...RUN_HANDLERS,

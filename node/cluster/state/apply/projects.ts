@@ -1,7 +1,8 @@
 /** Commands for projects. Every check precedes the first change, so an entry applies completely or not at all. */
 import { isDeepStrictEqual } from 'node:util';
 import type { EventSource } from '../../../../protocols/schema/event-source.ts';
-import { MAX_PROJECTS_PER_TENANT, type Project } from '../../../../protocols/schema/project.ts';
+import { MAX_PROJECTS_PER_TENANT, type Project, type Release } from '../../../../protocols/schema/project.ts';
+import { MAX_SUBJECT } from '../../../../protocols/schema/token.ts';
 import type { State } from '../registry.ts';
 import { EXISTS, FULL, NOT_FOUND, STALE } from '../results.ts';
 import type { ApplyResult } from '../types.ts';
@@ -33,6 +34,7 @@ export const PROJECT_HANDLERS = {
     else if (previous?.hasRoutes) state.routeSets.delete(project);
     replaceSources(state, project, command.eventSources ?? []);
     state.projects.put(project);
+    recordRelease(state, command);
     detachDomains(state);
     return changed(state, 'tasks');
   },
@@ -43,6 +45,7 @@ export const PROJECT_HANDLERS = {
     if (project.hasRoutes) state.routeSets.delete(project);
     replaceSources(state, project, []);
     state.projects.delete(project);
+    state.releases.deleteWhere((each) => each.tenant === project.tenant && each.project === project.name);
     detachDomains(state);
     return changed(state, 'tasks');
   },
@@ -65,6 +68,33 @@ export const storedRevisions = (
   aliases: aliases.map((alias) => state.aliases.get(alias)?.revision ?? null),
   eventSources: eventSources.map(({ id }) => state.eventSources.get(id)?.revision ?? null),
 });
+
+/** Precondition: the rest of the command has been applied. */
+function recordRelease(state: State, { project, routeSet, eventSources = [], release }: Put): void {
+  if (release === undefined) return;
+  const { audit, aliases, ...notes } = release;
+  const content: Release['content'] = {
+    functions: project.functions.map((each, at) => ({ ...each, alias: aliases[at] ?? null })),
+    schedules: project.schedules.flatMap(({ id, paused }) => {
+      const schedule = state.schedules.get(id)?.schedule;
+      return schedule ? { schedule, paused } : [];
+    }),
+    eventSources: eventSources.map((each) => ({
+      settings: each.settings,
+      paused: each.project?.paused === true,
+    })),
+    routeSet: routeSet && { ...routeSet, updatedAtMs: 0 },
+  };
+  const last = state.releases.of(project).at(-1);
+  if (isDeepStrictEqual(last?.content, content)) return;
+  const number = (last?.number ?? 0) + 1;
+  const { tenant, name } = project;
+  state.releases.put({ tenant, project: name, number, by: audit.who, atMs: audit.atMs, ...notes, content });
+  const subject = [`${audit.subject}: release ${number}`, notes.origin ?? [], notes.commit ?? []]
+    .flat()
+    .join(', ');
+  state.audit.put({ ...audit, subject: subject.slice(0, MAX_SUBJECT) });
+}
 
 function replaceSources(state: State, project: Project, sources: readonly EventSource[]): void {
   for (const { id } of state.eventSources.ofProject(project))

@@ -6,6 +6,7 @@ import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { aliasesUsing } from '../references.ts';
 import type { State } from '../registry.ts';
 import { EXISTS, IN_USE, NOT_FOUND, STALE } from '../results.ts';
+import { missingSecrets } from '../stored-secrets.ts';
 import { keyOfFunction, withEnvironment } from '../task-versions.ts';
 import type { ApplyResult } from '../types.ts';
 import { markDeletedFunction, markDeletedQualifier } from './deleted-names.ts';
@@ -20,7 +21,7 @@ import { addVersion, hasNewest } from './lambda.ts';
 export function versionRefusal(state: State, task: Task): ApplyResult | null {
   const known = state.tasks.get(task.id);
   if (known !== undefined && !known.staged) return EXISTS;
-  return state.clusterKeys.accepts(task.secrets) ? null : STALE;
+  return state.clusterKeys.accepts(task.secrets) && missingSecrets(state, task).length === 0 ? null : STALE;
 }
 
 /** A later function with the same name must inherit nothing, such as a public URL. */

@@ -5,7 +5,7 @@
  */
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { runsBefore } from '../../../../protocols/schema/run.ts';
-import { DEFAULT_TENANT, isWithin, lineageOf, tenantOf } from '../../../../protocols/schema/tenant.ts';
+import { DEFAULT_TENANT, isWithin, parentOf, tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { outsideUsesOf } from '../outside-uses.ts';
 import type { State } from '../registry.ts';
 import { RELATIONS } from '../relations.ts';
@@ -53,6 +53,8 @@ function ownerOfNew(command: Command): string | undefined {
       return command.task.tenant;
     case 'project-put':
       return command.project.tenant;
+    case 'secrets-put':
+      return command.store.tenant;
     case 'routes-put':
       return command.routeSet.tenant;
     case 'schedule-put':
@@ -68,7 +70,7 @@ function ownerOfNew(command: Command): string | undefined {
     case 'array-create':
       return command.array.tenant;
     case 'tenant-put':
-      return lineageOf(command.tenant.name).at(-2);
+      return parentOf(command.tenant.name);
     default:
       return undefined;
   }

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MAX_LOG_BYTES } from '../../../../../node/calls/host/call-log.ts';
-import { versionsInRelease } from '../../../../../node/cluster/state/releases.ts';
+import { versionsInRelease } from '../../../../../node/cluster/state/release-commands.ts';
 import { instanceWorkload, workerWorkload } from '../../../../../node/worker/workload.ts';
 import { toSettings } from '../../../../../protocols/schema/function-config.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';

@@ -308,6 +308,13 @@ const STORED: Record<string, [Owner, (secrets: readonly SealedSecret[]) => Comma
     ownerOfLogin(LOGIN),
     (secrets) => ({ type: 'registry-login-put', login: { ...LOGIN, secrets } }),
   ],
+  secretStores: [
+    'tenant default',
+    (sealed) => {
+      const secrets = sealed.map((each) => ({ ...each, createdAtMs: 1, updatedBy: 'ci' }));
+      return { type: 'secrets-put', store: { tenant: 'default', revision: 1, secrets } };
+    },
+  ],
   backupPlan: [
     BACKUP_OWNER,
     (secrets) => ({ type: 'backup-plan-put', plan: aPlan({ secrets, failures: 2 }) }),

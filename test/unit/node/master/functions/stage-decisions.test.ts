@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { RunWatch } from '../../../../../node/api/service/run-watch.ts';
 import { runsOn, systemOf } from '../../../../../node/base/lib/system-platform.ts';
 import { systemRandom } from '../../../../../node/base/os/adapters.ts';
-import { unconfirmedUntilMs } from '../../../../../node/cluster/state/releases.ts';
+import { unconfirmedUntilMs } from '../../../../../node/cluster/state/release-commands.ts';
 import { warningsOf } from '../../../../../node/code/plans/remark.ts';
 import { findProduct, hashOf, retainProduct } from '../../../../../node/master/functions/build-products.ts';
 import { CommandService } from '../../../../../node/master/functions/command-service.ts';

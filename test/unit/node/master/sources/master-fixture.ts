@@ -73,6 +73,7 @@ export function setUp(level = 5) {
     const store = {
       eventSources: stateStore.eventSources,
       tenants: stateStore.tenants,
+      secretStores: stateStore.secretStores,
       taskNamed: stateStore.taskNamed.bind(stateStore),
       ...members,
     };
