@@ -25,6 +25,9 @@ export interface ApiFlags {
   readonly timeout?: string;
   readonly stale?: boolean;
   readonly tenant?: string;
+  readonly stage?: string;
+  /** Set once `stage` has been looked up. `tenant` is then that of the stage. */
+  readonly selected?: { readonly production: string };
 }
 
 export const caFileOption = (): Option =>
@@ -47,6 +50,7 @@ export function withApiOptions(command: Command, { patient = false } = {}): Comm
         'FSCHED_TENANT',
       ),
     )
+    .option('--stage <name>', 'act on this stage, such as staging or preview/BRANCH (default: production)')
     .addOption(patient ? timeout : timeout.default(QUERY_TIMEOUT))
     .option('--json', 'print the API response as JSON')
     .hook('preAction', refuseEmptyTenant)
@@ -54,7 +58,7 @@ export function withApiOptions(command: Command, { patient = false } = {}): Comm
 }
 
 /** With an unset shell variable as its value, the flag would select the objects of the default tenant. */
-function refuseEmptyTenant(command: Command): void {
+export function refuseEmptyTenant(command: Command): void {
   if (command.getOptionValue('tenant') === '' && command.getOptionValueSource('tenant') === 'cli')
     throw usage('--tenant', 'the name is empty: give a tenant, such as default, or omit the flag');
 }
@@ -65,8 +69,9 @@ function refuseEmptyTenant(command: Command): void {
  */
 export function refuseTenant(command: Command): void {
   // Commander stores the flag in the first command that declares it.
-  if ([command, command.parent].some((each) => each?.getOptionValueSource('tenant') === 'cli'))
-    throw usage('--tenant', 'this applies to the whole cluster, with all its tenants: omit the flag');
+  for (const flag of ['tenant', 'stage'])
+    if ([command, command.parent].some((each) => each?.getOptionValueSource(flag) === 'cli'))
+      throw usage(`--${flag}`, 'this applies to the whole cluster, with all its tenants: omit the flag');
 }
 
 /** Commander stores a flag in the first command that declares it, so a subcommand needs the values of its parent. */

@@ -5,8 +5,9 @@ import type { DeployRequest, Task } from '../client/index.ts';
 import { expected, explain, isValid } from '../protocols/schema/check.ts';
 import { SETTINGS, type SettingKey } from '../protocols/schema/function-config.ts';
 import { LATEST_REVISION } from '../protocols/schema/runtime-revision.ts';
+import { VARIABLE_RULE } from '../protocols/schema/secret.ts';
 import { type FlagKind, type FunctionSetting, flagNameOf } from '../protocols/schema/setting-kinds.ts';
-import { VARIABLE_RULE, Variable } from '../protocols/schema/task.ts';
+import { Variable } from '../protocols/schema/task.ts';
 import { collect, decimalNumber, durationSeconds, sizeBytes, wholeNumber } from './api-command.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { formatBytes } from './format.ts';
@@ -21,7 +22,7 @@ export const UPLOAD_SETTINGS: Entries = SETTINGS.filter(([, { uploads }]) => upl
 
 /** The headings in the help of `deploy` and `update`. */
 export const FUNCTION_OPTION_GROUPS: OptionGroups = {
-  'Common options': `--name --url --env --secret-env --secret --memory --time-limit --dry-run --watch --yes
+  'Common options': `--name --url --env --secret-env --use-secret --secret --memory --time-limit --dry-run --watch --yes
     --reset --keep-settings --unset --unset-env --unset-secret`,
   'What to run': '--handler --runtime --image --image-mode --dockerfile --no-dockerfile',
   'Web servers and background workers': `--serve --fetch --port --health-path --event-path --always-on --no-always-on
@@ -34,7 +35,7 @@ export const FUNCTION_OPTION_GROUPS: OptionGroups = {
   'Network and other functions': '--network --no-network --calls --callers',
   'Function URL': '--url-alias --url-payload --url-cors',
   'Asynchronous events': '--event-retries --event-max-age --on-success --on-failure --dead-letter-queue',
-  Projects: '--param --secret-param --stage --region',
+  'Projects and stages': '--stage --expires --from --param --secret-param --region',
   'Connection and output': '--api --api-token-file --ca-file --tenant --timeout --json',
 };
 

@@ -19,6 +19,8 @@ const COMMAND_OF: ReadonlyMap<string, string> = new Map(
     registries: 'registry',
     route: 'routes',
     schedules: 'schedule',
+    secrets: 'secret',
+    stages: 'stage',
     stat: 'stats',
     tasks: 'task',
     tenant: 'tenants',

@@ -3,6 +3,7 @@ import { Command } from 'commander';
 import { VERSION } from '../node/base/lib/version.ts';
 import type { Environment } from '../node/daemon/config/config.ts';
 import { printableLines } from '../protocols/schema/text.ts';
+import type { ApiFlags } from './api-command.ts';
 import { EXIT_HELP } from './exit-codes.ts';
 
 /** Adds a command to the program. `make` is for commands that inspect the whole command tree. */
@@ -18,6 +19,8 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Regi
     invoke: async () => (await import('./commands/invoke.ts')).registerInvoke,
     exec: async () => (await import('./commands/exec.ts')).registerExec,
     project: async () => (await import('./commands/project.ts')).registerProject,
+    stage: async () => (await import('./commands/stage.ts')).registerStage,
+    secret: async () => (await import('./commands/secret.ts')).registerSecret,
     alias: async () => (await import('./commands/alias.ts')).registerAlias,
     stats: async () => (await import('./commands/stats.ts')).registerStats,
     instances: async () => (await import('./commands/instances.ts')).registerInstances,
@@ -129,6 +132,7 @@ export async function makeProgram(environment: Environment, ...words: readonly s
     .configureOutput({ writeErr: (text) => void process.stderr.write(printableLines(text)) })
     .showSuggestionAfterError()
     .showHelpAfterError('(fsched --help lists common commands, fsched COMMAND --help explains one)')
+    .hook('preAction', (_, action) => selectStage(action))
     .exitOverride();
   const named = (isBrief ? COMMON : [first]).flatMap((name) => COMMANDS.filter((each) => each.name === name));
   const isVersion = first === '--version' || first === '-V';
@@ -145,6 +149,18 @@ export async function makeProgram(environment: Environment, ...words: readonly s
     program.command('help <names...>').allowUnknownOption().action(showHelp);
   // The help command is declared last, so that it appears under the last heading instead of under a new one.
   return program.helpCommand('help [command]', 'show the help of a command; --all lists all commands');
+}
+
+/** `deploy` does this itself, because in the files of other tools a stage only selects names and settings. */
+async function selectStage(action: Command): Promise<void> {
+  const flags = action.optsWithGlobals<ApiFlags>();
+  if (flags.stage === undefined || action.name() === 'deploy') return;
+  const { refuseEmptyTenant } = await import('./api-command.ts');
+  const { withStage } = await import('./stages.ts');
+  for (const each of [action, action.parent ?? action]) refuseEmptyTenant(each);
+  const { tenant, selected } = await withStage(flags);
+  for (const each of [action, action.parent])
+    each?.setOptionValue('tenant', tenant).setOptionValue('selected', selected);
 }
 
 function asksForBriefHelp([first, ...rest]: readonly string[]): boolean {

@@ -5,8 +5,8 @@ import { isUtf8 } from 'node:buffer';
 import { Option } from 'commander';
 import { readSmallBytes, readSmallFile } from '../node/base/os/small-file.ts';
 import { isValid } from '../protocols/schema/check.ts';
-import { MAX_SECRET_BYTES, SECRET_NAME_RULE, SecretName } from '../protocols/schema/secret.ts';
-import { VARIABLE_RULE, Variable } from '../protocols/schema/task.ts';
+import { MAX_SECRET_BYTES, SECRET_NAME_RULE, SecretName, VARIABLE_RULE } from '../protocols/schema/secret.ts';
+import { Variable } from '../protocols/schema/task.ts';
 import { askHidden } from './confirm.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 
@@ -68,6 +68,25 @@ export async function readFunctionSecrets({
 }: SecretFlags): Promise<{ secrets: Secrets; secret_environment: Secrets }> {
   requireOneInput(VARIABLE, [...(secret ?? []), ...(secretEnv ?? [])]);
   return { secrets: await readAll(FILE, secret), secret_environment: await readAll(VARIABLE, secretEnv) };
+}
+
+/** Reads the arguments of `secret set`. An empty value is refused, because a failed command in a pipe gives one. */
+export async function readStoredSecrets(given: readonly string[]): Promise<Record<string, string>> {
+  const kind = { ...VARIABLE, flag: 'secret set' };
+  const files = given.map((each) => (each.includes('=') ? each : `${each}=-`));
+  const secrets = (await readAll(kind, files)) ?? {};
+  const empty = Object.keys(secrets).find((name) => secrets[name] === '');
+  if (empty !== undefined)
+    throw new CliError(EXIT.USAGE, `the value of ${empty} is empty; nothing was stored`);
+  return secrets;
+}
+
+/** Reads a `.env` file. Errors name a line, but never quote it. */
+export async function readSecretsFile(file: string): Promise<Record<string, string>> {
+  const { parseEnvFile } = await import('./env-file.ts');
+  const parsed = parseEnvFile(await readSecretText('secret import', file));
+  if (!parsed.ok) throw new CliError(EXIT.USAGE, `${file}: ${parsed.error}; nothing was stored`);
+  return parsed.value;
 }
 
 /**
@@ -151,7 +170,7 @@ async function readSecret({ flag, encode }: SecretKind, name: string, file: stri
   } catch (cause) {
     if (cause instanceof CliError) throw cause;
     // Do not echo the name of a missing file, because the user may have typed the secret itself.
-    if (flag === VARIABLE.flag && (cause as NodeJS.ErrnoException).code === 'ENOENT')
+    if (encode === VARIABLE.encode && (cause as NodeJS.ErrnoException).code === 'ENOENT')
       throw new CliError(
         EXIT.USAGE,
         `${flag} ${name}: there is no such file; give NAME=FILE and not the value`,

@@ -1,5 +1,7 @@
+import { dirname } from 'node:path';
 import { type Command, Option } from 'commander';
-import { collect, makeClient, withApiOptions } from '../api-command.ts';
+import { branchIn } from '../../protocols/schema/stage.ts';
+import { ageMs, collect, flagOf, makeClient, withApiOptions } from '../api-command.ts';
 import { reportFor } from '../deploy/await-deployment.ts';
 import { awaitWorkers, REQUIRE_WORKERS } from '../deploy/await-workers.ts';
 import {
@@ -31,7 +33,7 @@ import {
 import { withLongHelp } from '../long-help.ts';
 import { note, show } from '../output.ts';
 import type { ProjectFlags } from '../projects/deploy/deploy-project.ts';
-import { projectFileOf } from '../projects/detect.ts';
+import { isNativeProject, projectFileOf } from '../projects/detect.ts';
 import { serviceDirectoryWarning } from '../projects/serverless/script.ts';
 import { readFunctionSecrets, type SecretFlags, secretEnvOption, secretOption } from '../secrets.ts';
 import { onInterrupt } from '../signals.ts';
@@ -44,6 +46,7 @@ Examples:
   fsched deploy . --build 'go build -o server' --serve ./server
   fsched deploy ./wordcount --args '{size} {input.data}'
   fsched deploy --image registry.example.org/team/api:1.4
+  fsched deploy . --stage preview/my-branch --expires 7d
   fsched deploy template.yaml --param Stage=prod --dry-run`;
 
 const MORE = `
@@ -61,7 +64,10 @@ mentions them. A setting that a file declared goes when the file drops it.
 PATH may also be a project: a SAM or CloudFormation template, a serverless.yml,
 cdk.out, .serverless, or an fsched.json with "functions". All of its functions,
 routes and schedules are deployed, or none. Options then apply to every
-function, and --name names the project.`;
+function, and --name names the project.
+
+--stage creates its stage or preview if needed. In a serverless.yml or a
+samconfig.toml, it only selects that file's own stage.`;
 
 export function registerDeploy(program: Command): void {
   const command = program
@@ -86,7 +92,13 @@ export function registerDeploy(program: Command): void {
     .option('--yes', 'do not ask before the function loses data')
     .option('--param <key=value>', 'a parameter, or a value that only AWS knows; repeatable', collect)
     .option('--secret-param <key=file>', 'a parameter from a file; variables that use it are sealed', collect)
-    .option('--stage <name>', 'the stage of serverless.yml, or the environment of samconfig.toml')
+    .option('--expires <time>', 'delete the preview with its volumes after this time, such as 7d')
+    .addOption(
+      new Option(
+        '--from <stage>',
+        "promote that stage's code and packages, under this stage's settings",
+      ).conflicts(['watch', 'upgrade']),
+    )
     .option('--region <name>', 'the AWS region for references and AWS_REGION')
     .addOption(secretOption())
     .addOption(secretEnvOption());
@@ -101,12 +113,14 @@ interface DeployFlags extends ProjectFlags, SecretFlags, UnsetFlags {
   readonly upgrade?: true;
   readonly verify: boolean;
   readonly watch?: true;
+  readonly expires?: string;
   readonly dockerfile?: string | false;
   readonly keepSettings?: true;
   readonly reset?: true;
 }
 
-async function deploy(given: string | undefined, flags: DeployFlags): Promise<void> {
+async function deploy(given: string | undefined, written: DeployFlags): Promise<void> {
+  let flags = written;
   const settings = settingsOf(flags);
   const { image } = settings;
   const path = given ?? image;
@@ -119,13 +133,18 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
   const unread =
     (project ?? image ?? handler ?? entry ?? command ?? serve) === undefined && serviceDirectoryWarning(path);
   if (unread) note(`warning: ${unread}`);
-  if (project === null && (flags.param ?? flags.secretParam ?? flags.stage ?? flags.region) !== undefined)
+  if (project === null && (flags.param ?? flags.secretParam ?? flags.region) !== undefined)
     throw new CliError(
       EXIT.USAGE,
-      `--param, --secret-param, --stage and --region need a project file, such as template.yaml; ${path} is not one`,
+      `--param, --secret-param and --region need a project file, such as template.yaml; ${path} is not one`,
     );
-  if (project !== null && flags.watch)
-    throw new CliError(EXIT.USAGE, `--watch deploys one function, but ${project} is a project`);
+  const isNative = project !== null && isNativeProject(project);
+  if (flags.from !== undefined && !isNative)
+    throw new CliError(EXIT.USAGE, `--from needs an fsched.json with "functions"; ${path} has none`);
+  const hasStages = isNative || project === null;
+  if (flags.expires !== undefined && !(hasStages && branchIn(flags.stage ?? '')))
+    throw new CliError(EXIT.USAGE, '--expires needs a preview: add --stage preview/BRANCH');
+  const expiresInMs = flagOf('--expires', flags.expires, ageMs);
   if (project !== null && typeof flags.dockerfile === 'string')
     throw new CliError(EXIT.USAGE, `--dockerfile is for one function, but ${project} is a project`);
   const unset = unsetParts(flags);
@@ -150,20 +169,34 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
     state = 'the deployment continues on the cluster; "fsched cancel RUN" stops its build';
   };
   try {
+    if (hasStages && (flags.stage !== undefined || isNative)) {
+      const { withCreatedStage, withOwnStage, withStage } = await import('../stages.ts');
+      // The dry run of a project needs no cluster.
+      if (!flags.dryRun)
+        flags = await withOwnStage(
+          await withCreatedStage(flags, expiresInMs && Math.ceil(expiresInMs / 1000)),
+        );
+      else if (project === null) flags = await withStage(flags);
+    }
     if (project !== null) {
       const { deployProject } = await import('../projects/deploy/deploy-project.ts');
-      return await deployProject(project, fields, flags, onStart);
+      if (!flags.watch) return void (await deployProject(project, fields, flags, onStart));
+      state = 'the last deployed release stays live';
+      const { watchAndDeploy } = await import('../deploy/watch.ts');
+      const once = (hasDeployed: boolean) =>
+        deployProject(project, { ...fields, ...(hasDeployed && { upgrade: undefined }) }, flags, () => {});
+      return await watchAndDeploy(makeClient(flags), dirname(project), once, {
+        report,
+        json: flags.json === true,
+      });
     }
     const client = makeClient(flags);
     const options = { report, asks: !flags.yes, onStart, dockerfile: flags.dockerfile };
     if (flags.watch) {
       state = 'the last deployed version stays live';
-      const { watchAndDeploy } = await import('../deploy/watch.ts');
-      return await watchAndDeploy(client, path, fields, {
-        ...options,
-        onStart: () => {},
-        json: flags.json === true,
-      });
+      const { deployerOfFunction, watchAndDeploy } = await import('../deploy/watch.ts');
+      const watching = { ...options, onStart: () => {}, json: flags.json === true };
+      return await watchAndDeploy(client, path, deployerOfFunction(client, path, fields, watching), watching);
     }
     const uploaded: Uploaded =
       image === undefined

@@ -19,6 +19,7 @@ import { CliError, EXIT } from '../exit-codes.ts';
 import { formatMoment } from '../format.ts';
 import { notFound, pickById, type WantedId } from '../ids.ts';
 import { note, show } from '../output.ts';
+import { withCreatedStage } from '../stages.ts';
 import { type Column, formatTable } from '../table.ts';
 
 const MORE = `
@@ -96,7 +97,7 @@ async function create(flags: CreateFlags, command: Command): Promise<void> {
     throw new CliError(EXIT.USAGE, `${flag} does not apply to this kind of token: ${advice}`);
   }
   if (join) refuseTenant(command);
-  const client = makeClient(flags);
+  const client = makeClient(await withCreatedStage(flags));
   const selected = join ? null : client.tenant;
   if (of !== undefined && selected !== null && !isWithin(of, selected))
     throw new CliError(

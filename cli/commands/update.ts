@@ -53,15 +53,19 @@ export function registerUpdate(program: Command): void {
   withLongHelp(command, UPDATE_HELP, FUNCTION_OPTION_GROUPS);
 }
 
+export const withRollbackOptions = (command: Command): Command =>
+  withApiOptions(
+    command
+      .option(...YES)
+      .option(...NO_VERIFY)
+      .option(...REQUIRE_WORKERS)
+      .option(...SKIP_RELEASE),
+    { patient: true },
+  );
+
 export function registerRollback(program: Command): void {
-  const command = program
-    .command('rollback <function> [version]')
+  withRollbackOptions(program.command('rollback <function> [version]'))
     .description('return to an earlier version, as a new one; prints NAME@VERSION')
-    .option(...YES)
-    .option(...NO_VERIFY)
-    .option(...REQUIRE_WORKERS)
-    .option(...SKIP_RELEASE);
-  withApiOptions(command, { patient: true })
     .addHelpText(
       'after',
       '\nVERSION defaults to the one before the newest. Secrets keep their current\nvalues, and no version is deleted.',
@@ -69,7 +73,7 @@ export function registerRollback(program: Command): void {
     .action(rollBack);
 }
 
-interface RollbackFlags extends WorkerFlags {
+export interface RollbackFlags extends WorkerFlags {
   readonly verify: boolean;
   readonly skipRelease?: true;
   readonly yes?: true;
@@ -151,7 +155,7 @@ async function versionBefore(client: ApiClient, name: string): Promise<number> {
 }
 
 /** Asks before the new version loses data, and returns the warnings that need no repeat. */
-async function confirmLoss(
+export async function confirmLoss(
   client: ApiClient,
   name: string,
   flags: RollbackFlags,

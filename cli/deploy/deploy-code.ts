@@ -20,13 +20,12 @@ export const planDeployment = (client: ApiClient, body: DeployRequest): Promise<
  * Marks the settings that the CLI has read from a file, so that the next deploy does not keep them.
  * @param defaultSecrets the values that secret variables have from the file. All others came from the user.
  */
-export async function withDeclared<T extends DeployRequest>(
-  client: ApiClient,
+export function withDeclared<T extends DeployRequest>(
+  level: number,
   bodies: readonly T[],
   flags: DeployFields,
   defaultSecrets: ReadonlySet<string> = new Set(),
-): Promise<T[]> {
-  const { feature_level: level } = await client.get('/cluster');
+): T[] {
   if (!supports(level, 'keptSettings')) return [...bodies];
   const given = partsIn(flags);
   const isDeclared = (part: string, value: unknown): boolean =>

@@ -252,7 +252,7 @@ async function withConfigFile(client: ApiClient, path: string, fields: DeployFie
   const environment = { ...Object.fromEntries(plain), ...fields.environment };
   const settings = { ...(read.value as DeployFields), environment };
   const [marked = settings] = isFile(join(path, CONFIG_FILE))
-    ? await withDeclared(client, [settings], fields)
+    ? withDeclared((await client.get('/cluster')).feature_level, [settings], fields)
     : [];
   return marked;
 }

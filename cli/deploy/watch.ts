@@ -29,25 +29,63 @@ const isDeclined = (error: CliError): boolean =>
 const isFatal = (error: CliError): boolean =>
   error.exitCode === EXIT.UNREACHABLE || ['UNAUTHORIZED', 'FORBIDDEN'].includes(String(codeOf(error)));
 
+/** Deploys the files once, and prints the result. */
+type DeployOnce = (hasDeployed: boolean) => Promise<readonly Deployment[]>;
+
 export async function watchAndDeploy(
   client: ApiClient,
   path: string,
-  fields: DeployFields,
-  options: DeployOptions & SourceOptions & { readonly json: boolean },
+  deploy: DeployOnce,
+  { report, json }: Pick<WatchOptions, 'report' | 'json'>,
 ): Promise<never> {
   await stat(path).catch((cause: unknown) => {
     throw CliError.because(EXIT.USAGE, `cannot watch ${path}`, cause);
   });
   using source = new SourceWatcher(path);
-  const versions = new OwnVersions(client);
-  const logs = new LogFollower(client, options.json);
-  let hasDeployed = false;
-  let { asks } = options;
+  const watched = new Map<string, { readonly versions: OwnVersions; readonly logs: LogFollower }>();
   for (let isFirst = true; ; isFirst = false) {
+    try {
+      const all = await deploy(watched.size > 0);
+      for (const [name, { logs }] of watched) if (!all.some((each) => each.name === name)) logs.stop();
+      for (const deployed of all) {
+        const { versions, logs } = watched.getOrInsertComputed(deployed.name, () => ({
+          versions: new OwnVersions(client),
+          logs: new LogFollower(client, json),
+        }));
+        logs.follow(deployed);
+        await versions.add(deployed);
+      }
+    } catch (error) {
+      if (!(error instanceof CliError) || isDeclined(error) || (isFirst && isFatal(error))) throw error;
+      noteLines(error.message);
+      noteCommands(error.commands);
+      if (TRANSIENT.includes(error.exitCode)) {
+        await delay(RETRY_MS);
+        continue;
+      }
+    }
+    if (isFirst) report(`watching ${path}; Ctrl-C stops, and leaves the last version live`);
+    await source.changed();
+  }
+}
+
+type WatchOptions = DeployOptions & SourceOptions & { readonly json: boolean };
+
+export function deployerOfFunction(
+  client: ApiClient,
+  path: string,
+  fields: DeployFields,
+  options: WatchOptions,
+): DeployOnce {
+  let { asks } = options;
+  const onAgreed = (): void => {
+    asks = false;
+  };
+  return async (hasDeployed) => {
+    const report = hasDeployed ? () => {} : options.report;
+    const current: DeployFields = { ...fields, ...(hasDeployed && { upgrade: undefined }) };
     let sha256: string | undefined;
     try {
-      const report = hasDeployed ? () => {} : options.report;
-      const current: DeployFields = { ...fields, ...(hasDeployed && { upgrade: undefined }) };
       const uploaded = await uploadSource(client, path, current, {
         dockerfile: options.dockerfile,
         report,
@@ -55,33 +93,17 @@ export async function watchAndDeploy(
       });
       sha256 = uploaded.body.sha256;
       for (const warning of uploaded.warnings) report(`warning: ${warning}`);
-      const { deployed } = await deployUpload(client, uploaded, {
-        ...options,
-        asks,
-        onAgreed: () => {
-          asks = false;
-        },
-      });
-      hasDeployed = true;
+      const { deployed } = await deployUpload(client, uploaded, { ...options, asks, onAgreed });
       if (options.json) process.stdout.write(`${printableJson(JSON.stringify(withCommands(deployed)))}\n`);
       else print([`${deployed.name}@${deployed.version}`]);
       if (!options.json) noteProbe(deployed);
-      logs.follow(deployed);
-      await versions.add(deployed);
+      return [deployed];
     } catch (error) {
-      if (!(error instanceof CliError) || isDeclined(error) || (isFirst && isFatal(error))) throw error;
-      offerCommands(error);
-      noteLines(error.message);
-      noteCommands(error.commands);
-      if (TRANSIENT.includes(error.exitCode)) {
-        await delay(RETRY_MS);
-        continue;
-      }
-      await discardUpload(client, sha256);
+      if (error instanceof CliError && !TRANSIENT.includes(error.exitCode))
+        await discardUpload(client, sha256);
+      throw offerCommands(error);
     }
-    if (isFirst) options.report(`watching ${path}; Ctrl-C stops, and leaves the last version live`);
-    await source.changed();
-  }
+  };
 }
 
 /** The versions that this command has created. It deletes no others. */
@@ -132,9 +154,13 @@ class LogFollower {
   }
 
   follow({ name, version }: Deployment): void {
-    const before = this.#target;
-    if (before?.name !== name) this.#target = { name, version };
-    if (before === null) void this.#run();
+    if (this.#target !== null) return;
+    this.#target = { name, version };
+    void this.#run();
+  }
+
+  stop(): void {
+    this.#target = null;
   }
 
   async #run(): Promise<void> {

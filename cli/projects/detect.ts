@@ -9,6 +9,7 @@ import { refuseConfigurationScript } from './serverless/script.ts';
 
 const MAX_CONFIG_BYTES = 1024 ** 2;
 
+export const NATIVE_FILE = /^fsched\.(?:.*\.)?json$/i;
 const PROJECT_NAME = /\.(?:ya?ml|template)$|^(?:fsched|template|serverless)\.(?:.*\.)?json$/i;
 
 /**
@@ -26,18 +27,23 @@ export function projectFileOf(path: string, hasCommand = false): string | null {
   return hasFunctions(file) ? file : templateIn(path);
 }
 
+/** In the files of other tools, `--stage` keeps the meaning that it has there. */
+export function isNativeProject(file: string): boolean {
+  const { Resources, service } = topLevelOf(file);
+  return NATIVE_FILE.test(basename(file)) || (hasFunctions(file) && (Resources ?? service) === undefined);
+}
+
 const isDirectory = (path: string): boolean => orNull(() => statSync(path).isDirectory()) ?? false;
 
 /**
  * Whether the file has a `functions` key. Returns false for an unreadable file. The path is then deployed as a single
  * function, and that deployment reports the error.
  */
-function hasFunctions(file: string): boolean {
-  try {
-    const stats = statSync(file);
-    const json = stats.isFile() && stats.size <= MAX_CONFIG_BYTES ? readJson(readFileSync(file)) : null;
-    return json?.ok === true && Object.hasOwn(Object(json.value.value), 'functions');
-  } catch {
-    return false;
-  }
+const hasFunctions = (file: string): boolean => Object.hasOwn(topLevelOf(file), 'functions');
+
+function topLevelOf(file: string): Readonly<Record<string, unknown>> {
+  const stats = orNull(() => statSync(file));
+  const json =
+    stats?.isFile() && stats.size <= MAX_CONFIG_BYTES ? orNull(() => readJson(readFileSync(file))) : null;
+  return Object(json?.ok ? json.value.value : {});
 }

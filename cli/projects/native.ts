@@ -10,11 +10,13 @@ import { explain, isValid } from '../../protocols/schema/check.ts';
 import { CorsFields, toCors } from '../../protocols/schema/cors.ts';
 import { SourceFields, toSourceSettings } from '../../protocols/schema/event-source-fields.ts';
 import type { Value } from '../../protocols/schema/fields.ts';
+import { ArgumentVector } from '../../protocols/schema/function.ts';
 import { FunctionConfig } from '../../protocols/schema/function-config.ts';
 import { namesArchive } from '../../protocols/schema/oci-image.ts';
 import { Route } from '../../protocols/schema/route-set.ts';
 import { Schedule } from '../../protocols/schema/schedule.ts';
 import { assemble, labelOf } from './aws/lambda-parts.ts';
+import { functionsInStage, sectionOf } from './native-stages.ts';
 import { ProjectError } from './reading/document.ts';
 import {
   type Api,
@@ -44,6 +46,7 @@ const ScheduleEntry = Type.Object({
   cron: Schedule.properties.cron,
   timezone: Type.Optional(Schedule.properties.timezone),
   event: Type.Optional(Type.Unknown()),
+  command: Type.Optional(ArgumentVector),
   paused: Type.Optional(Type.Boolean()),
 });
 const FunctionEntry = Type.Object({
@@ -60,6 +63,7 @@ const ProjectFile = Type.Object({
   cors: Type.Optional(CorsFields),
   authorizers: Type.Optional(anyByName),
   functions: anyByName,
+  stages: Type.Optional(anyByName),
 });
 
 export function readNative(document: unknown, reading: Reading): ProjectPlan {
@@ -70,11 +74,24 @@ export function readNative(document: unknown, reading: Reading): ProjectPlan {
     cors,
     functions,
     authorizers = {},
+    stages = {},
     ...shared
   } = checked(ProjectFile, document, inputs.file);
   const project = labelOf(inputs.name ?? name ?? inputs.directoryName);
   const api = { path: 'cors', cors: cors && toCors(cors) };
-  const units = Object.entries(functions).map(([key, entry]) => readFunction(key, entry, shared, api));
+  const unitsIn = (section: string): Unit[] =>
+    functionsInStage(shared, functions, section, stages).map(([key, entry]) =>
+      readFunction(
+        key,
+        entry,
+        api,
+        Object.hasOwn(stages, section) ? `stages.${section}.functions` : 'functions',
+      ),
+    );
+  // A mistake in the settings of production should stop the deploy to staging too.
+  for (const [key, entry] of Object.entries(functions)) readFunction(key, entry, api, 'functions');
+  Object.keys(stages).forEach(unitsIn);
+  const units = unitsIn(sectionOf(inputs.stage));
   const plan = assemble(project, units, reading);
   const stated = Object.entries(authorizers).map(([key, entry]) => readAuthorizer(key, entry, units));
   if (stated.length === 0) return plan;
@@ -96,8 +113,8 @@ function readAuthorizer(name: string, entry: unknown, units: readonly Unit[]): A
   return { ...read, functionName: referenceTo(unit.planned) };
 }
 
-function readFunction(name: string, entry: unknown, shared: FunctionConfig, api: Api): Unit {
-  const place = `functions.${name}`;
+function readFunction(name: string, entry: unknown, api: Api, parent: string): Unit {
+  const place = `${parent}.${name}`;
   const {
     path,
     alias,
@@ -107,7 +124,7 @@ function readFunction(name: string, entry: unknown, shared: FunctionConfig, api:
     ...own
   } = checked(FunctionEntry, entry, place);
   const functionName = referenceTo({ name, alias });
-  const { image = shared.image } = own;
+  const { image } = own;
   if (image !== undefined && path !== undefined)
     throw new ProjectError(`${place} has both "image" and "path"; remove one`);
   return {
@@ -118,7 +135,7 @@ function readFunction(name: string, entry: unknown, shared: FunctionConfig, api:
         image === undefined || namesArchive(image)
           ? { type: 'path', path: posix.join(image ?? path ?? '.', '.'), layers: [], patterns: [] }
           : IN_REGISTRY,
-      config: { ...shared, ...own, environment: { ...shared.environment, ...own.environment } },
+      config: own,
       secretEnvironment: {},
     },
     routes: routes.map((route, index) => ({
@@ -129,14 +146,11 @@ function readFunction(name: string, entry: unknown, shared: FunctionConfig, api:
       functionName,
       api,
     })),
-    schedules: Object.entries(schedules).map(([key, schedule]) => ({
-      timezone: 'UTC',
-      paused: false,
-      event: {},
-      ...checked(ScheduleEntry, schedule, `${place}.schedules.${key}`),
-      name: key,
-      functionName,
-    })),
+    schedules: Object.entries(schedules).map(([key, entry]) => {
+      const schedule = checked(ScheduleEntry, entry, `${place}.schedules.${key}`);
+      const event = schedule.command ? undefined : {};
+      return { timezone: 'UTC', paused: false, event, ...schedule, name: key, functionName };
+    }),
     sources: Object.entries(triggers).map(([key, trigger]) =>
       readTrigger(key, functionName, trigger, `${place}.triggers.${key}`),
     ),

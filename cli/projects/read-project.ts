@@ -10,6 +10,7 @@ import { isTooOld, parseRuntimeName, RuntimeName } from '../../protocols/schema/
 import { DEFAULT_TENANT } from '../../protocols/schema/tenant.ts';
 import { warnOfNotifications } from './aws/async-events.ts';
 import { asServer, detectWebAdapter } from './aws/web-adapter.ts';
+import { NATIVE_FILE } from './detect.ts';
 import { readNative } from './native.ts';
 import { withRecipe } from './packaging/builds.ts';
 import { fieldOf, ProjectError } from './reading/document.ts';
@@ -72,8 +73,8 @@ function complete(planned: PlannedFunction, { http }: ProjectPlan, reading: Read
 }
 
 function readPlan(bytes: Uint8Array, reading: Reading): ProjectPlan {
-  const { file, stage, region } = reading.inputs;
-  const isNative = /^fsched\.(?:.*\.)?json$/i.test(file);
+  const { file, region } = reading.inputs;
+  const isNative = NATIVE_FILE.test(file);
   const document = isNative ? null : parseYaml(bytes, file, '1.2', () => {});
   if (fieldOf(document, 'Resources') !== undefined) {
     const onDuplicate = (place: string, key: string): void =>
@@ -86,7 +87,7 @@ function readPlan(bytes: Uint8Array, reading: Reading): ProjectPlan {
     throw new ProjectError(
       `${file} has neither "Resources", as a SAM or CloudFormation template has, nor "service", as serverless.yml has`,
     );
-  if ((stage ?? region) !== undefined) throw new ProjectError(`--stage and --region do not apply to ${file}`);
+  if (region !== undefined) throw new ProjectError(`--region does not apply to ${file}`);
   const json = readJson(bytes);
   if (!json.ok) throw new ProjectError(`${file} ${json.error}`);
   return readNative(parseExactly(json.value.text), reading);

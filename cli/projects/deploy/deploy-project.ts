@@ -2,13 +2,16 @@
 
 import { basename, join, resolve } from 'node:path';
 import type {
+  Deployment,
   DeployRequest,
   EventSource,
   Project,
   ProjectDeployment,
   ProjectRequest,
+  Release,
 } from '../../../client/index.ts';
 import { ArchiveError } from '../../../node/code/bundle/member.ts';
+import { supports } from '../../../protocols/schema/features.ts';
 import { type ApiClient, ApiFailure, ifFound } from '../../api-client.ts';
 import { type ApiFlags, makeClient } from '../../api-command.ts';
 import { awaitDeployment, type Report, reportFor, summarize } from '../../deploy/await-deployment.ts';
@@ -50,10 +53,12 @@ import {
 } from './plan-view.ts';
 import { type AnswerFlags, answersOf, flagFor } from './questions.ts';
 import { deployedOf, withoutInferredCalls } from './reconcile.ts';
+import { commitOf, promotedRelease } from './releases.ts';
 import { removedTriggers } from './removed-triggers.ts';
 
 export interface ProjectFlags extends WorkerFlags, AnswerFlags {
-  readonly stage?: string;
+  /** The stage to promote. */
+  readonly from?: string;
   readonly region?: string;
   readonly dryRun?: true;
   readonly yes?: true;
@@ -65,10 +70,11 @@ export async function deployProject(
   fields: DeployFields,
   flags: ProjectFlags,
   onStart: () => void,
-): Promise<void> {
+): Promise<readonly Deployment[]> {
   try {
-    let attempt: Attempt | undefined = { answers: await answersOf(flags), rejected: new Map() };
-    while (attempt !== undefined) attempt = await run(path, fields, flags, onStart, attempt);
+    let next: Attempt | Done = { answers: await answersOf(flags), rejected: new Map() };
+    while ('answers' in next) next = await run(path, fields, flags, onStart, next);
+    return next.functions;
   } catch (error) {
     const isOfFiles = error instanceof ProjectError || error instanceof ArchiveError;
     throw isOfFiles ? new CliError(EXIT.USAGE, error.message, { cause: error }) : error;
@@ -87,6 +93,8 @@ type Attempt = Required<Pick<Inputs, 'answers' | 'rejected'>> &
     readonly noCalls?: string;
   };
 
+type Done = Pick<ProjectDeployment, 'functions'>;
+
 /** Returns the next attempt if the cluster refused an optional function, or if the plan depends on what is deployed. */
 async function run(
   path: string,
@@ -94,7 +102,7 @@ async function run(
   flags: ProjectFlags,
   onStart: () => void,
   attempt: Attempt,
-): Promise<Attempt | undefined> {
+): Promise<Attempt | Done> {
   const {
     name,
     upgrade,
@@ -126,11 +134,12 @@ async function run(
     const deployed = await deployedOf(client, await storedProject(client, plan));
     return { ...attempt, answers: project.answers, deployed };
   }
-  const ofCode = plan === null || questions.length > 0 ? [] : await inspectAll(plan, project.root);
+  const ofCode =
+    plan === null || questions.length > 0 || flags.from ? [] : await inspectAll(plan, project.root);
   const findings = [...project.findings, ...new Map(ofCode.map((each) => [each.path, each])).values()];
   if (flags.dryRun) showPlan(plan, findings, questions, flags);
   if (plan === null || questions.length > 0) throw unanswered(questions, project.file);
-  if (flags.dryRun) return undefined;
+  if (flags.dryRun) return { functions: [] };
 
   const client = makeClient(flags);
   const report = reportFor(flags);
@@ -147,16 +156,25 @@ async function run(
   const removed = removedTriggers(plan, project.parameters, triggers);
   if (attempt.noCalls) warn(`the permissions to invoke functions are left out: ${attempt.noCalls}`);
   const wanted = attempt.noCalls ? withoutInferredCalls(plan) : plan;
-  const bodies = await upload(client, wanted, project, { report, warn });
-  const functions = await withDeclared(
-    client,
+  const source = flags.from === undefined ? undefined : await promotedRelease(plan, flags.from, flags);
+  if (source) report(`promoting release ${source.number} of ${flags.from}`);
+  const bodies = source ? promote(wanted, source) : await upload(client, wanted, project, { report, warn });
+  const { feature_level: level } = await client.get('/cluster');
+  const hasReleases = supports(level, 'releases');
+  const commit = source
+    ? (source.commit ?? undefined)
+    : hasReleases
+      ? await commitOf(project.root)
+      : undefined;
+  const functions = withDeclared(
+    level,
     bodies.map((body) => ({ ...body, secrets, keep_settings, unset })),
     fields,
     project.defaultSecrets,
   );
   try {
     const options = { report, asks: !flags.yes, onStart };
-    const deployed = await send(client, plan, { functions, upgrade, verify }, options);
+    const deployed = await send(client, plan, { functions, upgrade, verify, commit }, options);
     // For a project that exists, the master names the changes instead.
     const open = stored === null ? openEndpointsOf(plan) : [];
     if (open.length > 0) report(`open without an fsched token: ${open.join(', ')}`);
@@ -166,7 +184,7 @@ async function run(
       deployed.functions.map((task) => `${task.name}@${task.version}`),
     );
     for (const { probe } of deployed.functions) if (probe?.warning) report(`warning: ${probe.warning}`);
-    return undefined;
+    return deployed;
   } catch (error) {
     if (refusesCalls(error) && !attempt.noCalls && plan.functions.some((each) => each.hasInferredCalls))
       return { ...attempt, answers: project.answers, noCalls: error.message };
@@ -217,6 +235,7 @@ async function send(
   for (const each of deployed.functions)
     for (const line of summarize(withoutReported(each, reported))) report(`${each.name}: ${line}`);
   for (const warning of withoutReported(deployed, reported).warnings) report(`warning: ${warning}`);
+  if (deployed.release !== undefined) report(`release ${deployed.release} of ${plan.name}`);
   if (plan.schedules.length > 0) report(`schedules: ${plan.schedules.map((each) => each.name).join(', ')}`);
   if (plan.sources) report(`triggers: ${plan.sources.map((each) => each.name).join(', ')}`);
   if (plan.http !== null)
@@ -280,6 +299,14 @@ function unanswered(questions: readonly Question[], file: string): CliError {
     `${file} needs ${plural(questions.length, 'more value')}; nothing was deployed`,
   );
 }
+
+const promote = ({ functions }: ProjectPlan, source: Release): ProjectRequest['functions'] =>
+  functions.map(({ name, alias, config }) => ({
+    ...(config as DeployFields),
+    name,
+    alias,
+    promote: source.functions.find((each) => each.name === name)?.task_id,
+  }));
 
 /** Functions with the same code share one upload. */
 async function upload(client: ApiClient, plan: ProjectPlan, project: ProjectFiles, { report, warn }: Output) {

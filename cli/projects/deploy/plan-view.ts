@@ -27,8 +27,9 @@ export function eventFieldsOf({ http, schedules, sources }: ProjectPlan) {
   return {
     ...(routes && { http: { routes, ...shared } }),
     ...(sources && { event_sources: sources as ProjectRequest['event_sources'] }),
-    schedules: schedules.map(({ functionName, ...schedule }) => ({
+    schedules: schedules.map(({ functionName, command, ...schedule }) => ({
       ...schedule,
+      ...(command && { command: [...command] }),
       function_name: functionName,
     })),
   };
@@ -90,9 +91,9 @@ function pairsOf(planned: PlannedFunction, { http, schedules, sources = [] }: Pr
     ...schedules
       .filter(isOwn)
       .map(
-        ({ name, cron, timezone, paused }): Pair => [
+        ({ name, cron, timezone, paused, command }): Pair => [
           'schedule',
-          `${name}: ${cron} ${timezone}${paused ? ', paused' : ''}`,
+          `${name}: ${cron} ${timezone}${command ? `, runs ${command.join(' ')}` : ''}${paused ? ', paused' : ''}`,
         ],
       ),
   ];

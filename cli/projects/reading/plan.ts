@@ -93,6 +93,7 @@ export interface PlannedSchedule {
   readonly timezone: string;
   /** The event to send. If undefined, an event in EventBridge's scheduled event format is sent. */
   readonly event: unknown;
+  readonly command?: readonly string[];
   readonly paused: boolean;
 }
 

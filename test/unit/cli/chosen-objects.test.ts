@@ -36,6 +36,7 @@ const CHANGES: Readonly<Record<string, readonly [args: string, shortestId: numbe
   'node remove': ['X --yes', 12],
   'node transfer': ['X', 12],
   'project delete': ['X', null],
+  'project rollback': ['X 1', null],
   'registry login': ['X --username u --password-file FILE', null],
   'registry logout': ['X', null],
   rollback: ['X 1', null],
@@ -45,6 +46,8 @@ const CHANGES: Readonly<Record<string, readonly [args: string, shortestId: numbe
   'schedule delete': ['X', null],
   'schedule pause': ['X', null],
   'schedule resume': ['X', null],
+  'secret delete': ['X', null],
+  'stage delete': ['X --yes', null],
   submit: ['X', null],
   'task delete': ['X', 12],
   'task limit': ['X 1', 12],
@@ -72,7 +75,7 @@ const OTHERS = `alias list, alias show, array results, array status, array wait,
   failed-events, failed-events list, failed-events show, files get, files list, files upload, function show, inspect,
   login, logs, model explain, model select, node add, node show, profile, project show, restore, routes list, runs, runs show,
   schedule show, stats, support-bundle, task show, task upload, trigger show, volume export, watch,
-  backups setup, benchmark, invoke, run, selftest calls`;
+  backups setup, benchmark, invoke, run, selftest calls, secret import, secret set`;
 
 const ID = 'b4c1d2e3f4a5968778695a4b3c2d1e0f';
 const OTHER_ID = 'f'.repeat(32);
@@ -82,7 +85,7 @@ function clusterWith(name: string): Record<string, FakeAnswer> {
   const ids = { id: ID, task_id: ID, run_id: ID, array_id: ID };
   const object = { ...ids, name, function_name: name, tenant: 'default', version: 1, profiles: [] };
   const lists =
-    `aliases arrays domains event-sources functions instances projects registries routes runs schedules
+    `aliases arrays domains event-sources functions instances projects registries routes runs schedules stages
     tasks tenants tokens triggers volumes webhooks`.split(/\s+/);
   return {
     ...Object.fromEntries(
@@ -90,6 +93,7 @@ function clusterWith(name: string): Record<string, FakeAnswer> {
     ),
     ...Object.fromEntries(['arrays', 'runs', 'tasks'].map((list) => [`GET /${list}/${ID}`, [200, object]])),
     'GET /functions/b4/resources': [404, { code: 'NOT_FOUND', message: 'there is no such function' }],
+    'GET /whoami': [200, {}],
     'GET /cluster': [200, { members: [object] }],
     'GET /cluster/worker/list': [200, { [ID]: object }],
   };
@@ -189,6 +193,18 @@ test('task delete does not take an alias for the version that it points to', asy
   });
   assert.equal(sent, '');
   assert.equal(error?.exitCode, EXIT.USAGE);
+});
+
+test('an empty stage or branch does not mean production', async (t) => {
+  for (const flags of [
+    ['--stage', ''],
+    ['--stage', 'preview/'],
+    ['--stage', 'qa', '--tenant', ''],
+  ]) {
+    const { error, sent } = await run(t, ['schedule', 'delete', 'nightly', ...flags], clusterWith('nightly'));
+    assert.equal(sent, '');
+    assert.equal(error?.exitCode, EXIT.USAGE);
+  }
 });
 
 test('an empty --tenant does not mean the default tenant', async (t) => {

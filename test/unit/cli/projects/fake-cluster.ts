@@ -104,7 +104,10 @@ export async function deployed(
     { name: 'shop', ...fields },
     { api, apiTokenFile, ...flags } as ProjectFlags,
     () => steps.push('start'),
-  ).catch((thrown: CliError) => thrown);
+  ).then(
+    () => undefined,
+    (thrown: CliError) => thrown,
+  );
   // The command removes its scratch directory when the process exits.
   for (const listener of process.listeners('exit').filter((each) => !listeners.includes(each))) {
     process.off('exit', listener);

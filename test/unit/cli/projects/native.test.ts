@@ -60,9 +60,9 @@ test('a project is refused if it contradicts itself, or gets a flag that it does
     [{ name: '***', functions: { a: {} } }, /--name/],
   ] as const)
     assert.throws(() => planOfJson(config), refusal(message));
-  for (const options of [{ stage: 'a' }, { region: 'a' }, { answers: { Unused: 'a' } }])
+  for (const options of [{ region: 'a' }, { answers: { Unused: 'a' } }])
     assert.throws(
       () => planOf('{"functions": {"a": {}}}', { file: 'fsched.json', ...options }),
-      refusal(/--stage|Unused/),
+      refusal(/--region|Unused/),
     );
 });
