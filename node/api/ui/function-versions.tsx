@@ -11,6 +11,7 @@ import { useAliases, useStats } from './function-data.ts';
 import { versions } from './function-names.ts';
 import type { Failure } from './function-status.ts';
 import { pathOfTab } from './function-tabs.ts';
+import { ProjectReleases, useProject } from './project-releases.tsx';
 import { addressOf } from './route.ts';
 import { aliasesOfVersion, describeErrors } from './shared/alias-text.ts';
 import { now } from './state.ts';
@@ -39,12 +40,14 @@ export function VersionsTab({
   const stats = useStats(task);
   const [aliasChanges, setAliasChanges] = useState(0);
   const aliases = useAliases(task, aliasChanges).value?.aliases ?? [];
+  const project = useProject(task);
   const hasFailed = failures.some(({ superseded }) => !superseded);
   return (
     <>
       {hasFailed && <FailedDeploys failures={failures} />}
       <Versions task={task} aliases={aliases} stats={stats.value} />
       <Aliases task={task} aliases={aliases} onChange={() => setAliasChanges((count) => count + 1)} />
+      {project && <ProjectReleases project={project} />}
       {!hasFailed && <FailedDeploys failures={failures} />}
     </>
   );

@@ -11,7 +11,7 @@ import { DeleteFunction } from './function-delete.tsx';
 import type { FunctionHealth } from './function-health.tsx';
 import { InstancesTab } from './function-instances.tsx';
 import { FunctionLogs } from './function-logs.tsx';
-import { headersFor, taskLabel, versionedName, versions } from './function-names.ts';
+import { taskLabel, versionedName, versions } from './function-names.ts';
 import { OverviewTab } from './function-overview.tsx';
 import { RunsTab } from './function-runs.tsx';
 import { Routes, Settings } from './function-settings.tsx';
@@ -19,6 +19,7 @@ import type { Failure } from './function-status.ts';
 import { chooseTab, pathOfTab, type Tab, tabsOf, titleOf } from './function-tabs.ts';
 import { VersionsTab } from './function-versions.tsx';
 import { InvokeForm } from './invoke-form.tsx';
+import { useProject } from './project-releases.tsx';
 import { RequestForm } from './request-form.tsx';
 import { addressOf, go, route } from './route.ts';
 import { mayManage, maySubmit, now, tasks } from './state.ts';
@@ -90,13 +91,7 @@ function Heading({ task, tab }: { readonly task: TaskDetail; readonly tab: Tab }
   const all = versions.value.get(functionKey(task)) ?? [task];
   const handler = task.deployment?.handler;
   const limit = task.settings?.time_limit_seconds;
-  const { value: listed } = useApi(
-    (signal) => fsched.GET('/projects', { headers: headersFor(task), signal }),
-    [tasks.value],
-  );
-  const project = listed?.projects.find(
-    ({ tenant, functions }) => tenant === task.tenant && functions.some(({ name }) => name === task.name),
-  );
+  const project = useProject(task);
   const handlerText = hasOnlyWorkers(task)
     ? 'only workers'
     : handler && `${handler.name} in ${task.settings?.fetch ?? handler.file}`;

@@ -1,16 +1,20 @@
 /** The list of functions, beside the selected function or the deploy form. */
 
+import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
 import { functionKey } from '../../base/lib/function-reference.ts';
+import { fsched } from './api.ts';
 import { DeployForm } from './deploy-form.tsx';
 import { FailedDeploys } from './failed-deploys.tsx';
 import { UploadForm } from './forms.tsx';
+import { groupRows } from './function-groups.ts';
 import { addressOfRow, StatusWord, useFunctionRows } from './function-health.tsx';
 import { findTask, newestVersions, versions } from './function-names.ts';
 import { type FunctionRow, filterRows, keyOfFailure } from './function-status.ts';
 import { FunctionView } from './function-view.tsx';
 import { go } from './route.ts';
-import { maySubmit } from './state.ts';
+import { maySubmit, tasks } from './state.ts';
+import { useApi } from './use-api.ts';
 
 interface FunctionsViewProps {
   /** With `failed`, `id` is the key of a function that may have no version. */
@@ -67,6 +71,8 @@ function FunctionList({
 }) {
   const [filter, setFilter] = useState('');
   const shown = filterRows(rows, filter);
+  const projects = useApi((signal) => fsched.GET('/projects', { signal }), [tasks.value]).value?.projects;
+  const stages = useApi((signal) => fsched.GET('/stages', { signal }), [tasks.value]).value?.stages;
   return (
     <div class="list">
       <div class="title-row">
@@ -84,19 +90,24 @@ function FunctionList({
         value={filter}
         onInput={({ currentTarget }) => setFilter(currentTarget.value)}
       />
-      <ul data-list aria-label="Functions">
-        {shown.map((row) => (
-          <li key={row.key}>
-            <a data-row href={addressOfRow(row)} aria-current={row.key === selected ? 'true' : undefined}>
-              {row.name}
-              <span class="soft">{row.tenant === 'default' ? '' : row.tenant}</span>
-            </a>
-            <p class="status soft">
-              <StatusWord of={row.status} />
-            </p>
-          </li>
-        ))}
-      </ul>
+      {groupRows(shown, projects ?? [], stages ?? []).map(([title, members]) => (
+        <Fragment key={title}>
+          {title !== '' && <h3 class="soft">{title}</h3>}
+          <ul data-list aria-label={title || 'Functions'}>
+            {members.map((row) => (
+              <li key={row.key}>
+                <a data-row href={addressOfRow(row)} aria-current={row.key === selected ? 'true' : undefined}>
+                  {row.name}
+                  <span class="soft">{row.tenant === 'default' ? '' : row.tenant}</span>
+                </a>
+                <p class="status soft">
+                  <StatusWord of={row.status} />
+                </p>
+              </li>
+            ))}
+          </ul>
+        </Fragment>
+      ))}
       {shown.length === 0 && (
         <p class="soft">{rows.length === 0 ? 'No functions are deployed.' : 'No function matches.'}</p>
       )}
