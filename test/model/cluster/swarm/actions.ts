@@ -2,6 +2,7 @@
 import type { BackupChecks } from './backups.ts';
 import type { Draw } from './draw.ts';
 import { nameIn } from './ledger/sent.ts';
+import { promote, rollProjectBack, rotateStored } from './releases.ts';
 import { type Request, requestOf } from './routes.ts';
 import { rowsOf, tenantOfRow } from './rows.ts';
 import type { Session } from './session.ts';
@@ -124,6 +125,8 @@ export const ACTIONS: Readonly<Record<string, Readonly<Record<string, Action>>>>
       visitDomain(session, draw.existing('domain', 'domain.name', draw.domain())),
   },
   tenants: { 'remove a tenant': removeTenant },
+  projects: { 'roll a project back': rollProjectBack },
+  stages: { 'promote a version': promote, 'rotate the stored secrets': rotateStored },
   limits: { 'fill a table': fault(fill) },
   'failed-events': { 'replay an event after a fix': replayAfterFix },
   secrets: { 'replace a node': replaceNode, 'rotate all secrets': rotateSecrets },

@@ -2,11 +2,23 @@
 import { hash } from 'node:crypto';
 import type { Row } from '../../../../node/cluster/state/snapshot.ts';
 import { referenceOf } from '../../../../protocols/schema/alias.ts';
+import { labelOfBranch } from '../../../../protocols/schema/stage.ts';
 import type { Prng } from '../../simulation/prng.ts';
 import { nameIn } from './ledger/sent.ts';
 import { fieldsOf, isLive, rowsOf, stringsAt, tenantOfRow } from './rows.ts';
 
 export const TENANTS = ['default', 'red', 'red.sub', 'blue', 'z'.repeat(128)] as const;
+/** The stages that steps create, with the branch of each preview. `red.preview` holds what its previews share. */
+export const STAGES: Readonly<Record<string, string | undefined>> = {
+  'default.staging': undefined,
+  'default.preview': undefined,
+  'default.preview.cart': 'cart',
+  'red.staging': undefined,
+  'red.preview': undefined,
+  'red.preview.cart': 'cart',
+  [`red.preview.${labelOfBranch('Fix/Größe')}`]: 'Fix/Größe',
+};
+export const ALL_TENANTS = [...TENANTS, ...Object.keys(STAGES)];
 /** The tenant that fills its limits, and the one that must not notice. */
 export const HOG = 'hog';
 export const VICTIM = 'victim';
@@ -122,6 +134,12 @@ export class Draw {
       rowsOf(this.rows, 'tenant').map(({ tenant }) => tenant.name),
       this.of(...TENANTS),
     );
+  stage = (): string =>
+    this.among(
+      rowsOf(this.rows, 'tenant').flatMap(({ tenant }) => (tenant.stage ? tenant.name : [])),
+      this.of(...Object.keys(STAGES)),
+    );
+  storedSecret = (): string => `stored secret of ${this.#own} ${this.random.between(0, 1000)}`;
   domain = (): string =>
     `${this.of('www', 'www', this.#own, `${'d'.repeat(63)}.`.repeat(3).slice(0, -1))}.example.org`;
   url = (): string => `https://hooks.test/${this.of(this.#own, 'u'.repeat(2000))}`;
@@ -176,6 +194,7 @@ export class Draw {
         secret_environment: { KEY: `secret of ${secret()}` },
         secrets: { file: btoa(secret()) },
       }),
+      stages: some(0.6, { use_secrets: ['STORED'] }),
       tenants: some(0.5, { callers: [`${other}/${of('a', '*')}`], calls: [`${other}/a`] }),
       volumes: some(0.7, { volumes: [`${this.name()}:/data:16M`, ...of([], [], ['second:/more:16M'])] }),
       'failed-events': some(0.6, {

@@ -10,6 +10,7 @@ import type { Field, Version } from './ledger/versions.ts';
 const CAUSED = 'each execution has a cause';
 const ONCE = 'a cause executes once';
 const REPEATS = new RegExp(`${REPLAYS.source}|retry-failed`);
+const ROTATION_MS = 2000;
 const MINUTE_MS = 60_000;
 
 export function contentOf({ source, variables, launch }: Seen): Partial<Record<Field, string | null>> {
@@ -19,6 +20,7 @@ export function contentOf({ source, variables, launch }: Seen): Partial<Record<F
     code: hash('sha256', source),
     variable: variables.NOTE ?? null,
     secretVariable: variables.KEY ?? null,
+    storedSecret: variables.STORED === undefined ? null : 'STORED',
     secretFile: file ? String(Buffer.from(file.value)) : null,
     volumes:
       volumes
@@ -84,6 +86,21 @@ function checkCause(ledger: Ledger, seen: Seen): Cause {
   return match.cause;
 }
 
+/** A process that has an old value finishes its calls. Without a master, it does not learn of a new one. */
+function checkStoredSecret(ledger: Ledger, seen: Seen): void {
+  const value = seen.variables.STORED;
+  const sinceMs = seen.at - ROTATION_MS;
+  const allowed = ledger.secrets.during(tenantOfExecution(seen), {
+    from: ledger.faultAt < sinceMs ? sinceMs : 0,
+    until: seen.at,
+  });
+  expect(
+    value === undefined || allowed.includes(value),
+    'a stage gets only its own stored secret, and its latest value',
+    `${value}, not ${allowed.join(' or ')}: ${describe(seen)}`,
+  );
+}
+
 /** A due time lies between two runs of a schedule, and before its first. */
 function checkDueTime({ bindings }: Ledger, stamp: string, seen: Seen, previous: Seen | undefined): void {
   const schedules = bindings.all.filter((each) => each.stamp === stamp);
@@ -142,6 +159,7 @@ export class ExecutionChecks {
       const tenant = tenantOfExecution(seen);
       const cause = checkCause(ledger, seen);
       this.#checkMounts(seen);
+      checkStoredSecret(ledger, seen);
       if (cause.kind === 'start') continue;
       const earlier = this.#byCause.getOrInsert(
         outcomeIn(seen.input, tenant)?.runId ?? stampOf(seen.input, tenant),

@@ -13,7 +13,7 @@ import { SimulatedCluster } from '../cluster.ts';
 import type { Flags } from '../node.ts';
 import { ACTIONS } from './actions.ts';
 import { BackupChecks } from './backups.ts';
-import { type Draw, TENANTS } from './draw.ts';
+import { ALL_TENANTS, type Draw, TENANTS } from './draw.ts';
 import { checkDue } from './due.ts';
 import { brief } from './expect.ts';
 import { fillLimits } from './hog.ts';
@@ -54,6 +54,7 @@ const LONGEST_FAULT_STEPS = 12;
 const FEATURE_OF: Readonly<Record<string, string>> = {
   'domain-grants': 'domains',
   routes: 'domains',
+  secrets: 'stages',
   submit: 'runs',
   controller: 'runs',
   files: 'runs',
@@ -65,6 +66,7 @@ const FEATURE_OF: Readonly<Record<string, string>> = {
 const NEEDS: Readonly<Record<string, readonly string[]>> = {
   'failed-events': ['runs'],
   disasters: ['backups'],
+  stages: ['projects'],
   backups: ['volumes', 'time', 'outages'],
 };
 /** Each seed has some of these, because they execute functions in different ways. */
@@ -118,6 +120,9 @@ export function planOf(seed: number, only?: readonly string[]): Plan {
   const opening = WRITES.filter((route) => CREATES.test(route) && features.has(featureOf(route)));
   // Whatever runs in the end must then have the new secrets.
   const closing = features.has('secrets') ? ['rotate all secrets'] : [];
+  // A function that names a secret needs a stage and a value first.
+  if (features.has('stages'))
+    opening.unshift('PUT /stages/{tenant}', 'PUT /stages/{tenant}', 'rotate the stored secrets');
   const names = [...opening, ...Array.from({ length: STEPS }, draw), ...closing];
   return {
     seed,
@@ -142,7 +147,7 @@ function actorOf(route: string, { random, tenant }: Draw): Actor {
     (scope) => needed === 'anyone' || needed === 'probe' || includes(scope, needed ?? 'admin'),
   );
   const scope = random.pick(random.pick([enough.slice(0, 1), enough.slice(0, 2), enough, enough, SCOPES]));
-  const owners = TENANTS.filter((each) => isWithin(tenant, each) || random.chance(0.05));
+  const owners = ALL_TENANTS.filter((each) => isWithin(tenant, each) || random.chance(0.05));
   return {
     scope,
     actsFor: tenant,

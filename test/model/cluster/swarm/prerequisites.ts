@@ -16,7 +16,7 @@ const NEEDS: readonly (readonly [steps: RegExp, type: Row['type'], route: string
   [/triggers\//, 'trigger', 'POST /triggers'],
   [/(DELETE|POST) \/event-sources\//, 'event-source', 'PUT /event-sources/{name}'],
   [/(DELETE|POST) \/arrays\//, 'array', 'POST /arrays'],
-  [/DELETE \/projects\//, 'project', 'PUT /projects/{name}'],
+  [/DELETE \/projects\/|a project/, 'project', 'PUT /projects/{name}'],
   [/DELETE \/routes\/|PUT \/domains\//, 'route-set', 'PUT /routes/{name}'],
   [/\/domains\/|a domain/, 'domain-grant', 'PUT /domain-grants/{pattern}'],
   [/DELETE \/domains\/|a domain/, 'domain', 'PUT /domains/{name}'],

@@ -1,13 +1,15 @@
 /** How the swarm calls each route. A GET route joins by itself, once `parameterOf` knows its parameters. */
 import { SCOPE_OF } from '../../../unit/node/api/rest/routes.ts';
 import { type Body, formOf, RAW, type Reply } from '../caller.ts';
-import { type Draw, NIGHTLY, REPOSITORY, TENANTS } from './draw.ts';
+import { type Draw, NIGHTLY, REPOSITORY, STAGES, TENANTS } from './draw.ts';
 
 export interface Request {
   readonly route: string;
   readonly path: string;
   readonly body?: Body;
   readonly headers?: Readonly<Record<string, string>>;
+  /** For the ledger: the body that says in full what this one refers to. */
+  readonly meaning?: object;
 }
 
 /** @param words the parameters of the route's path, in their order */
@@ -155,6 +157,13 @@ export const RECIPES: Readonly<Record<string, Recipe | string>> = {
     name: d.of(d.name(), d.existing('project', 'project.name')),
     body: await project(d, s),
   }),
+  'POST /projects/{name}/rollback':
+    'the action `roll a project back` sends it, with a release that the ledger knows',
+  'PATCH /secrets': json((d) => ({ secrets: { STORED: d.random.chance(0.85) ? d.storedSecret() : null } })),
+  'PUT /stages/{tenant}': (d) => {
+    const name = d.of(...Object.keys(STAGES));
+    return { name, body: { branch: STAGES[name] } };
+  },
   'POST /submit': json(submission),
   'POST /runs/batch': json((d) => ({ runs: [submission(d), submission(d)] })),
   'POST /runs/cancel': json((d) => ({ run_ids: [d.id('run', 'run.spec.id')] })),
@@ -261,6 +270,7 @@ const parameters = (d: Draw): Readonly<Record<string, () => string>> => ({
   'volumes name': () => d.existing('volume', 'volume.name'),
   'registries registry': () => 'registry.test',
   'cluster id': () => d.id('member', 'member.id'),
+  'stages tenant': d.stage,
   'tenants name': d.anyTenant,
   'tokens id': () => d.id('api-token', 'token.id'),
 });

@@ -2,7 +2,10 @@
  * Reads the replicated state as plain rows. The checks search these by their fields, and not by what the tables
  * declare, so that a wrong declaration is found. Pure.
  */
+
+import { isDeepStrictEqual } from 'node:util';
 import type { Row, RowOf } from '../../../../node/cluster/state/snapshot.ts';
+import { NO_LIMITS, type Tenant } from '../../../../protocols/schema/tenant.ts';
 import type { Scope } from '../../../../protocols/schema/token.ts';
 
 /** Something that users have set, and that changes only at their request. */
@@ -18,10 +21,16 @@ type Reading = readonly [key: string, value: unknown, put: Scope, remove?: Scope
 /** `activity` changes by itself. `history` does too, and outlives what it refers to. */
 type Readers = { [T in Row['type']]: 'activity' | 'history' | ((row: RowOf<T>) => Reading | null) };
 
+const isImplicit = ({ name, weight, limits, network, retention }: Tenant): boolean =>
+  name === 'default' && weight === 1 && !network && !retention && isDeepStrictEqual(limits, NO_LIMITS);
+
 const READERS: Readers = {
   member: ({ member }) => [member.id, true, 'admin'],
   drained: ({ id }) => [id, true, 'operate'],
-  tenant: ({ tenant }) => [tenant.name, tenant, 'admin'],
+  // The first stage of the default tenant gives that a row.
+  tenant: ({ tenant }) =>
+    isImplicit(tenant) ? null : [tenant.name, tenant, tenant.stage ? 'deploy' : 'admin', 'admin'],
+  'secret-store': ({ store }) => (store.secrets.length === 0 ? null : ['', store.secrets, 'deploy']),
   // A restore suspends a token, and the deletion of a function or tenant narrows it.
   'api-token': ({ token: { isUnconfirmed: _suspended, calls: _narrowed, ...token } }) =>
     token.revokedAtMs === null ? [token.id, token, 'admin'] : null,
@@ -66,6 +75,7 @@ const READERS: Readers = {
   'pinned-run': 'history',
   'expired-runs': 'history',
   segment: 'history',
+  release: 'history',
   audit: 'history',
   removal: 'history',
   'tenant-account': 'history',
@@ -105,6 +115,7 @@ export function tenantOfRow(row: Row): string | null {
 export function isLive(row: Row): boolean {
   if (row.type === 'run') return row.run.finishedAtMs === null;
   if (row.type === 'api-token') return row.token.revokedAtMs === null;
+  if (row.type === 'secret-store') return row.store.secrets.length > 0;
   if (row.type === 'volume') return row.volume.state !== 'deleted';
   return READERS[row.type] !== 'history';
 }

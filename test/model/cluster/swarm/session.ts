@@ -9,7 +9,7 @@ import type { Reply } from '../caller.ts';
 import type { SimulatedCluster } from '../cluster.ts';
 import type { LogLine, SimulatedNode } from '../node.ts';
 import { checkAliasIsGone, checkDomainTargets, checkFunctionIsGone, checkTenantIsGone } from './deletions.ts';
-import { Draw, markOf, PRIVATE, TENANTS } from './draw.ts';
+import { ALL_TENANTS, Draw, markOf, PRIVATE, STAGES } from './draw.ts';
 import { ExecutionChecks } from './executions.ts';
 import { brief, expect } from './expect.ts';
 import { Ledger } from './ledger/ledger.ts';
@@ -95,6 +95,11 @@ export class Session {
     return new Draw(random, tenant, this.markOf(tenant), rows);
   }
 
+  /** Lets a tenant see the names of another, whose code or secrets it gets. */
+  share(from: string, to: string): void {
+    for (const each of lineageOf(to)) this.#formerMarks.getOrInsert(each, []).push(this.markOf(from));
+  }
+
   markOf(tenant: string): string {
     return markOf(tenant, this.#generations.get(tenant) ?? 0);
   }
@@ -154,7 +159,7 @@ export class Session {
     const isDone = status >= 200 && status < 300;
     expect(isAllowed || !isDone, 'a request stays within its scope', what);
     if (!this.isUnsettled) this.#checkChanges(actor, before, isDone && method !== 'GET', what);
-    if (isDone && method === 'DELETE') this.#onDeleted(actor.actsFor, request);
+    if (isDone && method === 'DELETE') this.#onDeleted(actor.actsFor, request, reply);
     this.onExchange({ request, reply });
     return reply;
   }
@@ -168,9 +173,10 @@ export class Session {
     );
   }
 
-  #onDeleted(tenant: string, { route, path }: Request): void {
+  #onDeleted(tenant: string, { route, path }: Request, reply: Reply): void {
     const [, , name = '', , alias] = path.split('/').map(decodeURIComponent);
-    const isTenant = route === 'DELETE /tenants/{name}' && name !== 'default';
+    const isStage = route === 'DELETE /stages/{tenant}' && !reply.json.kept_volumes.length;
+    const isTenant = isStage || (route === 'DELETE /tenants/{name}' && name !== 'default');
     if (isTenant) {
       for (const above of lineageOf(name)) this.#formerMarks.getOrInsert(above, []).push(this.markOf(name));
       this.#formerMarks.delete(name);
@@ -205,7 +211,9 @@ export class Session {
 
   #checkNames({ bound }: Actor, sent: string, text: string, what: string): void {
     if (bound === null || this.hasGoneBack) return;
-    const allowed = TENANTS.filter((each) => isWithin(each, bound)).map((each) => this.markOf(each));
+    const allowed = ALL_TENANTS.filter((each) => isWithin(each, bound)).map((each) => this.markOf(each));
+    // A preview's function can print the secret that all previews share.
+    if (STAGES[bound]) allowed.push(this.markOf(bound.replace(/\.[^.]*$/, '')));
     allowed.push(...(this.#formerMarks.get(bound) ?? []));
     for (const { 0: name, 1: mark = '', index } of text.matchAll(PRIVATE))
       expect(
@@ -222,7 +230,12 @@ export class Session {
       const isAnnounced = change.key.startsWith('volume ') && what.includes('created the volume');
       expect(mayChange || isAnnounced, 'a refused request changes nothing', detail);
       const isOwn = bound === null || (change.tenant !== null && isWithin(change.tenant, bound));
-      expect(isOwn && includes(scope, change.scope), 'a request stays within its scope', detail);
+      // The deletion of a stage takes everything in it.
+      const isOfStage = what.startsWith(`DELETE /stages/${change.tenant} `);
+      const isPreview = STAGES[change.tenant ?? ''] !== undefined;
+      const usual = isOfStage ? 'operate' : change.scope;
+      const needed = isPreview && usual === 'operate' ? 'deploy' : usual;
+      expect(isOwn && includes(scope, needed), 'a request stays within its scope', detail);
     }
   }
 }

@@ -93,6 +93,7 @@ async function insist(session: Session, tenant: string, route: string, name = ''
 
 function checkRemains({ state, cluster }: Session): true {
   checkNoOrphans(state.rows);
+  for (const row of rowsOf(state.rows, 'release')) expect(false, NOTHING, JSON.stringify(row));
   for (const row of state.rows)
     expect(!isLive(row) || OF_CLUSTER.includes(row.type), NOTHING, JSON.stringify(row));
   for (const { name, processes, dataDir } of cluster.up) {
@@ -145,6 +146,13 @@ export async function tearDown(session: Session, isPiecemeal: boolean): Promise<
   checkInventory(session);
   for (const tenant of tenants) await insist(session, 'default', 'DELETE /tenants/{name}', tenant);
   await deleteAll(session, OTHERS, 'default');
+  for (const _ of rowsOf(session.state.rows, 'secret-store').filter(isLive))
+    await recovers(
+      session,
+      'the secret',
+      async () =>
+        (await session.operate('default', 'PATCH /secrets', [], { secrets: { STORED: null } })).status < 500,
+    );
   for (const _ of rowsOf(session.state.rows, 'tenant'))
     await insist(session, 'default', 'DELETE /tenants/{name}', 'default');
   for (const _ of rowsOf(session.state.rows, 'backup-plan'))

@@ -56,6 +56,15 @@ export class Bindings {
     else if (kind && isDeletion) this.#slot(kind, tenant, name).binding.write(sent, [null]);
     else if (kind) this.#put(sent, kind, name, body);
     if (first === 'tenants' && isDeletion) this.#remove(sent, (each) => each.tenant === name);
+    if (first === 'stages' && isDeletion)
+      this.#remove(
+        sent,
+        (each) =>
+          each.tenant === name &&
+          (each.kind !== 'routes' ||
+            !sent.reply.json?.kept_volumes?.length ||
+            each.sent.words[0] === 'projects'),
+      );
     if (first === 'functions' && isDeletion)
       this.#remove(
         sent,
@@ -121,7 +130,7 @@ export class Bindings {
       ...(http ? [this.#put(sent, 'routes', project, http)] : []),
     ];
     const isOwn = ({ tenant, sent: { words } }: Binding) =>
-      tenant === sent.tenant && words.join('/') === `projects/${project}`;
+      tenant === sent.tenant && words.slice(0, 2).join('/') === `projects/${project}`;
     const isDropped = (each: Binding): boolean =>
       isOwn(each) && !declared.some(({ slot }) => slot === each.slot);
     // What a request has replaced may still belong to the project.

@@ -12,6 +12,7 @@ import { rowsOf } from '../rows.ts';
 import { Bindings } from './bindings.ts';
 import { type Order, ordersOf } from './orders.ts';
 import { nameIn, type Sent, type Span } from './sent.ts';
+import { StoredSecrets } from './stored-secrets.ts';
 import { Versions } from './versions.ts';
 
 export interface Seen extends Execution {
@@ -39,6 +40,7 @@ export class Ledger {
   readonly restores: number[] = [];
   readonly versions = new Versions(this.restores);
   readonly bindings = new Bindings(this.restores);
+  readonly secrets = new StoredSecrets(this.restores);
   readonly requests: Sent[] = [];
   /** By stamp. A request that is sent again has the same one. */
   readonly orders = new Map<string | undefined, Order[]>();
@@ -70,7 +72,8 @@ export class Ledger {
 
   /** Records a request while `send` sends it. */
   async record(sender: Sender, request: Request, send: () => Promise<Reply>): Promise<Reply> {
-    const { route, path, body, headers = {} } = request;
+    const { route, path, headers = {} } = request;
+    const body = request.meaning ?? request.body;
     if (/^GET \//.test(route)) return send();
     const words = path.replace(/\?.*/, '').split('/').slice(1).map(decodeURIComponent);
     const owner = this.#ownerOf(Object(body).task_id ?? words[1]);
@@ -102,6 +105,7 @@ export class Ledger {
     }
     this.requests.push(sent);
     this.versions.take(sent);
+    this.secrets.take(sent);
     // The hog's thousand objects never execute.
     if (sender.tenant !== HOG) this.bindings.take(sent);
     for (const order of orders) this.orders.getOrInsert(order.stamp, []).push(order);

@@ -23,6 +23,7 @@ const FIELDS = {
   queueKey: (body: Json) => body.environment?.AWS_ACCESS_KEY_ID,
   secretVariable: (body: Json) => body.secret_environment?.KEY,
   secretFile: (body: Json) => body.secrets?.file && atob(body.secrets.file),
+  storedSecret: (body: Json) => body.use_secrets?.join(),
   volumes: (body: Json) => (body.volumes === undefined ? undefined : volumesIn(body.volumes)),
   workers: (body: Json) => body.scale && String(body.scale.jobs),
   onSuccess: (body: Json) => body.on_success,
@@ -68,14 +69,16 @@ export class Versions {
     const [, name = '', , alias] = sent.words;
     if (route === 'POST /functions') this.#add(sent, body.name, body, reply.json);
     if (route === 'PATCH /functions/{name}') this.#add(sent, name, body, reply.json);
-    if (route === 'POST /functions/{name}/rollback') this.#rollBack(sent, name);
+    if (route === 'POST /functions/{name}/rollback')
+      this.#followCopy(sent, name, this.#add(sent, name, body, reply.json).number);
     if (route === UPLOAD) {
       const [uploaded = '', code = ''] = String(body).match(FORM_VALUES) ?? [];
       this.#add(sent, uploaded, { sha256: hash('sha256', code) }, reply.json);
     }
-    if (route === 'PUT /projects/{name}')
+    if (route === 'PUT /projects/{name}' || route === 'POST /projects/{name}/rollback')
       for (const [at, each] of body.functions.entries()) {
         const { number } = this.#add(sent, each.name, each, reply.json?.functions?.[at]);
+        if (each.version !== undefined) this.#followCopy(sent, each.name, number);
         if (each.alias)
           this.#alias(tenant, `${each.name}@${each.alias}`).write(sent, [[number ?? 'any']], sent.mayOperate);
       }
@@ -86,6 +89,11 @@ export class Versions {
     if (route === 'DELETE /functions/{name}/aliases/{alias}')
       this.#alias(tenant, `${name}@${alias}`).write(sent, [null]);
     if (route === 'DELETE /functions/{name}') this.#deleteFunction(sent, name);
+    if (route === 'DELETE /stages/{tenant}')
+      for (const each of new Set(
+        this.all.flatMap((version) => (version.tenant === name ? version.name : [])),
+      ))
+        this.#deleteFunction({ ...sent, tenant: name }, each);
     if (route === 'DELETE /tasks/{task_id}' && owner)
       this.#deleteVersion(sent, owner.tenant, owner.name, name);
   }
@@ -164,8 +172,7 @@ export class Versions {
   }
 
   /** With a volume, the aliases of the earlier version move to its copy. */
-  #rollBack(sent: Sent, name: string): void {
-    const { number } = this.#add(sent, name, sent.body, sent.reply.json);
+  #followCopy(sent: Sent, name: string, number: number | null): void {
     if (!this.of(sent.tenant, name).some((each) => this.mayHave(each, 'volumes'))) return;
     for (const alias of this.#aliasesOf(sent.tenant, name)) alias.write(sent, [[number ?? 'any']], false);
   }
