@@ -17,8 +17,11 @@ function pagesIn(folder: string, first: string): readonly string[] {
 }
 
 export const SECTIONS: readonly Section[] = Object.entries({
-  Start: ['README.md', ...pagesIn('start', 'tutorial first-server installation lambda heroku')],
-  Deploy: pagesIn('deploy', 'deploying detection dependencies secrets stages versions ci projects'),
+  Start: ['README.md', ...pagesIn('start', 'tutorial first-server application installation lambda heroku')],
+  Deploy: pagesIn(
+    'deploy',
+    'deploying detection dependencies secrets build-and-release versions projects stages ci',
+  ),
   Write: pagesIn(
     'write',
     'handlers fetch servers static-sites volumes workers django images programs runtimes',

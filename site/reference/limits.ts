@@ -116,6 +116,7 @@ import { MAX_LAYERS } from '../../protocols/schema/oci-image.ts';
 import { MAX_LISTED_PROBLEMS } from '../../protocols/schema/problem.ts';
 import { MAX_PROCESS_TYPES, MAX_WORKERS } from '../../protocols/schema/process-types.ts';
 import {
+  KEPT_RELEASES,
   MAX_PROJECT_FUNCTIONS,
   MAX_PROJECT_SCHEDULES,
   MAX_PROJECTS_PER_TENANT,
@@ -133,6 +134,7 @@ import {
   MAX_SECRETS,
   MAX_SECRETS_BYTES,
 } from '../../protocols/schema/secret.ts';
+import { MAX_STAGES } from '../../protocols/schema/stage.ts';
 import { MAX_VARIABLES_BYTES, Variable } from '../../protocols/schema/task.ts';
 import { MAX_NETWORK_RULES } from '../../protocols/schema/tenant.ts';
 import {
@@ -456,6 +458,17 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
       `${TENANT_FETCHES} per top-level tenant, and as many outputs on the master. Further ones wait`,
     ],
     ['Uploaded files', 'tenant', count(MAX_UPLOADS)],
+    [
+      'Stored secrets, also of each stage',
+      'tenant',
+      `${MAX_SECRET_VARIABLES}, with ${size(MAX_SECRETS_BYTES)} in total`,
+    ],
+    ['Stages and previews, with those of sub-tenants', 'tenant', count(MAX_STAGES)],
+    [
+      'Kept releases of a project',
+      'object',
+      `${KEPT_RELEASES.count}, with ${size(KEPT_RELEASES.bytes)} in total. At least 2`,
+    ],
     ['Registry logins', 'tenant', count(MAX_LOGINS_PER_TENANT)],
     [
       'Committing deploys, schedules and event sources; placing and creating volumes',

@@ -13,10 +13,12 @@ import { BUNDLE, TestCluster } from '../../support/daemon-process.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 
 const PAGE = readFileSync(join(ROOT, 'docs/deploy/ci.md'), 'utf8');
-const blockOf = (language: string): string =>
-  new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, 'ms').exec(PAGE)?.[1] ?? assert.fail(language);
+const blockOf = (language: string, at = 0): string =>
+  [...PAGE.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, 'gms'))][at]?.[1] ??
+  assert.fail(language);
 
 interface Step {
+  readonly if?: string;
   readonly run?: string;
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -36,8 +38,10 @@ def handler(event):
 const skip = spawnSync('actionlint', ['-version']).status !== 0 && 'actionlint is not on PATH';
 
 test('actionlint accepts the job', { skip }, () => {
-  const { status, stdout } = spawnSync('actionlint', ['-'], { input: blockOf('yaml'), encoding: 'utf8' });
-  assert.equal(status, 0, stdout);
+  for (const input of [blockOf('yaml'), blockOf('yaml', 1)]) {
+    const { status, stdout } = spawnSync('actionlint', ['-'], { input, encoding: 'utf8' });
+    assert.equal(status, 0, stdout);
+  }
 });
 
 test("the job deploys and keeps secrets, and its token cannot delete or reach another tenant's data", async (t) => {
@@ -91,4 +95,43 @@ test("the job deploys and keeps secrets, and its token cannot delete or reach an
   for (const command of ['volume delete orders --yes', 'function delete shop --yes'])
     await assert.rejects(shell(`fsched ${command}`), { code: EXIT.REFUSED, stderr: /operate/ }, command);
   await assert.rejects(shell('fsched deploy . --name shop --tenant acme'), { code: EXIT.REFUSED });
+});
+
+test('the job for pull requests makes a preview, and removes it', async (t) => {
+  await using cluster = await TestCluster.of(1);
+  const node = await cluster.master();
+  using admin = new FunctionUser(node);
+  const context: Readonly<Record<string, string>> = {
+    'vars.FSCHED_PACKAGE': BUNDLE,
+    'vars.FSCHED_URL': node.rest,
+    'secrets.FSCHED_PREVIEW_TOKEN': await admin.ok(...blockOf('sh', 1).trim().split(' ').slice(1)),
+    'github.event.repository.name': 'My.Shop',
+    'github.event.number': '12',
+  };
+  const job = parse(
+    blockOf('yaml', 1).replace(/\$\{\{ (\S+) \}\}/g, (_, name) => context[name] ?? assert.fail(name)),
+  ).jobs.preview;
+  const cwd = directoryWith(t, {
+    'fsched.json': '{"name": "shop"}',
+    'app.py': 'def handler(event): return 7',
+  });
+  const runner = {
+    PATH: process.env.PATH,
+    HOME: directoryWith(t),
+    TEST_NODE: process.execPath,
+    TEST_BUNDLE: BUNDLE,
+  };
+  async function play(isClosed: boolean): Promise<void> {
+    for (const { if: condition, run = '', env } of job.steps as Step[])
+      if (condition === undefined || condition.includes('==') === isClosed)
+        await promisify(execFile)('bash', ['-e', '-c', PRELUDE + run], {
+          cwd,
+          env: { ...runner, ...job.env, ...env },
+        });
+  }
+  await play(false);
+  assert.equal(await admin.ok('invoke', 'shop', '--stage', 'preview/My.Shop-12'), '7');
+  await admin.fails(EXIT.NOT_FOUND, 'invoke', 'shop');
+  await play(true);
+  assert.deepEqual((await admin.json('function', 'list')).functions, []);
 });
