@@ -2967,6 +2967,44 @@ export type ReplayRequest = {
   to?: string | undefined;
 };
 
+export type RequestLog = {
+  /** Oldest first. */
+  entries: Array<{
+    /** When the request ended. */
+    at: string;
+    /** Function version. */
+    version: number;
+    /** The id under which the function's log has the request's output. */
+    request_id: string;
+    method: string;
+    /** The path without its query, cut to 256 characters. */
+    path: string;
+    /** The HTTP status, or 499 if the client left before it got one. */
+    status: number;
+    /** Time until the response ended, or until a WebSocket or an event stream began. */
+    duration_ms: number;
+    /** The status was 5xx, or the function failed under another status. */
+    failed: boolean;
+    /** Node name. */
+    node: string;
+  }>;
+  /** Pass this as `cursor` to get only newer entries. */
+  cursor: string;
+  /** The page is not the whole selection. With `from=oldest`, `cursor` continues it; otherwise older entries were left out. */
+  more: boolean;
+  /** What the members that responded are missing in the requested range. */
+  gaps: Array<{
+    /** Node name. */
+    node: string;
+    /** As in the logs, or sampled: about `count` requests that may match were above the rate that is logged. */
+    reason: "dropped" | "deleted" | "damaged" | "unread" | "sampled";
+    at: string | null;
+    count: number | null;
+  }>;
+  /** Members that did not respond, or whose version cannot. Their data is missing. */
+  unreachable: Array<string>;
+};
+
 export type RestoredVolume = Volume & {
   /** When that backup was finished. */
   backup_finished_at: string;
@@ -5059,6 +5097,38 @@ export type Paths = {
       };
       responses: {
         200: JsonBody<FunctionLog>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/functions/{name}/requests": {
+    /** Get a function's request log. */
+    get: {
+      parameters: {
+        path: {
+          /** NAME, NAME@VERSION or NAME@ALIAS. */
+          name: string;
+        };
+        query?: {
+          /** Only from this time on. */
+          since?: string | undefined;
+          /** Only before this time. */
+          until?: string | undefined;
+          /** Only entries that contain this text, in either case. */
+          search?: string | undefined;
+          /** The end of the selection that a page is taken from; the default is newest. To read all of it, use oldest and pass `cursor` while `more` is true. */
+          from?: "newest" | "oldest" | undefined;
+          /** The cursor of an earlier response. */
+          cursor?: string | undefined;
+          /** Only the call with this id or id prefix. */
+          request_id?: string | undefined;
+          /** Only requests that match one of these, separated by commas: a status, a class or `failed`. */
+          status?: string | undefined;
+          /** Only requests that took at least this long. */
+          min_duration_ms?: number | undefined;
+        } | undefined;
+      };
+      responses: {
+        200: JsonBody<RequestLog>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };

@@ -104,6 +104,7 @@ export class RpcRouter {
         return OK;
       }
       case 'function-logs':
+      case 'function-requests':
       case 'function-stats':
       case 'call-overview':
       case 'call-outcomes':

@@ -75,8 +75,10 @@ export type LogSelection = Value<typeof LogSelection>;
 
 export const MAX_GAPS = 256;
 
+export const GAP_REASONS = ['dropped', 'deleted', 'damaged', 'unread'] as const;
+
 export const LogGap = Type.Object({
-  reason: oneOf(['dropped', 'deleted', 'damaged', 'unread'], {
+  reason: oneOf([...GAP_REASONS], {
     description:
       'dropped: the node could not write fast enough, or its disk was full. deleted: by the limits on age and size. damaged: by a crash or a disk fault. unread: the node ran out of time; ask for a shorter range.',
   }),

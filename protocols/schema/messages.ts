@@ -52,6 +52,7 @@ import {
 import { KnownPeer, MachineAddresses, NewMember } from './member.ts';
 import { ReportedSample } from './observation.ts';
 import { PreloadRequest, PreloadStatus } from './preload.ts';
+import { NodeRequests, RequestSelection } from './request-log.ts';
 import { ClusterKey, KeyId } from './secret.ts';
 import { GunicornTimeout, MAX_SERVER_PORTS, ServerPort } from './server-ports.ts';
 import { TenantName } from './tenant.ts';
@@ -167,6 +168,8 @@ export const ControlRequest = Type.Union([
   variant('version-load', PreloadRequest.properties),
   /** To any member: return the log entries that the member has retained for the task's function. */
   variant('function-logs', { taskId: TaskId, ...LogSelection.properties }),
+  /** To any member: like `function-logs`, for the request log. */
+  variant('function-requests', { taskId: TaskId, ...RequestSelection.properties }),
   /**
    * To any member: return call statistics. `only` lists the task ids of the versions to include. If it is absent, all
    * versions of the task's function are included.
@@ -230,6 +233,7 @@ export const ControlResponse = Type.Union([
   variant('instance-workers', { dismissed: listOf(RunId, MAX_REPORTED) }),
   variant('version-load', PreloadStatus.properties),
   variant('function-logs', NodeLog.properties),
+  variant('function-requests', NodeRequests.properties),
   variant('function-stats', NodeStats.properties),
   variant('call-overview', NodeOverview.properties),
   variant('call-outcomes', NodeOutcomes.properties),

@@ -23,6 +23,11 @@ import { MAX_REMEMBERED } from '../../node/calls/entries/lambda/retry-guard.ts';
 import { MAX_HEADER_BYTES } from '../../node/calls/entries/urls/response.ts';
 import { SITE_CACHE } from '../../node/calls/entries/urls/site-cache.ts';
 import { MAX_ANSWERS } from '../../node/calls/gateway/child/answer-cache.ts';
+import {
+  BURST_MS,
+  LOGGED_PER_SECOND,
+  TENANT_FACTOR,
+} from '../../node/calls/gateway/child/request-sampler.ts';
 import { BUFFER_BYTES, SMALL_BYTES } from '../../node/calls/gateway/clients/buffer-budget.ts';
 import { RESTING } from '../../node/calls/gateway/loans/ports.ts';
 import { MAX_UNUSED_PASSES } from '../../node/calls/gateway/peers/link-passes.ts';
@@ -31,7 +36,8 @@ import { MAX_LOG_BYTES, RETAINED_BYTES } from '../../node/calls/host/call-log.ts
 import { restDefaults } from '../../node/calls/http/options.ts';
 import { INVOCATION_FACTOR, WINDOW_MS } from '../../node/calls/http/rate-limits.ts';
 import { MAX_EXPORT_QUEUE_BYTES } from '../../node/calls/logs/otlp-logs.ts';
-import { QUEUE_BYTES } from '../../node/calls/logs/writer.ts';
+import { SLOW_MS } from '../../node/calls/logs/request-kinds.ts';
+import { QUEUE_BYTES, REQUESTS_SHARE } from '../../node/calls/logs/writer.ts';
 import { MAX_QUEUED_BYTES, MAX_QUEUED_CALLS } from '../../node/calls/queue/call-queue.ts';
 import { MAX_FUNCTIONS } from '../../node/calls/routing/call-stats.ts';
 import { MAX_LOADS_PER_TENANT } from '../../node/calls/routing/load-turns.ts';
@@ -226,6 +232,12 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ['Lambda calls whose retries a node recognizes', 'history', count(MAX_REMEMBERED)],
     ['Buffered Lambda events and management requests, per node', 'pool', size(BUDGET_BYTES)],
     ['Stored logs, per node', 'tenant', size(NODE.keepLogsBytes), '--keep-logs-bytes'],
+    ['Stored requests, per node', 'tenant', size(REQUESTS_SHARE * NODE.keepLogsBytes), '--keep-logs-bytes'],
+    [
+      'Logged requests of one kind, per gateway',
+      'tenant',
+      `${LOGGED_PER_SECOND.ordinary} a second for a version, or ${LOGGED_PER_SECOND.preferred} that fail or take ${seconds(SLOW_MS)}, averaged over ${seconds(BURST_MS)}. ${TENANT_FACTOR} times that for a top-level tenant`,
+    ],
     ['Log entries that wait for the collector, per node', 'pool', size(MAX_EXPORT_QUEUE_BYTES)],
     [
       'Spans that wait for the collector, per process',

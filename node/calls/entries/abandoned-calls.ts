@@ -22,17 +22,20 @@ export class AbandonedCalls {
   /**
    * Calls `onFailed` if the client gives up while an earlier abandoned call still runs. A single one is no failure,
    * because some clients only start a long job.
+   * @param onLeft is called at once whenever the client leaves without a response
    * @returns the function to call once the call has its result
    */
   watch(
     exchange: Pick<Exchange, 'onClose' | 'status' | 'isComplete'>,
     taskId: string,
     onFailed: () => void,
+    onLeft?: () => void,
   ): () => void {
     const sinceMs = this.#clock.monotonicMs();
     let state: 'awaited' | 'abandoned' | 'ended' = 'awaited';
     exchange.onClose(() => {
       if (state === 'ended' || exchange.status !== null || !exchange.isComplete) return;
+      onLeft?.();
       if (this.#clock.monotonicMs() - sinceMs < LEAST_PATIENCE_MS) return;
       this.#clock.after(DROP_MS, () => {
         if (state === 'ended') return;

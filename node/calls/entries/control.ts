@@ -13,12 +13,12 @@ import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
 import type { Tracing } from '../../base/tracing/tracing.ts';
 import { type Authenticator, bearerTokenOf, type TrustOptions } from '../http/auth.ts';
 import { checkConsent, needsConsent } from '../http/callees.ts';
-import type { Exchange } from '../http/exchange.ts';
+import type { Exchange, HttpHead } from '../http/exchange.ts';
 import type { OpenResponses } from '../http/open-responses.ts';
 import type { Principal } from '../http/principal.ts';
 import type { RateCounter } from '../http/rate-limits.ts';
 import type { OnFollow } from '../routing/successor.ts';
-import type { Refusal, ResolvedTask } from '../routing/types.ts';
+import type { LoggedRequest, Refusal, ResolvedTask } from '../routing/types.ts';
 import type { AbandonedCalls } from './abandoned-calls.ts';
 import type { Authorizers } from './authorizers/authorizers.ts';
 import type { Retries } from './lambda/retry-guard.ts';
@@ -83,6 +83,13 @@ export interface Served {
   readonly refusal?: Refusal | undefined;
 }
 
+export interface EndedRequest extends Pick<LoggedRequest, 'requestId' | 'status' | 'durationMs' | 'failed'> {
+  /** Undefined if the request ended before a version was selected. */
+  readonly task: Pick<Task, 'id' | 'tenant'> | undefined;
+  readonly refusal: Pick<Refusal, 'tenant' | 'reference'> | undefined;
+  readonly monotonicMs: number;
+}
+
 /** One per listener, because each listener has its own rate limits and connection shares. */
 export interface Control<Own extends Exchange = Exchange> {
   readonly options: TrustOptions;
@@ -107,6 +114,8 @@ export interface Control<Own extends Exchange = Exchange> {
   invoke(task: ResolvedTask, call: Call, exchange: Own, onFollow?: OnFollow): Promise<Answer<ExecutedCall>>;
   /** Counts a finished request in the metrics, and a refusal in its function's statistics. */
   observe(exchange: Exchange, served: Served): void;
+  /** Offers a request to its function's request log. */
+  logRequest(head: HttpHead, request: EndedRequest): void;
   readonly tracing?: Tracing | undefined;
   readonly clock: Clock;
   readonly random: Random;

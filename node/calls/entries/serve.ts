@@ -13,6 +13,7 @@ import { outputRefused, seesOutput } from '../http/callees.ts';
 import { loggedAddress } from '../http/client.ts';
 import { type ApiError, INTERNAL_ERROR, toApiError, unwrap } from '../http/errors.ts';
 import type { Exchange } from '../http/exchange.ts';
+import { loggablePath } from '../http/http-headers.ts';
 import { isStillAuthenticated } from '../http/open-responses.ts';
 import type { Principal } from '../http/principal.ts';
 import { anonymousCounter, callerCounter, publicCallCounter } from '../http/rate-limits.ts';
@@ -33,8 +34,12 @@ export type CallInput = Pick<Call, 'event' | 'wantsLogTail' | 'stream'>;
  * next version may have other access rules.
  */
 export interface Entry {
-  /** The label in metrics and traces. */
+  /** The label in metrics, and by default in traces. */
   readonly route: string;
+  /** The path pattern of the tenant's route that `authenticate` has matched. Metrics omit it, to bound their labels. */
+  readonly routePath?: string | undefined;
+  /** When the response began, if it is a WebSocket or an event stream, whose length says nothing about its speed. */
+  readonly endlessSinceMs?: number | undefined;
   /** Set by `refuse` if the request was not admitted and its function is known, and by `respond` for a 5xx. */
   readonly refusal?: Refusal | undefined;
   /**
@@ -60,7 +65,7 @@ export type OpenEntry = (exchange: Exchange, control: Control, requestId: string
 /** Serves one request. Never rejects. */
 export async function serve(open: OpenEntry, exchange: Exchange, control: Control): Promise<void> {
   const { clock, logger } = control;
-  const { method, headers } = exchange.head;
+  const { method, url, headers } = exchange.head;
   const requestId = control.random.id();
   const startedAtMs = clock.monotonicMs();
   const entry = open(exchange, control, requestId);
@@ -69,21 +74,44 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
   let isCharged = false;
   let abandoned: Refusal | undefined;
   let mistaken: Refusal | undefined;
+  let called: ResolvedTask | undefined;
+  let hasError = false;
+  let isLogged = false;
   const observe = (refusal: Refusal | undefined): void => {
     const status = exchange.status ?? CLIENT_CLOSED;
     const seconds = (clock.monotonicMs() - startedAtMs) / 1000;
     control.observe(exchange, { route: entry.route, status, seconds, traceparent, refusal });
   };
+  // A request is logged as soon as its client leaves, because a call that hangs may go on for hours.
+  const log = (): void => {
+    if (isLogged) return;
+    isLogged = true;
+    const { refusal } = entry;
+    const status = exchange.status ?? CLIENT_CLOSED;
+    const monotonicMs = clock.monotonicMs();
+    const durationMs = (entry.endlessSinceMs ?? monotonicMs) - startedAtMs;
+    const failed = status >= 500 || (hasError && !refusal?.isVoid);
+    control.logRequest(exchange.head, {
+      task: called,
+      refusal,
+      requestId,
+      status,
+      durationMs,
+      failed,
+      monotonicMs,
+    });
+  };
   try {
     for (;;) {
       const hadArrived = exchange.isComplete;
       const principal = await admit(entry, exchange, control);
-      // Only admitted requests get a span, so that strangers cannot flood the traces.
-      span ??= beginRequestSpan(control, method, entry.route, traceparent);
+      // Only admitted requests get a span, so that a flood of refused ones does not reach the traces.
+      span ??= beginRequestSpan(control, method, entry.routePath ?? entry.route, traceparent);
       traceparent = span?.at ?? traceparent;
       const selected = await entry.select(principal);
       if (selected === null) break;
       let task = drawVersion(selected, control.random);
+      called = task;
       const turn = control.charge(exchange, payerOf(task));
       isCharged = true;
       if (turn !== undefined) await turn;
@@ -106,12 +134,14 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
       const unwatch = call.stream && principal?.tokenId ? watchCredentials(exchange, control) : null;
       const invoked = control.invoke(task, call, exchange, (successor) => {
         task = successor;
+        called = successor;
         entry.follow?.(successor);
       });
-      const end = control.abandoned.watch(exchange, task.id, () => {
+      const onFailed = (): void => {
         abandoned = { tenant: tenantOf(task), reference: task.id, cause: GAVE_UP, outcome: 'abandoned' };
         observe(abandoned);
-      });
+      };
+      const end = control.abandoned.watch(exchange, task.id, onFailed, log);
       let answer: Awaited<typeof invoked>;
       try {
         answer = await invoked;
@@ -123,6 +153,7 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
       abandoned =
         abandoned && answer.ok ? { ...abandoned, outcome: answer.value.type, isVoid: true } : undefined;
       if (!answer.ok && answer.error.code === 'NOT_FOUND') continue;
+      hasError = answer.ok && answer.value.type === 'error';
       if (answer.ok && !stream) mistaken = asMistake(task, answer.value);
       const responded = entry.respond(task, hidesOutput ? withoutStack(unwrap(answer)) : unwrap(answer));
       if (responded !== undefined) await responded;
@@ -136,8 +167,9 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
     if (!isCharged) await control.charge(exchange, null);
     entry.refuse(known ?? INTERNAL_ERROR);
   }
-  span?.end(exchange.status);
+  span?.end(exchange.status, { 'url.path': loggablePath(url), ...(called && { 'faas.name': called.name }) });
   observe(abandoned ?? mistaken ?? entry.refusal);
+  log();
 }
 
 /**

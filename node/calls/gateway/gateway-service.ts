@@ -56,7 +56,10 @@ export interface GatewayControl {
 }
 
 export interface NodeDependencies {
-  readonly invocations: Pick<Invocations, 'invoke' | 'serve' | 'resolveId' | 'recordRefusal'> & {
+  readonly invocations: Pick<
+    Invocations,
+    'invoke' | 'serve' | 'resolveId' | 'recordRefusal' | 'recordRequests'
+  > & {
     readonly lease: Pick<Leases, 'remainingMs'>;
   };
   readonly gatewayCalls: Omit<GatewayCalls, 'isSending' | 'drain' | 'follow' | 'review'>;
@@ -141,7 +144,7 @@ export class GatewayService {
     this.#claims.clear();
   }
 
-  #record({ requests, calls, paths, traffic }: GatewayReport): void {
+  #record({ requests, logged, calls, paths, traffic }: GatewayReport): void {
     const { invocations, gatewayCalls, control, charge, onPaths } = this.#deps;
     // A failed response corrects the outcome of its call, so the calls come first.
     for (const report of calls) gatewayCalls.record(report);
@@ -150,6 +153,7 @@ export class GatewayService {
       // An abandoned call is reported again when it ends.
       if (refusal?.outcome !== 'abandoned') control.observeRequest(method, route, status, seconds, count);
     }
+    for (const batch of logged) invocations.recordRequests(batch);
     for (const { usedMs, ...payer } of traffic) charge(payer, usedMs);
     onPaths(paths);
   }

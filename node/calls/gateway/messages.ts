@@ -18,7 +18,7 @@ import type { Credits, RateCounter } from '../http/rate-limits.ts';
 import type { TlsPair } from '../http/tls.ts';
 import type { CallReport, Hosted } from '../routing/gateway-calls.ts';
 import type { LinkWatchOptions } from '../routing/link-watch.ts';
-import type { Refusal } from '../routing/types.ts';
+import type { Refusal, RequestBatch } from '../routing/types.ts';
 import type { FromHolder, ToBorrower, ToHolder, ToLender } from './loans/messages.ts';
 import type { IssuedPass, LinkOffer } from './peers/link-passes.ts';
 import type { FromRouter, ToRouter } from './peers/placements.ts';
@@ -130,6 +130,7 @@ export type CallPath = 'borrowed' | 'forwarded' | 'sent' | 'received';
 /** What a gateway has done since its previous report. */
 export interface GatewayReport {
   readonly requests: readonly RequestGroup[];
+  readonly logged: readonly RequestBatch[];
   readonly calls: readonly CallReport[];
   readonly paths: Readonly<Record<CallPath, number>>;
   /** The CPU time that each tenant's traffic has taken. */

@@ -1,5 +1,7 @@
 /** Reads request headers, and filters those of forwarded messages (RFC 9110, section 7.6.1). */
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
+import { MAX_LOGGED_PATH } from '../../../protocols/schema/request-log.ts';
+import { printable } from '../../../protocols/schema/text.ts';
 import { bodyLengthOf, endToEndPairs } from '../../base/net/hop-by-hop.ts';
 
 /** Marks a response to a forwarded request: this node is not the master, so the sender should try the next master. */
@@ -43,6 +45,13 @@ export function loggable(url: string): string {
   const shown =
     query === 0 ? url : url.slice(0, query) + url.slice(query).split('&').map(withoutSecret).join('&');
   return shown.replace(/fs[aij]_\w+/g, '…');
+}
+
+/** Returns a bounded, printable path without the query, tokens, or path parameters such as `;jsessionid=`. */
+export function loggablePath(url: string): string {
+  const [path = ''] = url.slice(0, MAX_LOGGED_PATH + 1).split(/[?#]/, 1);
+  const bounded = path.length > MAX_LOGGED_PATH ? `${path.slice(0, MAX_LOGGED_PATH - 1)}…` : path;
+  return printable(loggable(bounded).replace(/;[^/]+/g, ';…'));
 }
 
 function withoutSecret(parameter: string): string {

@@ -2,7 +2,7 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { readTraceParent, type TraceParent, traceIdOf } from '../../../protocols/schema/trace.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { Tracing } from '../../base/tracing/tracing.ts';
+import type { Span, Tracing } from '../../base/tracing/tracing.ts';
 import { isRead } from './http-headers.ts';
 
 /**
@@ -30,24 +30,21 @@ interface SpanDependencies {
 interface RequestSpan {
   readonly at: TraceParent;
   /** @param status null if the client disconnected before it got one */
-  end(status: number | null): void;
+  end(status: number | null, attributes?: Span['attributes']): void;
 }
 
-/**
- * Begins a span for a write request. A read gets a span only if the caller traces it, because polling would flood the
- * traces.
- */
+/** Returns null on a node without tracing. */
 export function beginRequestSpan(
   { tracing, clock }: SpanDependencies,
   method: string,
   route: string,
   cause: TraceParent | null,
 ): RequestSpan | null {
-  if (tracing === undefined || (cause === null && isRead(method))) return null;
+  if (tracing === undefined) return null;
   const at = tracing.within(cause);
   const fromMs = clock.nowMs();
   const begunMs = clock.monotonicMs();
-  const end = (status: number | null): void =>
+  const end: RequestSpan['end'] = (status, attributes) =>
     tracing.record({
       at,
       cause,
@@ -56,6 +53,7 @@ export function beginRequestSpan(
       name: `${method} ${route}`,
       side: 'server',
       attributes: {
+        ...attributes,
         'http.request.method': method,
         'http.route': route,
         ...(status !== null && { 'http.response.status_code': status }),
@@ -65,13 +63,17 @@ export function beginRequestSpan(
   return { at, end };
 }
 
-/** Replaces the `traceparent` header, so that later work, also on the master, becomes a child of the request's span. */
+/**
+ * Replaces the `traceparent` header, so that later work, also on the master, becomes a child of the request's span. A
+ * read of the API gets a span only if the caller traces it, because polling would flood the traces.
+ */
 export function traceRequest(
   request: FastifyRequest,
   { raw }: FastifyReply,
   context: SpanDependencies,
 ): void {
   const cause = readTraceParent(request.headers.traceparent);
+  if (cause === null && isRead(request.method)) return;
   const span = beginRequestSpan(context, request.method, request.routeOptions.url ?? 'unknown', cause);
   if (span === null) return;
   request.headers.traceparent = span.at;

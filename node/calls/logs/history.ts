@@ -1,6 +1,6 @@
 /**
- * Stores the logs and statistics of direct calls on this node's disk. Records are queued here, and `Writer` writes
- * them.
+ * Stores the logs, requests and statistics of direct calls on this node's disk. Records are queued here, and `Writer`
+ * writes them.
  */
 
 import { readdir, rm } from 'node:fs/promises';
@@ -14,6 +14,7 @@ import {
   type NodeStats,
   type StatsRange,
 } from '../../../protocols/schema/function-activity.ts';
+import type { RequestPart, RequestSelection } from '../../../protocols/schema/request-log.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { Pacer } from '../../base/lib/pacer.ts';
@@ -24,12 +25,15 @@ import { keyOfFunction } from '../../cluster/state/task-versions.ts';
 import type { LogWriter } from '../host/types.ts';
 import { countCall, emptyInterval } from '../routing/call-interval.ts';
 import { type CallHistory, CallStats } from '../routing/call-stats.ts';
-import type { DroppedLogs, FinishedCall } from '../routing/types.ts';
+import type { DroppedLogs, FinishedCall, RequestBatch, RequestKind } from '../routing/types.ts';
 import { Catalog } from './catalog.ts';
 import { FunctionFiles } from './function-files.ts';
 import type { OtlpLogs } from './otlp-logs.ts';
 import { fieldsOf, readLogs } from './read-logs.ts';
+import { isPreferred, KINDS, kindOf, mayPass } from './request-kinds.ts';
 import type { ScanPace } from './scan.ts';
+import type { Series } from './series.ts';
+import { fieldsOfOmitted, fieldsOfRequest, readRequests } from './stored-requests.ts';
 import { fieldsOfStats, readStats, type StatsRecord, scanStats } from './stored-stats.ts';
 import { type LogRetention, Writer } from './writer.ts';
 
@@ -54,6 +58,9 @@ function entryLength(text: string): number {
   const splitsPair = text.codePointAt(last) !== text.charCodeAt(last);
   return text.lastIndexOf('\n', last) + 1 || (splitsPair ? last : MAX_LOG_TEXT);
 }
+
+const seriesOf = (files: FunctionFiles, kind: RequestKind): Series =>
+  isPreferred(kind) ? files.preferred : files.requests;
 
 export class FunctionHistory implements CallHistory {
   readonly recent = new CallStats();
@@ -156,6 +163,19 @@ export class FunctionHistory implements CallHistory {
     countCall(unsaved.interval, call);
   }
 
+  recordRequests({ id, version = 0 }: Task, { requests, omitted }: RequestBatch): void {
+    const files = this.#catalog.open(id);
+    if (files === undefined) return;
+    // The times of several gateways' requests are out of order, and each step back would begin a segment.
+    const nowMs = this.#deps.clock.nowMs();
+    for (const request of requests) {
+      const kind = KINDS[kindOf(request.status, request.durationMs, request.failed)] as RequestKind;
+      this.#writer.append(files, seriesOf(files, kind), nowMs, fieldsOfRequest(version, request));
+    }
+    for (const each of omitted)
+      this.#writer.append(files, seriesOf(files, each), nowMs, fieldsOfOmitted(version, each));
+  }
+
   confirm(): void {
     this.#catalog.confirm();
   }
@@ -164,6 +184,19 @@ export class FunctionHistory implements CallHistory {
     const files = task && this.#catalog.find(task);
     if (files === undefined) return { entries: [], position: 0, gaps: [] };
     return readLogs(files.logs, selection, this.#writer.sequence, this.#pace(files.tenant, READ_MS.logs));
+  }
+
+  async requests(task: Task | undefined, selection: RequestSelection): Promise<RequestPart[]> {
+    const files = task && this.#catalog.find(task);
+    if (files === undefined) return [];
+    const needed = new Set(
+      KINDS.filter((kind) => mayPass(selection, kind)).map((kind) => seriesOf(files, kind)),
+    );
+    const pace = this.#pace(files.tenant, READ_MS.logs);
+    // The reads begin in the same turn, so that one cursor fits both series.
+    return Promise.all(
+      Array.from(needed, (series) => readRequests(series, selection, this.#writer.sequence, pace)),
+    );
   }
 
   async stats(task: Task | undefined, range: StatsRange, only?: readonly string[]): Promise<NodeStats> {

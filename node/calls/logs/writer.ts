@@ -6,7 +6,7 @@
 import { Mutex } from '../../base/lib/mutex.ts';
 import { type Cancel, type Clock, certainMs, type Logger } from '../../base/lib/ports.ts';
 import { TenantPool } from '../../base/lib/tenant-shares.ts';
-import type { FunctionFiles } from './function-files.ts';
+import type { Budget, FunctionFiles } from './function-files.ts';
 import { lineOf, type Position, type Series } from './series.ts';
 
 /** The limits on stored logs. They are read at each use, so that a configuration reload takes effect. */
@@ -32,6 +32,14 @@ const MAX_SEGMENT_BYTES = 1024 ** 2;
  * cannot crowd out its records.
  */
 export const QUEUE_BYTES = { assured: 16 * 1024, series: 4 * 1024 ** 2, node: 32 * 1024 ** 2 };
+/** Requests get this part of the node's queue and of a tenant's size limit, in addition. */
+export const REQUESTS_SHARE = 0.25;
+const SHARES: Readonly<Record<Budget, number>> = { output: 1, requests: REQUESTS_SHARE };
+
+const emptyQueues = (): Record<Budget, TenantPool> => ({
+  output: new TenantPool(QUEUE_BYTES.node),
+  requests: new TenantPool(REQUESTS_SHARE * QUEUE_BYTES.node),
+});
 
 export class Writer {
   /** The number of records lost since the node started, by cause. */
@@ -42,7 +50,7 @@ export class Writer {
   readonly #deps: WriterDependencies;
   readonly #mutex = new Mutex();
   readonly #dirty = new Set<FunctionFiles>();
-  #queued = new TenantPool(QUEUE_BYTES.node);
+  #queued = emptyQueues();
   #timer: Cancel | null = null;
   #failure: string | null = null;
   #isStopped = false;
@@ -60,14 +68,15 @@ export class Writer {
   append(files: FunctionFiles, series: Series, atMs: number, fields: readonly unknown[]): void {
     this.sequence = Math.max(this.sequence + 1, atMs * 1000);
     const at: Position = { sequence: this.sequence, atMs };
-    const limit = this.#queued.remaining(files.tenant) > 0 ? QUEUE_BYTES.series : QUEUE_BYTES.assured;
+    const queued = this.#queued[files.budgetOf(series)];
+    const limit = queued.remaining(files.tenant) > 0 ? QUEUE_BYTES.series : QUEUE_BYTES.assured;
     const before = series.queuedBytes;
     if (before < limit) series.append(lineOf(at, fields));
     else {
       series.drop(at);
       this.dropped[this.#failure === null ? 'overload' : 'disk'] += 1;
     }
-    this.#queued.add(files.tenant, series.queuedBytes - before);
+    queued.add(files.tenant, series.queuedBytes - before);
     this.touch(files);
   }
 
@@ -96,9 +105,10 @@ export class Writer {
         failure ??= problem;
       }
       await this.#trim(new Set(due.map(({ tenant }) => tenant)));
-      this.#queued = new TenantPool(QUEUE_BYTES.node);
-      for (const { tenant, logs, stats } of this.#dirty)
-        this.#queued.add(tenant, logs.queuedBytes + stats.queuedBytes);
+      this.#queued = emptyQueues();
+      for (const files of this.#dirty)
+        for (const series of files.series)
+          this.#queued[files.budgetOf(series)].add(files.tenant, series.queuedBytes);
       if (due.length > 0) this.#report(failure);
     });
   }
@@ -147,10 +157,11 @@ export class Writer {
       const all = owned.flatMap((files) => files.series.map((series) => ({ files, series })));
       for (const { files, series } of all)
         while (series.oldestEndMs(clock.nowMs()) < expiredMs) await this.#evict(files, series);
-      while (all.reduce((sum, { series }) => sum + series.diskBytes, 0) > keepLogsBytes) {
-        const { files, series } = all.reduce((a, b) => (b.series.diskBytes > a.series.diskBytes ? b : a));
-        await this.#evict(files, series);
-      }
+      for (const [budget, some] of Map.groupBy(all, ({ files, series }) => files.budgetOf(series)))
+        while (some.reduce((sum, { series }) => sum + series.diskBytes, 0) > SHARES[budget] * keepLogsBytes) {
+          const { files, series } = some.reduce((a, b) => (b.series.diskBytes > a.series.diskBytes ? b : a));
+          await this.#evict(files, series);
+        }
     }
   }
 

@@ -18,6 +18,7 @@ import {
 import type { Member } from '../../../protocols/schema/member.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import type { RequestLog } from '../../../protocols/schema/request-log.ts';
 import { sumOf } from '../../../protocols/schema/statistics.ts';
 import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { functionKey } from '../../base/lib/function-reference.ts';
@@ -39,6 +40,7 @@ import type {
   Invoker,
   Leases,
   LogQuery,
+  RequestQuery,
   ResolvedTask,
   TimeRange,
 } from './types.ts';
@@ -206,21 +208,39 @@ export class ClusterActivity {
     return fail({ code: 'NOT_FOUND', message: `there is no instance ${id}; "fsched instances" lists them` });
   }
 
-  async logs(task: ResolvedTask, { cursor = '', requestId, ...query }: LogQuery): Promise<FunctionLog> {
+  async logs(task: ResolvedTask, query: LogQuery): Promise<FunctionLog> {
+    const { collected, positions } = await this.#collectLog('function-logs', task, query);
+    const parts = collected.flatMap(({ member, response }) =>
+      response?.type === 'function-logs' ? { member, log: response } : [],
+    );
+    return { ...combineLogs(parts, query, positions), unreachable: unreachable(collected) };
+  }
+
+  /** A member of a release without a request log fails the request, and so counts as unreachable. */
+  async requests(task: ResolvedTask, query: RequestQuery): Promise<RequestLog> {
+    const { collected, positions } = await this.#collectLog('function-requests', task, query);
+    const parts = collected.flatMap(({ member, response }) =>
+      response?.type === 'function-requests' ? response.parts.map((log) => ({ member, log })) : [],
+    );
+    return { ...combineLogs(parts, query, positions), unreachable: unreachable(collected) };
+  }
+
+  async #collectLog(
+    type: 'function-logs' | 'function-requests',
+    task: ResolvedTask,
+    { cursor = '', requestId, ...query }: RequestQuery,
+  ): Promise<{ collected: Collected[]; positions: ReadonlyMap<string, number> }> {
     const positions = parseCursor(cursor);
     const versions = task.selection?.versions.flatMap(({ version }) => version ?? []);
     // A search by request id ignores the version, because the alias may have moved since the call.
     const filter = { ...query, ...(requestId === undefined ? versions && { versions } : { requestId }) };
     const collected = await this.#collect((member) => ({
-      type: 'function-logs',
+      type,
       taskId: task.id,
       after: positions.get(cursorKey(member)) ?? 0,
       ...filter,
     }));
-    const parts = collected.flatMap(({ member, response }) =>
-      response?.type === 'function-logs' ? { member, log: response } : [],
-    );
-    return { ...combineLogs(parts, filter, positions), unreachable: unreachable(collected) };
+    return { collected, positions };
   }
 
   #instancesOf(collected: readonly Collected[], within: string | null = null): ListedInstance[] {

@@ -14,6 +14,7 @@ import {
   MAX_LISTED_VERSIONS,
   type NodeStats,
 } from '../../../protocols/schema/function-activity.ts';
+import type { RequestPart, RequestSelection } from '../../../protocols/schema/request-log.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { TenantLru } from '../../base/lib/tenant-shares.ts';
@@ -30,7 +31,7 @@ import {
   toCallInterval,
   totalsOf,
 } from './call-interval.ts';
-import type { DroppedLogs, FinishedCall } from './types.ts';
+import type { DroppedLogs, FinishedCall, RequestBatch } from './types.ts';
 
 /** The maximum number of functions whose recent statistics a node keeps in memory. */
 export const MAX_FUNCTIONS = 1024;
@@ -199,8 +200,10 @@ export interface CallHistory {
   readonly dropped: DroppedLogs;
   writerFor(task: Task): LogWriter;
   record(call: FinishedCall, nowMs: number): void;
+  recordRequests(task: Task, batch: RequestBatch): void;
   /** Brings `recent` up to date with the functions that still exist after a restart or a snapshot. */
   confirm(): void;
   logs(task: Task | undefined, selection: LogSelection): Promise<NodeLog>;
+  requests(task: Task | undefined, selection: RequestSelection): Promise<RequestPart[]>;
   stats(task: Task | undefined, range: StatsRange, only?: readonly string[]): Promise<NodeStats>;
 }

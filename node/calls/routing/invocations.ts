@@ -40,7 +40,7 @@ import { RefusalLog } from './refusal-log.ts';
 import { Relays } from './relays.ts';
 import { onlyWorkers, Resolver } from './resolver.ts';
 import { Router, type RouterDependencies } from './router.ts';
-import type { DroppedLogs, FinishedCall, Refusal, ResolvedTask } from './types.ts';
+import type { DroppedLogs, FinishedCall, Refusal, RequestBatch, ResolvedTask } from './types.ts';
 import { UsableBlocks, type UsableBlocksDependencies } from './usable-blocks.ts';
 import { WorkerReporter } from './worker-reporter.ts';
 
@@ -348,6 +348,11 @@ export class Invocations implements DirectInvocations {
     if (outcome !== undefined && (outcome !== 'value' || status < 500)) return;
     const log = outcome === 'value' ? this.#failedResponses : this.#refusals;
     log.record(task.value.id, { cause, status, count, lastAtMs }, tenant);
+  }
+
+  recordRequests(batch: RequestBatch): void {
+    const task = this.#resolver.resolve(batch.reference, batch.tenant);
+    if (task.ok) this.#deps.history?.recordRequests(task.value, batch);
   }
 
   onCall(listener: (call: FinishedCall) => void): Cancel {

@@ -10,6 +10,23 @@ import {
 import type { Member } from '../../../protocols/schema/member.ts';
 
 type Filter = Omit<LogSelection, 'after'>;
+type Gap<Reason> = Omit<LogGap, 'reason'> & { readonly reason: Reason };
+type NodeGap<Reason> = Omit<Gap<Reason>, 'sequence'> & { readonly node: string };
+type Placed = Pick<LogEntry, 'sequence' | 'atMs'>;
+
+/** Output or requests from one node. A node's parts must have been read at the same position. */
+interface Part<Entry, Reason> {
+  readonly member: Pick<Member, 'id' | 'name'>;
+  readonly log: Pick<NodeLog, 'position' | 'stoppedAt'> & {
+    readonly entries: readonly Entry[];
+    readonly gaps?: readonly Gap<Reason>[];
+  };
+}
+
+interface Page<Entry, Reason> extends Pick<FunctionLog, 'cursor' | 'more'> {
+  readonly entries: readonly Omit<Entry & { node: string }, 'sequence'>[];
+  readonly gaps: readonly NodeGap<Reason>[];
+}
 
 /**
  * A cursor has one position per node, because node clocks differ. Returns the key of a node's position, which is the
@@ -24,7 +41,7 @@ export const parseCursor = (cursor: string): ReadonlyMap<string, number> =>
       .map(([, key = '', at]) => [key, Math.min(Number(at), Number.MAX_SAFE_INTEGER)]),
   );
 
-export function matcherOf(filter: Filter): (entry: LogEntry) => boolean {
+export function matcherOf(filter: Filter): (entry: Omit<LogEntry, 'stream'>) => boolean {
   const { sinceMs = 0, untilMs = Number.POSITIVE_INFINITY, requestId, versions } = filter;
   const search = filter.search?.toLowerCase();
   return (entry) =>
@@ -36,7 +53,7 @@ export function matcherOf(filter: Filter): (entry: LogEntry) => boolean {
 }
 
 /** Merges a node's log gaps into one gap per reason. */
-export const sumGaps = (node: string, gaps: readonly LogGap[]): FunctionLog['gaps'] =>
+export const sumGaps = <Reason>(node: string, gaps: readonly Gap<Reason>[]): NodeGap<Reason>[] =>
   [...Map.groupBy(gaps, ({ reason }) => reason)].map(([reason, same]) => ({
     node,
     reason,
@@ -49,11 +66,11 @@ export const sumGaps = (node: string, gaps: readonly LogGap[]): FunctionLog['gap
  * nodes. The page ends at the first point where any node stopped reading, because that node's entries beyond the point
  * would be silently missing.
  */
-export function combineLogs(
-  parts: readonly { readonly member: Pick<Member, 'id' | 'name'>; readonly log: NodeLog }[],
-  { isForward = false }: Filter,
+export function combineLogs<Entry extends Placed, Reason>(
+  parts: readonly Part<Entry, Reason>[],
+  { isForward = false }: Pick<Filter, 'isForward'>,
   earlier: ReadonlyMap<string, number>,
-): Omit<FunctionLog, 'unreachable'> {
+): Page<Entry, Reason> {
   const all = parts
     .flatMap(({ member, log }) => log.entries.map((entry) => ({ ...entry, node: member.name })))
     .sort((a, b) => a.sequence - b.sequence);
@@ -71,14 +88,14 @@ export function combineLogs(
   return {
     entries: all
       .filter(({ sequence }) => sequence >= from && sequence <= to)
-      .map(({ sequence: _, ...entry }) => entry)
-      .sort((a, b) => a.atMs - b.atMs),
+      .sort((a, b) => a.atMs - b.atMs)
+      .map(({ sequence: _, ...entry }) => entry),
     cursor: [...positions].map(([key, at]) => `${key}-${at}`).join('.'),
     more: stops.length > 0,
-    gaps: parts.flatMap(({ member, log: { gaps = [] } }) =>
+    gaps: [...Map.groupBy(parts, ({ member }) => member.name)].flatMap(([node, own]) =>
       sumGaps(
-        member.name,
-        gaps.filter(({ sequence }) => sequence <= to),
+        node,
+        own.flatMap(({ log }) => log.gaps ?? []).filter(({ sequence }) => sequence <= to),
       ),
     ),
   };

@@ -41,6 +41,7 @@ export type ActivityRequest = Extract<
   {
     type:
       | 'function-logs'
+      | 'function-requests'
       | 'function-stats'
       | 'call-overview'
       | 'call-outcomes'
@@ -74,6 +75,10 @@ export async function answerActivity(
     case 'function-logs': {
       const log = await history?.logs(stateStore.task(request.taskId), request);
       return { type: request.type, entries: [], ...log };
+    }
+    case 'function-requests': {
+      const parts = await history?.requests(stateStore.task(request.taskId), request);
+      return { type: request.type, parts: parts ?? [] };
     }
     case 'function-stats':
       return { type: request.type, ...(await statsOf(request, deps)) };

@@ -1,6 +1,7 @@
 /** The types for invoking functions directly, and for querying their logs and statistics. */
 import type { Call, ExecutedCall, FailedCall } from '../../../protocols/schema/invocation.ts';
 import type { Answer, ApiFailure } from '../../../protocols/schema/outcome.ts';
+import type { RequestEntry, RequestSelection } from '../../../protocols/schema/request-log.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 
 /** The versions that NAME@VERSION or NAME@ALIAS resolves to. */
@@ -90,6 +91,25 @@ export interface LogQuery extends TimeRange {
   readonly cursor?: string | undefined;
   /** A request id, or a prefix of the id. */
   readonly requestId?: string | undefined;
+}
+
+export type RequestQuery = LogQuery & Pick<RequestSelection, 'status' | 'minDurationMs'>;
+
+export type LoggedRequest = Omit<RequestEntry, 'sequence' | 'version'>;
+
+export interface RequestKind {
+  /** The first digit of the status, or 5 for any failed request. */
+  readonly statusClass: number;
+  /** The exclusive upper bound of the duration. */
+  readonly belowMs: number;
+}
+
+export type OmittedRequests = RequestKind & { readonly count: number };
+
+/** The requests to one function version that a gateway has logged or left out since its previous report. */
+export interface RequestBatch extends Pick<Refusal, 'tenant' | 'reference'> {
+  readonly requests: readonly LoggedRequest[];
+  readonly omitted: readonly OmittedRequests[];
 }
 
 /** A request to a function's URL or route that was not admitted, or that failed. */

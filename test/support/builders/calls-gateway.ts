@@ -49,6 +49,7 @@ export function gatewayInvocations(changes: Partial<GatewayInvocations> = {}) {
     serve: unexpected,
     describeHosted: unexpected,
     recordRefusal: unexpected,
+    recordRequests: unexpected,
     lend: unexpected,
     isBetterElsewhere: unexpected,
     addLentWork: unexpected,

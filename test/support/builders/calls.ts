@@ -103,7 +103,9 @@ export const aHistory = (changes: Partial<CallHistory> = {}): CallHistory => ({
   writerFor: unexpected,
   record: unexpected,
   confirm: unexpected,
+  recordRequests: unexpected,
   logs: unexpected,
+  requests: unexpected,
   stats: unexpected,
   ...changes,
 });

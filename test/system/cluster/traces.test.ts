@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
+import { get } from 'node:http';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { BUNDLE, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
+import { FunctionUser } from '../../support/function-user.ts';
+import { TenantCaller } from '../../support/tenant-caller.ts';
 import { TraceCollector } from '../../support/trace-collector.ts';
 import { NODE } from './programs.ts';
 
@@ -56,4 +59,35 @@ test("a run's spans on all nodes form one trace, which extends from the client t
     assert.ok(arrows.has(arrow), `${arrow} of ${[...arrows].join(', ')}`);
   assert.ok(new Set(spans.map(({ node }) => node)).size >= 2);
   assert.ok(spans.every(({ fromMs, toMs, error }) => fromMs <= toMs && error === null));
+});
+
+test("a visitor's GET is traced with its route and path, and a read of the API is not", async () => {
+  await using collector = await TraceCollector.start();
+  await using cluster = await TestCluster.of(1, [
+    '--otlp-endpoint',
+    collector.url,
+    '--function-urls',
+    '127.0.0.1:0',
+  ]);
+  using user = new FunctionUser(cluster.first);
+  user.write({ 'shop.mjs': 'export const handler = () => "ok";' });
+  await user.ok('deploy', 'shop.mjs');
+  const routes = [{ method: 'GET', path: '/items/{id}', function_name: 'shop', access: 'public' }];
+  const { url } = await new TenantCaller(cluster.first).ok('PUT', '/routes/site', { routes });
+  await cluster.first.get('/functions');
+  const { host, port } = new URL(url);
+  await new Promise((resolve, reject) =>
+    get({ host: '127.0.0.1', port, path: '/items/7?key=1', headers: { host } }, (response) =>
+      response.resume().on('end', resolve),
+    ).on('error', reject),
+  );
+  const span = await eventually('the span', () =>
+    collector.spans.find(({ name }) => name === 'GET /items/{id}'),
+  );
+  assert.partialDeepStrictEqual(span.attributes, {
+    'http.route': '/items/{id}',
+    'url.path': '/items/7',
+    'faas.name': 'shop',
+  });
+  assert.ok(!collector.spans.some(({ name }) => name === 'GET /functions'));
 });

@@ -1,12 +1,13 @@
-/** Logs, statistics and instances of a function. Any node serves them, with or without a master. */
+/** Logs, requests, statistics and instances of a function. Any node serves them, with or without a master. */
 
 import Type from 'typebox';
 import { FunctionLog, FunctionStats, MAX_SEARCH } from '../../../../protocols/schema/function-activity.ts';
+import { RequestLog, StatusFilter } from '../../../../protocols/schema/request-log.ts';
 import { deferredList } from '../../../base/lib/json-writer.ts';
 import { InvokeParams } from '../../../calls/entries/invoke/schema.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
-import type { ResolvedTask, TimeRange } from '../../../calls/routing/types.ts';
+import type { LogQuery, ResolvedTask, TimeRange } from '../../../calls/routing/types.ts';
 import { jsonOf, toJson } from '../json.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';
@@ -52,6 +53,34 @@ const LogAnswer = {
   ],
 };
 
+const RequestsAnswer = {
+  ...jsonOf(RequestLog),
+  title: 'RequestLog',
+  description:
+    'HTTP requests to the function, about 2000 at most. NAME covers all versions; NAME@VERSION and NAME@ALIAS cover those that they name.',
+  examples: [
+    {
+      entries: [
+        {
+          at,
+          version: 1,
+          request_id: '9d2a7c15e8b04d633f1c9a52d0e84b6f',
+          method: 'GET',
+          path: '/cart',
+          status: 200,
+          duration_ms: 12.5,
+          failed: false,
+          node: 'n1',
+        },
+      ],
+      cursor: '',
+      more: false,
+      gaps: [],
+      unreachable: [],
+    },
+  ],
+};
+
 const time = (description: string) =>
   Type.Optional(
     Type.String({ format: 'date-time', description, 'x-expected': 'a time such as 2025-01-31T12:00:00Z' }),
@@ -75,7 +104,7 @@ function rangeOf({ since, until }: Type.Static<typeof RangeQuery>): TimeRange {
   return { ...(sinceMs !== undefined && { sinceMs }), ...(untilMs !== undefined && { untilMs }) };
 }
 
-const LogQuery = Type.Object({
+const LogParameters = Type.Object({
   ...RangeQuery.properties,
   search: Type.Optional(
     Type.String({
@@ -103,6 +132,23 @@ const LogQuery = Type.Object({
   ),
 });
 
+const RequestParameters = Type.Object({
+  ...LogParameters.properties,
+  status: Type.Optional(StatusFilter),
+  min_duration_ms: Type.Optional(
+    Type.Number({
+      minimum: 0,
+      maximum: Number.MAX_SAFE_INTEGER,
+      description: 'Only requests that took at least this long.',
+    }),
+  ),
+});
+
+function logQueryOf(query: Type.Static<typeof LogParameters>): LogQuery {
+  const { cursor, request_id: requestId, search, from } = query;
+  return { ...rangeOf(query), ...(search && { search }), isForward: from === 'oldest', cursor, requestId };
+}
+
 export function functionActivityRoutes(app: App, { invoker }: RouteContext): void {
   const route = routeGroup(app, 'execution');
   const config = { local: true, scope: 'read' } as const;
@@ -127,13 +173,27 @@ export function functionActivityRoutes(app: App, { invoker }: RouteContext): voi
     summary: "Get a function's logs",
     config,
     params: InvokeParams,
-    querystring: LogQuery,
+    querystring: LogParameters,
     response: { 200: LogAnswer, ...masterErrors(404, 409) },
     handler: async (request) => {
       const task = await resolve(request.params.name, tenantAccessOf(request).own);
-      const { cursor, request_id: requestId, search, from } = request.query;
-      const query = { ...rangeOf(request.query), ...(search && { search }), isForward: from === 'oldest' };
-      const { entries, ...page } = await invoker.activity.logs(task, { ...query, cursor, requestId });
+      const { entries, ...page } = await invoker.activity.logs(task, logQueryOf(request.query));
+      return { entries: deferredList(entries, toJson), ...toJson(page) };
+    },
+  });
+
+  route('GET', '/functions/:name/requests', {
+    operationId: 'getFunctionRequests',
+    summary: "Get a function's request log",
+    config,
+    params: InvokeParams,
+    querystring: RequestParameters,
+    response: { 200: RequestsAnswer, ...masterErrors(404, 409) },
+    handler: async (request) => {
+      const task = await resolve(request.params.name, tenantAccessOf(request).own);
+      const { status, min_duration_ms: minDurationMs = 0 } = request.query;
+      const query = { ...logQueryOf(request.query), ...(status && { status }), minDurationMs };
+      const { entries, ...page } = await invoker.activity.requests(task, query);
       return { entries: deferredList(entries, toJson), ...toJson(page) };
     },
   });

@@ -71,6 +71,14 @@ class UrlEntry implements Entry {
     this.#requestId = requestId;
   }
 
+  get routePath(): string | undefined {
+    return this.#destination?.type === 'route' ? this.#destination.match.route.path : undefined;
+  }
+
+  get endlessSinceMs(): number | undefined {
+    return this.#stream?.isEndless ? this.#stream.beganAtMs : undefined;
+  }
+
   /** Browsers send no credentials with a preflight request. */
   async authenticate(countAnonymous: () => Promise<void>): Promise<Principal | null> {
     const { head } = this.#exchange;

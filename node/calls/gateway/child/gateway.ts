@@ -291,6 +291,7 @@ export class Gateway {
       sites: this.#calls.sites,
       responses: this.#responses,
       observe: (exchange, served) => this.#observe(exchange, served),
+      logRequest: (head, request) => this.#reports.logRequest(head, request),
     });
   }
 

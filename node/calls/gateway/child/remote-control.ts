@@ -36,7 +36,16 @@ const CACHED_MS: Partial<Record<keyof Lookups, number>> = {
 export interface RemoteControlDependencies
   extends Pick<
     Control,
-    'options' | 'responses' | 'retries' | 'sites' | 'observe' | 'tracing' | 'clock' | 'random' | 'logger'
+    | 'options'
+    | 'responses'
+    | 'retries'
+    | 'sites'
+    | 'observe'
+    | 'logRequest'
+    | 'tracing'
+    | 'clock'
+    | 'random'
+    | 'logger'
   > {
   readonly listener: ListenerName;
   readonly isAlone?: () => boolean;

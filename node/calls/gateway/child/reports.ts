@@ -2,11 +2,13 @@
 
 import { largerSize } from '../../../base/lib/peak-size.ts';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
-import type { Served } from '../../entries/control.ts';
+import type { EndedRequest, Served } from '../../entries/control.ts';
+import type { HttpHead } from '../../http/exchange.ts';
 import type { CallReport } from '../../routing/gateway-calls.ts';
 import { CallGroups, REPORT_MS, reportPeriodMs } from '../call-groups.ts';
 import type { CallPath, GatewayReport, RequestGroup } from '../messages.ts';
 import type { Accounts } from './accounts.ts';
+import { RequestSampler } from './request-sampler.ts';
 
 /** Reports that show no demand for instances are not urgent. */
 export const QUIET_REPORT_MS = 500;
@@ -57,7 +59,7 @@ export class CallTally {
 interface Dependencies {
   readonly send: (report: GatewayReport) => void;
   readonly accounts: Pick<Accounts, 'takeUsage' | 'hasUsage'>;
-  readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
+  readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs' | 'after'>;
 }
 
 const noPaths = (): Record<CallPath, number> => ({ borrowed: 0, forwarded: 0, sent: 0, received: 0 });
@@ -65,6 +67,7 @@ const noPaths = (): Record<CallPath, number> => ({ borrowed: 0, forwarded: 0, se
 export class Reports {
   readonly #deps: Dependencies;
   readonly #requests = new RequestTally();
+  readonly #sampler: RequestSampler;
   readonly #calls = new Map<string, CallTally>();
   #paths = noPaths();
   #cancel: Cancel | null = null;
@@ -72,6 +75,7 @@ export class Reports {
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
+    this.#sampler = new RequestSampler(dependencies.clock);
   }
 
   /** The tally stays the same object for as long as it counts a call. */
@@ -87,6 +91,11 @@ export class Reports {
 
   addRequest(method: string, served: Served): void {
     this.#requests.add(method, served);
+    this.#expect();
+  }
+
+  logRequest(head: HttpHead, request: EndedRequest): void {
+    this.#sampler.add(head, request);
     this.#expect();
   }
 
@@ -106,7 +115,8 @@ export class Reports {
     const calls = Array.from(this.#calls, ([taskId, tally]) => tally.take(taskId, nowMs));
     const traffic = accounts.takeUsage();
     for (const [taskId, tally] of this.#calls) if (tally.calls === 0) this.#calls.delete(taskId);
-    send({ requests: this.#requests.take(), calls, paths: this.#paths, traffic });
+    const logged = this.#sampler.take(nowMs);
+    send({ requests: this.#requests.take(), logged, calls, paths: this.#paths, traffic });
     this.#paths = noPaths();
     this.stop();
     // The master must soon learn of a function that keeps several calls busy, and CPU shares of much traffic.

@@ -162,7 +162,7 @@ export const CLUSTER_OPTIONS: readonly NodeOption[] = [
   option(
     'keepLogsBytes',
     'SIZE',
-    "size limit per tenant for this node's logs and statistics of direct calls",
+    "size limit per tenant for this node's logs and statistics of direct calls; requests get a quarter more",
     parseSize(1024 ** 2, TIB),
     { default: '256MiB' },
   ),

@@ -32,6 +32,8 @@ export interface Entry {
   readonly response: 'value' | 'stream' | 'websocket';
   /** The label of its requests in metrics and spans. */
   readonly route: string;
+  /** Replaces `route` in the spans of the main variant. */
+  readonly routePath?: string;
   readonly requestIdHeader: string;
   /** The status of a call whose function throws. */
   readonly failedStatus: number;
@@ -132,6 +134,7 @@ export const ENTRIES: readonly Entry[] = [
   url('handler URL', 'handler'),
   {
     ...url('route', 'handler'),
+    routePath: '/main/{rest+}',
     request: (variant, order) => post(`/${variant}/a`, { host: hostOf('api') }, order),
   },
   url('server URL', 'server'),

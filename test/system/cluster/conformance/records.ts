@@ -80,6 +80,23 @@ export const RECORDS: readonly Behaviour[] = [
     },
   },
   {
+    name: 'the request log has a failed call once, under its request id',
+    async check(cell) {
+      await cell.each(async (client, index) => {
+        if (index > 0) return;
+        const { site, entry } = cell;
+        const { requestId } = await client.call({ tag: cell.tag(), action: 'fail' });
+        const { entries } = await settled(
+          () => site.api('GET', `/functions/${entry.program}/requests?status=failed&request_id=${requestId}`),
+          (log) => log.entries.length > 0,
+        );
+        const { method, url } = entry.request('main', {});
+        assert.partialDeepStrictEqual(entries, [{ method, path: url, status: entry.failedStatus }]);
+        assert.equal(entries.length, 1);
+      });
+    },
+  },
+  {
     name: "a call has one request span under the client's span, and one invoke span under that",
     except: (_entry, { hasTls }) => !hasTls && 'this daemon exports no spans',
     // Spans are exported every few seconds.
@@ -98,7 +115,7 @@ export const RECORDS: readonly Behaviour[] = [
               });
               calls.push({
                 traceId,
-                name: `${entry.request('main', {}).method} ${entry.route}`,
+                name: `${entry.request('main', {}).method} ${entry.routePath ?? entry.route}`,
                 requestId: report.requestId,
               });
             },

@@ -40,6 +40,7 @@ export function fakeGateways(
       invocations: {
         lease: { remainingMs: (kind) => (isCaching ? stub.invoker.lease.remainingMs(kind) : 0) },
         recordRefusal: (...refusal) => stub.invoker.recordRefusal(...refusal),
+        recordRequests() {},
         invoke: unexpected,
         serve: unexpected,
         resolveId: unexpected,

@@ -53,6 +53,7 @@ export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {
   'GET /functions/{name}/aliases/{alias}': 'read',
   'GET /functions/{name}/ephemeral-files': 'read',
   'GET /functions/{name}/logs': 'read',
+  'GET /functions/{name}/requests': 'read',
   'GET /functions/{name}/resources': 'read',
   'GET /functions/{name}/stats': 'read',
   'GET /healthz': 'anyone',

@@ -7,6 +7,7 @@ import { Authorizers } from '../../../../../node/calls/entries/authorizers/autho
 import { cacheHeader } from '../../../../../node/calls/entries/cache-header.ts';
 import {
   type Control,
+  type EndedRequest,
   payerOfHost,
   payerOfToken,
   type Served,
@@ -91,6 +92,7 @@ async function call({
     calls: [] as Call[],
     counted: [] as string[],
     served: [] as Served[],
+    logged: [] as EndedRequest[],
     errors: [] as unknown[],
     watched: 0,
   };
@@ -131,6 +133,7 @@ async function call({
     ),
     count: ({ key }) => void seen.counted.push(key),
     observe: (_: unknown, served: Served) => seen.served.push(served),
+    logRequest: (_head, request) => seen.logged.push(request),
     async invoke(_task: unknown, made: Call) {
       seen.calls.push(made);
       clock.advance(250);
@@ -399,5 +402,24 @@ test('an abandoned call is reported at once, and its late result is void', async
   assert.partialDeepStrictEqual(served, [
     { status: 499, refusal: { reference: TASK.id, outcome: 'abandoned' } },
     { refusal: { reference: TASK.id, outcome: 'value', isVoid: true } },
+  ]);
+});
+
+test('an event stream is logged with the time until it began, and its time limit is no failure', async () => {
+  const entry: OpenEntry = (_exchange, { clock }) => ({
+    route: '/',
+    endlessSinceMs: clock.monotonicMs() + 20,
+    refusal: { tenant: 't', reference: 'f', cause: '', isVoid: true },
+    authenticate: async () => null,
+    select: async () => TASK,
+    prepare: () => ({ event: Buffer.from('{}') }),
+    respond() {},
+    refuse: unexpected,
+  });
+  const error = { type: 'Timeout', message: '', stack: '' };
+  const result: ExecutedCall = { type: 'error', failure: 'timeout', error, durationMs: 1 };
+  assert.partialDeepStrictEqual((await call({ entry, result })).logged, [{ durationMs: 20, failed: false }]);
+  assert.partialDeepStrictEqual((await call({ result })).logged, [
+    { status: 422, durationMs: 250, failed: true },
   ]);
 });

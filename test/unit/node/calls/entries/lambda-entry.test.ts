@@ -83,6 +83,7 @@ async function call(
     count() {},
     hold() {},
     observe() {},
+    logRequest() {},
     ...changes,
   });
   return { ...seen, ...response };

@@ -84,6 +84,7 @@ async function open(
     hold: unexpected,
     invoke: unexpected,
     observe: unexpected,
+    logRequest: unexpected,
     clock,
     random: { id: unexpected, next: unexpected },
     logger,

@@ -437,7 +437,7 @@ test('all gateways hear of changes, certificates and syncs, and their calls are 
     ]);
     assert.equal(isSynced, false);
     const paths = { borrowed: 1, forwarded: 2, sent: 3, received: 4 };
-    say({ type: 'report', report: { requests: [], calls: [], traffic: [], paths } });
+    say({ type: 'report', report: { requests: [], logged: [], calls: [], traffic: [], paths } });
     say({ type: 'confirmed', id: 1 });
   }
   await settled();

@@ -45,6 +45,7 @@ async function setUp() {
     options: restDefaults,
     responses: { watch: unexpected },
     observe: unexpected,
+    logRequest: unexpected,
     random: { id: () => 'c', next: unexpected },
     logger: silentLogger,
   });

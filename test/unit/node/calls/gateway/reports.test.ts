@@ -32,6 +32,7 @@ test('a report has everything since the previous one, and an idle gateway sends 
   assert.deepEqual(sent.splice(0), [
     {
       requests: [{ method: 'GET', route: '/', status: 200, seconds: 1, count: 1 }],
+      logged: [],
       calls: [aCallReport({ rejected: 2, remote: { callMs: 3, wayMs: 4 } })],
       paths: { borrowed: 0, forwarded: 0, sent: 1, received: 0 },
       traffic: [],
@@ -40,7 +41,13 @@ test('a report has everything since the previous one, and an idle gateway sends 
   reports.addPath('borrowed');
   reports.flush();
   assert.deepEqual(sent, [
-    { requests: [], calls: [], paths: { borrowed: 1, forwarded: 0, sent: 0, received: 0 }, traffic: [] },
+    {
+      requests: [],
+      logged: [],
+      calls: [],
+      paths: { borrowed: 1, forwarded: 0, sent: 0, received: 0 },
+      traffic: [],
+    },
   ]);
   assert.deepEqual(clock.pending(), []);
 });

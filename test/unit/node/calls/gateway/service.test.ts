@@ -172,24 +172,26 @@ test('the owner of a local connection is looked up under one object for each con
   assert.equal(sockets.size, 2);
 });
 
-test("a gateway's report reaches the metrics, the statistics and the CPU shares", () => {
+test("a gateway's report reaches the metrics, the statistics, the request log and the CPU shares", () => {
   const seen: string[] = [];
   const { service, events } = setUp({
     control: { observeRequest: (...values) => seen.push(values.join()) },
     invocations: {
       record: ({ taskId }) => seen.push(taskId),
       recordRefusal: ({ cause }, status, count) => seen.push(`${cause} ${status} ${count}`),
+      recordRequests: ({ reference }) => seen.push(reference),
     },
   });
   const group = { method: 'GET', route: '/', status: 200, seconds: 1, count: 2 };
   const report = {
     requests: [group, { ...group, status: 401, refusal: { tenant: 't', reference: 'f', cause: 'key' } }],
+    logged: [{ tenant: 't', reference: 'logged', requests: [], omitted: [] }],
     calls: [aCallReport()],
     paths: { borrowed: 0, forwarded: 0, sent: 3, received: 0 },
     traffic: [{ tenant: 't', hasTarget: false, usedMs: 4 }],
   };
   service.receive({ type: 'report', report });
-  assert.deepEqual(seen, ['f', 'GET,/,200,1,2', 'key 401 2', 'GET,/,401,1,2']);
+  assert.deepEqual(seen, ['f', 'GET,/,200,1,2', 'key 401 2', 'GET,/,401,1,2', 'logged']);
   assert.deepEqual(events, ['t 4', '3 sent']);
 });
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { appendFile, readdir, rm, stat, utimes, writeFile } from 'node:fs/promises';
+import { appendFile, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { InvocationMetrics } from '../../../../../node/api/rest/invocation-metrics.ts';
@@ -7,10 +7,14 @@ import { systemClock, systemRandom } from '../../../../../node/base/os/adapters.
 import { FunctionHistory } from '../../../../../node/calls/logs/history.ts';
 import { statsRangeOf } from '../../../../../node/calls/routing/call-interval.ts';
 import { summarize } from '../../../../../node/calls/routing/call-stats.ts';
+import { combineLogs, parseCursor } from '../../../../../node/calls/routing/log-pages.ts';
+import type { LoggedRequest, OmittedRequests } from '../../../../../node/calls/routing/types.ts';
 import { keyOfFunction } from '../../../../../node/cluster/state/task-versions.ts';
 import { type LogSelection, MAX_LOG_TEXT } from '../../../../../protocols/schema/function-activity.ts';
 import { NODE_LOST } from '../../../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import type { RequestSelection } from '../../../../../protocols/schema/request-log.ts';
+import { sumOf } from '../../../../../protocols/schema/statistics.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
@@ -68,6 +72,28 @@ async function setUp(t: TestContext) {
       (await rig.read(task, selection)).entries.map(({ text }) => text),
     reasons: async (task: Task, selection: Partial<LogSelection> = {}) =>
       (await rig.read(task, selection)).gaps?.map(({ reason, count }) => [reason, count]),
+    logRequests: (changes: readonly Partial<LoggedRequest>[], omitted: OmittedRequests[] = []) => {
+      const plain = {
+        atMs: state.ms,
+        requestId: 'r',
+        method: 'GET',
+        path: '/',
+        status: 200,
+        durationMs: 1,
+        failed: false,
+      };
+      const requests = changes.map((each) => ({ ...plain, ...each }));
+      rig.history.recordRequests(f, { tenant: 'default', reference: f.id, requests, omitted });
+    },
+    requests: async (selection: Partial<RequestSelection> = {}) => {
+      const parts = await rig.history.requests(f, { after: 0, ...selection });
+      const member = { id: 'n', name: 'n' };
+      return combineLogs(
+        parts.map((log) => ({ member, log })),
+        selection,
+        new Map(),
+      );
+    },
     restart: async (meanwhile: () => unknown = () => {}) => {
       await rig.history.stop();
       await meanwhile();
@@ -307,4 +333,103 @@ test('timings and time-shared calls survive a restart, and the metrics agree wit
     /time_shared_total.* 1$/m,
   ])
     assert.match(text, line);
+});
+
+test('requests are selected by status, duration and their own time, also after a restart', async (t) => {
+  const rig = await setUp(t);
+  const atMs = rig.state.ms - 500;
+  rig.logRequests([
+    { path: '/ok', atMs },
+    { path: '/slow', durationMs: 1000 },
+    { path: '/missing', status: 404, durationMs: 99 },
+    { path: '/threw', status: 422, failed: true },
+    { path: '/down', status: 503, failed: true },
+  ]);
+  await rig.restart();
+  const paths = async (selection: Partial<RequestSelection>) =>
+    (await rig.requests(selection)).entries.map(({ path }) => path).join(' ');
+  assert.equal(await paths({}), '/ok /slow /missing /threw /down');
+  assert.equal(await paths({ status: '4xx' }), '/missing /threw');
+  assert.equal(await paths({ status: '404,5xx' }), '/missing /down');
+  assert.equal(await paths({ status: 'failed' }), '/threw /down');
+  assert.equal(await paths({ minDurationMs: 99 }), '/slow /missing');
+  assert.equal(await paths({ untilMs: atMs + 1 }), '/ok');
+  assert.equal(await paths({ sinceMs: atMs + 1, status: '2xx' }), '/slow');
+  assert.deepEqual(await rig.texts(f), []);
+});
+
+test('omitted requests are counted if they may match the selection', async (t) => {
+  const rig = await setUp(t);
+  for (let count = 0; count < 300; count++) rig.logRequests([], [{ statusClass: 2, belowMs: 100, count: 2 }]);
+  rig.logRequests(
+    [],
+    [
+      { statusClass: 4, belowMs: 1000, count: 30 },
+      { statusClass: 5, belowMs: 100, count: 4 },
+    ],
+  );
+  const omitted = async (selection: Partial<RequestSelection>) =>
+    (await rig.requests(selection)).gaps.map(({ reason, count }) => `${reason} ${count}`).join();
+  assert.equal(await omitted({}), 'sampled 634');
+  assert.equal(await omitted({ status: '404' }), 'sampled 34');
+  assert.equal(await omitted({ status: 'failed' }), 'sampled 4');
+  assert.equal(await omitted({ minDurationMs: 100 }), 'sampled 30');
+  assert.equal(await omitted({ versions: [9] }), '');
+  assert.equal(await omitted({ untilMs: rig.state.ms }), '');
+  const parts = await rig.history.requests(f, { after: 0 });
+  assert.ok(sumOf(parts, ({ gaps }) => gaps.length) <= 65);
+});
+
+test('pages have each request once, although failed ones are stored apart', async (t) => {
+  const rig = await setUp(t);
+  const sent = Array.from({ length: 4500 }, (_, at) => ({ path: `/${at}`, failed: at % 7 === 0 }));
+  rig.logRequests(sent);
+  const paths: string[] = [];
+  for (let page = { more: true, cursor: '' }; page.more;) {
+    const next = await rig.requests({ isForward: true, after: parseCursor(page.cursor).get('n') ?? 0 });
+    paths.push(...next.entries.map(({ path }) => path));
+    page = next;
+  }
+  assert.deepEqual(
+    paths,
+    sent.map(({ path }) => path),
+  );
+  assert.deepEqual(
+    (await rig.requests()).entries.map(({ path }) => path),
+    paths.slice(-2000),
+  );
+});
+
+test('ordinary requests displace neither output nor failures, and output displaces no request', async (t) => {
+  const rig = await setUp(t);
+  const printKiB = (count: number) => {
+    for (let at = 0; at < count; at++) rig.print(f, 'x'.repeat(1000));
+  };
+  printKiB(900);
+  rig.logRequests([{ path: '/down', status: 503, failed: true }]);
+  rig.logRequests(Array.from({ length: 2000 }, () => ({ path: '/'.repeat(200) })));
+  await rig.restart();
+  assert.equal((await rig.texts(f)).length, 900);
+  assert.partialDeepStrictEqual(await rig.requests({ status: '5xx' }), { entries: [{ path: '/down' }] });
+  const { entries, gaps } = await rig.requests();
+  assert.ok(entries.length > 500 && entries.length < 1000, String(entries.length));
+  assert.deepEqual(
+    gaps.map(({ reason }) => reason),
+    ['deleted'],
+  );
+  printKiB(2000);
+  await rig.restart();
+  assert.deepEqual((await rig.requests()).entries, entries);
+});
+
+test('a directory from before the request log opens whole', async (t) => {
+  const rig = await setUp(t);
+  rig.print(f, 'old');
+  await rig.restart(async () => {
+    const [path = ''] = await rig.files('function.json');
+    const owner = JSON.parse(await readFile(path, 'utf8'));
+    await writeFile(path, JSON.stringify({ ...owner, deletedUntilMs: { logs: 0, stats: 0 } }));
+  });
+  assert.deepEqual(await rig.texts(f), ['old']);
+  assert.deepEqual((await rig.requests()).gaps, []);
 });
