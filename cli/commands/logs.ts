@@ -7,12 +7,12 @@ import { type ApiFlags, makeClient, wholeNumber, withApiOptions } from '../api-c
 import { printAttemptOutput } from '../attempts.ts';
 import { IDLE_TIMEOUT_MS } from '../event-stream.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
-import { printFunctionLogs } from '../function-logs.ts';
+import { type FunctionLogOptions, printFunctionLogs, wantsRequests } from '../function-logs.ts';
 import { looksLikeId, refuseEmpty, SHORTEST_ID } from '../ids.ts';
 import { findRun } from '../lookup.ts';
 import { passOn } from '../output.ts';
 import { exitCodeOfRun, noteBinary, noteTruncated } from '../run-result.ts';
-import { type RangeFlags, withRangeOptions } from '../time-range.ts';
+import { withRangeOptions } from '../time-range.ts';
 
 /**
  * The number of attempts to reconnect to a run's output. Together they last long enough for a new master to be
@@ -28,9 +28,13 @@ program failed. A terminal shows control characters as �; pipes and files
 receive the exact bytes.`;
 
 export function registerLogs(program: Command): void {
-  withRangeOptions(withApiOptions(program.command('logs [function|run]'), { patient: true }))
-    .description("show the logs of a function's direct calls, or the output of a run")
+  withRangeOptions(withApiOptions(program.command('logs [function|project|run]'), { patient: true }))
+    .description('show the output or requests of functions, or the output of a run')
     .option('--function <name>', 'a function, even if its name is also a run id')
+    .option('--project <name>', 'a project, even if a function has its name')
+    .option('--requests', "list HTTP requests instead of the functions' output")
+    .option('--status <list>', 'list the requests with a status such as 404,5xx,failed')
+    .option('--slower-than <duration>', 'list the requests that took at least this long')
     .option('--request <id>', 'show only this call of a function, or this type of worker')
     .option('--search <text>', "show only a function's entries with this text")
     .option('--stderr', 'print standard error instead of standard output')
@@ -39,25 +43,46 @@ export function registerLogs(program: Command): void {
     .option('--no-follow', 'print the output so far and exit')
     .addHelpText('after', MORE)
     .action((wanted: string | undefined, flags: LogsFlags, command: Command) => {
-      const name = wanted ?? flags.function;
-      const ofFunction = flags.function ?? flags.request ?? flags.search ?? flags.since ?? flags.until;
-      const isNamedTwice = wanted !== undefined && flags.function !== undefined;
-      if (name === undefined || isNamedTwice || (ofFunction !== undefined && flags.attempt !== undefined))
+      const [name, second] = [wanted, flags.function, flags.project].filter((each) => each !== undefined);
+      const filter = flags.request ?? flags.search ?? flags.since ?? flags.until;
+      const excludesRun = wanted === undefined || filter !== undefined || wantsRequests(flags);
+      if (name === undefined || second !== undefined || (excludesRun && flags.attempt !== undefined))
         throw new CliError(
           EXIT.USAGE,
-          'give either FUNCTION [--request ID] [--search TEXT] [--since TIME] [--until TIME] or RUN [--attempt N]',
+          'give either one FUNCTION or PROJECT, with filters such as --since TIME, or RUN [--attempt N]',
         );
       const follow = flags.follow && command.getOptionValueSource('follow') === 'cli';
       if (follow && flags.until !== undefined)
         throw new CliError(EXIT.USAGE, '--follow has no end, so it cannot be combined with --until');
+      if (flags.stderr && wantsRequests(flags))
+        throw new CliError(
+          EXIT.USAGE,
+          '--stderr selects output, so it cannot be combined with a list of requests',
+        );
       const client = makeClient(flags);
-      const showFunction = (): Promise<void> => printFunctionLogs(client, name, { ...flags, follow });
+      const show = (isProject: boolean): Promise<void> =>
+        printFunctionLogs(client, { name, isProject }, { ...flags, follow });
+      const showFunction = (): Promise<void> => show(false);
       const showRun = async (): Promise<void> =>
         followOutput(client, await findRun(client, name, 'read'), flags);
-      if (ofFunction !== undefined) return showFunction();
+      if (wanted === undefined) return show(flags.project !== undefined);
       if (flags.attempt !== undefined) return showRun();
-      return showEither(name, showFunction, showRun);
+      const shown = excludesRun ? showFunction() : showEither(name, showFunction, showRun);
+      return orElse(shown, () => show(true));
     });
+}
+
+const isNotFound = (error: unknown): error is CliError =>
+  error instanceof CliError && error.exitCode === EXIT.NOT_FOUND;
+
+/** Tries `other` if `shown` finds nothing. If neither does, the error is that of `shown`. */
+async function orElse(shown: Promise<void>, other: () => Promise<void>): Promise<void> {
+  try {
+    await shown;
+  } catch (first) {
+    if (!isNotFound(first)) throw first;
+    await other().catch((error: unknown) => Promise.reject(isNotFound(error) ? first : error));
+  }
 }
 
 /**
@@ -76,20 +101,17 @@ async function showEither(
     try {
       return await show();
     } catch (error) {
-      if (!(error instanceof CliError) || error.exitCode !== EXIT.NOT_FOUND) throw error;
+      if (!isNotFound(error)) throw error;
       if (show === (looksLikeId(text) ? showRun : showFunction)) failure = error;
     }
   }
   throw failure;
 }
 
-interface LogsFlags extends ApiFlags, RangeFlags {
-  readonly search?: string;
+interface LogsFlags extends ApiFlags, FunctionLogOptions {
   readonly function?: string;
-  readonly request?: string;
-  readonly stderr?: boolean;
+  readonly project?: string;
   readonly attempt?: string;
-  readonly follow: boolean;
 }
 
 async function followOutput(client: ApiClient, found: RunDetail, flags: LogsFlags): Promise<void> {

@@ -672,6 +672,14 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: ['node/calls/host/{domain-choice,domain-loads,site-domains}.ts'],
     moreTests: ['node/calls/host/site-domains'],
   },
+  'request-log': {
+    sources: [
+      'cli/{function-logs,log-reader}.ts',
+      'node/calls/gateway/child/request-sampler.ts',
+      'node/calls/logs/{request-kinds,stored-requests}.ts',
+    ],
+    moreTests: ['cli/logs', 'node/calls/logs/history'],
+  },
   'log-lines': {
     sources: ['node/calls/host/{call-log,line-buffer}.ts'],
     partly: {
