@@ -2,6 +2,7 @@
 
 const TITLES = {
   overview: 'Overview',
+  requests: 'Requests',
   logs: 'Logs',
   invoke: 'Invoke',
   instances: 'Instances',
@@ -19,6 +20,7 @@ export const titleOf = (tab: Tab): string => TITLES[tab];
 export function tabsOf(isHandler: boolean, mayInvoke: boolean): readonly Tab[] {
   const isOffered: Partial<Record<Tab, boolean>> = {
     logs: isHandler,
+    requests: isHandler,
     invoke: isHandler && mayInvoke,
     instances: isHandler,
   };

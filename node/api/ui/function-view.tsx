@@ -13,6 +13,7 @@ import { InstancesTab } from './function-instances.tsx';
 import { FunctionLogs } from './function-logs.tsx';
 import { taskLabel, versionedName, versions } from './function-names.ts';
 import { OverviewTab } from './function-overview.tsx';
+import { FunctionRequests } from './function-requests.tsx';
 import { RunsTab } from './function-runs.tsx';
 import { Routes, Settings } from './function-settings.tsx';
 import type { Failure } from './function-status.ts';
@@ -55,6 +56,7 @@ export function FunctionView({ id, reference, failures, health }: FunctionViewPr
   const contents: Readonly<Record<Tab, ComponentChildren>> = {
     overview: <OverviewTab task={task} reference={reference} failures={failures} health={health} />,
     logs: <FunctionLogs key={requestId} task={task} reference={reference} requestId={requestId} />,
+    requests: <FunctionRequests task={task} reference={reference} />,
     invoke: <Form task={task} reference={reference} />,
     instances: <InstancesTab task={task} />,
     runs: <RunsTab task={task} />,

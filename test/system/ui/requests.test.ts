@@ -1,5 +1,6 @@
-/** Functions that take HTTP requests are tried with a method and a path. */
+/** Functions that take HTTP requests are tried with a method and a path, and list their requests. */
 import assert from 'node:assert/strict';
+import { get } from 'node:http';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { TestCluster } from '../../support/daemon-process.ts';
@@ -12,6 +13,7 @@ const ECHO = `export default {
   async fetch(request) {
     const { pathname, search } = new URL(request.url);
     if (pathname === '/large') return new Response('x'.repeat(1e6));
+    if (pathname === '/broken') console.log('it is broken');
     if (pathname === '/broken') return new Response('no', { status: 500 });
     const parts = [request.method, pathname + search, request.headers.get('content-type'), await request.text()];
     return new Response(parts.join(' '), { status: 201, headers: { 'x-echo': 'yes' } });
@@ -101,6 +103,31 @@ test('the Invoke tab sends HTTP requests to servers', { skip: WITHOUT_BROWSER },
       return summary.calls === 3 && summaryOf('page');
     });
     assert.match(health, /^(?:idle|healthy)$/);
+  });
+
+  await t.test('the Requests tab shows paths as text, filters them, and leads to the output', async () => {
+    const { host, port } = new URL(
+      (await api.ok('PATCH', '/functions/echo', { url: 'public' })).function_url,
+    );
+    for (const path of ['/<b>bold</b>?key=1', '/broken'])
+      await new Promise((resolve, reject) =>
+        get({ host: '127.0.0.1', port, path, headers: { host } }, (answer) =>
+          answer.resume().on('end', resolve),
+        ).on('error', reject),
+      );
+    await page.goto(`${node.rest}/ui#/functions/echo/requests`);
+    const log = page.getByRole('region', { name: 'Requests' });
+    await log.getByText('GET /<b>bold</b>', { exact: true }).waitFor();
+    assert.deepEqual(await barriers(page), []);
+    assert.ok(await fitsPhone(page));
+    await log.getByLabel('Duration').selectOption('10000');
+    await log.getByText('No matching requests').waitFor();
+    await log.getByLabel('Status').selectOption('failed');
+    await log.getByLabel('Duration').selectOption('0');
+    await log.getByText('500 failed').waitFor();
+    await log.getByRole('link').click();
+    await page.getByText('Only call').waitFor();
+    await page.getByRole('region', { name: 'Logs' }).getByText('it is broken').waitFor();
   });
   assert.deepEqual(complaints, []);
 });
