@@ -79,7 +79,7 @@ export async function readRequests(
   const { gaps, stop } = await scan(series, { ...range, isForward, decode, take, pace });
   return {
     entries: isForward ? entries : entries.reverse(),
-    position: isForward && stop !== null ? stop.sequence : position,
+    position,
     ...(stop !== null && { stoppedAt: stop.sequence }),
     gaps: [...gaps, ...toGaps(omitted)],
   };
