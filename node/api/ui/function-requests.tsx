@@ -41,7 +41,7 @@ function RequestTable({ task, reference, status, minDurationMs }: RequestsProps 
     log.entries = [...log.entries, ...entries].slice(-SHOWN_REQUESTS);
     const missing = [
       ...unreachable.map((node) => `node ${node} did not respond, so its requests are missing`),
-      ...log.gaps.values().map((gap) => describeGap(gap, 'requests')),
+      ...Array.from(log.gaps.values(), (gap) => describeGap(gap, 'requests')),
     ];
     return { data: { rows: log.entries.toReversed(), missing }, response: (await call).response };
   };
