@@ -5188,7 +5188,7 @@ export type Paths = {
     };
   };
   "/runs/{run_id}": {
-    /** Show a run. */
+    /** Show a run. A function needs no scope for a run that it has started. It gets only `run_id`, `state`, `error`, the times of creation, start and finish, and the outcome in `result`. */
     get: {
       parameters: {
         path: {

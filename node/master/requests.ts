@@ -80,7 +80,7 @@ export interface BenchmarkRequest extends ExecuteRequest {
 export interface SubmitRequest
   extends RunOptions,
     Trust,
-    Pick<RunSpec, 'traceparent' | 'callers'>,
+    Pick<RunSpec, 'traceparent' | 'callers' | 'startedBy'>,
     Pick<CallRequest, 'inputs' | 'outputs'> {
   /** Reject a plain program, which has no return value. */
   readonly requiresHandler?: true;

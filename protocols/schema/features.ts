@@ -28,6 +28,7 @@ export const FEATURES = {
   storedSecrets: { level: 12, title: 'stored secrets' },
   stages: { level: 12, title: 'stages and previews' },
   releases: { level: 12, title: 'releases of projects' },
+  startedRuns: { level: 12, title: 'records of the function that started a run' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 

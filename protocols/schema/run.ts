@@ -395,6 +395,8 @@ export const RunSpec = Type.Object({
   traceparent: Type.Optional(TraceParent),
   /** Present if a function has submitted the run. */
   callers: Type.Optional(CallChain),
+  /** The id of the function that may read the run. A replay or a destination's run has `callers`, but not this. */
+  startedBy: Type.Optional(TaskId),
   /** Only for what the request has chosen. The task has a mark of its own. */
   untrusted: Untrusted,
   createdAtMs: moment(),

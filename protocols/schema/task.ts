@@ -94,6 +94,8 @@ export const Task = Type.Object(
     secrets: SealedSecrets,
     /** The version that was given these secrets, if this one has inherited all of them. */
     secretsFrom: Type.Optional(TaskId),
+    /** The id of the function, unless it is this version's. Only the state machine sets it. */
+    functionId: Type.Optional(TaskId),
     createdAtMs: moment(),
     warm: Type.Optional(Warm),
     /** The default resource needs of the task's runs. */

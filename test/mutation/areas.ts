@@ -487,7 +487,9 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   identities: {
     sources: [
+      'node/api/rest/schemas/started-run.ts',
       'node/calls/gateway/instances/*.ts',
+      'node/cluster/state/function-ids.ts',
       'node/calls/http/callees.ts',
       'protocols/schema/callers.ts',
     ],

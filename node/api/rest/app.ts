@@ -268,7 +268,8 @@ async function authorize(
     return;
   }
   if (request.principal === null) throw needsToken();
-  checkScope(request.principal, scope);
+  if (!(request.principal.callers && request.routeOptions.config.admitsFunctions))
+    checkScope(request.principal, scope);
   checkTenant(request.principal, scope, request.routeOptions.config.isTenantScoped === true);
   holdConnection(request, reply, context);
   watchCaller(request, reply, context);

@@ -163,6 +163,7 @@ export class RunService {
     const changed: Compare = (spec) =>
       firstDifference({
         tenant: tenantOf(spec) === tenant,
+        caller: spec.startedBy === undefined || spec.startedBy === request.startedBy,
         function_name: isRequested(stateStore.task(spec.taskId)),
         ...comparedInput(spec, stateStore.task(spec.taskId), request),
         time_limit_seconds: timeLimitMs === null || timeLimitMs === spec.timeLimitMs,
@@ -202,6 +203,7 @@ export class RunService {
         ...qualifierOf(task, request.functionName),
         ...request.item,
         ...(request.callers && { callers: request.callers }),
+        ...(request.startedBy && { startedBy: request.startedBy }),
       };
       const whole = { ...own, ...eventFieldsOf(request, task, own, stateStore) };
       const refusal = backlogRefusal(whole, stateStore);

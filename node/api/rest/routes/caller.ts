@@ -1,10 +1,12 @@
 /** What the caller of a route may see, and how records name the caller and the objects of its tenant. */
 import type { FastifyRequest } from 'fastify';
+import { supports } from '../../../../protocols/schema/features.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
 import type { Trust } from '../../../../protocols/schema/trust.ts';
 import { calleeOf, checkConsent, needsConsent } from '../../../calls/http/callees.ts';
 import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { functionIdOf } from '../../../cluster/state/function-ids.ts';
 import type { StateStore } from '../../../cluster/state/state-store.ts';
 import type { SubmitRequest } from '../../../master/requests.ts';
 import { findFunction } from '../../service/task-views.ts';
@@ -27,7 +29,7 @@ export async function admittedCallee(
   request: FastifyRequest,
   reference: string,
   stateStore: StateStore,
-): Promise<Pick<SubmitRequest, 'functionName' | 'callers'> & { readonly tenant: string }> {
+): Promise<Pick<SubmitRequest, 'functionName' | 'callers' | 'startedBy'> & { readonly tenant: string }> {
   const { principal } = request;
   const callee = calleeOf(request, reference);
   if (needsConsent(principal, callee))
@@ -36,8 +38,23 @@ export async function admittedCallee(
       endedOf: (caller) => succeed(stateStore.endedReferences.of(caller)),
     });
   const callers = request.principal?.callers;
-  return { tenant: callee.tenant, functionName: callee.name, ...(callers && { callers }) };
+  const startedBy = callingFunctionId(request, stateStore);
+  return {
+    tenant: callee.tenant,
+    functionName: callee.name,
+    ...(callers && { callers }),
+    ...(startedBy && { startedBy }),
+  };
 }
+
+/** Returns nothing unless the request is a function's, and all members can record who has started a run. */
+export const callingFunctionId = (
+  { principal }: FastifyRequest,
+  stateStore: StateStore,
+): string | undefined =>
+  principal?.callers && supports(stateStore.featureLevel, 'startedRuns')
+    ? functionIdOf(stateStore, principal.who)
+    : undefined;
 
 export const callerName = ({ principal }: FastifyRequest): string => principal?.who ?? 'nobody';
 

@@ -44,6 +44,8 @@ declare module 'fastify' {
      * route.
      */
     readonly isTenantScoped?: boolean;
+    /** Marks a route that a function may use without the scope. Its handler must limit what that function sees. */
+    readonly admitsFunctions?: boolean;
     /** Describes the target of an audited request, briefly and without secrets. */
     readonly subject?: (request: FastifyRequest) => string;
   }

@@ -17,6 +17,7 @@ import { clientSignal, idempotencyKey } from '../request-state.ts';
 import { Event, InvokeAnswer, InvokeFailure } from '../schemas/deployments.ts';
 import { Accepted } from '../schemas/execution.ts';
 import { masterErrors, toMs } from '../schemas/fields.ts';
+import { presentFailure } from '../schemas/started-run.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
 import { admittedCallee } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
@@ -91,10 +92,8 @@ async function invokeDurably(
   );
   if (!isTerminal(run)) return preferredMs === null ? redirectToWait(reply, id) : accept(run, reply);
   if (run.state !== 'succeeded') {
-    const isOpen = seesOutput(principal, callee.tenant);
-    const thrown = run.result?.exception;
-    const exception = thrown && (isOpen ? thrown : { ...thrown, stack: '' });
-    const message = (isOpen || thrown ? run.error : null) ?? `run ${id} ${run.state}`;
+    const { error, exception } = presentFailure(run, seesOutput(principal, callee.tenant));
+    const message = error ?? `run ${id} ${run.state}`;
     return reply
       .code(422)
       .send({ code: 'UNPROCESSABLE', message, run_id: id, ...(exception && { exception }) });

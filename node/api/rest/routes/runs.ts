@@ -4,6 +4,8 @@ import { pipeline } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import type { Run } from '../../../../protocols/schema/run.ts';
+import { tenantOf } from '../../../../protocols/schema/tenant.ts';
+import { seesOutput } from '../../../calls/http/callees.ts';
 import { ApiError, failureToError, unwrap } from '../../../calls/http/errors.ts';
 import { qualify, sees, type TenantAccess, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { expiredRun } from '../../../cluster/store/history/lookup.ts';
@@ -13,9 +15,11 @@ import { FRAMES_TYPE } from '../output-frames.ts';
 import { clientSignal } from '../request-state.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { readPage } from '../schemas/pages.ts';
-import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
+import { presentRunDetail, RunDetail, type RunDetailJson } from '../schemas/run-detail.ts';
 import { OutputAnswer, OutputQuery, presentRuns, RunList, RunParams, RunQuery } from '../schemas/runs.ts';
+import { presentStartedRun, type StartedRunJson } from '../schemas/started-run.ts';
 import { limitWait } from '../wait-limit.ts';
+import { callingFunctionId } from './caller.ts';
 import { type App, type RouteContext, waitsWith } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -47,6 +51,23 @@ export async function visibleRun({ history, stateStore }: RouteContext, request:
   return run;
 }
 
+/** Returns a run to the function that has started it. Any other run, and an expired one, seems not to exist. */
+async function startedRun(
+  { history, stateStore, runReader }: RouteContext,
+  request: RunRequest,
+): Promise<StartedRunJson> {
+  const id = request.params.run_id;
+  const owner = callingFunctionId(request, stateStore);
+  const isOwn = owner !== undefined && (await history.run(id))?.spec.startedBy === owner;
+  const view = isOwn ? await runReader.view(id) : null;
+  if (view === null)
+    throw new ApiError(
+      'NOT_FOUND',
+      `this function has started no run "${id}", or that run has expired or began before all nodes were upgraded`,
+    );
+  return presentStartedRun(view, seesOutput(request.principal, tenantOf(view.run.spec)));
+}
+
 export function runRoutes(app: App, context: RouteContext): void {
   const { master, stateStore, history, runReader, clock } = context;
   const route = routeGroup(app, 'runs');
@@ -76,10 +97,13 @@ export function runRoutes(app: App, context: RouteContext): void {
   route('GET', '/runs/:run_id', {
     operationId: 'getRun',
     summary: 'Show a run',
-    config: { scope: 'read' },
+    description:
+      'A function needs no scope for a run that it has started. It gets only `run_id`, `state`, `error`, the times of creation, start and finish, and the outcome in `result`.',
+    config: { scope: 'read', admitsFunctions: true },
     params: RunParams,
     response: { 200: RunDetail, ...masterErrors(404) },
     handler: async (request) => {
+      if (request.principal?.callers) return (await startedRun(context, request)) as RunDetailJson;
       const { params } = request;
       const view = await runReader.view(params.run_id);
       if (view === null || !sees(tenantAccessOf(request), view.run.spec))

@@ -86,6 +86,7 @@ const {
   deployment: _deployment,
   settings: _settings,
   secretsFrom: _secretsFrom,
+  functionId: _functionId,
   given: _given,
   startStatus,
   staged: _staged,
@@ -137,6 +138,7 @@ export const presentTask = ({
   given: _given,
   staged: _staged,
   lambda: _lambda,
+  functionId: _functionId,
   ...task
 }: TaskNoun): TaskJson => ({
   task_id,

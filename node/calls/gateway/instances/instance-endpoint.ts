@@ -20,6 +20,7 @@ import { chooseOrigin, LoopWatch } from './origins.ts';
 
 /** AWS's clients fetch credentials again before they expire. These last as long as the process. */
 const CREDENTIALS_MS = 12 * 3_600_000;
+const STATUS_URL = /^\/runs\/[\w-]+\/?(?:\?|$)/;
 const JSON_HEADERS = { 'content-type': 'application/json' };
 
 export interface InstanceEndpointDependencies {
@@ -46,10 +47,15 @@ export class InstanceEndpoint {
     try {
       this.#authenticate(head.headers.authorization ?? '');
       if (head.method === 'GET' && head.url === CREDENTIALS_PATH) return this.#sendCredentials(exchange);
+      if (head.method === 'GET' && STATUS_URL.test(head.url)) {
+        // Polling is no link in a chain of calls, and must not look like a loop.
+        exchange.client = clientOfFunction({ calls: [], callers: [this.identity.caller] });
+        return true;
+      }
       if (!isInvocation(head))
         throw new ApiError(
           'FORBIDDEN',
-          "a function's own endpoint serves only POST /functions/NAME/invoke and Lambda's Invoke; write TENANT%2FNAME for a function of another tenant",
+          "a function's own endpoint serves only POST /functions/NAME/invoke, Lambda's Invoke and GET /runs/ID; write TENANT%2FNAME for a function of another tenant",
         );
       this.#identify(exchange, this.identity.origins ?? (await this.#deps.origins()));
       return !exchange.isClosed;

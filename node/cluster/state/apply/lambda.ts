@@ -3,6 +3,7 @@ import type { Alias, AliasKey } from '../../../../protocols/schema/alias.ts';
 import { isSuperseded, type ResourceKey, urlAccessOf } from '../../../../protocols/schema/lambda.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../../protocols/schema/tenant.ts';
+import { withFunctionId } from '../function-ids.ts';
 import type { State } from '../registry.ts';
 import { EXISTS, NOT_FOUND, STALE } from '../results.ts';
 import { keyOfFunction } from '../task-versions.ts';
@@ -57,7 +58,10 @@ function publish({ tasks }: State, task: Task, publishedAs?: string): void {
  * Adds a function version. A version created through Lambda's API replaces an unpublished $LATEST and reuses its
  * number.
  */
-export function addVersion({ tasks, aliases }: State, task: Task): void {
+export function addVersion({ tasks, aliases, versions }: State, given: Task): void {
+  const task = versions.supports('startedRuns')
+    ? withFunctionId(given, tasks.versionsOf(given.name, tenantOf(given)))
+    : given;
   const latest =
     task.lambda?.state && !task.staged ? tasks.versionsOf(task.name, tenantOf(task)).at(-1) : undefined;
   const isPinned = (id: string): boolean =>

@@ -57,7 +57,7 @@ async function send(endpoint: InstanceEndpoint, given?: Parameters<typeof reques
   return exchange;
 }
 
-test("a request needs the process's token or an AWS signature, and may only invoke", async () => {
+test("a request needs the process's token or an AWS signature, and may only invoke or read a run", async () => {
   for (const [given, status] of [
     [{}, null],
     [{ authorization: 'secret' }, null],
@@ -68,9 +68,20 @@ test("a request needs the process's token or an AWS signature, and may only invo
     [{ url: CREDENTIALS_PATH }, 403],
     [{ method: 'GET' }, 403],
     [{ url: '/runs' }, 403],
+    [{ method: 'GET', url: '/runs/a-1' }, null],
+    [{ method: 'GET', url: '/runs/a-1', authorization: 'other' }, 401],
+    [{ method: 'GET', url: '/runs/' }, 403],
+    [{ method: 'GET', url: '/runs/a-1/output' }, 403],
+    [{ method: 'DELETE', url: '/runs/a-1' }, 403],
     [{ url: '/functions/bank/pay/invoke' }, 403],
   ] as const)
     assert.equal((await send(endpointWith(), given)).status, status, JSON.stringify(given));
+});
+
+test('a function at the end of the longest chain can still read a run, with no right to call', async () => {
+  const endpoint = endpointWith(() => [{ id: 'a', callers: Array(MAX_CHAIN).fill('shop/cart') }]);
+  const { client } = await send(endpoint, { method: 'GET', url: '/runs/a' });
+  assert.deepEqual(client.claim, { calls: [], callers: ['shop/cart'] });
 });
 
 test('a refusal has the format of the API that was asked', async () => {
