@@ -29,6 +29,7 @@ export const FEATURES = {
   stages: { level: 12, title: 'stages and previews' },
   releases: { level: 12, title: 'releases of projects' },
   startedRuns: { level: 12, title: 'records of the function that started a run' },
+  removedHeaders: { level: 12, title: 'lines of _headers that remove a header' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 

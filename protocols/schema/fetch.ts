@@ -31,7 +31,12 @@ const FetchRule = Type.Object({
 });
 export type FetchRule = Value<typeof FetchRule>;
 
-const HeaderRule = Type.Object({ source: Text, headers: Pairs });
+const HeaderRule = Type.Object({
+  source: Text,
+  headers: Pairs,
+  /** The headers of earlier rules that it removes, in lower case. Needs the feature `removedHeaders`. */
+  removed: Type.Optional(Texts),
+});
 export type HeaderRule = Value<typeof HeaderRule>;
 
 const FetchAssets = Type.Object({

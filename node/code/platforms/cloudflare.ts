@@ -1,6 +1,6 @@
 /** Reads a Worker's configuration. See https://developers.cloudflare.com/workers/wrangler/configuration/. */
 import { join } from 'node:path';
-import type { FetchAssets } from '../../../protocols/schema/fetch.ts';
+import type { FetchAssets, FetchPlan } from '../../../protocols/schema/fetch.ts';
 import type { Project } from '../plans/project.ts';
 import { packagesOf } from '../plans/scripts.ts';
 import {
@@ -12,7 +12,7 @@ import {
   SCRIPT,
   scheduleWarnings,
 } from './reading.ts';
-import { checkedPattern, readHeaders, readRedirects } from './rules.ts';
+import { checkedPattern, readHeaders, readRedirects, skippedWarnings } from './rules.ts';
 import { PlatformError, quoted, readWhole, Section } from './section.ts';
 
 /** In Wrangler's order of precedence. */
@@ -90,6 +90,17 @@ async function assetsOf(
   };
 }
 
+/** Returns the assets with the rules of their `_redirects` and `_headers`. */
+export const withRules = async (
+  project: Project,
+  assets: FetchAssets,
+  skipped: string[],
+): Promise<Pick<FetchPlan, 'assets' | 'rules' | 'headers'>> => ({
+  assets,
+  rules: await readRedirects(project, assets.directory, { status: 302, isForced: true }, skipped),
+  headers: await readHeaders(project, assets.directory, skipped),
+});
+
 export async function readCloudflare(project: Project, file: string): Promise<Reading> {
   const top = await Section.of(project, file);
   const main = pathAt(top, 'main');
@@ -118,16 +129,13 @@ export async function readCloudflare(project: Project, file: string): Promise<Re
     (main === undefined || project.has(main)) &&
     (!assets || assets.directory === '.' || project.hasDirectory(assets.directory));
   const given = command === undefined ? undefined : { command, source: `build.command in ${file}` };
+  const skipped: string[] = [];
   return {
     plan: {
       ...EMPTY_PLAN,
       platform: 'cloudflare',
       functions: main === undefined ? [] : [{ file: main }],
-      ...(assets && {
-        assets,
-        rules: await readRedirects(project, assets.directory, { status: 302, isForced: true }),
-        headers: await readHeaders(project, assets.directory),
-      }),
+      ...(assets && (await withRules(project, assets, skipped))),
       jobs,
       variables: variables.keys.map((name) => ({
         name,
@@ -138,6 +146,7 @@ export async function readCloudflare(project: Project, file: string): Promise<Re
     build: given === undefined && isComplete ? undefined : await buildWith(project, given, []),
     warnings: [
       ...top.warnings,
+      ...skippedWarnings(skipped),
       ...routes.map(
         (key) => `${file}: "${key}" is not applied: add the host names with "fsched domains add"`,
       ),

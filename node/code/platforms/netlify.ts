@@ -14,7 +14,17 @@ import {
   scheduleWarnings,
   usualPages,
 } from './reading.ts';
-import { checkedHeaders, checkedRule, readHeaders, readRedirects, splatPattern } from './rules.ts';
+import {
+  checkedHeaders,
+  checkedPattern,
+  checkedRule,
+  readHeaders,
+  readRedirects,
+  skippedWarnings,
+  skipsHost,
+  skipsRedirect,
+  splatPattern,
+} from './rules.ts';
 import { listed, PlatformError, Section } from './section.ts';
 
 export const NETLIFY_FILE = 'netlify.toml';
@@ -112,26 +122,30 @@ async function functionsOf(project: Project, directory: string, settings: Sectio
   return { functions, jobs, configured, unrouted };
 }
 
-function ruleOf(section: Section, at: number): FetchRule {
+function ruleOf(section: Section, place: string, skipped: string[]): FetchRule[] {
+  const from = section.required('from');
   const rule = {
-    source: splatPattern(section.required('from')),
+    source: splatPattern(from),
     destination: section.required('to'),
     status: section.status('status') ?? 301,
     isForced: section.flag('force') ?? false,
   };
   section.close();
-  return checkedRule(rule, `${NETLIFY_FILE}, redirects[${at}]`);
+  return skipsRedirect(from, rule, place, skipped) ? [] : [checkedRule(rule, place)];
 }
 
-function headerRuleOf(section: Section, at: number): HeaderRule {
+function headerRuleOf(section: Section, place: string, skipped: string[]): HeaderRule[] {
   const values = section.section('values');
   const headers = values.keys.map((name) => ({
     name,
     value: String(values.value(name)).replace(/\s+/g, ' ').trim(),
   }));
-  const source = splatPattern(section.required('for'));
+  const path = section.required('for');
   section.close();
-  return checkedHeaders({ source, headers }, `${NETLIFY_FILE}, headers[${at}]`);
+  const checked = checkedHeaders({ source: '/', headers }, place);
+  return skipsHost(path, place, skipped)
+    ? []
+    : [{ ...checked, source: checkedPattern(splatPattern(path), place) }];
 }
 
 export const edgeFunctionOf = ({ paths }: Project): string | undefined =>
@@ -168,8 +182,13 @@ export async function readNetlify(project: Project): Promise<Reading> {
     building.section('environment'),
     production.section('environment'),
   ]);
-  const rules = top.sections('redirects').map(ruleOf);
-  const headers = top.sections('headers').map(headerRuleOf);
+  const skipped: string[] = [];
+  const rules = top
+    .sections('redirects')
+    .flatMap((each, at) => ruleOf(each, `${NETLIFY_FILE}, redirects[${at}]`, skipped));
+  const headers = top
+    .sections('headers')
+    .flatMap((each, at) => headerRuleOf(each, `${NETLIFY_FILE}, headers[${at}]`, skipped));
   for (const key of contexts.keys) if (key !== 'production') contexts.skip(key);
   // A table that names no function is a pattern for the bundler, or concerns a file that the build has yet to make.
   settings.close(`${OF_BUNDLER} ${settings.keys.join(' ')}`);
@@ -182,13 +201,14 @@ export async function readNetlify(project: Project): Promise<Reading> {
       platform: 'netlify',
       functions,
       ...(pages !== undefined && { assets: { ...assetsIn(pages, [directory]), fallback: '404.html' } }),
-      rules: [...(await readRedirects(project, pages ?? '.', { status: 301 })), ...rules],
-      headers: [...(await readHeaders(project, pages ?? '.')), ...headers],
+      rules: [...(await readRedirects(project, pages ?? '.', { status: 301 }, skipped)), ...rules],
+      headers: [...(await readHeaders(project, pages ?? '.', skipped)), ...headers],
       jobs,
     },
     build,
     warnings: [
       ...top.warnings,
+      ...skippedWarnings(skipped),
       ...(unrouted.length === 0
         ? []
         : [

@@ -103,8 +103,10 @@ export class Section {
   }
 
   status(key: string): number | undefined {
-    const isStatus = (value: unknown): value is number => /^[2-5]\d\d$/.test(JSON.stringify(value));
-    return this.#typed(key, isStatus, 'an HTTP status');
+    const isStatus = (value: unknown): value is number | string =>
+      /^"?[2-5]\d\d"?$/.test(JSON.stringify(value));
+    const status = this.#typed(key, isStatus, 'an HTTP status');
+    return status === undefined ? undefined : Number(status);
   }
 
   texts(key: string): string[] {

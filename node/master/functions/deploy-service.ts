@@ -16,6 +16,7 @@ import { remarksOf, textsWith, warningsOf, withLines } from '../../code/plans/re
 import { aliasEffect } from '../access/effects.ts';
 import { STALE_KEY } from '../access/secret-service.ts';
 import { unknownTenant, watchDeletion } from '../access/tenants.ts';
+import { requireFeature } from '../cluster/feature-level.ts';
 import { findProfileSource } from '../profiling/carry-over.ts';
 import { unavailable } from '../propose.ts';
 import type { AttachVolumes } from '../volumes/attach.ts';
@@ -351,6 +352,9 @@ export class DeployService {
       : buildCode(source, { ...options, secretKey }, this.#deps));
     if (!code.ok) return withHeadline(code.error, causesOf(draft, code.error));
     const { task, declared } = code.value;
+    const removesHeaders = task.deployment?.handler?.fetch?.headers.some(({ removed }) => removed);
+    const supported = removesHeaders ? requireFeature('removedHeaders', this.#deps) : null;
+    if (supported?.ok === false) return supported;
     const isUpgraded = draft.pendingBuild !== undefined && declared?.manifest === draft.declared?.manifest;
     const upgrade = options.upgrade && !isUpgraded;
     const found = await buildDependencies(code.value, { ...options, upgrade }, this.#deps);

@@ -24,15 +24,16 @@ export type HeadersFor = (path: string, aliases?: Aliases) => Promise<AddedHeade
 
 /** @param joins whether a repeated header has all its values, or else the last */
 export function headersBy(rules: readonly HeaderRule[], joins: boolean): HeadersFor {
-  const matchers = rules.map(({ source, headers }) => ({ matches: matcherOf(source), headers }));
+  const matchers = rules.map((rule) => ({ ...rule, matches: matcherOf(rule.source) }));
   return async (path, aliases) => {
     const found = new Map<string, Set<string>>();
-    for (const { matches, headers } of matchers) {
+    for (const { matches, headers, removed = [] } of matchers) {
       let parameters = matches(path);
       for (const alias of aliases?.paths ?? [])
         if (parameters === null && matches(alias) && (await aliases?.leadsThere(alias)))
           parameters = matches(alias);
       if (parameters === null) continue;
+      for (const name of removed) found.delete(name);
       for (const { name, value } of headers) {
         const earlier = joins ? found.get(name.toLowerCase()) : undefined;
         found.set(name.toLowerCase(), new Set(earlier).add(filledIn(value, parameters)));

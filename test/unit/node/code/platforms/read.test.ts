@@ -88,9 +88,15 @@ test('what cannot be honoured is refused by name', async () => {
       /^public\/_redirects, line 2: only/,
     ],
     [netlify('', { 'public/_redirects': '/a id=:id /b' }), /line 1: only/],
-    [netlify('', { 'public/_redirects': 'https://a.example/* /b' }), /must begin with \//],
+    [netlify('', { 'public/_redirects': 'a.example/* /b' }), /must begin with \//],
+    [
+      netlify('', { 'public/_redirects': 'https://a.example/b/* /login 302!' }),
+      /line 1: a forced rule for one host/,
+    ],
+    [netlify('', { 'public/_headers': 'https://a.example/*\n  Basic-Auth: a:b' }), /line 2: Basic-Auth/],
+    [netlify('[[redirects]]\nfrom = "/"\nto = "/a"\nstatus = "3011"'), /must be an HTTP status/],
     [netlify('', { 'public/_headers': '/*\n  Basic-Auth: a:b' }), /line 2: Basic-Auth is not supported/],
-    [netlify('', { 'public/_headers': '/*\n  ! X-A' }), /line 2: only a path/],
+    [netlify('', { 'public/_headers': '! X-A' }), /line 1: only a path/],
   ] as const) {
     const read = await readProject(project[0], project[1]);
     assert.match(read.ok ? 'accepted' : read.error, expected);
@@ -282,4 +288,29 @@ test('a Netlify function has no path, however its schedule is written', async ()
   assert.equal(other.ok && other.value.plan.functions.length, 1);
   assert.equal((await read(`${imported} export const handler = schedule(WHEN, run)`)).ok, false);
   assert.equal((await read(plain, '[functions."{a,b}"]\nschedule = "@daily"')).ok, false);
+});
+
+test('rules for one host name, and the removal of a header that every file has, are skipped by name', async () => {
+  const moved = '[[redirects]]\nfrom = "https://a.example/*"\nto = "https://b.example/:splat"\nforce = true';
+  const files = {
+    'public/_redirects': 'http://c.example/* /c/:splat 200',
+    'public/_headers': 'https://d.example/*\n X-A: 1\n/a\n ! ETag\n ! Cache-Control\n Cache-Control: private',
+  };
+  const ofNetlify = await readingOf(
+    ...netlify(`${moved}\n[[headers]]\nfor = "https://e.example/*"\nvalues = { X-B = "1" }`, files),
+  );
+  const ofWorker = await readingOf('wrangler.json', {
+    ...wrangler({ assets: { directory: 'public' } })[1],
+    ...files,
+  });
+  for (const { plan, warnings } of [ofNetlify, ofWorker]) {
+    assert.deepEqual(plan.rules, []);
+    assert.equal(plan.headers.length, 1);
+    assert.match(
+      warnings.join(),
+      /_redirects, line 1 .*c\.example.*_headers, line 1 .*d\.example.*line 3 .*etag/,
+    );
+    assert.doesNotMatch(warnings.join(), /cache-control/);
+  }
+  assert.match(ofNetlify.warnings.join(), /redirects\[0\] .*a\.example.*headers\[0\] .*e\.example/);
 });

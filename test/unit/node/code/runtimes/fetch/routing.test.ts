@@ -583,3 +583,29 @@ test('a header rule covers every path of its file or function, and no other', as
   await expectAll(headerOf(netlify), { '/about': 'deny', '/docs/': 'deny', '/docs.html': 'undefined' });
   await expectAll(headerOf(cloudflare), { '/about': 'deny', '/': 'undefined' });
 });
+
+test('a rule may omit its first slash, and quote its status', async (t) => {
+  const { get, send } = await serveProject(t, 'netlify.toml', {
+    'public/index.html': 'home',
+    'public/_redirects': 'old/:id /new/:id 302',
+    'netlify.toml': `redirects = [{ from = "/a", to = "/b", status = "308" }, { from = "*", to = "/index.html", status = "200" }]
+      headers = [{ for = "*", values = { X-A = "1" } }]`,
+  });
+  assert.equal(await get('/old/1'), '302 /new/1');
+  assert.equal(await get('/a'), '308 /b');
+  assert.equal(await get('/any/path'), '200 home');
+  assert.equal((await send('/')).headers['x-a'], '1');
+});
+
+test('a header rule removes or replaces the header of an earlier one', async (t) => {
+  const { send } = await serveProject(t, 'wrangler.json', {
+    'wrangler.json': { assets: { directory: 'public' } },
+    'public/a.txt': 'a',
+    'public/b.txt': 'b',
+    'public/_headers': '*\n X-A: 1\n X-B: 1\n/b.txt\n ! X-A\n ! x-b\n X-B: 2',
+  });
+  assert.partialDeepStrictEqual((await send('/a.txt')).headers, { 'x-a': '1', 'x-b': '1' });
+  const { headers } = await send('/b.txt');
+  assert.equal(headers['x-a'], undefined);
+  assert.equal(headers['x-b'], '2');
+});
