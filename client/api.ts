@@ -741,7 +741,7 @@ export type DeployRequest = {
   event_path?: string | undefined;
   /** A web server gets traffic only while a GET of this path has a status below 400. */
   health_path?: string | undefined;
-  /** The directory to serve as a static site. Of a build's result, only this directory is stored. */
+  /** The directory to serve as a static site, or before a Fetch module. Of a static site's build, only this directory is stored. */
   static?: string | undefined;
   /** The page that a static site serves for unknown paths, relative to the site's directory. */
   static_fallback?: string | undefined;
@@ -2454,7 +2454,7 @@ export type ProjectDeployment = {
       event_path?: string | undefined;
       /** A web server gets traffic only while a GET of this path has a status below 400. */
       health_path?: string | undefined;
-      /** The directory to serve as a static site. Of a build's result, only this directory is stored. */
+      /** The directory to serve as a static site, or before a Fetch module. Of a static site's build, only this directory is stored. */
       static?: string | undefined;
       /** The page that a static site serves for unknown paths, relative to the site's directory. */
       static_fallback?: string | undefined;
@@ -2638,7 +2638,7 @@ export type ProjectRequest = {
     event_path?: string | undefined;
     /** A web server gets traffic only while a GET of this path has a status below 400. */
     health_path?: string | undefined;
-    /** The directory to serve as a static site. Of a build's result, only this directory is stored. */
+    /** The directory to serve as a static site, or before a Fetch module. Of a static site's build, only this directory is stored. */
     static?: string | undefined;
     /** The page that a static site serves for unknown paths, relative to the site's directory. */
     static_fallback?: string | undefined;
@@ -3898,7 +3898,7 @@ export type Task = {
     event_path?: string | undefined;
     /** A web server gets traffic only while a GET of this path has a status below 400. */
     health_path?: string | undefined;
-    /** The directory to serve as a static site. Of a build's result, only this directory is stored. */
+    /** The directory to serve as a static site, or before a Fetch module. Of a static site's build, only this directory is stored. */
     static?: string | undefined;
     /** The page that a static site serves for unknown paths, relative to the site's directory. */
     static_fallback?: string | undefined;

@@ -42,7 +42,7 @@ function withoutReplaced(options: readonly string[], flags: string): string[] {
   // A port alone corrects the user's command, and --dockerfile is refused beside a build.
   const replaced = [
     ...own.filter((flag) => flag !== '--env'),
-    ...(own.includes('--static') ? ['--port', '--health-path'] : []),
+    ...(own.includes('--static') ? ['--port', ...(own.includes('--fetch') ? [] : ['--health-path'])] : []),
     ...(own.some((flag) => STARTS.includes(flag)) ? STARTS : []),
     ...(own.includes('--dockerfile') ? ['--build'] : []),
   ];

@@ -8,13 +8,14 @@ import {
   prefixOf,
   rulesDirectoryOf,
 } from '../../node/code/runtimes/static/public-paths.ts';
+import { siteDirectoryOf } from '../../protocols/schema/function.ts';
 import { CONFIG_FILE, type FunctionConfig, PROCFILE } from '../../protocols/schema/function-config.ts';
 
 const SETTINGS = [CONFIG_FILE, PROCFILE];
 
 /** Returns a test for the paths to leave out, or null if the deploy may need all of them. */
 export function outsideSite(root: string, settings: FunctionConfig): ((path: string) => boolean) | null {
-  const prefix = prefixOf(settings.static ?? '');
+  const prefix = prefixOf(siteDirectoryOf(settings) ?? '');
   if (prefix === '' || (settings.build ?? settings.release) !== undefined) return null;
   const needed = [prefix.slice(0, -1), ...rulesAbove(root, prefix)];
   // A link needs its target, and the master explains a missing directory.

@@ -5,6 +5,7 @@ import { basename, join, relative, resolve } from 'node:path';
 import type { Deployment, DeployPlan, DeployRequest } from '../../client/index.ts';
 import { orNull } from '../../node/base/lib/or-null.ts';
 import { DOCKERFILES, whyNotDockerfile } from '../../node/code/plans/dockerfile.ts';
+import { siteDirectoryOf } from '../../protocols/schema/function.ts';
 import { CONFIG_FILE, type FunctionConfig } from '../../protocols/schema/function-config.ts';
 import { type FailureReason, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { type ApiClient, ApiFailure } from '../api-client.ts';
@@ -71,7 +72,7 @@ export async function uploadSource(
   const settings = read.ok ? read.value : (fields as FunctionConfig);
   const previous = await findPrevious(client, nameOf(path, settings), fields.keep_settings);
   const isKept = previous !== null && fields.keep_settings !== false;
-  if (!isKept && settings.url === 'public' && settings.static === undefined) {
+  if (!isKept && settings.url === 'public' && siteDirectoryOf(settings) === undefined) {
     const { requireCredentials } = await import('./sample-variables.ts');
     requireCredentials(path, Object.keys({ ...settings.environment, ...fields.secret_environment }));
   }

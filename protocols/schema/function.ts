@@ -51,10 +51,20 @@ export const HealthPath = Type.String({
 export const SiteDirectory = Type.String({
   maxLength: 512,
   pattern: `^(?!/|(?:[^/]*/)*\\.\\.(?:/|$))[^\\\\${CONTROL}]+$`,
-  description: "The directory to serve as a static site. Of a build's result, only this directory is stored.",
+  description:
+    "The directory to serve as a static site, or before a Fetch module. Of a static site's build, only this directory is stored.",
   examples: ['dist'],
   'x-expected': 'a directory in the project, such as dist or .',
 });
+
+type Served = { readonly static?: string | undefined; readonly fetch?: string | undefined } | undefined;
+/** Returns the directory of a function that serves only files. */
+export const siteDirectoryOf = (settings: Served): string | undefined =>
+  settings?.fetch === undefined ? settings?.static : undefined;
+/** Whether a function serves a directory before its Fetch module. */
+export const hasFetchAssets = (settings: Served): boolean =>
+  settings?.fetch !== undefined && settings.static !== undefined;
+
 export const SiteFallback = Type.String({
   maxLength: 512,
   pattern: PLAIN_PATH,

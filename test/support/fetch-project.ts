@@ -24,11 +24,16 @@ const textOf = (path: string, content: string | object): string =>
 const textsOf = (files: Files) =>
   Object.fromEntries(Object.entries(files).map(([path, content]) => [path, textOf(path, content)]));
 
-export const readProject = (target: string, files: Files, awaitsBuild = false, variables = {}) =>
-  readFetch(new Project(memoryFiles(textsOf(files)), variables), target, awaitsBuild);
+export const readProject = (
+  target: string,
+  files: Files,
+  awaitsBuild = false,
+  variables = {},
+  directory?: string,
+) => readFetch(new Project(memoryFiles(textsOf(files)), variables), target, awaitsBuild, directory);
 
-export async function serveProject(t: TestContext, target: string, files: Files) {
-  const read = await readProject(target, files);
+export async function serveProject(t: TestContext, target: string, files: Files, directory?: string) {
+  const read = await readProject(target, files, false, {}, directory);
   assert.ok(read.ok, read.ok ? '' : read.error);
   const { plan } = read.value;
   const background: unknown[] = [];

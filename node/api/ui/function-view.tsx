@@ -103,7 +103,8 @@ function Heading({ task, tab }: { readonly task: TaskDetail; readonly tab: Tab }
       ? [`image ${task.settings?.image}`, task.deployment.image.digest.slice(0, 19)]
       : [
           handler
-            ? (task.settings?.serve ?? (task.settings?.static ? 'static site' : handlerText))
+            ? (task.settings?.serve ??
+              (task.settings?.static && !task.settings.fetch ? 'static site' : handlerText))
             : [task.command ?? [], task.entry ?? task.file_name].flat().join(' '),
           formatBytes(task.size),
         ]),

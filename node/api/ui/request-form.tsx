@@ -73,7 +73,7 @@ export function RequestForm({ task, reference }: { readonly task: Task; readonly
           </p>
         </Section>
       )}
-      {task.settings?.static === undefined && (
+      {(task.settings?.static === undefined || task.settings.fetch !== undefined) && (
         <details>
           <summary>Send an event, which arrives as POST {task.settings?.event_path ?? '/'}</summary>
           <InvokeForm task={task} reference={reference} />

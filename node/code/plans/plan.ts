@@ -1,4 +1,5 @@
 /** Derives the commands that build and start a web application from its own files. No code is executed. */
+
 import { basename } from 'node:path';
 import { wordsOf } from '../runtimes/http/start-file.ts';
 import { compiledBuilds, go, java, rust } from './compiled.ts';
@@ -7,6 +8,7 @@ import { frontEndRemarks } from './front-ends.ts';
 import { isNodeBuilt, node } from './node.ts';
 import { managerOf } from './node-install.ts';
 import { developmentRemarks, hookRemarks, migrationScriptOf } from './node-remarks.ts';
+import { otherRuntimeRemarks } from './other-runtimes.ts';
 import type { Project } from './project.ts';
 import { django, djangoBuild, optionalServers, pythonApplication } from './python.ts';
 import { type Remark, warningsOf } from './remark.ts';
@@ -83,6 +85,7 @@ export async function planRemarks(
   };
   return [
     ...developmentRemarks(json, serve, commands.join(' && ')),
+    ...otherRuntimeRemarks(json, serve),
     ...hookRemarks(json, managerOf(project, json), commands),
     ...(serve === '' ? [] : await frontEndRemarks(project, commands)),
     ...(migration === undefined || isMigrated ? [] : [ofMigration]),

@@ -1,9 +1,12 @@
 /** Finds a project's Fetch handlers: by another platform's files, or by the exports of a module. */
+
 import { join, normalize } from 'node:path';
 import type { Handler } from '../../../protocols/schema/function.ts';
 import { ancestorsOf, stringOf } from '../manifests/inputs.ts';
 import type { Choice } from '../plans/finding.ts';
+import { buildOf } from '../plans/node.ts';
 import { Project } from '../plans/project.ts';
+import { packagesOf } from '../plans/scripts.ts';
 import { isImported } from '../runtimes/handler-evidence.ts';
 import { exportsWebHandler } from '../runtimes/javascript/web-handler.ts';
 import { prefixOf } from '../runtimes/static/public-paths.ts';
@@ -27,6 +30,15 @@ const DIRECTORIES: readonly (readonly [platform: string, directory: RegExp, mark
   ['Firebase', /^functions\//, 'firebase.json'],
   ['Supabase', /^supabase\/functions\//],
 ];
+
+/** With these, TanStack Start builds something else. */
+const ADAPTER = /^(?:nitro|nitropack|vinxi|@tanstack\/nitro-.+|@(?:cloudflare|netlify)\/vite-plugin.*)$/;
+
+interface FrameworkStart {
+  readonly source: string;
+  readonly settings: { readonly fetch: string; readonly static: string };
+  readonly builds: readonly Choice[];
+}
 
 interface FetchStart {
   /** The value of the setting `fetch`. */
@@ -87,6 +99,18 @@ export async function ownerOf(
 export async function fetchBuildOf(project: Project, target: string): Promise<Choice[]> {
   const read = await readFetch(project, target, true);
   return read.ok && read.value.build ? [read.value.build] : [];
+}
+
+/** Returns the start of a framework whose build makes a Fetch module and a directory, but no server. */
+export async function frameworkStartOf(project: Project): Promise<FrameworkStart | undefined> {
+  const json = await project.table('package.json');
+  const packages = packagesOf(json);
+  const name = packages.find((each) => /^@tanstack\/(?:react|solid|vue)-start$/.test(each));
+  const build = buildOf(project, json);
+  if (name === undefined || build === undefined || packages.some((each) => ADAPTER.test(each)))
+    return undefined;
+  const settings = { fetch: 'dist/server/server.js', static: 'dist/client' };
+  return { source: `${name} in package.json`, settings, builds: [build] };
 }
 
 async function firstHandlerIn(project: Project, files: readonly string[]): Promise<string | undefined> {

@@ -1,13 +1,15 @@
 /** Turns the setting `fetch` into the plan of a server, and the project's build. No code is executed. */
+
 import { normalize } from 'node:path';
 import { MAX_FETCH_PLAN_BYTES } from '../../../protocols/schema/fetch.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { serviceWorkerProblem } from '../plans/foreign-functions.ts';
 import type { Project } from '../plans/project.ts';
-import { readCloudflare, WRANGLER_FILES } from './cloudflare.ts';
+import { readCloudflare } from './cloudflare.ts';
+import { readModule } from './module.ts';
 import { NETLIFY_DIRECTORY, NETLIFY_FILE, readNetlify } from './netlify.ts';
 import { exposureIn } from './published.ts';
-import { EMPTY_PLAN, type Reading, SCRIPT } from './reading.ts';
+import { type Reading, SCRIPT } from './reading.ts';
 import { listed, PlatformError, quoted } from './section.ts';
 import { API_DIRECTORY, readVercel, VERCEL_FILE } from './vercel.ts';
 
@@ -19,7 +21,11 @@ const NOT_DEPLOYED = /(?:^|\/)(?:node_modules|tests?|scripts|public|dist)\/|\.(?
 
 export const spellingOf = (target: string): string => normalize(target).replace(/\/$/, '');
 
-function readerOf(project: Project, target: string): Promise<Reading> | Reading {
+function readerOf(project: Project, target: string, directory: string | undefined): Promise<Reading> {
+  if (directory !== undefined && !SCRIPT.test(target))
+    throw new PlatformError(
+      `--static goes only with a Fetch module, and ${quoted(target)} is none: remove one of them`,
+    );
   if (/^wrangler[\w.-]*\.(?:toml|jsonc?)$/.test(target) && project.has(target))
     return readCloudflare(project, target);
   if (target === API_DIRECTORY || target === VERCEL_FILE) return readVercel(project);
@@ -28,11 +34,7 @@ function readerOf(project: Project, target: string): Promise<Reading> | Reading 
     throw new PlatformError(
       `--fetch ${quoted(target)} must be a module, ${API_DIRECTORY}, ${NETLIFY_DIRECTORY}, or the project's wrangler.*, ${VERCEL_FILE} or ${NETLIFY_FILE}`,
     );
-  const unread = [...WRANGLER_FILES, VERCEL_FILE, NETLIFY_FILE].filter((file) => project.has(file));
-  return {
-    plan: { ...EMPTY_PLAN, platform: 'cloudflare', functions: [{ file: target }] },
-    warnings: unread.map((file) => `${file} is not read: to apply it, add --fetch ${file}`),
-  };
+  return readModule(project, target, directory);
 }
 
 function missingPart(project: Project, { plan }: Reading, target: string): string | undefined {
@@ -62,15 +64,19 @@ async function foreignWarnings(project: Project): Promise<string[]> {
   return uses.length === 0 ? [] : [`the handlers run on Node, so requests fail if they need ${listed(uses)}`];
 }
 
-/** @param awaitsBuild whether a build has yet to run, so that files may be missing */
+/**
+ * @param awaitsBuild whether a build has yet to run, so that files may be missing
+ * @param directory the setting `static`
+ */
 export async function readFetch(
   project: Project,
   given: string,
   awaitsBuild: boolean,
+  directory?: string,
 ): Promise<Outcome<Reading, string>> {
   const target = spellingOf(given);
   try {
-    const reading = await readerOf(project, target);
+    const reading = await readerOf(project, target, directory);
     if (Buffer.byteLength(JSON.stringify(reading.plan)) > MAX_FETCH_PLAN_BYTES)
       return fail(
         `the functions, rules and variables of ${target} exceed ${MAX_FETCH_PLAN_BYTES / 1024} KiB in total`,

@@ -13,6 +13,7 @@ import {
   ENVIRONMENT_FILE,
   LOCK_FILE,
   type Runtime,
+  siteDirectoryOf,
 } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { type Run, type RunSpec, reportedExitStatus } from '../../../protocols/schema/run.ts';
@@ -161,7 +162,7 @@ export class BuildService {
     const id = `${tenantOf(task)}\n${key}`;
     let step = this.#running.get(id);
     if (step === undefined) {
-      const site = stage === 'build' ? task.settings?.static : undefined;
+      const site = stage === 'build' ? siteDirectoryOf(task.settings) : undefined;
       const admitted = this.#deps.admit({
         ...stageSpec(task, 'build', this.#options.buildTimeLimitMs, this.#deps),
         command: `${runtime}-build ${stage}`,

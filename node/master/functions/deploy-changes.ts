@@ -2,6 +2,7 @@
 
 import { extname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { hasFetchAssets, siteDirectoryOf } from '../../../protocols/schema/function.ts';
 import {
   configOf,
   type FunctionConfig,
@@ -23,6 +24,7 @@ import { flagNameOf } from '../../../protocols/schema/setting-kinds.ts';
 import { MAX_VARIABLES_BYTES, type Task } from '../../../protocols/schema/task.ts';
 import { usedNames } from '../../cluster/state/stored-secrets.ts';
 import { modeImpliedBy } from '../../code/images/start.ts';
+import { isPlatformProject } from '../../code/platforms/find.ts';
 import { LANGUAGES } from '../../code/runtimes/registry.ts';
 import type { Derived, UpdateRequest } from './deploy-types.ts';
 
@@ -61,7 +63,8 @@ export const changesStart = (
 export function changesBuild(base: Task, changes: SettingsPatch): boolean {
   const stored = configOf(base);
   // The build of a static site has stored only that directory.
-  if (stored.build !== undefined && patchConfig(base, changes).static !== stored.static) return true;
+  if (stored.build !== undefined && siteDirectoryOf(patchConfig(base, changes)) !== siteDirectoryOf(stored))
+    return true;
   return (
     (changes.build ?? stored.build) !== undefined &&
     (['build', 'build_secrets', 'runtime'] as const).some(
@@ -103,6 +106,9 @@ function startOf(base: Task, changes: SettingsPatch): SettingsPatch {
   if (changes.image || deployment?.image) return imageStartOf(base, changes);
   const handler = deployment?.handler;
   if (changes.serve) return { ...NO_SITE, fetch: null, args: null };
+  // Changing only the directory must not drop the module, and so publish a directory that may have the server's code.
+  const isPaired = hasFetchAssets(base.settings) && changes.fetch !== null;
+  if (isPaired && (changes.fetch ? !isPlatformProject(changes.fetch) : changes.static)) return {};
   if (changes.fetch) return { ...NO_SITE, serve: null, port: null, args: null };
   if (changes.static && !handler?.site) return base.settings?.build ? { ...NO_SERVER, args: null } : NO_START;
   if (handler?.runtime === 'http') {

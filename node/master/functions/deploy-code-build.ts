@@ -2,6 +2,7 @@
 
 import { createHmac, randomUUID } from 'node:crypto';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
+import { siteDirectoryOf } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -50,7 +51,8 @@ export async function buildCode(
   );
   const inputs = [digest, command, source.environment, dependencies?.lock, source.deployment.revision];
   // The builds of release 0.5.0, whose key lacks the second part, dropped the site's access rules.
-  if (source.settings?.static !== undefined) inputs.push(source.settings.static, 'with access rules');
+  const site = siteDirectoryOf(source.settings);
+  if (site !== undefined) inputs.push(site, 'with access rules');
   const ofSecrets = digestSecrets(secrets, secretKey);
   const candidates = platformsFor(source, runtime, deps)
     .filter((platform) => dependencies?.environments.some((each) => each.platform === platform) ?? true)

@@ -11,7 +11,7 @@ import {
   type PageSymptom,
 } from '../../../protocols/schema/candidates.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
-import { isServer, lacksWebProcess } from '../../../protocols/schema/function.ts';
+import { hasFetchAssets, isServer, lacksWebProcess } from '../../../protocols/schema/function.ts';
 import { isBuiltArchive } from '../../../protocols/schema/oci-image.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -79,7 +79,7 @@ export async function askPrevious(task: Task, deps: Prober): Promise<Previous> {
   if (loaded.type === 'failed') return SILENT;
   if (loaded.type !== 'loaded') return UNASKED;
   const { fetch } = task.settings ?? {};
-  if (!isServer(task) || (fetch !== undefined && !isPlatformProject(fetch)))
+  if (!isServer(task) || (fetch !== undefined && !isPlatformProject(fetch) && !hasFetchAssets(task.settings)))
     return { ...UNASKED, isUsable: true };
   const { status, problem, wasSent, flaw } = await probe(task, signal);
   return wasSent ? { answers: problem === null, status, isUsable: problem === null && !flaw } : UNASKED;
@@ -111,6 +111,11 @@ export async function beginProbe(
       return refuse(`the new version of ${task.name} does not answer (${problem})`, details, page);
     if (status === 404 && old.status !== null && old.status < 400)
       return refuse(`the start command of ${task.name} has changed, and GET / now returns 404`, []);
+    // Any other server may leave its scripts to a proxy.
+    if (flaw?.symptom === 'lacksAssets' && hasFetchAssets(task.settings) && !isDeclared) {
+      const headline = `${task.name} is not deployed, because ${flaw.summary}: correct --static or the build's base path (--no-verify skips this check)`;
+      return fail({ code: 'UNPROCESSABLE', message: [headline, ...details].join('\n'), candidates: [] });
+    }
     const lacksPage =
       status === 404 && hasPages ? 'GET / returned 404, although the project has pages' : undefined;
     const complaint = problem === null ? (flaw?.summary ?? lacksPage) : `does not answer: ${problem}`;

@@ -5,7 +5,7 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { isServer, lacksWebProcess } from '../../../protocols/schema/function.ts';
+import { hasFetchAssets, isServer, lacksWebProcess } from '../../../protocols/schema/function.ts';
 import { type Answer, badRequest, fail, succeed, withHeadline } from '../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -229,7 +229,9 @@ export class DeployService {
     const repeats = base && this.#deps.unanswered?.has(base.id);
     const standing = await standingOf(task, pending, this.#deps);
     const inherited =
-      standing === 'answered' && isNew ? await this.#inheritedGuess(task, request) : undefined;
+      (standing === 'answered' || hasFetchAssets(task.settings)) && isNew
+        ? await this.#inheritedGuess(task, request)
+        : undefined;
     const known = { guess: built.value.guess ?? inherited, ...(newImage && { newImage }) };
     const guess = guessedServer(task, known, repeats);
     const finishProbe = guess && (await this.#beginProbe(task, guess, pending));
@@ -392,7 +394,10 @@ export class DeployService {
   /** An update is checked as the deploy of its code was. A rollback is never refused for its front page. */
   async #inheritedGuess(task: Task, request: VersionRequest): Promise<Guess | undefined> {
     if (!('changes' in request) || request.verify === false) return undefined;
-    const guess = await answeredGuess(task, this.#deps);
+    // A module with a directory gets the request although flags have chosen it.
+    const guess = hasFetchAssets(task.settings)
+      ? { isDeclared: false, others: [] }
+      : await answeredGuess(task, this.#deps);
     return guess && request.from !== undefined ? { ...guess, isDeclared: true } : guess;
   }
 

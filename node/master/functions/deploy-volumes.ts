@@ -1,4 +1,5 @@
 /** Decides which volumes a new version has. They stay until a request detaches them, even if a file gave them. Pure. */
+import { siteDirectoryOf } from '../../../protocols/schema/function.ts';
 import { configOf, toSettings } from '../../../protocols/schema/function-config.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
@@ -11,7 +12,7 @@ import { pathProblem } from '../../worker/isolation/volume-paths.ts';
 function problemOf({ name, deployment, settings }: Task, mounts: readonly VolumeMount[]): string | null {
   const { least, most } = VOLUME_BYTES;
   if (deployment === undefined) return `${name} was uploaded and not deployed, so it cannot have a volume`;
-  if (settings?.static !== undefined)
+  if (siteDirectoryOf(settings) !== undefined)
     return 'the files of a static site never change, so it cannot have a volume: remove --volume, or add --unset volume';
   if (settings?.urlAlias !== undefined)
     return 'only the newest version can use a volume, so remove --url-alias';

@@ -19,16 +19,7 @@ import type { Start } from './detection/candidate.ts';
 
 /** How much of a source file is examined for handlers. */
 export const SOURCE_BYTES = 256 * 1024;
-const NOT_WITH_FETCH = [
-  'handler',
-  'entry',
-  'command',
-  'args',
-  'serve',
-  'port',
-  'static',
-  'static_fallback',
-] as const;
+const NOT_WITH_FETCH = ['handler', 'entry', 'command', 'args', 'serve', 'port', 'static_fallback'] as const;
 const MANIFESTS = [CONFIG_FILE, PROCFILE, 'requirements.txt', 'pyproject.toml', 'package.json'];
 
 /** @param found what detection found, if the settings name nothing to start */
@@ -83,7 +74,7 @@ export async function findFetch(
   const other = NOT_WITH_FETCH.find((key) => config[key] !== undefined);
   if (other !== undefined)
     return fail(`Fetch handlers cannot be combined with "${other}": remove one of them`);
-  const read = await readFetch(new Project(files, config.environment), target, awaitsBuild);
+  const read = await readFetch(new Project(files, config.environment), target, awaitsBuild, config.static);
   if (!read.ok) return read;
   const { plan, warnings } = read.value;
   const file =

@@ -1,5 +1,6 @@
 /** Works out what a build command needs. The file to start may not exist yet, so nothing here depends on it. */
 
+import { siteDirectoryOf } from '../../../protocols/schema/function.ts';
 import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { LANGUAGE_IDS, parseRuntimeName, type Runtime } from '../../../protocols/schema/runtime-version.ts';
@@ -33,7 +34,7 @@ export async function inspectSource(
   const named = given ?? (config.fetch === undefined ? undefined : 'node');
   const early = await inspectBundle(files, fileName, config, { ...options, ignoresConfigFile: true });
   // A static site has no dependencies, but its generator may.
-  const found = early.ok && config.static === undefined ? early.value : null;
+  const found = early.ok && siteDirectoryOf(config) === undefined ? early.value : null;
   const entry = found?.fields.entry ?? server.value?.handler?.file ?? fileName;
   const python = await findPythonDependencies(files, entry, found, named);
   if (!python.ok) return python;

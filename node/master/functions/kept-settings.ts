@@ -4,7 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { isServer } from '../../../protocols/schema/function.ts';
+import { isServer, siteDirectoryOf } from '../../../protocols/schema/function.ts';
 import { configOf, type FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import { type Secret, variableOf } from '../../../protocols/schema/secret.ts';
 import { covers, partsIn, pickParts, valuesOfParts } from '../../../protocols/schema/setting-parts.ts';
@@ -61,7 +61,7 @@ function keptOf({ task, given }: Origin, keeping: Keeping): FunctionConfig {
     keepsStart && SERVED.some((key) => task.settings?.[key] && (flags[key] || given.includes(key)));
   const wanted = isPinned ? [...given, ...DERIVED] : given;
   // This leaves out the settings that conflict with a start which the deploy names.
-  const fitting = patchConfig(task, { image: null, ...mentioned });
+  const fitting = patchConfig(task, { image: null, ...(mentioned.static && { fetch: null }), ...mentioned });
   return pickParts(fitting, (part) => covers(wanted, part) && !covers(replaced, part));
 }
 
@@ -69,7 +69,7 @@ export function keptSettings(keeping: Keeping): FunctionConfig {
   const { newest, lasting, mentioned, keepsStart } = keeping;
   const kept = keptOf(newest, keeping);
   if (lasting === undefined || keepsStart || kindOf(mentioned) || mentioned.image) return kept;
-  const isSite = newest.task.settings?.static !== undefined;
+  const isSite = siteDirectoryOf(newest.task.settings) !== undefined;
   const returning = isServer(newest.task) && !isSite ? OF_START : [...OF_START, ...OF_SERVER];
   return {
     ...pickParts(kept, (part) => !covers(returning, part)),

@@ -2,6 +2,7 @@
 
 import { isValid } from '../../../protocols/schema/check.ts';
 import { Command, MAX_COMMAND_BYTES } from '../../../protocols/schema/fields.ts';
+import { siteDirectoryOf } from '../../../protocols/schema/function.ts';
 import { type FunctionConfig, PROCFILE } from '../../../protocols/schema/function-config.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { MAX_PROCESS_TYPES } from '../../../protocols/schema/process-types.ts';
@@ -47,7 +48,7 @@ export const unusedProcfile = (config: FunctionConfig, reason: string): Configur
 
 /** For settings that say what to run. Only a given server with a scale takes the Procfile's workers. */
 export function besideProcfile(config: FunctionConfig, bytes: Uint8Array): Configured {
-  if (config.static !== undefined)
+  if (siteDirectoryOf(config) !== undefined)
     return {
       config,
       remarks: [{ text: `${PROCFILE} is not used, because "static" only serves files` }],

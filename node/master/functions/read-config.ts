@@ -3,6 +3,7 @@
 import { readJson } from '../../../protocols/input/text.ts';
 import { explain, isValid } from '../../../protocols/schema/check.ts';
 import { corsProblem, toCors } from '../../../protocols/schema/cors.ts';
+import { hasFetchAssets } from '../../../protocols/schema/function.ts';
 import {
   CONFIG_FILE,
   FunctionConfig,
@@ -13,6 +14,7 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import { VARIABLE_RULE } from '../../../protocols/schema/secret.ts';
 import { MAX_VARIABLES_BYTES, Variables } from '../../../protocols/schema/task.ts';
 import type { BundleFiles } from '../../code/bundle/types.ts';
+import { isPlatformProject } from '../../code/platforms/find.ts';
 import { siteSettingsProblem } from '../../code/runtimes/static/detect.ts';
 
 const MAX_CONFIG_BYTES = 64 * 1024;
@@ -21,8 +23,8 @@ const START_KEYS = [
   ['handler'],
   ['entry', 'command', 'args'],
   ['serve', 'port', 'event_path', 'health_path', 'processes', 'scale'],
-  ['static', 'static_fallback', 'health_path'],
   ['fetch', 'event_path', 'health_path', 'processes', 'scale'],
+  ['static', 'static_fallback', 'health_path'],
 ] as const;
 
 export async function readConfigFile(
@@ -46,7 +48,10 @@ export async function readConfigFile(
     );
   // A request that chooses a kind of function discards the file's settings for the other kinds.
   const chosen: readonly string[] | undefined = START_KEYS.find(([key]) => overrides[key] !== undefined);
-  const discarded: readonly string[] = START_KEYS.flat().filter((key) => chosen && !chosen.includes(key));
+  const keepsAssets = hasFetchAssets(config) && overrides.fetch && !isPlatformProject(overrides.fetch);
+  const discarded: readonly string[] = START_KEYS.flat().filter(
+    (key) => chosen && !chosen.includes(key) && !(keepsAssets && key === 'static'),
+  );
   const base = Object.fromEntries(
     Object.entries(config).filter(([key]) => known.includes(key) && !discarded.includes(key)),
   );

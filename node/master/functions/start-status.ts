@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
-import { isServer, lacksWebProcess } from '../../../protocols/schema/function.ts';
+import { hasFetchAssets, isServer, lacksWebProcess } from '../../../protocols/schema/function.ts';
 import { CONFIG_FILE } from '../../../protocols/schema/function-config.ts';
 import { isBuiltArchive } from '../../../protocols/schema/oci-image.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -63,7 +63,11 @@ export async function answeredGuess(task: Task, deps: Dependencies): Promise<Gue
   const origin = candidates.find(
     ({ evidence, settings }) => evidence !== 'given' && settings.serve === serve,
   );
-  const wasAsked = origin || isBuiltImage(task) || (fetch !== undefined && isPlatformProject(fetch));
+  const wasAsked =
+    origin ||
+    isBuiltImage(task) ||
+    hasFetchAssets(task.settings) ||
+    (fetch !== undefined && isPlatformProject(fetch));
   return wasAsked ? { isDeclared: origin?.evidence === 'procfile', others: [] } : undefined;
 }
 

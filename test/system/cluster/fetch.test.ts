@@ -54,6 +54,63 @@ describe('Fetch handlers', { concurrency: 3 }, () => {
     assert.equal((await getPath(url, '/.netlify/functions/purge')).status, 404);
   });
 
+  test('a build makes a module and a directory, and no version goes live without its scripts', async () => {
+    using user = await newUser({
+      'ssr/build.sh':
+        'mkdir -p dist/server dist/client && cp server.mjs dist/server && echo script > dist/client/app.js',
+      'ssr/server.mjs': `export default { fetch: ({ url }) => new URL(url).pathname === '/'
+        ? new Response('<script src="/app.js"></script>', { headers: { 'content-type': 'text/html' } })
+        : new Response('missing', { status: 404 }) }`,
+      'ssr/other/a.txt': 'a',
+    });
+    const module = ['--build', 'sh build.sh', '--fetch', 'dist/server/server.mjs'];
+    await assert.rejects(publish(user, 'ssr', ...module, '--static', 'other'), /lacks 1 of its 1 scripts/);
+    await assert.rejects(publish(user, 'ssr', ...module, '--static', 'dist'), /visitors could download/);
+    // A site's build has stored only its directory, so it must not be reused.
+    const { function_url: url } = await publish(
+      user,
+      'ssr',
+      ...module.slice(0, 2),
+      '--static',
+      'dist/client',
+    );
+    const assertServes = async (step: string) => {
+      assert.match((await getPath(url, '/')).text, /<script/, step);
+      assert.equal((await getPath(url, '/app.js')).text, 'script\n', step);
+      assert.equal((await getPath(url, '/server/server.mjs')).text, 'missing', step);
+    };
+    await publish(user, 'ssr', ...module, '--static', 'dist/client');
+    await assertServes('the deploy');
+    await assert.rejects(user.json('update', 'ssr', '--static', 'other'), /lacks 1 of its 1 scripts/);
+    await assert.rejects(user.json('update', 'ssr', '--static', 'dist'), /visitors could download/);
+    await user.json('update', 'ssr', '--fetch', './dist/server/server.mjs');
+    await assertServes('an update');
+    await publish(user, 'ssr', '--env', 'A=1');
+    await assertServes('a deploy without flags');
+    await publish(user, 'ssr', '--static', 'other', '--keep-settings');
+    assert.equal((await getPath(url, '/')).text, 'Not Found\n', 'a directory alone is a static site');
+  });
+
+  test('a module with a directory is uploaded whole, and may have a volume', async () => {
+    using user = await newUser({
+      'built/server.mjs': 'export default { fetch: () => new Response("rendered") }',
+      'built/www/a.txt': 'a',
+    });
+    const flags = [
+      '--fetch',
+      'server.mjs',
+      '--static',
+      'www',
+      '--volume',
+      'data:/data',
+      '--event-path',
+      '/e',
+    ];
+    const { function_url: url } = await publish(user, 'built', ...flags);
+    assert.equal((await getPath(url, '/')).text, 'rendered');
+    assert.equal((await getPath(url, '/a.txt')).text, 'a');
+  });
+
   test("a library cannot replace the standard's Response, and import() gives what a static import does", async () => {
     using user = await newUser({
       'lazy/greet.ts': 'export default (name: string) => "hello " + name',

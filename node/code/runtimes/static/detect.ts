@@ -1,5 +1,5 @@
 /** Checks the settings of a static site against each other and against its files. Pure. */
-import type { Handler } from '../../../../protocols/schema/function.ts';
+import { type Handler, siteDirectoryOf } from '../../../../protocols/schema/function.ts';
 import type { FunctionConfig } from '../../../../protocols/schema/function-config.ts';
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import { PLAIN_PATH } from '../../../../protocols/schema/text.ts';
@@ -24,7 +24,7 @@ export const siteConflictOf = (config: FunctionConfig): string | undefined =>
   OF_PROGRAMS.find((key) => config[key] !== undefined);
 
 export function siteSettingsProblem(config: FunctionConfig): string | null {
-  if (config.static === undefined)
+  if (siteDirectoryOf(config) === undefined)
     return config.static_fallback === undefined
       ? null
       : '"static_fallback" needs a static site: add --static, or remove it';

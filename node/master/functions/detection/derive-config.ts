@@ -2,6 +2,7 @@
 
 import type { FunctionConfig } from '../../../../protocols/schema/function-config.ts';
 import { frontEndRemarks } from '../../../code/plans/front-ends.ts';
+import { fetchRuntimeRemarks } from '../../../code/plans/other-runtimes.ts';
 import { planRemarks } from '../../../code/plans/plan.ts';
 import type { Project } from '../../../code/plans/project.ts';
 import type { Remark } from '../../../code/plans/remark.ts';
@@ -27,6 +28,7 @@ export async function withCandidate(
     ...(isPlanned
       ? await planRemarks(project, builds, settings.serve ?? Object.values(config.processes ?? {})[0])
       : []),
+    ...(kind === 'fetch' ? await fetchRuntimeRemarks(project) : []),
     ...(kind === 'site' && config.build !== undefined && chosen.evidence !== 'previous'
       ? [{ text: `to store only the site, add --static ${settings.static}` }]
       : []),

@@ -2,7 +2,9 @@
 
 import { readJson } from '../../../../protocols/input/text.ts';
 import { describeCandidates, type OfferedCandidate } from '../../../../protocols/schema/candidates.ts';
+import { hasFetchAssets } from '../../../../protocols/schema/function.ts';
 import type { ApiFailure } from '../../../../protocols/schema/outcome.ts';
+import { otherRuntimeIn } from '../../../code/plans/other-runtimes.ts';
 import type { Project } from '../../../code/plans/project.ts';
 import { withLines } from '../../../code/plans/remark.ts';
 import { isPlatformProject } from '../../../code/platforms/find.ts';
@@ -92,7 +94,14 @@ export async function refusalOf(
   );
   const isBuilt = listed.some(({ builds }) => builds?.length);
   const unused = isBuilt ? [] : await unusedBuilds(project.files, undefined);
-  const lines = [...warnings, ...unused, ...(await manifestProblems(project)), ...sites.map(siteAdvice)];
+  const ofRuntime = await otherRuntimeIn(project);
+  const lines = [
+    ...ofRuntime,
+    ...warnings,
+    ...unused,
+    ...(await manifestProblems(project)),
+    ...sites.map(siteAdvice),
+  ];
   const message = withLines(headlineOf(found, leaders), lines) + describeCandidates(candidates);
   return { code: 'BAD_REQUEST', message, reason: 'NOTHING_DETECTED', candidates };
 }
@@ -174,10 +183,17 @@ export function guessOf(
   const { fetch } = chosen.settings;
   // A request could make a single function do its work. The platforms request a project's front page themselves,
   // and an application that could also start as a server would get the request as one.
-  if (fetch !== undefined)
-    return isPlatformProject(fetch) || candidates.some(({ kind }) => kind === 'server')
-      ? { isDeclared: false, hasPages: hasPages(paths), others: [] }
+  if (fetch !== undefined) {
+    const withAssets = candidates.filter(({ settings }) => hasFetchAssets(settings));
+    const others = offersAmong(
+      withAssets.filter(({ settings }) => settings.static !== chosen.settings.static),
+    );
+    return isPlatformProject(fetch) ||
+      withAssets.length > 0 ||
+      candidates.some(({ kind }) => kind === 'server')
+      ? { isDeclared: false, hasPages: hasPages(paths), others }
       : undefined;
+  }
   const isGiven = chosen.evidence === 'given';
   if (isGiven && !candidates.some((each) => isOriginOf(each, chosen))) return undefined;
   const isTried = (each: Candidate): boolean =>

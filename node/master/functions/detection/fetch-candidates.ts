@@ -6,6 +6,7 @@ import type { Project } from '../../../code/plans/project.ts';
 import {
   fetchBuildOf,
   findFetchStarts,
+  frameworkStartOf,
   isMiddleware,
   isPlatformProject,
   ownerOf,
@@ -52,6 +53,9 @@ export async function withFetchCandidates(
       candidates.push({ ...each, remarks: [...(each.remarks ?? []), { text }] });
     else candidates.push(each);
   }
+  const framework = await frameworkStartOf(project);
+  if (framework !== undefined && !starts.some(isPlatformProject))
+    return [...candidates, { kind: 'fetch', evidence: 'fetch', ...framework }];
   for (const target of starts)
     candidates.push({
       kind: 'fetch',

@@ -43,7 +43,8 @@ const siteOf = ({ static: directory }: FunctionConfig): string | undefined =>
 function isSameStart({ kind, settings, start }: Candidate, task: Task, stored: FunctionConfig): boolean {
   if (kind !== kindOf(stored)) return false;
   if (kind === 'server') return settings.serve === stored.serve;
-  if (kind === 'fetch') return settings.fetch === stored.fetch;
+  if (kind === 'fetch')
+    return settings.fetch === stored.fetch && [undefined, siteOf(settings)].includes(siteOf(stored));
   if (kind === 'site') return siteOf(settings) === siteOf(stored);
   if (start === undefined) return settings.handler === stored.handler && settings.entry === stored.entry;
   const { handler } = task.deployment ?? {};

@@ -32,3 +32,12 @@ test('a guard that runs as the Worker is enforced, and files that are applied ar
   const checked = await checkPages(memoryFiles(files), { fetch: 'wrangler.json' }, false);
   assert.deepEqual(checked, {});
 });
+
+test("beside a module, only the directory's _redirects and _headers are applied", async () => {
+  const check = (more: Record<string, string>) =>
+    checkPages(memoryFiles({ ...PAGE, 'a.js': '', ...more }), { fetch: 'a.js', static: 'public' }, false);
+  assert.deepEqual(await check({ 'public/_redirects': '/* /a 404!', 'public/_headers': '' }), {});
+  assert.match((await check({ _headers: '/a' })).unread ?? '', /_headers/);
+  const hiding = 'redirects = [{ from = "/*", to = "/a", status = 404, force = true }]';
+  assert.match((await check({ 'netlify.toml': hiding })).access ?? '', /netlify\.toml/);
+});

@@ -310,3 +310,14 @@ test('a server that exits before it is healthy is told its missing variable, and
   assert.equal(await advises('Runtime.ExitError'), true);
   assert.equal(await advises('Sandbox.Timedout'), false);
 });
+
+test('a header rule that older nodes would ignore waits for their upgrade', async (t) => {
+  const files = { 'a.js': 'export default { fetch() {} }', 'www/a': '', 'www/_headers': '/a\n ! X-A' };
+  const { deploy, apply, said, live } = setUpStages(t);
+  const config = { fetch: 'a.js', static: 'www' };
+  await deploy(files, config);
+  assert.match(said(), /need feature level 12/);
+  apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: [] });
+  await deploy(files, config);
+  assert.deepEqual(live().deployment?.handler?.fetch?.headers[0]?.removed, ['x-a']);
+});

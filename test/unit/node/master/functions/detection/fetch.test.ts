@@ -131,7 +131,7 @@ test('Fetch handlers are a server with Node, and exclude other starts', async ()
     { runtime: 'http', language: 'node', eventPath: '/events' },
   );
   assert.equal(found.value.fields.settings?.scaling?.concurrency, 80);
-  for (const config of [{ static: '.' }, { serve: 'a' }, { port: 80 }]) {
+  for (const config of [{ static_fallback: 'a' }, { serve: 'a' }, { port: 80 }]) {
     const refused = await inspect({ fetch: 'a.js', ...config });
     assert.match(refused.ok ? '' : refused.error, /^Fetch handlers cannot be combined/);
   }
@@ -228,4 +228,66 @@ test("a platform's project in a subdirectory is refused, and the directory is na
   }
   assert.equal(await choiceOf({ 'src/api/a.js': NODE }), '--fetch src/api/a.js');
   assert.match(await choiceOf({ 'a/vercel.json': '{}', 'a/lambda.js': LAMBDA }), /^--handler/);
+});
+
+const tanstack = (scripts = {}, more = {}) => ({
+  'package.json': JSON.stringify({
+    scripts: { build: 'vite build', ...scripts },
+    dependencies: { '@tanstack/react-start': '1', ...more },
+  }),
+  'src/server.ts': 'export default { fetch: (request) => a(request) }',
+});
+const PAIR = { fetch: 'dist/server/server.js', static: 'dist/client' };
+
+test('TanStack Start is its module and its directory, unless it has another start or an adapter', async () => {
+  assert.partialDeepStrictEqual((await detected(tanstack())).config, { ...PAIR, build: 'npm run build' });
+  assert.equal((await detected(tanstack({ start: 'node a.js' }))).config.serve, 'npm start');
+  assert.equal((await detected(tanstack({}, { nitro: '3' }))).config.static, undefined);
+  assert.equal((await detected({ ...tanstack(), ...WRANGLER })).config.fetch, 'wrangler.toml');
+});
+
+test("a framework's module without its directory gets the first request, and is offered that directory", async () => {
+  const offersOf = async (config: object) => {
+    const { candidates, chosen } = await detected(tanstack(), config);
+    return guessOf(candidates, chosen)?.others.map(({ flags }) => flags);
+  };
+  assert.match(String(await offersOf({ fetch: PAIR.fetch })), /--static dist\/client/);
+  assert.deepEqual(await offersOf(PAIR), []);
+});
+
+test("a flag for the module keeps the file's directory only if the file has both", async () => {
+  const startOf = async (file: object, flags: object) => {
+    const { config } = await detected({ 'fsched.json': JSON.stringify(file) }, flags);
+    return `${config.fetch} ${config.static} ${config.event_path}`;
+  };
+  assert.equal(await startOf(PAIR, { fetch: 'a.js' }), 'a.js dist/client undefined');
+  assert.equal(await startOf(PAIR, { fetch: 'api' }), 'api undefined undefined');
+  assert.equal(await startOf(PAIR, { static: 'www' }), 'undefined www undefined');
+  assert.equal(await startOf({ static: 'www' }, { fetch: 'a.js' }), 'a.js undefined undefined');
+  assert.equal(await startOf({ event_path: '/e' }, { fetch: 'a.js', static: 'www' }), 'a.js www /e');
+});
+
+test('a Bun or Deno project is named', async () => {
+  const reportOf = async (files: Record<string, string>) => {
+    const found = await detectIn(memoryFiles(files));
+    return found.ok ? found.value.warnings.join() : found.error;
+  };
+  const manifest = (json: object) => ({
+    'package.json': JSON.stringify(json),
+    'src/index.ts': 'app.listen(1)',
+  });
+  assert.match(await reportOf({ 'deno.json': '{}', 'main.ts': 'serve(a)' }), /deno\.json .* Deno project/);
+  assert.match(await reportOf({ 'a.ts': 'Deno.serve(() => new Response())' }), /a\.ts .* Deno project/);
+  assert.match(
+    await reportOf({ 'b.ts': '', 'index.ts': 'Bun.serve({ fetch() {} })' }),
+    /index\.ts .* Bun project/,
+  );
+  assert.match(await reportOf(manifest({ devDependencies: { 'bun-types': '1' } })), /Bun project/);
+  const scripts = { start: 'bun run src/index.ts' };
+  assert.match(await reportOf(manifest({ scripts })), /Bun project/);
+  assert.doesNotMatch(await reportOf(manifest({ scripts, dependencies: { bun: '1' } })), /Bun/);
+  assert.doesNotMatch(await reportOf({ ...manifest({}), 'bun.lock': '' }), /Bun project/);
+  assert.match(await reportOf({ 'deno.json': '{}', 'main.ts': RESPONDS }), /Deno project/);
+  const portable = { ...manifest({ devDependencies: { '@types/bun': '1' } }), 'src/index.ts': RESPONDS };
+  assert.equal(await reportOf(portable), '');
 });
