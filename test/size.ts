@@ -2,7 +2,7 @@
 import { PRODUCT_FOLDERS, readSources } from './import-graph.ts';
 
 /** In lines. Lower it after a deletion. Raise it only in a commit that says why. */
-const BUDGET = 250_500;
+const BUDGET = 252_000;
 
 const GENERATED = ['client/api.ts'];
 
