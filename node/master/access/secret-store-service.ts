@@ -14,11 +14,11 @@ import { KeyedMutex } from '../../base/lib/mutex.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { findUsed, missingSecrets, withStore } from '../../cluster/state/stored-secrets.ts';
 import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
-import { checkSecrets } from '../functions/deploy-changes.ts';
 import { unavailable } from '../propose.ts';
 import { type SecretService, STALE_KEY } from './secret-service.ts';
 import { isTenant, unknownTenant } from './tenants.ts';
 import { hasTrustedOnlyNode } from './trusted-code.ts';
+import { checkSecrets } from './used-secrets.ts';
 
 export interface SecretChange extends Trust {
   readonly tenant: string;

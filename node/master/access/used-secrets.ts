@@ -1,8 +1,15 @@
-/** Opens the stored secrets that a version names. */
+/** Opens and checks the stored secrets that a version names. */
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import type { Secret } from '../../../protocols/schema/secret.ts';
+import {
+  MAX_SECRET_VARIABLES,
+  MAX_SECRETS,
+  MAX_SECRETS_BYTES,
+  type SealedSecret,
+  type Secret,
+  variableOf,
+} from '../../../protocols/schema/secret.ts';
 import { setSecretAdvice } from '../../../protocols/schema/stage.ts';
-import type { Task } from '../../../protocols/schema/task.ts';
+import { MAX_VARIABLES_BYTES, type Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { findUsed, missingSecrets, type SecretTables } from '../../cluster/state/stored-secrets.ts';
 import type { SecretService } from './secret-service.ts';
@@ -44,3 +51,20 @@ export const hasRotatedSince = (tables: SecretTables, task: User, sinceMs: numbe
   findUsed(tables, task).some(
     ({ secret }) => secret.replacedAtMs !== undefined && secret.replacedAtMs >= sinceMs,
   );
+
+type Sized = Pick<SealedSecret, 'name' | 'size'>;
+
+/** Checks the limits on all secrets of a version together, because updates can add secrets in several requests. */
+export function checkSecrets(secrets: readonly Sized[]): Outcome<void, string> {
+  const { files = [], variables = [] } = Object.groupBy(secrets, ({ name }) =>
+    variableOf(name) === null ? 'files' : 'variables',
+  );
+  const bytes = (list: readonly Sized[]): number => list.reduce((sum, { size }) => sum + size, 0);
+  if (files.length > MAX_SECRETS || bytes(files) > MAX_SECRETS_BYTES)
+    return fail(`a function may have ${MAX_SECRETS} secrets with ${MAX_SECRETS_BYTES} bytes in total`);
+  if (variables.length > MAX_SECRET_VARIABLES || bytes(variables) > MAX_VARIABLES_BYTES)
+    return fail(
+      `a function may have ${MAX_SECRET_VARIABLES} secret variables with ${MAX_VARIABLES_BYTES} bytes in total`,
+    );
+  return succeed(undefined);
+}

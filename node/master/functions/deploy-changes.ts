@@ -10,18 +10,10 @@ import {
   settingsIn,
 } from '../../../protocols/schema/function-config.ts';
 import { commandOfImage } from '../../../protocols/schema/oci-image.ts';
-import { type ApiFailure, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import {
-  MAX_SECRET_VARIABLES,
-  MAX_SECRETS,
-  MAX_SECRETS_BYTES,
-  type SealedSecret,
-  type Secret,
-  secretNameOf,
-  variableOf,
-} from '../../../protocols/schema/secret.ts';
+import type { ApiFailure } from '../../../protocols/schema/outcome.ts';
+import { type Secret, secretNameOf, variableOf } from '../../../protocols/schema/secret.ts';
 import { flagNameOf } from '../../../protocols/schema/setting-kinds.ts';
-import { MAX_VARIABLES_BYTES, type Task } from '../../../protocols/schema/task.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
 import { usedNames } from '../../cluster/state/stored-secrets.ts';
 import { modeImpliedBy } from '../../code/images/start.ts';
 import { isPlatformProject } from '../../code/platforms/find.ts';
@@ -29,7 +21,6 @@ import { LANGUAGES } from '../../code/runtimes/registry.ts';
 import type { Derived, UpdateRequest } from './deploy-types.ts';
 
 type Named = readonly { readonly name: string }[];
-type Sized = Pick<SealedSecret, 'name' | 'size'>;
 
 const withoutNulls = <T extends object>(values: T) =>
   Object.fromEntries(Object.entries(values).filter(([, value]) => value !== null && value !== undefined)) as {
@@ -197,21 +188,6 @@ export function withoutShadowed(task: Task, secrets: Named): Task {
   const { environment = [], ...rest } = task;
   const plain = environment.filter(({ name }) => !names.has(name));
   return { ...rest, ...(plain.length > 0 && { environment: plain }) };
-}
-
-/** Checks the limits on all secrets of a version together, because updates can add secrets in several requests. */
-export function checkSecrets(secrets: readonly Sized[]): Outcome<void, string> {
-  const { files = [], variables = [] } = Object.groupBy(secrets, ({ name }) =>
-    variableOf(name) === null ? 'files' : 'variables',
-  );
-  const bytes = (list: readonly Sized[]): number => list.reduce((sum, { size }) => sum + size, 0);
-  if (files.length > MAX_SECRETS || bytes(files) > MAX_SECRETS_BYTES)
-    return fail(`a function may have ${MAX_SECRETS} secrets with ${MAX_SECRETS_BYTES} bytes in total`);
-  if (variables.length > MAX_SECRET_VARIABLES || bytes(variables) > MAX_VARIABLES_BYTES)
-    return fail(
-      `a function may have ${MAX_SECRET_VARIABLES} secret variables with ${MAX_VARIABLES_BYTES} bytes in total`,
-    );
-  return succeed(undefined);
 }
 
 function describeSecret(name: string): string {

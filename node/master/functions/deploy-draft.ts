@@ -12,11 +12,11 @@ import { findUsed, usedNames } from '../../cluster/state/stored-secrets.ts';
 import { volumeAdvice } from '../../code/images/volume-advice.ts';
 import { remarksOf, textsWith, withLines } from '../../code/plans/remark.ts';
 import { withTrust } from '../access/trusted-code.ts';
+import { checkSecrets } from '../access/used-secrets.ts';
 import { destinationProblem } from '../async-events/check-destinations.ts';
 import {
   changesBuild,
   changesStart,
-  checkSecrets,
   droppedSince,
   inheritedLambdaMetadata,
   isNamed,
