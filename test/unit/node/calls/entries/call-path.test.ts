@@ -76,6 +76,8 @@ interface Request {
   readonly result?: ExecutedCall;
   readonly entry?: OpenEntry;
   readonly givesUp?: boolean;
+  /** The version that takes the call over. */
+  readonly successor?: typeof TASK;
 }
 
 async function call({
@@ -86,6 +88,7 @@ async function call({
   result = VALUE,
   entry,
   givesUp,
+  successor,
 }: Request) {
   const clock = new FakeClock();
   const seen = {
@@ -134,7 +137,8 @@ async function call({
     count: ({ key }) => void seen.counted.push(key),
     observe: (_: unknown, served: Served) => seen.served.push(served),
     logRequest: (_head, request) => seen.logged.push(request),
-    async invoke(_task: unknown, made: Call) {
+    async invoke(_task, made, _exchange, onFollow) {
+      if (successor) onFollow?.(successor);
       seen.calls.push(made);
       clock.advance(250);
       return succeed(result);
@@ -422,4 +426,9 @@ test('an event stream is logged with the time until it began, and its time limit
   assert.partialDeepStrictEqual((await call({ result })).logged, [
     { status: 422, durationMs: 250, failed: true },
   ]);
+});
+
+test('a call that passes to a later version is logged under that version', async () => {
+  const { logged } = await call({ successor: { ...TASK, id: 'next' } });
+  assert.partialDeepStrictEqual(logged, [{ task: { id: 'next' } }]);
 });

@@ -88,3 +88,16 @@ test('a logged path is bounded and printable, and has no query or credentials', 
   assert.equal(loggablePath('/'.repeat(256)), '/'.repeat(256));
   assert.equal(loggablePath('/'.repeat(9000)), `${'/'.repeat(255)}…`);
 });
+
+test("refusals for two tenants' functions of the same name stay apart", () => {
+  const { sampler } = setUp();
+  for (const tenant of ['a', 'b'])
+    sampler.add(
+      { ...HEAD, url: `/${tenant}` },
+      served(401, { task: undefined, refusal: { tenant, reference: 'shop' } }),
+    );
+  assert.deepEqual(
+    sampler.take(0).map(({ tenant, requests }) => `${tenant} ${requests.map(({ path }) => path)}`),
+    ['a /a', 'b /b'],
+  );
+});

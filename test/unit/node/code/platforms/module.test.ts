@@ -42,3 +42,11 @@ test("a directory with the server's code, a missing one, and one beside a platfo
   assert.match(await errorOf('build'), /^the bundle has no "build\/"/);
   assert.match(await errorOf('dist/client', 'api'), /^--static goes only with a Fetch module/);
 });
+
+test('an import of a directory leads to its index', async () => {
+  for (const index of ['index.js', 'index.ts']) {
+    const files = { [MAIN]: 'import "../client/db"; export default a', [`dist/client/db/${index}`]: '' };
+    const read = await readProject(MAIN, files, false, {}, 'dist/client');
+    assert.match(read.ok ? 'accepted' : read.error, /^visitors could download .*db\/index/, index);
+  }
+});
