@@ -155,3 +155,22 @@ test('a scheduled command needs the scope operate only when it changes', async (
   await time.until('the command', () => inputs.length > 0, 90_000);
   assert.match(inputs.join(), /new/);
 });
+
+test('a rollback leaves a paused schedule paused', async () => {
+  using cluster = await SimulatedCluster.of(1);
+  const { api } = cluster.first;
+  const schedules = [{ name: 'tidy', function_name: 'b', cron: '@daily', paused: true }];
+  await deploy(api, 'one', 'token', { schedules });
+  await deploy(api, 'two', 'token');
+  assert.equal((await rollBack(api, 1)).status, 200);
+  assert.equal((await api.ok('GET', '/schedules/tidy')).paused, true);
+});
+
+test("deleting a stage leaves the releases of production's project of the same name", async () => {
+  using cluster = await SimulatedCluster.of(1);
+  const { first } = cluster;
+  await first.api.ok('PUT', '/stages/default.staging', {});
+  for (const api of [first.api, first.as({ actsFor: 'default.staging' })]) await deploy(api, 'one', 'token');
+  await first.api.ok('DELETE', '/stages/default.staging');
+  assert.equal((await releasesOf(first.api)).length, 1);
+});
