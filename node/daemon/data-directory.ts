@@ -125,11 +125,8 @@ async function readJoinToken(
     await protectToken(file, 'join token', logger);
     return token.value;
   }
-  // A node that created a cluster may still join a different cluster, as long as its own cluster is unused. If such a
-  // node has --join targets, it prefers --token-file to its own token.
-  const follows = identity.founder && targets.length > 0;
-  const files = follows ? [tokenFile, ownFile] : [ownFile, tokenFile];
-  for (const file of files) {
+  // A node that created a cluster may still join or be invited to another one, as long as its own is unused.
+  for (const file of [tokenFile, ownFile]) {
     const token = file === null ? null : await loadToken(file, false);
     if (file === null || !token?.ok) continue;
     await protectToken(file, 'join token', logger);

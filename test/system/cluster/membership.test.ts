@@ -32,7 +32,10 @@ test('nodes join, move and are removed', async (t) => {
   });
 
   await t.test('worker/add invites a node, which gets the state from a snapshot', async () => {
-    const invited = await cluster.add(['--token-file', cluster.tokenFile]);
+    const invited = await cluster.add();
+    assert.match((await invite(invited.meshTarget)).json.message, /--token-file/);
+    await invited.kill('SIGTERM');
+    await invited.restart(['--token-file', cluster.tokenFile], cluster.flags);
     const added = await invite(invited.meshTarget);
     assert.deepEqual([added.status, added.json], [200, { message: 'worker node successfully added' }]);
     await cluster.untilStatesAreEqual();
