@@ -120,6 +120,17 @@ export function describeNeeds(explained: Explanation, hasCalls: boolean): readon
   return ['', ...formatPairs([...needFacts(explained), ...sized]), ...drawn, ...workers];
 }
 
+/** One line for the calls, and one for each type of worker. */
+export function summarizeNeeds(explained: Explanation, hasCalls: boolean): readonly string[] {
+  const workers = workerFacts(explained).map(
+    ([type, need]): Pair => [`cache need of ${type?.[1]}`, need?.[1] ?? ''],
+  );
+  return [
+    '',
+    ...formatPairs([...needFacts(explained).slice(0, workers.length > 0 && !hasCalls ? 0 : 1), ...workers]),
+  ];
+}
+
 function describePrice({ price, aim, runs }: NonNullable<Explanation['calibration']>): string {
   const aimed = `targets ${Math.round(aim * 100)} % of the allowed slowdown`;
   if (runs === 0) return `not calibrated (no runs with enforced ways); ${aimed}`;

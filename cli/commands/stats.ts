@@ -11,7 +11,7 @@ import {
 } from '../../node/api/ui/shared/latency-text.ts';
 import { type ApiFlags, makeClient, withApiOptions } from '../api-command.ts';
 import { formatSeconds, formatShare, plural } from '../format.ts';
-import { describeNeeds } from '../model-view.ts';
+import { describeNeeds, summarizeNeeds } from '../model-view.ts';
 import { note, show } from '../output.ts';
 import { formatPairs, formatTable, type Pair } from '../table.ts';
 import { type RangeFlags, rangeOf, withRangeOptions } from '../time-range.ts';
@@ -22,7 +22,7 @@ export function registerStats(program: Command): void {
     .description("show a function's calls, latency, cache need and instances")
     .addHelpText(
       'after',
-      '\nNAME covers all versions; NAME@VERSION and NAME@ALIAS only their own.\nThe cache need is the current one, and for NAME that of the newest version.',
+      '\nNAME covers all versions; NAME@VERSION and NAME@ALIAS only their own.\nThe cache need is the current one, and for NAME that of the newest version.\n"fsched model explain NAME" gives its details.',
     )
     .action(async (name: string, flags: ApiFlags & RangeFlags) => {
       const range = rangeOf(flags);
@@ -40,9 +40,10 @@ export function registerStats(program: Command): void {
         .get('/predictor/explain', { query: { function: name } })
         .catch(() => null);
       const needs = explained && { cache_need: explained.cache_need, worker_cache_needs: explained.workers };
+      const describeNeed = hasTarget(stats) ? describeNeeds : summarizeNeeds;
       show(flags, { ...stats, ...needs }, () => [
         ...describe(stats, range, describeVersions(versions, listed?.aliases ?? [])),
-        ...(explained === null ? [] : describeNeeds(explained, stats.total.calls > 0)),
+        ...(explained === null ? [] : describeNeed(explained, stats.total.calls > 0)),
       ]);
     });
 }
@@ -89,8 +90,7 @@ function describe(stats: FunctionStats, range: RangeFlags, versions: readonly st
       ['cold starts', String(total.cold_starts)],
       ['latency', `p50 ${latency(total.p50_ms)}, p95 ${latency(total.p95_ms)}, p99 ${latency(total.p99_ms)}`],
       ...splitFacts(stats),
-      ...targetFacts(stats),
-      ...cacheFacts(stats),
+      ...(hasTarget(stats) ? [...targetFacts(stats), ...cacheFacts(stats)] : []),
     ]),
     '',
     ...versions,
@@ -109,8 +109,10 @@ function splitFacts({ latency_split: split, total }: FunctionStats): Pair[] {
   return [['time per call', describeSamples(split, total.calls)], ...rows];
 }
 
+const hasTarget = ({ max_slowdown: limit, target, guarantee }: FunctionStats): boolean =>
+  Boolean(limit ?? target ?? describeGuarantee(guarantee));
+
 function targetFacts({ max_slowdown: limit = null, target }: Partial<FunctionStats>): Pair[] {
-  if (limit === null && target === undefined) return [];
   const facts: Pair[] = [
     ['max slowdown', String(limit ?? 'only in other versions')],
     ['target', describeTarget(target)],

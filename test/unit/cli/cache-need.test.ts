@@ -41,12 +41,29 @@ const ANSWERS = {
 test('stats, explain and the chart give the need and its origin', async (t) => {
   const explained = presentExplanation(OBSERVED);
   const { stdout } = await runCommand(t, registerStats, 'stats f', {
-    ...ANSWERS,
+    'GET /functions/f/stats': [200, { ...ANSWERS['GET /functions/f/stats'][1], max_slowdown: 1.1 }],
     'GET /predictor/explain': [200, explained],
   });
   for (const text of [stdout, describeExplanation(explained).join('\n'), drawExplanation(OBSERVED)])
     assert.match(text, /no partition.*3 MiB in 7 samples.*outdated.*1\.30x.*0\.25/s);
   assert.match(stdout, /░.*mail.*2 of 4 ways \(2 MiB\)/s);
+});
+
+test('stats gives a function without a target one line on the cache, and one for each type of worker', async (t) => {
+  const cache = [{ class: 'shared', ways: 4, mask: 15, enforcement: 'unenforced', calls: 1 }];
+  const stats = { ...ANSWERS['GET /functions/f/stats'][1], cache };
+  const linesAfter = async (calls: number) => {
+    const { stdout } = await runCommand(t, registerStats, 'stats f', {
+      'GET /functions/f/stats': [200, { ...stats, total: { ...total, calls } }],
+      'GET /predictor/explain': [
+        200,
+        presentExplanation({ ...OBSERVED, cacheNeed: { ...cacheNeed, targetUnreachable: false } }),
+      ],
+    });
+    return stdout.match(/^.*(ways|░|pressure).*$/gm)?.join('\n') ?? '';
+  };
+  assert.match(await linesAfter(1), /^cache need +4 of 4 ways.*\ncache need of mail +2 of 4 ways.*$/);
+  assert.match(await linesAfter(0), /^cache need of mail +2 of 4 ways.*$/);
 });
 
 test('a function with only workers shows only their needs', () => {
