@@ -10,7 +10,7 @@ import { Untrusted } from './trust.ts';
 const StoredSecret = Type.Object({
   ...SealedSecret.properties,
   createdAtMs: moment(),
-  /** When it last got another value. */
+  /** When it last got another value, or began to hide one that previews share. */
   replacedAtMs: Type.Optional(moment()),
   updatedBy: Actor,
   untrusted: Untrusted,
@@ -22,6 +22,8 @@ export const SecretStore = Type.Object({
   /** Starts at 1, and rises by one with every change. */
   revision: whole({ minimum: 1 }),
   secrets: listOf(StoredSecret, MAX_SECRET_VARIABLES),
+  /** When a secret was last deleted. */
+  removedAtMs: Type.Optional(moment()),
 });
 export type SecretStore = Value<typeof SecretStore>;
 

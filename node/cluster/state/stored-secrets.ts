@@ -26,7 +26,7 @@ export const secretNamesOf = (task: Pick<Task, 'secrets' | 'settings'>): string[
 ];
 
 /** A preview falls back on the secrets that all previews share. Nothing else inherits any. */
-function storesOf({ tenants, secretStores }: SecretTables, tenant: string): SecretStore[] {
+export function storesOf({ tenants, secretStores }: SecretTables, tenant: string): SecretStore[] {
   const shared = tenants.get(tenant)?.stage?.branch === undefined ? undefined : parentOf(tenant);
   return [tenant, shared].flatMap((each) => (each && secretStores.get({ tenant: each })) || []);
 }

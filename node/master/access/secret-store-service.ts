@@ -12,7 +12,7 @@ import { DEFAULT_TENANT, isWithin, tenantOf } from '../../../protocols/schema/te
 import { TRUSTED_ONLY, type Trust } from '../../../protocols/schema/trust.ts';
 import { KeyedMutex } from '../../base/lib/mutex.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { findUsed, missingSecrets, withStore } from '../../cluster/state/stored-secrets.ts';
+import { findUsed, missingSecrets, storesOf, withStore } from '../../cluster/state/stored-secrets.ts';
 import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
 import { unavailable } from '../propose.ts';
 import { type SecretService, STALE_KEY } from './secret-service.ts';
@@ -72,12 +72,21 @@ export class SecretStoreService {
     const unknown = removed.find((name) => !secrets.delete(name));
     if (unknown !== undefined) return notFound(`${tenant} has no secret ${variableOf(unknown)}`);
     const nowMs = clock.nowMs();
+    const visible = new Set(
+      storesOf(stateStore, tenant).flatMap((each) => each.secrets.map(({ name }) => name)),
+    );
     for (const each of sealed.value) {
-      const createdAtMs = secrets.get(each.name)?.createdAtMs;
-      const times = createdAtMs === undefined ? { createdAtMs: nowMs } : { createdAtMs, replacedAtMs: nowMs };
+      const createdAtMs = secrets.get(each.name)?.createdAtMs ?? nowMs;
+      const times = { createdAtMs, ...(visible.has(each.name) && { replacedAtMs: nowMs }) };
       secrets.set(each.name, { ...each, ...times, updatedBy: by, ...(untrusted && { untrusted }) });
     }
-    const store = { tenant, revision: (old?.revision ?? 0) + 1, secrets: [...secrets.values()] };
+    const store = {
+      ...old,
+      ...(removed.length > 0 && { removedAtMs: nowMs }),
+      tenant,
+      revision: (old?.revision ?? 0) + 1,
+      secrets: [...secrets.values()],
+    };
     const problem = problemOf(store, stateStore);
     if (problem !== null) return conflict(`${problem}; nothing was changed`);
     const outcome = await propose({ type: 'secrets-put', store });

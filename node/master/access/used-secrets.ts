@@ -11,7 +11,13 @@ import {
 import { setSecretAdvice } from '../../../protocols/schema/stage.ts';
 import { MAX_VARIABLES_BYTES, type Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import { findUsed, missingSecrets, type SecretTables } from '../../cluster/state/stored-secrets.ts';
+import {
+  findUsed,
+  missingSecrets,
+  type SecretTables,
+  storesOf,
+  usedNames,
+} from '../../cluster/state/stored-secrets.ts';
 import type { SecretService } from './secret-service.ts';
 
 export interface UsedSecretsReader {
@@ -47,10 +53,11 @@ export function openUsed(
 
 /** Whether output from this time on may quote a value that the store no longer has, and that cannot be hidden. */
 export const hasRotatedSince = (tables: SecretTables, task: User, sinceMs: number): boolean =>
-  missingSecrets(tables, task).length > 0 ||
-  findUsed(tables, task).some(
-    ({ secret }) => secret.replacedAtMs !== undefined && secret.replacedAtMs >= sinceMs,
-  );
+  usedNames(task).length > 0 &&
+  [
+    ...storesOf(tables, tenantOf(task)).map(({ removedAtMs }) => removedAtMs),
+    ...findUsed(tables, task).map(({ secret }) => secret.replacedAtMs),
+  ].some((atMs) => atMs !== undefined && atMs >= sinceMs);
 
 type Sized = Pick<SealedSecret, 'name' | 'size'>;
 

@@ -82,8 +82,10 @@ export async function explain(problem: Problem, deps: ExplainDependencies): Prom
   const run = runId === undefined ? undefined : stateStore.run(runId);
   const ofRun = runId === undefined ? [] : run && secretsOfRun(run, deps);
   const ofVersions = await secretsOfVersions(versions, deps);
-  if (!ofRun || !ofVersions || hasRotatedSince(stateStore, newest, deps.clock.nowMs() - ROTATED_MS))
-    return leftOut;
+  const isRotated = versions.some((each) =>
+    hasRotatedSince(stateStore, each, deps.clock.nowMs() - ROTATED_MS),
+  );
+  if (!ofRun || !ofVersions || isRotated) return leftOut;
   const hide = hiderOf([...ofRun, ...ofVersions]);
   // The secrets of a deleted version are gone, but its output is not.
   const known = new Set(versions.map(({ version }) => version));

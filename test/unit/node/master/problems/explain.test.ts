@@ -48,6 +48,31 @@ test('a message has no cause while the secrets cannot be opened', async () => {
   assert.doesNotMatch(await detailsOf({ details: SECRET }, { secretService }), /hunter/);
 });
 
+test('a message has no cause after the rotation of a secret that only an older version uses', async () => {
+  const { stateStore } = stateWithTask();
+  const secrets = [
+    {
+      name: 'env:A',
+      size: 1,
+      sealed: { keyId: '', box: '' },
+      createdAtMs: 0,
+      replacedAtMs: 0,
+      updatedBy: 'ci',
+    },
+  ];
+  const tables = {
+    task: () => undefined,
+    run: () => undefined,
+    tenants: stateStore.tenants,
+    secretStores: { get: () => ({ tenant: 'default', revision: 1, secrets }) },
+    versionsOf: () => [
+      { ...TASK, version: 1, settings: { useSecrets: ['A'] } },
+      { ...TASK, version: 2 },
+    ],
+  };
+  assert.match(await detailsOf({}, { stateStore: tables }), /left out/);
+});
+
 test('a message has no cause if its function or run is gone, with their secrets', async () => {
   assert.match(await detailsOf({ functionName: 'deleted' }), /left out/);
   assert.match(await detailsOf({ code: 'runs-failing', runId: 'archived' }), /left out/);
