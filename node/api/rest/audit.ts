@@ -39,15 +39,20 @@ export function addAuditHook(app: App, context: AuditContext): void {
   });
 }
 
-/** @param name the object of the request, in the caller's tenant */
-export function authorizerOf(request: FastifyRequest, name: string, context: AuditContext): Authorize {
+/** @param name the object of the request, in `tenant` */
+export function authorizerOf(
+  request: FastifyRequest,
+  name: string,
+  context: AuditContext,
+  tenant = tenantAccessOf(request).own,
+): Authorize {
   const { principal } = request;
   if (principal === null) throw new Error(`${request.routeOptions.url} has no authenticated caller`);
   // A deployment outlives its request, whose socket then has no address.
   const event = auditEventOf(request, principal, name, context);
   const prefix = auditSubject(request, { name });
   // Whoever may delete a preview may also give it aliases and triggers.
-  const isPreview = context.stateStore.tenants.get(tenantAccessOf(request).own)?.stage?.branch !== undefined;
+  const isPreview = context.stateStore.tenants.get(tenant)?.stage?.branch !== undefined;
   const allowed = new Set<string>();
   return async (wanted) => {
     const effects = wanted.filter((effect) => !allowed.has(effect));

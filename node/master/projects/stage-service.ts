@@ -81,6 +81,8 @@ export class StageService {
       return badRequest(`a stage is a sub-tenant, such as ${topTenantOf(tenant)}.staging`);
     if (branch !== undefined && !tenant.endsWith(`.${PREVIEWS}.${labelOfBranch(branch)}`))
       return badRequest(`the tenant of that branch ends in .${PREVIEWS}.${labelOfBranch(branch)}`);
+    if (branch === undefined && parent.split('.').slice(1).includes(PREVIEWS))
+      return badRequest(`a stage within ${PREVIEWS} is a preview, and needs its branch`);
     if (branch === undefined && request.expiresInMs !== undefined)
       return badRequest('only a preview can expire');
     if (branch === undefined && !isTenant(stateStore, parent)) return unknownTenant(parent);

@@ -130,7 +130,7 @@ export function stageRoutes(app: App, context: RouteContext): void {
     response: { 200: DeletedStage, ...masterErrors(404, 409) },
     handler: async (request) => {
       const tenant = tenantIn(request);
-      const authorize = authorizerOf(request, tenant, context);
+      const authorize = authorizerOf(request, tenant, context, tenant);
       const deleted = unwrap(await master.runAndPropagate(({ stages }) => stages.delete(tenant, authorize)));
       return { functions: [...deleted.functions], kept_volumes: [...deleted.keptVolumes] };
     },

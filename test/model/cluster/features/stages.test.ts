@@ -45,6 +45,26 @@ test("no stage gets production's secrets, and a preview falls back on those of a
   }
 });
 
+test("a webhook quotes no value from before a preview's secret began or ceased to hide the shared one", async () => {
+  using cluster = await SimulatedCluster.of(1);
+  const { first, time, world } = cluster;
+  const cart = await addStage(first, CART, { branch: 'cart' });
+  await set(first.as({ actsFor: 'default.preview' }), 'shared-value');
+  const hook = { name: 'runs', url: 'https://hooks.test/', events: 'runs', secret: 'A'.repeat(32) };
+  await cart.ok('POST', '/webhooks', hook);
+  const failing =
+    'exports.handler = async () => { await new Promise((go) => setTimeout(go, 5000)); throw new Error("bad " + process.env.A); }';
+  await cart.deploy('f', failing, { use_secrets: ['A'] });
+  for (const [at, value] of ['own-value', null].entries()) {
+    await cart.ok('POST', '/submit', { function_name: 'f', parameters: {} });
+    await time.pass(1000);
+    await set(cart, value);
+    await time.until('the message', () => world.outside.posts.length > at);
+    assert.match(JSON.stringify(world.outside.posts[at]), /could quote a secret/);
+    await time.pass(1000);
+  }
+});
+
 test('a token for previews creates and deletes them, and reaches nothing else', async () => {
   using cluster = await SimulatedCluster.of(1);
   const { first } = cluster;
@@ -64,6 +84,8 @@ test('a token for previews creates and deletes them, and reaches nothing else', 
   await cart.ok('PUT', '/projects/shop', { functions });
   assert.equal((await cart.request('POST', '/functions', { name: 'g', promote })).status, 404);
   assert.equal((await ci.request('PUT', '/stages/default.qa', {})).status, 403);
+  for (const inner of ['default.preview.main', `${CART}.x`])
+    assert.equal((await ci.request('PUT', `/stages/${inner}`, {})).status, 400);
   assert.equal((await ci.request('DELETE', '/stages/default.staging')).status, 403);
   assert.equal((await ci.request('DELETE', '/stages/default.preview')).status, 403);
   assert.equal((await ci.ok('GET', '/stages')).stages.length, 2);
