@@ -4,7 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { isServer, siteDirectoryOf } from '../../../protocols/schema/function.ts';
+import { hasFetchAssets, isServer, siteDirectoryOf } from '../../../protocols/schema/function.ts';
 import { configOf, type FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import { type Secret, variableOf } from '../../../protocols/schema/secret.ts';
 import { covers, partsIn, pickParts, valuesOfParts } from '../../../protocols/schema/setting-parts.ts';
@@ -55,7 +55,11 @@ function keptOf({ task, given }: Origin, keeping: Keeping): FunctionConfig {
   const hasArguments = hasEntry && (given.includes('command') || given.includes('args'));
   const isUndetectable = hasArguments || task.deployment?.image !== undefined;
   const repeatsStart = keepsStart || (isUndetectable && task.startStatus !== 'temporary');
-  const replaced = [...partsIn(mentioned), ...removed, ...(repeatsStart ? [] : START)];
+  // A module's pages need its directory.
+  const start = START.filter(
+    (key) => !(key === 'static' && mentioned.fetch && hasFetchAssets(task.settings)),
+  );
+  const replaced = [...partsIn(mentioned), ...removed, ...(repeatsStart ? [] : start)];
   // A given start turns detection off, which would not find these commands again.
   const isPinned =
     keepsStart && SERVED.some((key) => task.settings?.[key] && (flags[key] || given.includes(key)));

@@ -406,3 +406,11 @@ test("a rollback to another function's version does not advise a deploy", async 
   assert.deepEqual(await update({}, { from: other.id }), ['NOT_FOUND']);
   assert.match(said(), /^f has no such version/);
 });
+
+test('a deploy that names only the module keeps its directory', async (t) => {
+  const { deploy, config } = setUp(t);
+  const files = { 'a.js': 'export default { fetch: () => new Response() }', 'www/b.js': '' };
+  await deploy(files, { fetch: 'a.js', static: 'www' }, DEPLOYER);
+  await deploy({ ...files, 'www/b.js': '2' }, { fetch: 'a.js' }, DEPLOYER);
+  assert.partialDeepStrictEqual(config(), { fetch: 'a.js', static: 'www' });
+});
