@@ -130,8 +130,9 @@ export async function printFunctionLogs(
     print(entry, owner) {
       if (!stderr || entry.stream !== 'stdout') print(entry, owner, formatOutput);
     },
-    empty: isFiltered
-      ? `no log entry of ${name} matches`
-      : `${name} has no recent logs of direct calls; for a durable run, use "fsched logs RUN"`,
+    empty:
+      isFiltered || request
+        ? `no log entry of ${name} matches`
+        : `${name} has no recent logs of direct calls; for a durable run, use "fsched logs RUN"`,
   });
 }

@@ -2,6 +2,8 @@ import { once } from 'node:events';
 import type { Command } from 'commander';
 import type { Paths, RunDetail } from '../../client/index.ts';
 import { FRAMES_TYPE, OutputReader } from '../../node/api/rest/output-frames.ts';
+import { isValid } from '../../protocols/schema/check.ts';
+import { HostLabel } from '../../protocols/schema/function-url.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
 import { printAttemptOutput } from '../attempts.ts';
@@ -68,7 +70,7 @@ export function registerLogs(program: Command): void {
       if (wanted === undefined) return show(flags.project !== undefined);
       if (flags.attempt !== undefined) return showRun();
       const shown = excludesRun ? showFunction() : showEither(name, showFunction, showRun);
-      return orElse(shown, () => show(true));
+      return isValid(HostLabel, name) ? orElse(shown, () => show(true)) : shown;
     });
 }
 

@@ -133,5 +133,6 @@ test('the job for pull requests makes a preview, and removes it', async (t) => {
   assert.equal(await admin.ok('invoke', 'shop', '--stage', 'preview/My.Shop-12'), '7');
   await admin.fails(EXIT.NOT_FOUND, 'invoke', 'shop');
   await play(true);
+  await play(true);
   assert.deepEqual((await admin.json('function', 'list')).functions, []);
 });
