@@ -70,11 +70,14 @@ export async function readFunctionSecrets({
   return { secrets: await readAll(FILE, secret), secret_environment: await readAll(VARIABLE, secretEnv) };
 }
 
-/** Reads the arguments of `secret set`. An empty value is refused, because a failed command in a pipe gives one. */
+/** Reads the arguments of `secret set`. */
 export async function readStoredSecrets(given: readonly string[]): Promise<Record<string, string>> {
-  const kind = { ...VARIABLE, flag: 'secret set' };
   const files = given.map((each) => (each.includes('=') ? each : `${each}=-`));
-  const secrets = (await readAll(kind, files)) ?? {};
+  return withValues((await readAll({ ...VARIABLE, flag: 'secret set' }, files)) ?? {});
+}
+
+/** A failed command in a pipe gives an empty value, and so does a template of a `.env` file. */
+function withValues(secrets: Record<string, string>): Record<string, string> {
   const empty = Object.keys(secrets).find((name) => secrets[name] === '');
   if (empty !== undefined)
     throw new CliError(EXIT.USAGE, `the value of ${empty} is empty; nothing was stored`);
@@ -86,7 +89,7 @@ export async function readSecretsFile(file: string): Promise<Record<string, stri
   const { parseEnvFile } = await import('./env-file.ts');
   const parsed = parseEnvFile(await readSecretText('secret import', file));
   if (!parsed.ok) throw new CliError(EXIT.USAGE, `${file}: ${parsed.error}; nothing was stored`);
-  return parsed.value;
+  return withValues(parsed.value);
 }
 
 /**

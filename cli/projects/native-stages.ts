@@ -1,4 +1,5 @@
 /** Applies the `stages` of an fsched.json to its functions. Pure. */
+import { isPart, valuesOfParts } from '../../protocols/schema/setting-parts.ts';
 import { PREVIEWS, PRODUCTION, resolveStage } from '../../protocols/schema/stage.ts';
 import { DEFAULT_TENANT } from '../../protocols/schema/tenant.ts';
 import { ProjectError } from './reading/document.ts';
@@ -27,7 +28,8 @@ function overridden(place: string, base: Fields, changes: Fields): Fields {
 export const sectionOf = (stage = PRODUCTION): string => stage.replace(/\/.*/s, '');
 
 /**
- * Returns the entries of the functions in one stage, each with the project's defaults.
+ * Returns the entries of the functions in one stage, each with the project's defaults, and the parts that the stage
+ * removes. A function's own file may set those, and only the cluster reads it.
  * @param shared the top-level settings
  */
 export function functionsInStage(
@@ -35,7 +37,7 @@ export function functionsInStage(
   functions: Fields,
   section: string,
   stages: Fields,
-): [string, Fields][] {
+): [string, Fields, string[]][] {
   const place = `stages.${section}`;
   if (sectionOf(section) !== section || !resolveStage(DEFAULT_TENANT, section).ok)
     throw new ProjectError(
@@ -64,6 +66,13 @@ export function functionsInStage(
       },
     };
     const layers = [{ ...quiet, ...forAll }, fieldsAt(`${place}.functions.${name}`, changes[name])];
-    return [name, layers.reduce((merged, each) => overridden(`${place}: environment`, merged, each), base)];
+    const removed = layers.flatMap((each) =>
+      [...valuesOfParts(each)].flatMap(([part, value]) => (value === null && isPart(part) ? part : [])),
+    );
+    return [
+      name,
+      layers.reduce((merged, each) => overridden(`${place}: environment`, merged, each), base),
+      removed,
+    ];
   });
 }

@@ -80,14 +80,15 @@ export function readNative(document: unknown, reading: Reading): ProjectPlan {
   const project = labelOf(inputs.name ?? name ?? inputs.directoryName);
   const api = { path: 'cors', cors: cors && toCors(cors) };
   const unitsIn = (section: string): Unit[] =>
-    functionsInStage(shared, functions, section, stages).map(([key, entry]) =>
-      readFunction(
+    functionsInStage(shared, functions, section, stages).map(([key, entry, removed]) => {
+      const unit = readFunction(
         key,
         entry,
         api,
         Object.hasOwn(stages, section) ? `stages.${section}.functions` : 'functions',
-      ),
-    );
+      );
+      return { ...unit, planned: { ...unit.planned, ...(removed.length > 0 && { removed }) } };
+    });
   // A mistake in the settings of production should stop the deploy to staging too.
   for (const [key, entry] of Object.entries(functions)) readFunction(key, entry, api, 'functions');
   Object.keys(stages).forEach(unitsIn);

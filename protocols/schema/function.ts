@@ -128,6 +128,8 @@ export const CodeBuild = Type.Object({
   key: Sha256,
   /** The architecture and C library of the node that built the code, such as x86_64-glibc2.36. */
   system: Platform,
+  /** A hash of when the build's stored secrets were set. Absent if it had none. */
+  secretsSet: Type.Optional(Sha256),
 });
 export type CodeBuild = Value<typeof CodeBuild>;
 

@@ -12,6 +12,7 @@ import type {
 } from '../../../client/index.ts';
 import { ArchiveError } from '../../../node/code/bundle/member.ts';
 import { supports } from '../../../protocols/schema/features.ts';
+import { covers, partsIn } from '../../../protocols/schema/setting-parts.ts';
 import { type ApiClient, ApiFailure, ifFound } from '../../api-client.ts';
 import { type ApiFlags, makeClient } from '../../api-command.ts';
 import { awaitDeployment, type Report, reportFor, summarize } from '../../deploy/await-deployment.ts';
@@ -168,7 +169,12 @@ async function run(
       : undefined;
   const functions = withDeclared(
     level,
-    bodies.map((body) => ({ ...body, secrets, keep_settings, unset })),
+    bodies.map((body, at) => ({
+      ...body,
+      secrets,
+      keep_settings,
+      unset: withRemoved(unset, wanted.functions[at]),
+    })),
     fields,
     project.defaultSecrets,
   );
@@ -276,6 +282,12 @@ function override(
     config: { ...planned.config, ...defined(settings), environment } as PlannedFunction['config'],
     secretEnvironment: { ...planned.secretEnvironment, ...sealed },
   };
+}
+
+function withRemoved(unset: DeployFields['unset'], planned?: PlannedFunction): DeployFields['unset'] {
+  const set = partsIn(planned?.config ?? {});
+  const removed = planned?.removed?.filter((part) => !set.some((each) => covers([part], each)));
+  return removed?.length ? [...new Set([...(unset ?? []), ...removed])] : unset;
 }
 
 function showPlan(

@@ -16,24 +16,24 @@ export async function commitOf(directory: string): Promise<string | undefined> {
   return hash && ((await git('status', '--porcelain', '.')) === '' ? hash : `${hash}-dirty`);
 }
 
-/** Returns the last release of the project in another stage. It has a version of each function of the plan. */
+/** Returns the last release of the project in another stage, which must still run its versions. */
 export async function promotedRelease(plan: ProjectPlan, stage: string, flags: ApiFlags): Promise<Release> {
   const { tenant } = await findStage(flags, stage);
   const path = { name: plan.name };
-  const [release] =
-    (await ifFound(makeClient({ ...flags, tenant }).get('/projects/{name}/releases', { path })))?.releases ??
-    [];
+  const client = makeClient({ ...flags, tenant });
+  const [release] = (await ifFound(client.get('/projects/{name}/releases', { path })))?.releases ?? [];
   if (release === undefined)
     throw new CliError(
       EXIT.NOT_FOUND,
       `the project ${plan.name} has no release in ${stage}; nothing was deployed`,
     );
-  const lacking = plan.functions.find(
-    ({ name }) => !release.functions.some((each) => each.name === name && each.version !== null),
-  );
-  if (lacking === undefined) return release;
-  throw new CliError(
-    EXIT.NOT_FOUND,
-    `release ${release.number} in ${stage} has no version of ${lacking.name}: deploy the project there first`,
-  );
+  for (const { name } of plan.functions) {
+    const running = await ifFound(client.get('/functions/{name}', { path: { name } }));
+    if (!release.functions.some((each) => each.name === name && each.task_id === running?.task_id))
+      throw new CliError(
+        running ? EXIT.REFUSED : EXIT.NOT_FOUND,
+        `${stage} does not run ${name} as of its release ${release.number}: deploy the project there first`,
+      );
+  }
+  return release;
 }

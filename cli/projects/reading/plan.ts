@@ -74,6 +74,8 @@ export interface PlannedFunction {
   readonly config: FunctionConfig;
   /** Environment variables that are stored encrypted. */
   readonly secretEnvironment: Readonly<Record<string, string>>;
+  /** The parts that a stage removes, unless `config` sets them again. */
+  readonly removed?: readonly string[];
   /** The alias that is moved to the deployed version. */
   readonly alias?: string | undefined;
   /** From a reader: how `sam build` would build the code. In the finished plan, the code has a recipe instead. */

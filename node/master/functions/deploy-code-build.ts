@@ -16,7 +16,7 @@ import { isNamed } from './deploy-changes.ts';
 import type { Draft, DraftDependencies } from './draft-types.ts';
 import { platformsFor } from './platform-builds.ts';
 import { withBuiltCode } from './sketch-code.ts';
-import { withUsedSecrets } from './version-secrets.ts';
+import { secretsStamp, withUsedSecrets } from './version-secrets.ts';
 
 export type CodeBuildDependencies = DraftDependencies &
   DeployBuildDependencies & {
@@ -49,6 +49,7 @@ export async function buildCode(
   const secrets = all.value.filter((each) =>
     source.settings?.buildSecrets?.some((name) => isNamed(each, name)),
   );
+  const stamp = secretsStamp(source, deps.stateStore);
   const inputs = [digest, command, source.environment, dependencies?.lock, source.deployment.revision];
   // The builds of release 0.5.0, whose key lacks the second part, dropped the site's access rules.
   const site = siteDirectoryOf(source.settings);
@@ -72,7 +73,11 @@ export async function buildCode(
     : await runBuild({ ...options, task, runtime, platform }, { command, key, secrets }, deps);
   if (!file.ok) return file;
   const system = systemOf(platform);
-  const built = await withBuiltCode({ ...draft, pendingBuild }, { file: file.value, key, system }, deps);
+  const built = await withBuiltCode(
+    { ...draft, pendingBuild },
+    { file: file.value, key, system, ...stamp },
+    deps,
+  );
   if (!built.ok) return built;
   const unfit = deps.nodes().filter((node) => !fitsSystem(built.value.task.deployment, node));
   if (unfit.length > 0)

@@ -65,6 +65,11 @@ export function isUnchanged(
 ): newest is Task {
   if (newest === undefined || request.force || request.secrets?.length || !isSameVersion(newest, task))
     return false;
+  if (newest.deployment?.built?.secretsSet !== task.deployment?.built?.secretsSet) return false;
+  // Two installations of one lock can differ, and a promotion promises the one that was tested.
+  const isPromotion = 'promoted' in request && request.promoted !== undefined;
+  if (isPromotion && !isDeepStrictEqual(newest.deployment?.dependencies, task.deployment?.dependencies))
+    return false;
   // If a setting has moved from a flag into a file, its later removal from that file must take effect.
   const isRecorded = !('changes' in request) && newest.given !== undefined;
   if (isRecorded && !isDeepStrictEqual(lastingParts(newest), lastingParts(task))) return false;

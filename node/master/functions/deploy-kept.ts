@@ -77,6 +77,10 @@ export async function completeRequest(
     return badRequest(
       `a command has closed the URL of ${previous.name}, and its file would make it public again: change the file, or first run "fsched update ${previous.name} --url public"`,
     );
+  if (request.promoted && isFileOpening && config.url === undefined && previous.settings?.url !== 'public')
+    return badRequest(
+      `the promoted code's own ${CONFIG_FILE} would make the URL of ${previous.name} public: set "url" in the project's file`,
+    );
   const doubt = doubtAboutAccess(request, previous, settings);
   if (doubt !== null) return badRequest(doubt);
   // A file's default for a secret never replaces a value that the user gave.

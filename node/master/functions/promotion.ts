@@ -18,13 +18,13 @@ import { readCode } from './deploy-code.ts';
 import type { Code, DeployRequest } from './deploy-types.ts';
 import type { Draft, DraftDependencies } from './draft-types.ts';
 import { withBuiltCode } from './sketch-code.ts';
-import { openSecrets, withUsedSecrets } from './version-secrets.ts';
+import { openSecrets, secretsStamp, withUsedSecrets } from './version-secrets.ts';
 
 /** The prefixes of the variables that bundlers write into their output. */
 const PUBLIC = /^(NEXT_PUBLIC|VITE|REACT_APP|VUE_APP|GATSBY|EXPO_PUBLIC|PUBLIC)_/;
 /** Any other variable's value counts as embedded only from this length on. Shorter ones occur by chance. */
 const MIN_EMBEDDED_BYTES = 12;
-const REMEDY = 'make them equal, or deploy without --from to build it here';
+const REMEDY = 'make them equal and deploy that stage again, or deploy without --from to build it here';
 
 export const uploadOf = (task: Task): Code & BlobRef => task.deployment?.built?.source ?? task;
 
@@ -66,6 +66,11 @@ export async function takeBuild(
     });
   }
   if (built === undefined || pendingBuild === undefined) return succeed({ ...draft, inherited });
+  if (built.secretsSet !== secretsStamp(promoted, deps.stateStore).secretsSet)
+    return conflict(
+      'a secret of its build has been set again since: deploy that stage again, or deploy without --from',
+    );
+  const stamp = secretsStamp(draft.task, deps.stateStore);
   const embedded = await findEmbedded(draft, promoted, deps);
   if (!embedded.ok) return embedded;
   if (embedded.value.length > 0)
@@ -74,7 +79,7 @@ export async function takeBuild(
     );
   const { key, system } = built;
   const file = { sha256: promoted.sha256, size: promoted.size };
-  const taken = await withBuiltCode({ ...draft, pendingBuild }, { file, key, system }, deps);
+  const taken = await withBuiltCode({ ...draft, pendingBuild }, { file, key, system, ...stamp }, deps);
   return taken.ok ? succeed({ ...taken.value, inherited }) : taken;
 }
 

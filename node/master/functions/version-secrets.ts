@@ -2,13 +2,16 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { ENDPOINT_VARIABLES } from '../../../protocols/schema/event-source-mapping.ts';
+import type { CodeBuild } from '../../../protocols/schema/function.ts';
 import type { SettingsPatch } from '../../../protocols/schema/function-config.ts';
 import { type Answer, badRequest, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { type Secret, variableOf } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { secretNamesOf, usedNames } from '../../cluster/state/stored-secrets.ts';
+import { findUsed, type SecretTables, secretNamesOf, usedNames } from '../../cluster/state/stored-secrets.ts';
 import { describeMissing, openUsed, type UsedSecretsReader } from '../access/used-secrets.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
+import { hashOf } from './build-products.ts';
+import { isNamed } from './deploy-changes.ts';
 import type { VersionRequest } from './deploy-types.ts';
 import type { DraftDependencies } from './draft-types.ts';
 
@@ -114,4 +117,12 @@ export function checkUsedSecrets(
     return badRequest(`${task.name} was uploaded and not deployed, so it cannot use stored secrets`);
   const missing = describeMissing(deps.stateStore, task);
   return missing === null ? succeed(undefined) : conflict(missing);
+}
+
+/** Changes when a stored secret of the build is set again. It is no hash of the values, which could be guessed. */
+export function secretsStamp(task: Task, tables: SecretTables): Pick<CodeBuild, 'secretsSet'> {
+  const set = findUsed(tables, task)
+    .filter(({ secret }) => task.settings?.buildSecrets?.some((name) => isNamed(secret, name)))
+    .map(({ store, secret }) => [store.tenant, secret.name, secret.replacedAtMs ?? secret.createdAtMs]);
+  return set.length === 0 ? {} : { secretsSet: hashOf('secrets', set) };
 }

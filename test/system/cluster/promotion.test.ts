@@ -105,6 +105,62 @@ test('stages', { skip }, async (t) => {
   });
 
   await t.test(
+    'a promotion needs a stage that runs its release, built with its current secrets',
+    async () => {
+      const promote = ['deploy', 'shop', '--from', 'staging'];
+      const again = async () => {
+        await user.ok('deploy', 'shop', '--stage', 'staging');
+        await user.ok(...promote);
+        assert.equal((await pageOf('web')).stamp, (await pageOf('web.default.staging')).stamp);
+      };
+      user.write({ 'shop/fsched.json': fileOf({}), next: 'the next token of staging' });
+      await again();
+      await user.ok('secret', 'set', 'TOKEN=next', '--stage', 'staging');
+      assert.match(await refusal(...promote), /secret of its build has been set again/);
+      await again();
+      await user.ok('update', 'web', '--stage', 'staging', '--concurrency', '7');
+      assert.match(await refusal(...promote), /staging does not run web as of its release/);
+      await again();
+    },
+  );
+
+  await t.test("a function's own file opens no URL against a stage's null, or in a promotion", async () => {
+    user.write({
+      'own/fsched.json': '{"functions": {"own": {"path": "a"}}, "stages": {"qa": {"url": null}}}',
+      'own/a/fsched.json': '{"url": "public"}',
+      'own/a/index.js': 'exports.handler = async () => 1',
+    });
+    assert.match(await refusal('deploy', 'own', '--stage', 'qa'), /url cannot be removed/);
+    await user.ok('deploy', 'own', '--stage', 'staging');
+    user.write({ 'own/a/fsched.json': '{"url": "token"}' });
+    await user.ok('deploy', 'own');
+    assert.match(await refusal('deploy', 'own', '--from', 'staging'), /would make the URL of own public/);
+    assert.equal((await requestUrl(urlOf('own'))).status, 401);
+    await user.ok('deploy', 'own', '--from', 'staging', '--url', 'public');
+  });
+
+  await t.test('a promotion replaces packages that were installed from the same lock', async () => {
+    const postinstall = 'node -p "Math.random()" > stamp.json';
+    user.write({
+      'package/package.json': JSON.stringify({ name: 'dep', version: '1.0.0', scripts: { postinstall } }),
+      'packed/fsched.json': '{"functions": {"packed": {"path": "a"}}}',
+      'packed/a/package.json': '{"dependencies": {"dep": "file:dep.tgz"}}',
+      'packed/a/index.js': 'exports.handler = async () => require("dep/stamp.json")',
+    });
+    execFileSync('tar', ['czf', 'packed/a/dep.tgz', 'package'], { cwd: user.directory });
+    const stampOf = (stage: string) => user.ok('invoke', 'packed', '--stage', stage);
+    for (const stage of ['production', 'staging']) await user.ok('deploy', 'packed', '--stage', stage);
+    assert.notEqual(await stampOf('production'), await stampOf('staging'));
+    for (const _ of [1, 2]) assert.match(await user.ok('deploy', 'packed', '--from', 'staging'), /packed@2/);
+    assert.equal(await stampOf('production'), await stampOf('staging'));
+  });
+
+  await t.test('a template of a .env file replaces no secret', async () => {
+    user.write({ 'example.env': 'KEY=\n' });
+    assert.match(await refusal('secret', 'import', 'example.env'), /KEY is empty; nothing was stored/);
+  });
+
+  await t.test(
     'an open stream neither ends in a rotation, nor keeps the only instance from being replaced',
     async () => {
       const { host, port } = new URL(urlOf('web'));
