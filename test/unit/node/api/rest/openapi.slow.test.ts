@@ -134,6 +134,7 @@ test('routes whose requests can safely be resent document the Idempotency-Key he
       '/functions',
       '/functions/{name}',
       '/projects/{name}',
+      '/projects/{name}/rollback',
       '/controller/task/run',
       '/controller/task/benchmark',
       '/submit',
