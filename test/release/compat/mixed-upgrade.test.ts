@@ -6,6 +6,7 @@ import { test } from 'node:test';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { BUNDLE, DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
+import { FunctionUser } from '../../support/function-user.ts';
 import { SQUARES } from '../../system/cluster/programs.ts';
 import { runAsTenant } from '../../system/cluster/tenant-run.ts';
 import { builtReleases } from './releases.ts';
@@ -119,4 +120,39 @@ test('a member that is rolled back to the old version with its old data director
     return alive ? takes_runs === false && TOO_OLD.test(troubles.join()) : TOO_OLD.test(member.logs);
   });
   await runAsTenant(master);
+});
+
+test('beside an old member, projects deploy and requests are logged, while secrets and stages wait for its upgrade', async () => {
+  await using cluster = await TestCluster.of(1, [], older);
+  const { first: old } = cluster;
+  const node = await addCurrent(cluster, ['--join', old.meshTarget]);
+  await addCurrent(cluster, ['--join', old.meshTarget]);
+  await cluster.untilVoters(3);
+  using user = new FunctionUser(node);
+  user.write({
+    'shop/fsched.json': '{"functions": {"a": {"path": "a"}}}',
+    'shop/a/a.py': 'def handler(event): return 1',
+    key: 'k',
+  });
+  // The old master must not take a stage for production.
+  assert.notEqual((await user.run('deploy', 'shop', '--stage', 'staging')).exitCode, 0);
+  assert.equal(await user.ok('deploy', 'shop'), 'a@1');
+  await user.ok('node', 'transfer', node.name);
+  await eventually('the new master', async () => (await cluster.master()) === node);
+  for (const words of [
+    ['secret', 'set', 'KEY=key'],
+    ['deploy', 'shop', '--stage', 'staging'],
+    ['update', 'a', '--use-secret', 'KEY'],
+  ])
+    assert.match((await user.run(...words)).stderr, /need feature level 12/);
+  assert.equal(await user.ok('deploy', 'shop', '--env', 'A=1'), 'a@2');
+  assert.deepEqual((await user.json('project', 'show', 'shop')).releases, []);
+  await user.ok('invoke', 'a');
+  const log = await eventually('the request', async () => {
+    const { json } = await node.get('/functions/a/requests');
+    return json.entries.length > 0 && json;
+  });
+  assert.deepEqual(log.unreachable, [old.name]);
+  assert.deepEqual((await node.get('/functions/a/logs')).json.unreachable, []);
+  await cluster.untilStatesAreEqual();
 });
