@@ -28,10 +28,10 @@ test('a project gives no token more than its scope, and the removal of its trigg
   assert.equal((await api.ok('GET', '/functions/work')).version, 1);
   assert.equal((await put(ci, true)).status, 200);
   assert.equal((await put(api, false)).status, 200);
-  assert.partialDeepStrictEqual((await api.ok('GET', '/audit')).entries[0], {
-    action: 'PUT /projects/:name',
-    subject: 'queue: delete the trigger jobs',
-  });
+  assert.partialDeepStrictEqual((await api.ok('GET', '/audit')).entries.slice(0, 2), [
+    { action: 'PUT /projects/:name', subject: 'queue: release 2' },
+    { action: 'PUT /projects/:name', subject: 'queue: delete the trigger jobs' },
+  ]);
   const submitter = await withScope('submit');
   assert.equal((await put(submitter, false)).status, 200);
   assert.equal((await put(submitter, false, { alias: 'live' })).status, 403);
