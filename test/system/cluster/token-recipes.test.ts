@@ -28,6 +28,7 @@ test('the documented tokens', async (t) => {
   for (const tenant of ['acme', 'acme.web', 'other']) await operator.ok('PUT', `/tenants/${tenant}`, {});
   for (const tenant of ['default', 'acme', 'acme.web'])
     await user.ok('deploy', 'hello.py', '--tenant', tenant);
+  await user.ok('deploy', 'hello.py', '--stage', 'preview');
   const foreign = await user.json('deploy', 'hello.py', '--tenant', 'other');
   assert.ok(recipes.some(({ page }) => page === 'docs/secure/authentication.md'));
 
